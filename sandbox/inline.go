@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// toInline stands for the target directory of a file that goes to Result.Inline.
+	// toInline is passed instead of a target directory for a file that is returned in Result.Inline.
 	toInline = -1
-	// inlineEntryBytes is what an inline file counts beside its content.
+	// inlineEntryBytes is added to the size of each inline file, as its overhead.
 	inlineEntryBytes = 128
 )
 

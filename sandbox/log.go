@@ -67,9 +67,9 @@ func (l *CappedLog) Write(p []byte) (int, error) {
 		switch {
 		case cut || !l.tail.truncated():
 		case l.last == 0:
-			l.say("the log is cut here, after %d bytes", l.limit)
+			l.writeNotice("the log is cut here, after %d bytes", l.limit)
 		default:
-			l.say("the command prints more than the %d bytes of log that are kept; the last of it follows when it has ended", l.limit)
+			l.writeNotice("the command prints more than the %d bytes of log that are kept; the last of it follows when it has ended", l.limit)
 		}
 	}
 	return n, nil
@@ -113,14 +113,14 @@ func (l *CappedLog) End() {
 	}
 	missing, rest := l.tail.end()
 	if missing > 0 {
-		l.say("%d bytes of the log are missing here", missing)
+		l.writeNotice("%d bytes of the log are missing here", missing)
 	}
 	l.pass(rest)
 	l.broken, l.tail = l.broken || missing > 0, nil
 }
 
-// say writes a notice from gavel. The notice does not count against the limit.
-func (l *CappedLog) say(format string, args ...any) {
+// writeNotice writes a notice from gavel to the log. The notice does not count against the limit.
+func (l *CappedLog) writeNotice(format string, args ...any) {
 	line := fmt.Appendf(nil, "gavel: "+format+"\n", args...)
 	if l.inLine {
 		line = append([]byte{'\n'}, line...)

@@ -97,7 +97,7 @@ func (res *Result) collect(ctx context.Context, work *os.File, s Spec) error {
 	// Those outputs are then copied with the directory, or separately if the directory
 	// was refused.
 	order := slices.Clone(s.Outputs)
-	slices.SortFunc(order, func(a, b string) int { return cmp.Compare(length(a), length(b)) })
+	slices.SortFunc(order, func(a, b string) int { return cmp.Compare(outputSortKey(a), outputSortKey(b)) })
 	const made, untouched, refused = 1, 2, 3
 	became := make(map[string]int, len(order))
 	for _, out := range order {
@@ -154,8 +154,8 @@ func (s Spec) outputBase() string {
 	return s.WorkDir
 }
 
-// length returns an output's sort key, which puts "." first.
-func length(out string) int {
+// outputSortKey returns the length of an output's path, or 0 for ".", so that "." sorts first.
+func outputSortKey(out string) int {
 	if out == "." {
 		return 0
 	}
@@ -456,8 +456,8 @@ func openReadable(parent int, name, rel string, mode uint32, flags int) (int, er
 	return fd, err
 }
 
-// openEnterable opens the directory p below dir with O_PATH. The command may have closed it or a directory above it, and
-// then only root could enter. So openEnterable restores the owner's permission, like openReadable.
+// openEnterable opens the directory p below dir with O_PATH. The command may have removed the permission to enter p or
+// a parent, and then only root could enter. So openEnterable restores the owner's permission, like openReadable.
 func openEnterable(dir int, p string) (int, error) {
 	const flags = unix.O_PATH | unix.O_DIRECTORY
 	fd, err := openBeneath(dir, p+"/.", flags) // the last lookup needs the permission to enter p

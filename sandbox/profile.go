@@ -5,11 +5,12 @@ import (
 	"slices"
 )
 
-// Profile names all that a command can see of its sandbox. Runners that give the same Profile give the same results.
+// Profile identifies everything that a command can observe of its sandbox. Runners that provide the same Profile give
+// the same results.
 //
-// The zero Profile is number 1, with an image's owners if the runner can keep them.
+// The zero Profile means number 1, with the image's file owners preserved if the runner supports that.
 type Profile struct {
-	// Number counts the sandbox's behaviours from 1. A behaviour never changes once it is released.
+	// Number is the version of the sandbox's behaviour, starting at 1. A version never changes once it is released.
 	Number uint32
 	// OneUser says that all files of an image belong to the command's user, as they do without root.
 	OneUser bool
@@ -23,8 +24,8 @@ func (p Profile) String() string {
 	return fmt.Sprint(max(p.Number, 1))
 }
 
-// ProfileAmong returns the profile of s if a runner gives it. For HostRoot and for the zero Profile, the runner's first
-// profile with the same number serves too. If none serves, the error wraps ErrRefused.
+// ProfileAmong returns the profile for s among those that a runner provides. If s uses HostRoot or the zero Profile,
+// the runner's first profile with the same number is acceptable too. If no profile fits, the error wraps ErrRefused.
 func (s Spec) ProfileAmong(given []Profile) (Profile, error) {
 	want := Profile{Number: max(s.Profile.Number, 1), OneUser: s.Profile.OneUser}
 	i := slices.Index(given, want)

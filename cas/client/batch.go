@@ -15,8 +15,8 @@ import (
 	"gavel/cas"
 )
 
-// batches divides items into groups that travel in one call. A large blob is alone in its group. These groups
-// come first: a long one begun last would be waited for alone.
+// batches divides items into groups, each of which is transferred in one call. A large blob gets its own group. Large
+// blobs come first, because one that started last would delay the end of the whole transfer.
 func batches[T any](items []T, digest func(T) cas.Digest) [][]T {
 	var small, large [][]T
 	var batch []T
@@ -75,8 +75,8 @@ func (c *Client) uploadGroup(ctx context.Context, blobs []cas.Blob) error {
 	return c.sendBatch(ctx, batch)
 }
 
-// sendBatch uploads blobs that fit one message. Those that the server could not
-// take for the moment are sent again.
+// sendBatch uploads blobs that fit into one message. It retries the blobs for which the server reports a temporary
+// failure.
 func (c *Client) sendBatch(ctx context.Context, batch []cas.Content) error {
 	left := make(map[cas.Digest][]byte, len(batch))
 	for _, p := range batch {
@@ -104,7 +104,7 @@ func (c *Client) sendBatch(ctx context.Context, batch []cas.Content) error {
 			}
 			if err := status.FromProto(r.Status).Err(); err == nil {
 				delete(left, d)
-			} else if failed == nil || !unavailable(err) { // a lasting error replaces one that may pass
+			} else if failed == nil || !isRetryable(err) { // a lasting error replaces one that may pass
 				failed = err
 			}
 		}
@@ -170,7 +170,8 @@ func (c *Client) fetchBatch(ctx context.Context, ds []cas.Digest, sink func(cas.
 	return nil
 }
 
-// readBatch asks once for the blobs left and returns those that came.
+// readBatch requests the blobs in left with one batch call, and returns the blobs that arrived. The server may return
+// only some of them.
 func (c *Client) readBatch(ctx context.Context, left map[cas.Digest]bool) ([]cas.Content, error) {
 	q := &repb.BatchReadBlobsRequest{InstanceName: c.options.Instance, DigestFunction: repb.DigestFunction_SHA256}
 	for d := range left {
@@ -194,7 +195,7 @@ func (c *Client) readBatch(ctx context.Context, left map[cas.Digest]bool) ([]cas
 				got = append(got, cas.Content{Digest: d, Data: r.Data})
 			case s.Code() == codes.NotFound:
 				return cas.NotFound(d)
-			case unavailable(s.Err()):
+			case isRetryable(s.Err()):
 				later = s.Err()
 			default:
 				return s.Err()

@@ -23,11 +23,11 @@ import (
 type Options struct {
 	Instance string // REAPI instance name
 	Attempts int    // of one call, the first included; DefaultAttempts
-	// Wait pauses before attempt n (1 is the first repeat); the default doubles
-	// from 50 ms to 3 s and ends with ctx.
+	// Wait pauses before retry n, where 1 is the first retry. The default pause doubles from 50 ms to 3 s, and ends early
+	// when ctx ends.
 	Wait func(ctx context.Context, n int) error
-	// Outage, if set, has calls wait for as long as the servers say that their store is full or
-	// gone. It is called with the reason when a call begins to wait.
+	// Outage, if set, makes calls keep retrying while the servers report that their store is full or not working. It is
+	// called with the reason when a call begins to wait.
 	Outage func(error)
 }
 
@@ -46,7 +46,8 @@ var (
 	_ cas.Fetcher  = (*Client)(nil)
 )
 
-// New returns a client of the servers at conns, one at least, which stay the caller's to close.
+// New returns a client of the servers at conns, which must not be empty. The caller remains responsible for closing the
+// connections.
 func New(conns []grpc.ClientConnInterface, o Options) (*Client, error) {
 	if len(conns) == 0 {
 		return nil, errors.New("blob client needs at least one connection")
@@ -67,8 +68,7 @@ func pause(ctx context.Context, n int) error {
 	return nil
 }
 
-// retry calls do until it succeeds, fails for good, or attempts are used up;
-// each repeat goes to the next server.
+// retry calls do until it succeeds, fails permanently, or has used up its attempts. Each retry goes to the next server.
 func (c *Client) retry(ctx context.Context, do func(grpc.ClientConnInterface) error) error {
 	for n, waited := 1, 0; ; n++ {
 		at := c.at.Load()
@@ -80,7 +80,7 @@ func (c *Client) retry(ctx context.Context, do func(grpc.ClientConnInterface) er
 				c.options.Outage(err)
 			}
 			repeat, n = waited, 0 // an outage uses up no attempts
-		case err == nil || ctx.Err() != nil || !unavailable(err):
+		case err == nil || ctx.Err() != nil || !isRetryable(err):
 			return translate(err)
 		case n == c.options.Attempts && cas.StoreFailed(err):
 			return err
@@ -94,13 +94,14 @@ func (c *Client) retry(ctx context.Context, do func(grpc.ClientConnInterface) er
 	}
 }
 
-// unavailable says whether another attempt may succeed. A server's Internal or
-// a digest mismatch will not go away by repetition.
-func unavailable(err error) bool {
+// isRetryable reports whether another attempt may succeed after err. An Internal status or a digest mismatch is
+// permanent.
+func isRetryable(err error) bool {
 	return status.Code(err) == codes.Unavailable
 }
 
-// translate gives a server's status its meaning here.
+// translate converts a server's gRPC status to the matching error of package cas or context. Other errors are returned
+// unchanged.
 func translate(err error) error {
 	if cas.StoreFailed(err) {
 		return err
@@ -174,8 +175,8 @@ func (c *Client) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) 
 	return r, nil
 }
 
-// Put implements cas.Store. A large blob is sent once only, unless r can seek:
-// then an interrupted upload continues.
+// Put implements cas.Store. An interrupted upload of a large blob resumes only if r is an io.Seeker. Otherwise Put
+// fails.
 func (c *Client) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	if err := d.Validate(); err != nil {
 		return err
@@ -201,7 +202,7 @@ func (c *Client) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	}})
 }
 
-// readAll fills b, of d.Size bytes, from r and verifies it, its end included.
+// readAll reads the blob d from r into b, which has d.Size bytes. It verifies the content, and that r has no more data.
 func readAll(d cas.Digest, r io.Reader, b []byte) error {
 	v := cas.Verify(d, r)
 	if len(b) == 0 {

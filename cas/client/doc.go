@@ -1,6 +1,4 @@
-// Package client owns the calling side of REAPI v2's ContentAddressableStorage
-// and ByteStream. It never hands out a byte sequence as a blob without verifying
-// digest and size, whatever the server said of it, and never retries forever.
-// Small blobs travel in batches, large ones in streams that continue where a
-// lost connection left them.
+// Package client is the client of REAPI v2's ContentAddressableStorage and ByteStream services. It verifies the digest
+// and size of every blob that it returns, and never retries forever. Small blobs are transferred in batches. Large
+// blobs are streamed, and a stream resumes after a lost connection.
 package client

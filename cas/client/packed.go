@@ -11,17 +11,17 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// offer is what a server said of compression, and when.
-type offer struct {
+// zstdSupport records whether a server supports zstd, and when it was asked.
+type zstdSupport struct {
 	zstd  bool
 	asked time.Time
 }
 
-// takesZstd says whether the server at conn takes and sends blobs in zstd. One that does not
-// say so, as older ones, gets them as they are. The error says that no server answers.
-func (c *Client) takesZstd(ctx context.Context, conn grpc.ClientConnInterface) (bool, error) {
-	if known, ok := c.offers.Load(conn); ok && time.Since(known.(offer).asked) < offerMaxAge {
-		return known.(offer).zstd, nil
+// supportsZstd reports whether the server at conn accepts and sends blobs compressed with zstd. A server that does not
+// announce zstd, such as an older one, gets uncompressed blobs. An error means that the server does not answer.
+func (c *Client) supportsZstd(ctx context.Context, conn grpc.ClientConnInterface) (bool, error) {
+	if known, ok := c.offers.Load(conn); ok && time.Since(known.(zstdSupport).asked) < offerMaxAge {
+		return known.(zstdSupport).zstd, nil
 	}
 	a, err := repb.NewCapabilitiesClient(conn).GetCapabilities(ctx, &repb.GetCapabilitiesRequest{InstanceName: c.options.Instance})
 	switch status.Code(err) {
@@ -32,7 +32,7 @@ func (c *Client) takesZstd(ctx context.Context, conn grpc.ClientConnInterface) (
 		return false, nil // the transfer itself shows what is wrong
 	}
 	zstd := slices.Contains(a.GetCacheCapabilities().GetSupportedCompressors(), repb.Compressor_ZSTD)
-	c.offers.Store(conn, offer{zstd, time.Now()})
+	c.offers.Store(conn, zstdSupport{zstd, time.Now()})
 	return zstd, nil
 }
 
@@ -41,7 +41,7 @@ func (c *Client) takesZstd(ctx context.Context, conn grpc.ClientConnInterface) (
 func (c *Client) refusedZstd(conn grpc.ClientConnInterface, err error) bool {
 	switch status.Code(err) {
 	case codes.InvalidArgument, codes.Unimplemented:
-		c.offers.Store(conn, offer{false, time.Now()})
+		c.offers.Store(conn, zstdSupport{false, time.Now()})
 		return true
 	case codes.FailedPrecondition:
 		return true

@@ -27,19 +27,19 @@ func deliver(p cas.Content, sink func(cas.Digest, io.Reader) error) error {
 	return sink(p.Digest, bytes.NewReader(p.Data))
 }
 
-// download reads a blob from a stream, and from another when that breaks off.
+// download reads a blob from a ByteStream. If the stream breaks, it continues on a new stream.
 type download struct {
 	client  *Client
 	ctx     context.Context // of the whole read: a reader's calls carry none
 	cancel  context.CancelFunc
 	digest  cas.Digest
-	from    *messages     // nil if no stream is open
-	decoder io.ReadCloser // of from, if that is in zstd
-	offset  int64         // bytes read, of the blob's own
+	from    *messageReader // nil if no stream is open
+	decoder io.ReadCloser  // of from, if that is in zstd
+	offset  int64          // bytes read, of the blob's own
 }
 
-// openStream opens a verifying reader of d. It waits for the first bytes, so
-// that a blob which is not there is an error of opening.
+// openStream opens a reader that verifies the blob d. It waits for the first bytes, so that a missing blob is reported
+// here and not by Read.
 func (c *Client) openStream(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &download{client: c, ctx: ctx, cancel: cancel, digest: d}
@@ -86,7 +86,7 @@ func (s *download) Read(p []byte) (n int, err error) {
 func (s *download) resume(conn grpc.ClientConnInterface, p []byte) (_ int, err error) {
 	zstd := s.digest.Size >= zstdBytes
 	if zstd { // a small blob does not wait for the question
-		if zstd, err = s.client.takesZstd(s.ctx, conn); err != nil {
+		if zstd, err = s.client.supportsZstd(s.ctx, conn); err != nil {
 			return 0, err
 		}
 	}
@@ -114,7 +114,7 @@ func (s *download) open(conn grpc.ClientConnInterface, zstd bool) error {
 	if err != nil {
 		return err
 	}
-	s.from = &messages{stream: stream}
+	s.from = &messageReader{stream: stream}
 	if zstd {
 		if s.decoder, err = transit.Unpack(s.from); err != nil {
 			return fmt.Errorf("unpacking a blob: %w", err)
@@ -123,7 +123,8 @@ func (s *download) open(conn grpc.ClientConnInterface, zstd bool) error {
 	return nil
 }
 
-// receive reads some of the blob's own bytes. Without any, it returns io.EOF at the end of the stream, or the stream's own error.
+// receive reads uncompressed bytes of the blob from the current stream. If there are none, it returns io.EOF at the end
+// of the stream, or else the stream's error.
 func (s *download) receive(p []byte) (int, error) {
 	if s.decoder == nil {
 		return s.from.Read(p)
@@ -148,8 +149,8 @@ func (s *download) closeDecoder() {
 	}
 }
 
-// messages reads the data that one stream brings, in zstd or not.
-type messages struct {
+// messageReader reads the data in the messages of one download stream, without decompressing it.
+type messageReader struct {
 	stream bspb.ByteStream_ReadClient
 	parts  flow.Receiver
 	data   []byte // received and not yet read
@@ -157,7 +158,7 @@ type messages struct {
 }
 
 // Read implements io.Reader. An empty message is no progress, so it is skipped.
-func (m *messages) Read(p []byte) (int, error) {
+func (m *messageReader) Read(p []byte) (int, error) {
 	for len(m.data) == 0 {
 		if m.data, m.err = m.parts.Read(m.stream); m.err != nil {
 			return 0, m.err
@@ -168,8 +169,8 @@ func (m *messages) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// sendStream uploads one blob by stream. After a broken connection it asks how
-// far it came and continues there.
+// sendStream uploads one blob through ByteStream. After a broken connection it asks the server how many bytes arrived,
+// and resumes at that offset.
 func (c *Client) sendStream(ctx context.Context, b cas.Blob) error {
 	as := cas.Resource{Instance: c.options.Instance, Upload: rand.Text(), Digest: b.Digest}
 	repeat := false
@@ -191,7 +192,7 @@ func (c *Client) sendStream(ctx context.Context, b cas.Blob) error {
 			}
 		}
 		repeat = true
-		zstd, err := c.takesZstd(ctx, conn)
+		zstd, err := c.supportsZstd(ctx, conn)
 		if err != nil {
 			return err
 		}

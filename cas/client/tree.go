@@ -16,7 +16,8 @@ import (
 	"gavel/internal/store/held"
 )
 
-// Tree returns a fetcher for one walk over the directories under root. Its first Fetch brings all of them in one call.
+// Tree returns a fetcher for one walk over the directories under root. Its first Fetch downloads all these directories
+// in one call.
 func (c *Client) Tree(root cas.Digest) cas.Fetcher {
 	return &wholeTree{client: c, root: root, got: held.New()}
 }
@@ -43,7 +44,7 @@ func (t *wholeTree) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Di
 	return t.got.Before(t.client).Fetch(ctx, ds, sink)
 }
 
-// receive keeps the directories that a server sends, up to treeBytes.
+// receive calls GetTree and stores the returned directories in memory, up to treeBytes.
 func (t *wholeTree) receive(ctx context.Context, conn grpc.ClientConnInterface) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

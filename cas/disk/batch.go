@@ -36,7 +36,7 @@ func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	return errs
 }
 
-// selection is some blobs of a batch, with their indexes there.
+// selection is a subset of a batch's blobs, with their indexes in the batch.
 type selection struct {
 	indexes []int
 	blobs   []cas.Content
@@ -46,7 +46,8 @@ func (s *selection) add(i int, b cas.Content) {
 	s.indexes, s.blobs = append(s.indexes, i), append(s.blobs, b)
 }
 
-// putSmall stores small blobs that are verified. Only Options.Packs may leave them for files.
+// putSmall stores small blobs that the caller has verified. If taken is false, the caller must store them as files.
+// That happens only with Options.Packs, or for an empty list.
 func (s *Store) putSmall(ctx context.Context, blobs []cas.Content) (taken bool, err error) {
 	if len(blobs) == 0 || s.options.Packs != nil && len(blobs) < packedFrom {
 		return false, nil
@@ -63,7 +64,7 @@ func (s *Store) putSmall(ctx context.Context, blobs []cas.Content) (taken bool, 
 	return s.addSmall(ctx, blobs)
 }
 
-// addSmall writes small blobs. Copies take the last use of their source.
+// addSmall writes small blobs. A blob that is copied for maintenance keeps the last-use time that it had at its source.
 func (s *Store) addSmall(ctx context.Context, blobs []cas.Content) (taken bool, err error) {
 	times, routine := lastuse.From(ctx)
 	if !routine || s.rows == nil {
@@ -87,7 +88,7 @@ func check(b cas.Content) error {
 	return nil
 }
 
-// ReadMany implements bulk.Reader for the blobs of the engine.
+// ReadMany implements bulk.Reader for the small blobs that are stored in the database engine.
 func (s *Store) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
 	if s.rows == nil || lastuse.IsRoutine(ctx) {
 		return nil

@@ -11,8 +11,8 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksums are the CRC-32C of large blobs whose SHA-256 this process has verified. Every worker reads the
-// same compiler, and a checksum finds a damaged file in a tenth of the time.
+// checksums caches the CRC-32C of large blobs whose SHA-256 this process has verified. Large blobs such as compilers
+// are read often, and the CRC detects a damaged file in a tenth of the time.
 type checksums struct{ *lru.Cache[cas.Digest, uint32] }
 
 func newChecksums() checksums {
@@ -20,17 +20,18 @@ func newChecksums() checksums {
 	return checksums{c}
 }
 
-// verify is cas.Verify, by the blob's checksum if that is known.
+// verify is like cas.Verify, but checks only the CRC-32C if the blob's checksum is cached.
 func (c checksums) verify(d cas.Digest, from io.Reader) io.Reader {
 	want, known := c.Get(d)
 	if !known {
 		from = cas.Verify(d, from)
 	}
-	return &summing{checksums: c, digest: d, from: from, left: d.Size, want: want, known: known}
+	return &checksumReader{checksums: c, digest: d, from: from, left: d.Size, want: want, known: known}
 }
 
-// summing computes the checksum of what it reads. It compares one that is known, and otherwise notes it.
-type summing struct {
+// checksumReader computes the CRC-32C of a blob while it is read. It compares the result with the cached checksum, or caches
+// the result if there is none.
+type checksumReader struct {
 	checksums checksums
 	digest    cas.Digest
 	from      io.Reader
@@ -40,7 +41,7 @@ type summing struct {
 	end       error // result of all later Reads
 }
 
-func (s *summing) Read(p []byte) (int, error) {
+func (s *checksumReader) Read(p []byte) (int, error) {
 	if s.end != nil {
 		return 0, s.end
 	}

@@ -31,9 +31,9 @@ func (s *Store) Collect(ctx context.Context, unwanted func(hash string, info fs.
 	return blobs, bytes, err
 }
 
-// eachOwn is Each without Options.Packs. It fails if the store's directory is gone.
+// eachOwn is like Each, but skips the blobs in Options.Packs. It fails if the store's directory is gone.
 func (s *Store) eachOwn(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error {
-	if err := s.present(); err != nil {
+	if err := s.checkDirExists(); err != nil {
 		return err
 	}
 	if s.rows == nil {
@@ -42,7 +42,7 @@ func (s *Store) eachOwn(ctx context.Context, visit func(d cas.Digest, used time.
 	return s.Each(ctx, visit)
 }
 
-// remove removes a blob, whenever it was used.
+// remove removes a blob, regardless of when it was last used.
 func (s *Store) remove(d cas.Digest) error {
 	if !s.isRow(d) {
 		return ignoreAbsent(os.Remove(s.path(d)))
@@ -51,7 +51,7 @@ func (s *Store) remove(d cas.Digest) error {
 	return err
 }
 
-// blobInfo describes a blob as a file that was modified at its last use.
+// blobInfo describes a blob as a file whose modification time is the blob's last use.
 type blobInfo struct {
 	digest cas.Digest
 	used   time.Time

@@ -10,13 +10,13 @@ import (
 	"gavel/cas/sparse"
 )
 
-// filesystem has the steps with which blobs are stored. Tests make each step fail.
+// filesystem abstracts the file operations that store a blob, so that tests can make each one fail.
 type filesystem interface {
 	Create(path string) (file, error)
 	Link(from, to string) error
 	Rename(from, to string) error
 	Remove(path string) error
-	// SyncDir syncs a file as well.
+	// SyncDir fsyncs a directory. It also works for a file.
 	SyncDir(path string) error
 }
 
@@ -45,7 +45,7 @@ func (osFiles) Remove(path string) error { return os.Remove(path) }
 
 func (osFiles) SyncDir(path string) error { return SyncDir(path) }
 
-// SyncDir puts the names in a directory on the disk, so that they outlast a crash.
+// SyncDir fsyncs a directory, so that its entries survive a crash.
 func SyncDir(path string) error { return small.SyncDir(path) }
 
 // osFile writes long runs of zeros as holes, which take no space on the disk.

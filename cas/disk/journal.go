@@ -12,8 +12,8 @@ import (
 	"gavel/internal/store/oldstore/oldjournal"
 )
 
-// Journal makes small files below one directory, its root, outlast a power cut. It syncs each file, and restores
-// those that a release has left in its write-ahead files. Gavel itself uses OpenIn instead.
+// Journal makes small files below a root directory survive a power cut, by syncing each file. It also restores files
+// from the write-ahead files that an earlier release left. Gavel itself uses OpenIn instead.
 type Journal struct {
 	root string
 	log  *slog.Logger
@@ -63,8 +63,8 @@ func (j *Journal) Write(files []File, place func() error) error {
 	return err
 }
 
-// Restore puts back what a power cut has taken from processes that have died. What cannot be written, as on a
-// full disk, is logged, and tried again by the next call.
+// Restore rewrites the files that dead processes recorded in their write-ahead files, because a power cut may have lost
+// them. A failure, such as a full disk, is logged, and the next call tries again.
 func (j *Journal) Restore() {
 	err := oldjournal.Replay(j.root, func(r oldjournal.Record) error {
 		path := filepath.Join(j.root, r.Path)

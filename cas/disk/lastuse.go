@@ -12,7 +12,8 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// useEvery is how old a recorded use may become. Zero records none.
+// useEvery returns the minimum time between two updates of a blob's last-use time. Zero means that uses are not
+// recorded.
 func (o Options) useEvery() time.Duration {
 	if o.Cache {
 		return useGranularity
@@ -20,7 +21,7 @@ func (o Options) useEvery() time.Duration {
 	return o.RecordUse
 }
 
-// SetRecordUse changes Options.RecordUse, but not that of Options.Packs.
+// SetRecordUse changes the store's Options.RecordUse. The store in Options.Packs keeps its own setting.
 func (s *Store) SetRecordUse(every time.Duration) {
 	s.useEvery.Store(int64(every))
 	if s.rows != nil {
@@ -28,7 +29,7 @@ func (s *Store) SetRecordUse(every time.Duration) {
 	}
 }
 
-// useFile reports whether a blob is a file, and records a use of it as recordUse does.
+// useFile reports whether a blob is stored as a file, and updates its last-use time with recordUse.
 func (s *Store) useFile(d cas.Digest, at time.Time) (there bool, err error) {
 	about, err := small.Stat(s.path(d))
 	if err == nil && about.Size == d.Size {
@@ -37,14 +38,14 @@ func (s *Store) useFile(d cas.Digest, at time.Time) (there bool, err error) {
 	return false, ignoreAbsent(err)
 }
 
-// recordUse records a use of a blob at a time, unless the last one is later or nearly as late. The record is the
-// file's modification time, which has no other purpose. It reports whether the blob still exists, because a sweep
-// may have removed it since last was read.
+// recordUse sets a blob's last-use time to `at`, unless the recorded time `last` is later or only slightly earlier. The
+// time is stored as the file's modification time. recordUse reports whether the blob still exists, because a sweep may
+// have removed it since `last` was read.
 func (s *Store) recordUse(d cas.Digest, last, at time.Time) (there bool) {
 	if every := time.Duration(s.useEvery.Load()); every == 0 || at.Sub(last) < every {
 		return true
 	}
-	if err := advance(s.path(d), at); errors.Is(err, fs.ErrNotExist) {
+	if err := advanceModTime(s.path(d), at); errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
 	// Any other failure only makes the recorded time inexact. A sweep may have moved the file away
@@ -53,9 +54,9 @@ func (s *Store) recordUse(d cas.Digest, last, at time.Time) (there bool) {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// advance sets a file's time, unless the file has a later one. It locks the file, because the stores of other processes
-// may have links to it.
-func advance(path string, to time.Time) error {
+// advanceModTime sets a file's modification time, unless the file has a later one. It locks the file, because the stores of
+// other processes may have hard links to it.
+func advanceModTime(path string, to time.Time) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -75,7 +76,8 @@ func advance(path string, to time.Time) error {
 	return nil
 }
 
-// SetBack records the present as a blob's last use, even if a later one is recorded. It is for uses that a wrong clock has written.
+// SetBack sets a blob's last-use time to now, even if a later time is recorded. It corrects times that were written by
+// a wrong clock.
 func (s *Store) SetBack(d cas.Digest) error {
 	if s.isRow(d) {
 		return s.rows.SetBack(d)

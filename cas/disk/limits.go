@@ -11,13 +11,14 @@ const (
 	// writebackBytes is how much is written before the kernel is asked to start writing it to the
 	// disk, so that the final fsync is short.
 	writebackBytes = 512 << 10
-	// packedFrom is how many small blobs a batch needs to go to Options.Packs.
+	// packedFrom is the minimum number of small blobs for which a batch is stored in Options.Packs.
 	packedFrom = 32
 	// maxChecksums limits the checksums of large blobs that a store remembers, with some 200 bytes each.
 	maxChecksums = 1 << 15
-	// useGranularity is how old a cached blob's recorded use may become. Recording every read
-	// would cost more than an inexact order of eviction.
+	// useGranularity is the minimum time between two updates of a cached blob's last-use time. Recording every read would
+	// cost more than an inexact eviction order does.
 	useGranularity = time.Minute
-	// useLockPatience is how long a use waits for another process that records a use of the same file.
+	// useLockPatience is how long an update of a file's last-use time waits for the lock that another process holds on the
+	// file.
 	useLockPatience = time.Second
 )

@@ -10,9 +10,10 @@ import (
 	"gavel/cas"
 )
 
-// LinkFrom stores a blob that is a file of the store in dir as a hard link, so that the disk has it once. Both stores
-// then share its last use. Where no link can be made, it copies the file. It returns false if the blob is small,
-// or if that store does not have it. It checks the size of a link; the first read checks its content.
+// LinkFrom stores a blob as a hard link to its file in the store in dir, so that the disk holds only one copy. Both
+// stores then share the blob's last-use time. If no link can be made, LinkFrom copies the file. It returns false if the
+// blob is small, or if the other store does not have it. Only the size of a linked file is checked here; the first read
+// checks its content.
 func (s *Store) LinkFrom(ctx context.Context, dir string, d cas.Digest) (bool, error) {
 	if err := d.Validate(); err != nil || s.isRow(d) {
 		return false, err
@@ -33,13 +34,13 @@ func (s *Store) LinkFrom(ctx context.Context, dir string, d cas.Digest) (bool, e
 	if copied {
 		err = s.copy(ctx, from, d)
 	}
-	if errors.Is(err, fs.ErrNotExist) && s.present() == nil || errors.Is(err, cas.ErrDigestMismatch) {
+	if errors.Is(err, fs.ErrNotExist) && s.checkDirExists() == nil || errors.Is(err, cas.ErrDigestMismatch) {
 		return false, nil
 	}
 	if err == nil && copied {
 		err = ignoreAbsent(os.Chtimes(s.path(d), used, used))
 	} else if err == nil && used.After(theirs.ModTime()) {
-		err = ignoreAbsent(advance(s.path(d), used))
+		err = ignoreAbsent(advanceModTime(s.path(d), used))
 	}
 	return err == nil, err
 }
@@ -60,7 +61,7 @@ func (s *Store) link(ctx context.Context, from string, d cas.Digest) error {
 	defer s.files.Remove(temp)
 	// The file system may keep the number of links with the file, and not with the directory.
 	if err = s.files.SyncDir(temp); err == nil {
-		err = s.place(temp, d)
+		err = s.renameIntoPlace(temp, d)
 	}
 	if err != nil {
 		return fmt.Errorf("storing blob %s: %w", d, err)

@@ -38,15 +38,15 @@ func (s *Store) eachFile(ctx context.Context, visit func(d cas.Digest, used time
 	})
 }
 
-// UsedAt reports whether the store has a blob, and records a use at a time unless one is recorded
-// that is later or nearly as late. It fails if the store's directory is gone.
+// UsedAt reports whether the store has a blob, and sets the blob's last-use time to `at`. A recorded time that is later
+// or only slightly earlier stays. UsedAt fails if the store's directory is gone.
 func (s *Store) UsedAt(d cas.Digest, at time.Time) (bool, error) {
 	if rest, err := s.notSmall([]cas.Digest{d}, at); err != nil || len(rest) == 0 {
 		return err == nil, err
 	}
 	there, err := s.useFile(d, at)
 	if err == nil && !there {
-		err = s.present()
+		err = s.checkDirExists()
 	}
 	if err != nil {
 		return false, fmt.Errorf("looking for blob %s: %w", d, err)

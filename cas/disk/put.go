@@ -21,8 +21,8 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	return s.PutNoting(ctx, d, r, nil)
 }
 
-// PutNoting implements cas.Noter. note runs before a row is written, so that what it leaves in the engine shares
-// the sync, or while a file goes to the disk.
+// PutNoting implements cas.Noter. For a small blob, note runs before the row is written, so that note's own writes to
+// the engine share one sync with it. For a file, note runs while the file is flushed to the disk.
 func (s *Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
 	if err := errors.Join(ctx.Err(), d.Validate()); err != nil {
 		return err
@@ -59,7 +59,7 @@ func (s *Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note f
 	return s.commit(ctx, d, func(f file) error { return s.receive(ctx, d, r, f, first, second) }, note)
 }
 
-// admit asks the store's gate, if it has one.
+// admit asks Options.Gate, if there is one, whether the blobs may be written.
 func (s *Store) admit(ctx context.Context, ds ...cas.Digest) (done func(), err error) {
 	if s.options.Gate == nil {
 		return func() {}, nil
@@ -89,7 +89,8 @@ func (s *Store) putContent(ctx context.Context, b cas.Content, note func() error
 	}, note)
 }
 
-// commitSmall is commit for a blob that is verified.
+// commitSmall stores a small blob that the caller has verified, as a row or as a file. It also calls note, unless note
+// is nil.
 func (s *Store) commitSmall(ctx context.Context, b cas.Content, note func() error) error {
 	if !s.isRow(b.Digest) {
 		return s.commit(ctx, b.Digest, func(f file) error { _, err := f.Write(b.Data); return err }, note)
@@ -143,7 +144,7 @@ func (s *Store) commit(ctx context.Context, d cas.Digest, fill func(file) error,
 		err = os.Chtimes(temp, used, used)
 	}
 	if err == nil {
-		err = s.place(temp, d)
+		err = s.renameIntoPlace(temp, d)
 	}
 	if err != nil {
 		// If this fails too, the next process removes the file.
@@ -153,8 +154,8 @@ func (s *Store) commit(ctx context.Context, d cas.Digest, fill func(file) error,
 	return nil
 }
 
-// place renames a complete file to the path of its blob.
-func (s *Store) place(temp string, d cas.Digest) error {
+// renameIntoPlace renames a complete temporary file to its blob's path, and syncs the directory.
+func (s *Store) renameIntoPlace(temp string, d cas.Digest) error {
 	if made := &s.made[d.Sum()[0]]; s.rows != nil && !made.Load() {
 		dir := filepath.Dir(s.path(d))
 		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -172,7 +173,8 @@ func (s *Store) place(temp string, d cas.Digest) error {
 	return s.syncName(d)
 }
 
-// syncName makes a blob's file durable. A crash before leaves the old or the new directory, and both are valid.
+// syncName fsyncs the directory that contains a blob's file, unless the store is a cache. A crash before the sync
+// leaves the old or the new directory, and both are valid.
 func (s *Store) syncName(d cas.Digest) error {
 	if s.options.Cache {
 		return nil

@@ -29,8 +29,8 @@ func (r *reader) Read(p []byte) (int, error) {
 
 func (r *reader) Close() error { return r.file.Close() }
 
-// whole reads and verifies a small blob completely before its first byte is returned.
-func (r *reader) whole() (io.ReadCloser, error) {
+// readWhole reads and verifies a small blob completely, and returns a reader of the bytes in memory.
+func (r *reader) readWhole() (io.ReadCloser, error) {
 	defer r.Close()
 	b := make([]byte, r.digest.Size)
 	if _, err := io.ReadFull(r, b); err != nil {

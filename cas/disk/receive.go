@@ -70,16 +70,16 @@ func (s *Store) largeBlobWriter(f file) io.Writer {
 	if s.options.Cache { // it is never synced
 		return f
 	}
-	return &ahead{file: f}
+	return &writebackWriter{file: f}
 }
 
-// ahead has the disk begin with what was written, so that the final sync is short.
-type ahead struct {
+// writebackWriter writes to a file and asks the kernel to start writeback early, so that the final sync is short.
+type writebackWriter struct {
 	file    file
 	pending int // bytes written since the disk was last told
 }
 
-func (a *ahead) Write(p []byte) (written int, err error) {
+func (a *writebackWriter) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
 		if a.pending == writebackBytes {
 			a.file.StartWriteback()

@@ -15,9 +15,9 @@ import (
 // scrubPartBytes is how much of a large blob Scrub reads between two pauses.
 const scrubPartBytes = 1 << 20
 
-// Scrub reads every blob without recording a use. It sets damaged ones aside and names them to damaged.
-// pace is told how much was read, and returns false when ctx has ended. Scrub goes on after a blob that it
-// cannot read, and returns the first such error.
+// Scrub reads every blob to find damage, without recording a use. It removes each damaged blob from the store and
+// passes its digest to damaged. It calls pace with the number of bytes read; pace returns false when ctx has ended.
+// Scrub continues after a blob that it cannot read, and returns the first such error.
 func (s *Store) Scrub(ctx context.Context, pace func(bytes int64) bool, damaged func(cas.Digest)) (first error) {
 	report := func(d cas.Digest, err error) error {
 		if errors.Is(err, cas.ErrNotFound) {
@@ -39,7 +39,8 @@ func (s *Store) Scrub(ctx context.Context, pace func(bytes int64) bool, damaged 
 	return cmp.Or(err, rowsErr, first)
 }
 
-// scrubFile returns an error that wraps cas.ErrNotFound if it has set the blob aside.
+// scrubFile verifies the file of one blob. If the blob was damaged and has been moved away, the error wraps
+// cas.ErrNotFound.
 func (s *Store) scrubFile(d cas.Digest, pace func(int64) bool) error {
 	f, err := os.Open(s.path(d))
 	if err != nil {

@@ -9,10 +9,9 @@ import (
 // topDirectory is FS_TOPDIR_FL, the attribute T of chattr(1).
 const topDirectory = 0x20000
 
-// Spread tells the file system that the directories which will be made in dir have nothing to do with
-// each other. ext4 then puts their files into different parts of the disk. Without its own journal, ext4
-// looks at every file that was deleted lately in that part before it creates one. It is only a hint,
-// so errors do not matter.
+// Spread hints to the file system that the future subdirectories of dir are unrelated. ext4 then allocates their files
+// in different parts of the disk. This speeds up ext4 without a journal, which checks every recently deleted file in a
+// part before it creates a file there. Errors are ignored, because this is only a hint.
 func Spread(dir string) {
 	d, err := os.Open(dir)
 	if err != nil {

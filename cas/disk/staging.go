@@ -20,7 +20,7 @@ type staging struct {
 	next atomic.Uint64
 }
 
-// ownStaging empties the directory of a store that only this process uses. That needs no room on the disk.
+// ownStaging empties and returns the staging directory of a store that only this process uses. It works on a full disk.
 func ownStaging(dir string) (*staging, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -41,7 +41,7 @@ func openStaging(parent string) (*staging, error) {
 		return nil, err
 	}
 	defer turn.Close()
-	if err := sweep(parent); err != nil {
+	if err := removeAbandoned(parent); err != nil {
 		return nil, err
 	}
 	dir, err := os.MkdirTemp(parent, "process-")
@@ -55,8 +55,8 @@ func openStaging(parent string) (*staging, error) {
 	return &staging{dir: dir, lock: lock}, nil
 }
 
-// sweep removes the directories that no process has locked.
-func sweep(parent string) error {
+// removeAbandoned removes the staging directories that no process has locked.
+func removeAbandoned(parent string) error {
 	dirs, err := filepath.Glob(filepath.Join(parent, "process-*"))
 	if err != nil {
 		return err

@@ -26,21 +26,21 @@ type Options struct {
 	// because verification finds blobs that a power cut has damaged, and uses are recorded for
 	// Trim.
 	Cache bool
-	// RecordUse makes the store record uses for Sweep, for each blob at most once in this time. A
-	// use is that Missing finds the blob, or that it is opened. Zero records none.
+	// RecordUse is the minimum time between two updates of a blob's last-use time, which Sweep needs. A blob is used when
+	// Missing finds it or when it is opened. Zero means that uses are not recorded.
 	RecordUse time.Duration
-	// Gate, if set, is asked before blobs are written.
+	// Gate, if set, must admit blobs before they are written.
 	Gate Gate
 	// Journal has no effect: a store without an engine syncs each file.
 	Journal *Journal
-	// Packs, if set, takes the small blobs of large batches in a store without an engine. Its RecordUse must
-	// be the same. Trim, Collect, Scrub and SizeOf do not look at it.
+	// Packs, if set, stores the small blobs of large batches, in a store without an engine. Its RecordUse must equal this
+	// store's. Trim, Collect, Scrub and SizeOf ignore the blobs in it.
 	Packs *pack.Store
 }
 
 // Gate decides whether a store has room for blobs.
 type Gate interface {
-	// Admit may wait. The blobs are written unless it fails, and done is called afterwards.
+	// Admit returns an error if the blobs must not be written. It may block. After writing the blobs, the store calls done.
 	Admit(ctx context.Context, blobs []cas.Digest) (done func(), err error)
 }
 
@@ -64,7 +64,7 @@ type Store struct {
 	checksums checksums
 }
 
-// smallBlobs keeps blobs without a file for each. See smallblobs.Store.
+// smallBlobs stores small blobs without creating a file for each. See smallblobs.Store.
 type smallBlobs interface {
 	Add([]cas.Content) (taken bool, err error)
 	Has(cas.Digest) bool
@@ -111,8 +111,8 @@ func open(dir string, o Options, rows *smallblobs.Store, files filesystem) (_ *S
 	return s, nil
 }
 
-// makeDirs creates the directories and syncs them before the first blob, because a blob is only as
-// durable as its path. A store with an engine makes those of blobs/ when it needs them.
+// makeDirs creates and syncs the store's directories before the first blob is written, because a blob is only as
+// durable as its path. A store with an engine creates the subdirectories of blobs/ on demand.
 func (s *Store) makeDirs() error {
 	dirs := []string{"blobs", "damaged", sweptName}
 	for i := 0; i < 256 && s.rows == nil; i++ {
@@ -131,8 +131,8 @@ func (s *Store) makeDirs() error {
 	return errors.Join(SyncDir(filepath.Join(s.dir, "blobs")), SyncDir(s.dir), SyncDir(parent))
 }
 
-// present fails if the store's directory is gone.
-func (s *Store) present() error {
+// checkDirExists returns an error if the store's directory is gone.
+func (s *Store) checkDirExists() error {
 	_, err := os.Lstat(s.dir + "/blobs")
 	return err
 }
@@ -157,7 +157,8 @@ func (s *Store) Has(d cas.Digest) bool {
 	return s.small != nil && s.small.Has(d)
 }
 
-// notSmall returns the digests that are not among the small blobs, and records a use of the others.
+// notSmall returns the digests in ds that the store of small blobs does not have. It records a use of the blobs that it
+// finds there.
 func (s *Store) notSmall(ds []cas.Digest, used time.Time) ([]cas.Digest, error) {
 	if s.small == nil {
 		return ds, nil
@@ -235,5 +236,5 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 		return r, nil
 	}
 	r.verified = cas.Verify(d, f)
-	return r.whole()
+	return r.readWhole()
 }

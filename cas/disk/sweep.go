@@ -23,13 +23,13 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	if s.options.RecordUse == 0 {
 		return 0, 0, errors.New("sweeping blob store: the store does not track blob use, so it cannot find unused blobs")
 	}
-	if err = s.present(); err == nil {
+	if err = s.checkDirExists(); err == nil {
 		err = s.eachFile(ctx, func(d cas.Digest, used time.Time) error {
 			if keep(d.Hash) {
 				s.recordUse(d, used, time.Now())
 				return nil
 			}
-			gone, err := s.sweep(d, before)
+			gone, err := s.sweepFile(d, before)
 			if gone {
 				blobs, bytes = blobs+1, bytes+d.Size
 			}
@@ -48,8 +48,9 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	return blobs, bytes, err
 }
 
-// Evict removes those of the blobs that have no recorded use since before, as safely as Sweep, and returns them.
-// Files go first, which needs no room on the disk. The room of small blobs is free after the engine's Reclaim.
+// Evict removes the blobs in ds that were not used since `before`, and returns them. Like Sweep, it does not lose a
+// blob that is used concurrently. Files are removed first, which works on a full disk. The space of small blobs is
+// freed only by the engine's Reclaim.
 func (s *Store) Evict(ctx context.Context, ds []cas.Digest, before time.Time) (gone []cas.Digest, err error) {
 	var rows []cas.Digest
 	for _, d := range cas.Unique(ds) {
@@ -57,7 +58,7 @@ func (s *Store) Evict(ctx context.Context, ds []cas.Digest, before time.Time) (g
 		if err = errors.Join(ctx.Err(), d.Validate()); err == nil && s.isRow(d) {
 			rows = append(rows, d)
 		} else if err == nil {
-			removed, err = s.sweep(d, before)
+			removed, err = s.sweepFile(d, before)
 		}
 		if err != nil {
 			return gone, fmt.Errorf("evicting blobs: %w", err)
@@ -74,8 +75,8 @@ func (s *Store) Evict(ctx context.Context, ds []cas.Digest, before time.Time) (g
 	return append(gone, rows...), err
 }
 
-// EvictLinks is Evict for the files of another store, in dir, whose process may be running. The room of a file that
-// stores share by LinkFrom is free only when all have removed it.
+// EvictLinks is like Evict, for the files of another store in dir, whose process may be running. It is needed because a
+// file that stores share through LinkFrom is freed only when every store has removed it.
 func EvictLinks(ctx context.Context, dir string, ds []cas.Digest, before time.Time) error {
 	_, err := (&Store{dir: dir}).Evict(ctx, ds, before)
 	return err
@@ -85,8 +86,8 @@ func EvictLinks(ctx context.Context, dir string, ds []cas.Digest, before time.Ti
 // moved back when the store is opened.
 const sweptName = "swept"
 
-// sweep removes the file of a blob, unless it was used since before.
-func (s *Store) sweep(d cas.Digest, before time.Time) (gone bool, err error) {
+// sweepFile removes a blob's file, unless the blob was used since `before`.
+func (s *Store) sweepFile(d cas.Digest, before time.Time) (gone bool, err error) {
 	path, away := s.path(d), filepath.Join(s.dir, sweptName, d.Hash)
 	if info, err := os.Lstat(path); err != nil || info.Size() != d.Size || !info.ModTime().Before(before) {
 		return false, ignoreAbsent(err)
@@ -114,7 +115,7 @@ func ignoreAbsent(err error) error {
 	return err
 }
 
-// putBack moves a blob back, unless it has been stored again in the meantime.
+// putBack moves a blob back from the swept directory, unless the blob has been stored again in the meantime.
 func putBack(away, path string) error {
 	if err := os.Link(away, path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return ignoreAbsent(err)

@@ -11,8 +11,8 @@ import (
 	"gavel/internal/store/du"
 )
 
-// Trim removes the least recently used blobs of a cache until the rest has at most maxBytes of disk. Blobs
-// that are open can still be read.
+// Trim removes the least recently used blobs of a cache until the remaining blobs take at most maxBytes of disk space.
+// Blobs that are open can still be read.
 func (s *Store) Trim(ctx context.Context, maxBytes int64) error {
 	if !s.options.Cache {
 		return errors.New("trimming blob store: the store is not a cache, so removed blobs would be lost")

@@ -23,7 +23,7 @@ import (
 const (
 	blockBits  = 12
 	blockBytes = 1 << blockBits
-	// An inode's number is its place in the image, counted in slots.
+	// slotBytes is the unit of inode numbers. An inode's number is its offset in the image, divided by slotBytes.
 	slotBytes   = 32
 	inodeBytes  = 64
 	nameBytes   = 12 // of an entry of a directory, without the name itself
@@ -32,15 +32,16 @@ const (
 	magic       = 0xE0F5E1E2
 	bufferBytes = 256 << 10
 
-	// An inode's format says that it has 64 bytes, and whether the content ends behind it.
+	// These are the values of an inode's format field. They mark the inode as 64 bytes long, and say whether the tail of
+	// the content follows it.
 	formatBlocks = 1
 	formatTail   = 1 | 2<<1
 )
 
-// Options are what all entries have in common.
+// Options are the settings that apply to all entries of an image.
 type Options struct {
 	UID, GID uint32
-	// Directories is how many there are, with the root.
+	// Directories is the number of directories in the image, including the root.
 	Directories int
 }
 
@@ -111,7 +112,7 @@ func (w *Writer) Leave(seconds int64) {
 	begin := w.at
 	for rest := d.entries; len(rest) > 0; {
 		w.align(blockBytes)
-		rest = w.list(rest)
+		rest = w.writeDirBlock(rest)
 	}
 	if w.err == nil {
 		w.inode(w.head[d.number*slotBytes:], formatBlocks, unix.S_IFDIR|0o755, begin, w.at-begin, seconds, d.links)
@@ -119,8 +120,8 @@ func (w *Writer) Leave(seconds int64) {
 	w.align(blockBytes) // the last name of a block ends at a zero
 }
 
-// list writes as many entries as fit into one block, and returns the others.
-func (w *Writer) list(entries []entry) []entry {
+// writeDirBlock writes as many directory entries as fit into one block, and returns the remaining entries.
+func (w *Writer) writeDirBlock(entries []entry) []entry {
 	n, bytes := 0, 0
 	for ; n < len(entries) && bytes+nameBytes+len(entries[n].name) <= blockBytes; n++ {
 		bytes += nameBytes + len(entries[n].name)
@@ -180,7 +181,7 @@ func (w *Writer) content(mode uint16, seconds, size int64, from io.Reader) uint6
 	return number
 }
 
-// inode encodes an inode whose whole blocks begin at a place of the image.
+// inode encodes an inode into b. begin is the offset in the image at which the inode's full blocks start.
 func (w *Writer) inode(b []byte, format, mode uint16, begin, size, seconds int64, links uint32) {
 	w.inodes++
 	binary.LittleEndian.PutUint16(b[0:], format)
@@ -235,7 +236,7 @@ func (w *Writer) write(b []byte) {
 	w.fail(err)
 }
 
-// copy writes the next n bytes of a content.
+// copy copies the next n bytes from `from` to the image.
 func (w *Writer) copy(from io.Reader, n int64) {
 	for n > 0 && w.err == nil {
 		if w.out.Available() == 0 {

@@ -5,7 +5,8 @@ import (
 	"sync"
 )
 
-// Buffers have a size of 2 to the power of smallest up to largest. Longer ones are not kept.
+// smallest and largest are the base-2 logarithms of the smallest and largest buffer size. Larger buffers are not
+// pooled.
 const smallest, largest = 8, 22
 
 var pool buffers

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/resolver"
 )
 
-// bufferBytes is the most that one system call writes or reads.
-// Windows are left to gRPC: with large ones, the sender on a slow link would hear nothing and give the connection up.
+// bufferBytes is the most that one system call writes or reads. The flow-control windows keep gRPC's defaults. With
+// large windows, a sender on a slow link would get no response for so long that it would drop the connection.
 const bufferBytes = 128 << 10
 
 // Server returns the options of a server.
@@ -19,13 +19,13 @@ func Server() []grpc.ServerOption {
 	return []grpc.ServerOption{grpc.WriteBufferSize(bufferBytes), grpc.ReadBufferSize(bufferBytes)}
 }
 
-// Client returns the options of a connection, followed by others.
+// Client returns the dial options for fast blob transfers, followed by the given options.
 func Client(others ...grpc.DialOption) []grpc.DialOption {
 	return append([]grpc.DialOption{grpc.WithWriteBufferSize(bufferBytes), grpc.WithReadBufferSize(bufferBytes), grpc.WithResolvers(atEachDial{resolver.Get("passthrough")})}, others...)
 }
 
-// atEachDial leaves names to the dialer, in place of gRPC's own resolver. That one keeps an answer for at
-// least 30 s, so a server that comes back at another address would stay unreachable for so long.
+// atEachDial is a gRPC resolver that lets the dialer resolve the host name at each dial. gRPC's default resolver caches
+// an answer for at least 30 s, so a server that comes back at another address would be unreachable for that long.
 type atEachDial struct{ resolver.Builder }
 
 // Scheme implements resolver.Builder.

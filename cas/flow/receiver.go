@@ -18,20 +18,20 @@ type Receiver struct{ buffer *[]byte }
 // Read returns the data of a download's next message.
 func (r *Receiver) Read(from Stream) ([]byte, error) {
 	var m bspb.ReadResponse
-	err := from.RecvMsg(&borrowing{&m, &m.Data, r})
+	err := from.RecvMsg(&borrowingMessage{&m, &m.Data, r})
 	return m.Data, err
 }
 
 // Write returns the next message of an upload.
 func (r *Receiver) Write(from Stream) (*bspb.WriteRequest, error) {
 	m := new(bspb.WriteRequest)
-	if err := from.RecvMsg(&borrowing{m, &m.Data, r}); err != nil {
+	if err := from.RecvMsg(&borrowingMessage{m, &m.Data, r}); err != nil {
 		return nil, err
 	}
 	return m, nil
 }
 
-// Release lets others use the buffer. Without it, the garbage collector takes the buffer.
+// Release returns the Receiver's buffer to the pool. Without the call, the buffer is garbage collected.
 func (r *Receiver) Release() {
 	if r.buffer != nil {
 		pool.Put(r.buffer)
@@ -39,21 +39,22 @@ func (r *Receiver) Release() {
 	}
 }
 
-// dataField is the number of the field data, in ReadResponse and in WriteRequest.
+// dataField is the protobuf field number of `data`, in both ReadResponse and WriteRequest.
 const dataField = 10
 
-// borrowing is a message whose data may lie in a Receiver's buffer. Another codec sees only the message.
-type borrowing struct {
+// borrowingMessage wraps a message whose data field may point into a Receiver's buffer. Other codecs treat it as the plain
+// message.
+type borrowingMessage struct {
 	proto.Message
 	data *[]byte
 	from *Receiver
 }
 
-// codec is gRPC's own, but for messages that borrow.
+// codec is gRPC's protobuf codec, extended to decode a borrowingMessage into its Receiver's buffer.
 type codec struct{ encoding.CodecV2 }
 
 func (c codec) Unmarshal(parts mem.BufferSlice, to any) error {
-	m, ok := to.(*borrowing)
+	m, ok := to.(*borrowingMessage)
 	if !ok {
 		return c.CodecV2.Unmarshal(parts, to)
 	}

@@ -1,6 +1,6 @@
-// Package health knows whether a store works. It learns of failures from the store's users and
-// from a probe of its own, and never repairs anything. After a failure the store counts as working
-// only when it has taken a write again. A refused blob is no failure, because its sender chooses it.
+// Package health tracks whether a blob store works. It learns of failures from the store's users and from its own
+// probes, and never repairs anything. After a failure, the store counts as working only once a write has succeeded. A
+// refused blob does not count as a failure, because the sender chooses the blob.
 package health
 
 import (
@@ -27,22 +27,22 @@ const (
 	probeLimit = 10 * time.Second
 	// idleProbeEvery is the pause between probes while nobody needs the store.
 	idleProbeEvery = time.Minute
-	// failureLasts is for how long a failed call counts although probes succeed: longer than the
-	// pause of a client between two attempts.
+	// failureLasts is how long the store counts as broken after a failed call, even if probes succeed. It is longer than a
+	// client's pause between two attempts.
 	failureLasts = 4 * time.Second
-	// busyLasts is for how long a store may tell every probe to slow down and still count as working.
+	// busyLasts is how long a store may answer every probe with "slow down" and still count as working.
 	busyLasts = 20 * time.Second
-	// fullLasts is for how long LatelyFull is true after a refusal.
+	// fullLasts is how long LatelyFull stays true after the store refused a write for lack of space.
 	fullLasts = 5 * time.Minute
 )
 
 // ErrFull is wrapped by errors of a service that has no room.
 var ErrFull = errors.New("no room")
 
-// Watch is the health of one store. It is safe for concurrent use.
+// Watch tracks the health of one store. It is safe for concurrent use.
 type Watch struct {
-	// Idle, unless nil, reports whether nothing depends on the store now. A store that works and has no call is then
-	// probed seldom, because services bill each request. Set it before Run.
+	// Idle, unless nil, reports whether nothing currently depends on the store. An idle store that works and has no calls
+	// is probed less often, because services bill each request. Set Idle before calling Run.
 	Idle func() bool
 
 	name    string
@@ -59,7 +59,7 @@ type Watch struct {
 	silence context.CancelCauseFunc
 }
 
-// New returns the watch of a store that works. name follows the words "the store" in messages.
+// New returns a Watch that assumes at first that the store works. In messages, name follows the words "the store".
 func New(name string, log *slog.Logger) *Watch {
 	w := &Watch{name: name, log: log}
 	w.answers, w.silence = context.WithCancelCause(context.Background())
@@ -73,16 +73,18 @@ func (w *Watch) Trouble() error {
 	return w.trouble
 }
 
-// hashes are left out of failures, because every account can read why a store does not work.
+// hashes matches blob digests. They are removed from error texts, because every account can read why a store does not
+// work.
 var hashes = regexp.MustCompile(`[0-9a-f]{64}([/-][0-9]+\b)?`)
 
-// Named returns a failure as one of this store, without noting it.
+// Named converts err to a *cas.StoreError with this store's name. It does not record a failure.
 func (w *Watch) Named(err error) *cas.StoreError {
 	full := errors.Is(err, ErrFull) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 	return &cas.StoreError{Store: w.name, Full: full, Why: hashes.ReplaceAllString(err.Error(), "…")}
 }
 
-// Failed notes a failure of the store, and returns it with the store's name. A lack of room and "slow down" go to Refused.
+// Failed records a failure of the store, and returns err as a *cas.StoreError. If err means "no space", "file too
+// large" or "slow down", Failed calls Refused instead.
 func (w *Watch) Failed(err error) error {
 	if named := w.Named(err); !named.Full && !errors.Is(err, syscall.EFBIG) && !errors.Is(err, httpretry.ErrBusy) {
 		return w.note(named, failureLasts)
@@ -90,8 +92,8 @@ func (w *Watch) Failed(err error) error {
 	return w.Refused(err)
 }
 
-// Refused is Failed for a write that may have failed because of its size, or another call that says little about the store.
-// The next probe writes, and decides whether the store works.
+// Refused is like Failed, for an error that does not prove that the store is broken, such as a write that may have been
+// too large. The next probe tries a write, and decides whether the store works.
 func (w *Watch) Refused(err error) error {
 	named := w.Named(err)
 	w.refused.Store(true)
@@ -123,7 +125,7 @@ func (w *Watch) note(trouble error, lasts time.Duration) error {
 	return trouble
 }
 
-// OfFiles is Failed for an error of a system call. It returns any other error as it is.
+// OfFiles calls Failed if err comes from a system call. It returns any other error unchanged.
 func (w *Watch) OfFiles(err error) error {
 	if _, ok := errors.AsType[syscall.Errno](err); ok && !cas.StoreFailed(err) {
 		return w.Failed(err)
@@ -131,8 +133,8 @@ func (w *Watch) OfFiles(err error) error {
 	return err
 }
 
-// Bound returns the context for a call of the store. It ends, with a *cas.StoreError as its cause,
-// when the store stops answering probes. So a transfer may take any time, but does not hang.
+// Bound returns the context for a call to the store. The context is cancelled, with a *cas.StoreError as its cause,
+// when the store stops answering probes. So a transfer needs no timeout, and still cannot hang.
 func (w *Watch) Bound(ctx context.Context) (_ context.Context, release func()) {
 	w.mu.Lock()
 	answers := w.answers
@@ -143,7 +145,7 @@ func (w *Watch) Bound(ctx context.Context) (_ context.Context, release func()) {
 	return ctx, sync.OnceFunc(func() { stop(); cancel(nil); w.calls.Add(-1) })
 }
 
-// Run probes the store until ctx ends. It writes only at first and after a failure or refusal, because
+// Run probes the store until ctx ends. Only the first probe and the probes after a failure or refusal write, because
 // services charge more for writes.
 func (w *Watch) Run(ctx context.Context, store cas.Store) {
 	for write := true; ; write = w.refused.Swap(false) || w.Trouble() != nil {

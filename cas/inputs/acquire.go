@@ -49,7 +49,8 @@ func (c *Cache) Materialise(ctx context.Context, root cas.Digest, from cas.Fetch
 	}
 }
 
-// checkOut returns a complete tree that the caller has joined.
+// checkOut returns a Checkout of the complete tree t, and mounts t if it is a volume. The caller must have called join
+// for t.
 func (c *Cache) checkOut(t *cachedTree) (*Checkout, error) {
 	if !t.volume {
 		return &Checkout{Dir: filepath.Join(t.dir, rootName), done: func() { c.leave(t) }}, nil
@@ -62,7 +63,8 @@ func (c *Cache) checkOut(t *cachedTree) (*Checkout, error) {
 	return &Checkout{Dir: dir, done: func() { unmount(); c.leave(t) }}, nil
 }
 
-// drop removes a volume that may be damaged, so that the next use writes it again. Its mounts stay.
+// drop removes a volume that may be damaged, so that the next use writes it again. Existing mounts of the volume stay
+// valid.
 func (c *Cache) drop(t *cachedTree) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,8 +76,8 @@ func (c *Cache) drop(t *cachedTree) error {
 	return os.RemoveAll(t.dir)
 }
 
-// Distrust has each tree written again from its blobs, when it is next wanted and not in use. Blobs are
-// verified at each read, and the files of trees never.
+// Distrust marks all cached trees as possibly damaged. Each is rewritten from its blobs the next time it is requested
+// while not in use. This helps because blobs are verified at each read, while the files of a tree are not.
 func (c *Cache) Distrust() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,8 +96,9 @@ func (c *Cache) dropDoubted(k key) (err error) {
 	return errors.Join(err, os.RemoveAll(away))
 }
 
-// takeOut moves a tree that is not in use to a place that the caller must remove; c.mu is held. Removing
-// takes time, and a crash during it must not leave an incomplete tree under its name.
+// takeOut removes an unused tree from the cache by renaming it, and returns the new path, which the caller must delete.
+// c.mu must be held. Renaming first ensures that a crash during the slow deletion leaves no incomplete tree under the
+// tree's name.
 func (c *Cache) takeOut(t *cachedTree) (away string, err error) {
 	away = c.newPath()
 	if err := os.Rename(t.dir, away); err != nil {
@@ -106,7 +109,7 @@ func (c *Cache) takeOut(t *cachedTree) (away string, err error) {
 	return away, nil
 }
 
-// join adds a user to the tree k. If mine is true, the caller must write it.
+// join adds a user to the tree k. If mine is true, the tree is new and the caller must write it.
 func (c *Cache) join(k key) (t *cachedTree, mine bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,8 +144,9 @@ func (c *Cache) finish(t *cachedTree, err error) {
 	close(t.ready)
 }
 
-// reserve reserves space for t, by removing the least recently used trees that are not in use. If t fits without
-// their space, they are removed in the background, because a short action would wait longer for that than for its own tree.
+// reserve makes space for t by removing the least recently used trees that are not in use. If t fits even before they
+// are deleted, they are deleted in the background. A short action would otherwise wait longer for the deletion than for
+// its own tree.
 func (c *Cache) reserve(t *cachedTree, bytes int64) error {
 	c.mu.Lock()
 	var gone []string
@@ -201,8 +205,8 @@ func (c *Cache) evict(bytes int64, gone *[]string) error {
 	}
 }
 
-// oldestUnused returns the least recently used of the trees that are not in use, the same of the small ones, and the
-// number of these; c.mu is held.
+// oldestUnused looks at the trees that are not in use. It returns the least recently used tree, the least recently used
+// small tree, and the number of small trees. c.mu must be held.
 func (c *Cache) oldestUnused() (oldest, oldestSmall *cachedTree, small int) {
 	for _, t := range c.trees {
 		if t.users > 0 {

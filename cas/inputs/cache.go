@@ -22,8 +22,8 @@ type Config struct {
 	TreeBytes int64 // of materialised trees, in use or not
 	BlobBytes int64 // of blobs; may be exceeded by those of the trees that are being written
 	Limits    tree.Limits
-	// Volumes, unless nil, lets the cache materialise trees of many small files as volumes. Only this process can
-	// reach their directories by name.
+	// Volumes, unless nil, lets the cache store a tree of many small files as a volume, which is a mountable file system
+	// image. The path of a mounted volume is valid only in this process.
 	Volumes VolumeUser
 }
 
@@ -31,8 +31,8 @@ type Config struct {
 type Options struct {
 	UID, GID int   // owner of everything; -1 leaves the process's own
 	Epoch    int64 // default modification time, seconds since 1970
-	// NoVolume has the tree written file by file, as a process without root must. A volume lists
-	// directories in another order, and gives them other sizes.
+	// NoVolume makes the cache write the tree as ordinary files, as a process without root must, and not as a file system
+	// image. In an image, directories list their entries in a different order and have different sizes.
 	NoVolume bool
 }
 
@@ -140,9 +140,9 @@ func (c *Cache) Bytes() int64 {
 	return c.used
 }
 
-// through reads blobs by way of the cache.
-func (c *Cache) through(from cas.Fetcher) through {
-	return through{packs: c.packs, local: c.blobs, remote: from, fetched: &c.fetched, fresh: &fresh{blobs: map[cas.Digest][]byte{}}}
+// readThrough returns a fetcher that serves blobs from the cache, and fetches missing blobs from `from`.
+func (c *Cache) readThrough(from cas.Fetcher) readThrough {
+	return readThrough{packs: c.packs, local: c.blobs, remote: from, fetched: &c.fetched, fresh: &freshBlobs{blobs: map[cas.Digest][]byte{}}}
 }
 
 // Close releases the cache. Its content stays for the next process. No tree may be in use.

@@ -14,20 +14,23 @@ import (
 // with an unused one, which leaves the cache. A directory moves whole, at the moment when it would have been created.
 // So its entries keep their order, and no file is in two trees.
 
-// donor is a recently written tree with its listing.
+// donor is a recently written tree, with its listing. A new tree may take over its directories instead of writing them
+// again.
 type donor struct {
 	tree    *cachedTree
 	listing *tree.Tree
 }
 
-// graft is a donor that has left the cache. Its zero value has nothing to give.
+// graft is an old tree that was removed from the cache so that a new tree can take over their common directories. The
+// zero graft has no directories.
 type graft struct {
 	dir    string          // the caller removes it
 	common map[string]bool // the paths of the topmost directories that are equal in both trees
 }
 
-// offer remembers a complete tree as a donor; c.mu is held.
-func (c *Cache) offer(t *cachedTree, listing *tree.Tree) {
+// addDonor remembers a complete tree as a candidate whose directories a later tree may take over. It skips volumes, small
+// trees and trees with too many entries. c.mu must be held.
+func (c *Cache) addDonor(t *cachedTree, listing *tree.Tree) {
 	if !t.volume && t.bytes > smallTreeBytes && listing.Totals.Entries <= donorEntries {
 		c.donors = slices.DeleteFunc(c.donors, func(d donor) bool { return c.trees[d.tree.key] != d.tree })
 		c.donors = append(c.donors, donor{t, listing})
@@ -35,8 +38,8 @@ func (c *Cache) offer(t *cachedTree, listing *tree.Tree) {
 	}
 }
 
-// takeDonor takes the unused tree out of the cache that has most in common with a new one. That must be more than half
-// of the donor, so a small tree never costs a large one.
+// takeDonor finds the unused tree that has the most in common with a new tree, and removes it from the cache for reuse.
+// The common part must be more than half of the old tree, so that a small tree never destroys a large one.
 func (c *Cache) takeDonor(o Options, listing *tree.Tree) (g graft) {
 	usable := func(t *cachedTree) bool {
 		return c.trees[t.key] == t && t.users == 0 && !t.doubted && t.key.options == o
@@ -48,7 +51,7 @@ func (c *Cache) takeDonor(o Options, listing *tree.Tree) (g graft) {
 	var most int64
 	for _, d := range donors { // without the lock: the size of a complete tree never changes
 		common := map[string]bool{}
-		if bytes := compare(listing, d.listing, listing.Root, d.listing.Root, "", common); bytes > max(most, d.tree.bytes/2) {
+		if bytes := findCommonDirs(listing, d.listing, listing.Root, d.listing.Root, "", common); bytes > max(most, d.tree.bytes/2) {
 			best, most, g.common = d.tree, bytes, common
 		}
 	}
@@ -64,8 +67,8 @@ func (c *Cache) takeDonor(o Options, listing *tree.Tree) (g graft) {
 	return g
 }
 
-// compare adds the equal directories below two directories to common, and returns their disk space.
-func compare(a, b *tree.Tree, inA, inB cas.Digest, prefix string, common map[string]bool) (bytes int64) {
+// findCommonDirs adds to common the paths of the subdirectories that are equal below inA and inB. It returns their disk space.
+func findCommonDirs(a, b *tree.Tree, inA, inB cas.Digest, prefix string, common map[string]bool) (bytes int64) {
 	others := b.Directory(inB).Directories
 	for _, d := range a.Directory(inA).Directories {
 		name := d.Name.String()
@@ -74,13 +77,14 @@ func compare(a, b *tree.Tree, inA, inB cas.Digest, prefix string, common map[str
 			common[prefix+name] = true
 			bytes += diskBytes(a, d.Digest)
 		} else if found {
-			bytes += compare(a, b, d.Digest, others[i].Digest, prefix+name+"/", common)
+			bytes += findCommonDirs(a, b, d.Digest, others[i].Digest, prefix+name+"/", common)
 		}
 	}
 	return bytes
 }
 
-// move moves the donor's directory with a path to a new place, and reports whether it did.
+// move moves the old tree's directory at path to `to`, if both trees have that directory in common. It reports whether
+// it moved the directory.
 func (g graft) move(path, to string) bool {
 	return g.common[path] && os.Rename(filepath.Join(g.dir, rootName, path), to) == nil
 }

@@ -3,32 +3,34 @@ package inputs
 import "gavel/internal/store/du"
 
 const (
-	// DefaultTreeBytes limits the trees: a few of the largest, or dozens of usual ones.
+	// DefaultTreeBytes is the default limit on the disk space of all cached trees. It fits a few of the largest trees, or
+	// dozens of usual ones.
 	DefaultTreeBytes = 20 << 30
-	// DefaultBlobBytes limits the blobs of which trees consist.
+	// DefaultBlobBytes is the default limit on the disk space of the cached blobs from which trees are written.
 	DefaultBlobBytes = 10 << 30
-	// nameBytes is what an entry takes in its directory beside its name.
+	// nameBytes is the disk space of a directory entry, not counting its name.
 	nameBytes = 12
-	// storeBytes is what the directories of the blob store take, and listedBytes what a small blob takes in its pack's list.
+	// storeBytes is the disk space of the blob store's directories. listedBytes is the size of a small blob's entry in its
+	// pack's list.
 	storeBytes  = 260 * du.BlockBytes
 	listedBytes = 40
-	// At most smallTrees trees of up to smallTreeBytes stay while nobody uses them. Each short action has a tree
-	// of its own, which is seldom wanted again and quickly written.
+	// The cache keeps at most smallTrees unused trees of up to smallTreeBytes each. Every short action has its own tree,
+	// which is quick to write and seldom needed again.
 	smallTrees     = 32
 	smallTreeBytes = 1 << 20
-	// The listings of the last maxDonors trees stay in memory, if they have at most donorEntries entries: some 40 MB.
-	// A shift uses up to a dozen trees at a time.
+	// The listings of the last maxDonors trees stay in memory, if they have at most donorEntries entries. That takes about
+	// 40 MB. A shift (a build of many short actions) uses up to a dozen trees at a time.
 	maxDonors    = 16
 	donorEntries = 20_000
 	// 1/trimFraction of the blob limit may be fetched between two trims, because a trim reads all
 	// directories of the store.
 	trimFraction = 16
-	// packsFraction: small blobs may have 1/packsFraction of the blob limit. The others have the rest.
+	// packsFraction divides the blob limit: small blobs may use 1/packsFraction of it, and large blobs the rest.
 	packsFraction = 2
 	// packTogether is how many bytes of small blobs are gathered for one write.
 	packTogether = 1 << 20
-	// freshBytes bounds the small blobs that stay in memory while their tree is written. Each takes freshEntryBytes
-	// beside its content.
+	// freshBytes limits the total size of the small blobs that stay in memory while their tree is written. Each blob counts
+	// freshEntryBytes in addition to its content.
 	freshBytes      = 32 << 20
 	freshEntryBytes = 128
 	// A tree is materialised as a volume if it has at least volumeEntries entries, of at most volumeEntryBytes on

@@ -23,7 +23,7 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	if err := c.trimIfDue(ctx); err != nil {
 		return err
 	}
-	through := c.through(from)
+	through := c.readThrough(from)
 	loaded, err := tree.Load(ctx, through, t.key.root, c.config.Limits)
 	if err != nil {
 		return err
@@ -31,7 +31,7 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	bytes := du.BlockBytes + diskBytes(loaded, loaded.Root) // with the directory around the root
 	building, shelf := c.newPath(), treesName
 	w := writer{dir: filepath.Join(building, rootName), options: t.key.options, blobs: through}
-	volume := !t.key.options.NoVolume && suitsVolume(loaded.Totals) && c.mounts()
+	volume := !t.key.options.NoVolume && suitsVolume(loaded.Totals) && c.canMountVolumes()
 	if !volume && bytes > smallTreeBytes {
 		w.graft = c.takeDonor(t.key.options, loaded)
 		defer os.RemoveAll(w.graft.dir) // Open removes any leftovers
@@ -74,7 +74,7 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 	}
 	c.mu.Lock()
 	t.dir, t.volume = dir, volume
-	c.offer(t, loaded)
+	c.addDonor(t, loaded)
 	c.mu.Unlock()
 	return nil
 }
@@ -97,11 +97,11 @@ func diskBytes(t *tree.Tree, at cas.Digest) (bytes int64) {
 // List returns the listing of the tree under root. Directories that Materialise has fetched are not
 // fetched again.
 func (c *Cache) List(ctx context.Context, root cas.Digest, from cas.Fetcher) (*tree.Tree, error) {
-	return tree.Load(ctx, c.through(from), root, c.config.Limits)
+	return tree.Load(ctx, c.readThrough(from), root, c.config.Limits)
 }
 
-// Prefetch brings all blobs of the tree under root into the cache, so that the trees below root need no fetch of their own.
-// It leaves out the files if they would displace each other.
+// Prefetch fetches all blobs of the tree under root into the cache, so that its subtrees need no further fetch. It
+// fetches only the directories if the files are too large to stay in the cache together.
 func (c *Cache) Prefetch(ctx context.Context, root cas.Digest, from cas.Fetcher) error {
 	listed, err := c.List(ctx, root, from)
 	if err != nil {
@@ -118,11 +118,12 @@ func (c *Cache) Prefetch(ctx context.Context, root cas.Digest, from cas.Fetcher)
 	if err != nil {
 		return err
 	}
-	return c.through(from).ensure(ctx, files)
+	return c.readThrough(from).ensure(ctx, files)
 }
 
-// trimIfDue removes blobs once enough were fetched, and leaves room for those until the next time. It may
-// remove a blob of a tree that is being written; through.open then fetches it again.
+// trimIfDue trims the blob cache once enough bytes were fetched since the last trim. It leaves space for the fetches
+// until the next trim. It may remove a blob of a tree that is being written; readThrough.open then fetches the blob
+// again.
 func (c *Cache) trimIfDue(ctx context.Context) error {
 	if c.fetched.Load() <= c.config.BlobBytes/trimFraction || !c.trim.TryLock() {
 		return nil
@@ -143,7 +144,7 @@ func (c *Cache) trimIfDue(ctx context.Context) error {
 type writer struct {
 	dir     string
 	options Options
-	blobs   through
+	blobs   readThrough
 	graft   graft
 }
 
@@ -232,7 +233,7 @@ func (w writer) file(ctx context.Context, e tree.Entry) error {
 
 // small writes a small file with as few system calls as possible.
 func (w writer) small(ctx context.Context, e tree.Entry) error {
-	content, err := w.blobs.small(ctx, e.Digest)
+	content, err := w.blobs.readSmall(ctx, e.Digest)
 	if err != nil {
 		return err
 	}
@@ -287,7 +288,7 @@ func (w writer) finish(fd int, e tree.Entry) error {
 	}
 	if w.options.UID >= 0 && uint32(w.options.UID) != now.Uid || w.options.GID >= 0 && uint32(w.options.GID) != now.Gid {
 		if err := unix.Fchown(fd, w.options.UID, w.options.GID); err != nil {
-			return w.notGiven(err)
+			return w.chownError(err)
 		}
 	}
 	if err := futimes(fd, w.options.Epoch+e.OffsetSeconds); err != nil {
@@ -296,8 +297,8 @@ func (w writer) finish(fd int, e tree.Entry) error {
 	return nil
 }
 
-// notGiven explains why files could not be given to their owner.
-func (w writer) notGiven(err error) error {
+// chownError explains why the owner of files could not be set.
+func (w writer) chownError(err error) error {
 	return fmt.Errorf("changing the owner of input files to uid %d (run as root, or use a runner that needs no change of owner): %w", w.options.UID, err)
 }
 
@@ -312,7 +313,7 @@ func (w writer) symlink(e tree.Entry) error {
 func (w writer) stamp(p string, offsetSeconds int64) error {
 	if w.options.UID >= 0 || w.options.GID >= 0 {
 		if err := os.Lchown(w.path(p), w.options.UID, w.options.GID); err != nil {
-			return w.notGiven(err)
+			return w.chownError(err)
 		}
 	}
 	if err := lutimes(w.path(p), w.options.Epoch+offsetSeconds); err != nil {

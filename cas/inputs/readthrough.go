@@ -15,24 +15,25 @@ import (
 	"gavel/internal/store/held"
 )
 
-// through fetches blobs through the local stores: it fetches only missing blobs, and keeps them
+// readThrough is a read-through cache of blobs. It fetches only the blobs that the local stores lack, and stores them
 // there.
-type through struct {
+type readThrough struct {
 	packs   *pack.Cache // small blobs
 	local   *disk.Store // the others
 	remote  cas.Fetcher
 	fetched *atomic.Int64 // disk space of what came from remote
-	fresh   *fresh
+	fresh   *freshBlobs
 }
 
-// fresh are small blobs that were fetched for one tree. They need not be read from the disk and verified again.
-type fresh struct {
+// freshBlobs keeps in memory the small blobs that were just fetched for one tree, so that they need not be read from the
+// disk and verified again.
+type freshBlobs struct {
 	mu    sync.Mutex
 	blobs map[cas.Digest][]byte
 	bytes int64
 }
 
-func (f *fresh) add(blobs []cas.Content) {
+func (f *freshBlobs) add(blobs []cas.Content) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range blobs {
@@ -43,14 +44,14 @@ func (f *fresh) add(blobs []cas.Content) {
 	}
 }
 
-func (f *fresh) get(d cas.Digest) []byte {
+func (f *freshBlobs) get(d cas.Digest) []byte {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.blobs[d]
 }
 
 // ensure makes sure that the local stores have all of ds.
-func (t through) ensure(ctx context.Context, ds []cas.Digest) error {
+func (t readThrough) ensure(ctx context.Context, ds []cas.Digest) error {
 	var missing, large []cas.Digest
 	for _, d := range cas.Unique(ds) {
 		switch {
@@ -71,9 +72,9 @@ func (t through) ensure(ctx context.Context, ds []cas.Digest) error {
 	return err
 }
 
-// fetch brings blobs from afar. It returns the last small one, which is the only one if one was asked
-// for.
-func (t through) fetch(ctx context.Context, ds []cas.Digest) (last []byte, err error) {
+// fetch downloads the blobs ds into the local stores. It returns the content of the last small blob, for callers that
+// ask for a single small blob.
+func (t readThrough) fetch(ctx context.Context, ds []cas.Digest) (last []byte, err error) {
 	var mu sync.Mutex
 	var small []cas.Content // guarded by mu
 	var bytes int64         // of small
@@ -104,9 +105,9 @@ func (t through) fetch(ctx context.Context, ds []cas.Digest) (last []byte, err e
 	return last, errors.Join(err, keep())
 }
 
-// small returns a small blob for which ensure was called. If it is damaged on the disk, or had to make
-// room for others, it is fetched again.
-func (t through) small(ctx context.Context, d cas.Digest) ([]byte, error) {
+// readSmall returns a small blob for which ensure was called. If the blob is damaged on the disk or was evicted, it is
+// fetched again.
+func (t readThrough) readSmall(ctx context.Context, d cas.Digest) ([]byte, error) {
 	if b := t.fresh.get(d); b != nil {
 		return b, nil
 	}
@@ -118,9 +119,9 @@ func (t through) small(ctx context.Context, d cas.Digest) ([]byte, error) {
 
 // open opens a blob for which ensure was called. If it is damaged on the disk, it is fetched again,
 // once.
-func (t through) open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
+func (t readThrough) open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if d.Size <= pack.MaxBlobBytes {
-		b, err := t.small(ctx, d)
+		b, err := t.readSmall(ctx, d)
 		if err != nil {
 			return nil, err
 		}
@@ -137,7 +138,7 @@ func (t through) open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) 
 }
 
 // Fetch implements cas.Fetcher.
-func (t through) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
+func (t readThrough) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
 	if err := t.ensure(ctx, ds); err != nil {
 		return err
 	}
@@ -151,8 +152,9 @@ func (t through) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Diges
 	})
 }
 
-// Tree serves tree.Load: after the first directory that the disk lacks, all others come in the same call.
-func (t through) Tree(root cas.Digest) cas.Fetcher {
+// Tree returns the fetcher that tree.Load uses for the directories under root. When the first directory is missing
+// locally, it fetches the whole tree's directories in one call.
+func (t readThrough) Tree(root cas.Digest) cas.Fetcher {
 	t.remote = held.ForTree(t.remote, root)
 	return t
 }

@@ -45,7 +45,7 @@ func (c *Cache) restore() error {
 	gone := []string{building}
 	if last, rerr := os.ReadFile(marker); err != nil || rerr != nil || string(last) != string(boot) {
 		gone = append(gone, trees, volumes)
-	} else if entries, _ := os.ReadDir(volumes); len(entries) > 0 && !c.mounts() {
+	} else if entries, _ := os.ReadDir(volumes); len(entries) > 0 && !c.canMountVolumes() {
 		gone = append(gone, volumes)
 	}
 	for _, dir := range gone {
@@ -58,11 +58,11 @@ func (c *Cache) restore() error {
 		return err
 	}
 	disk.Spread(building)
-	return errors.Join(c.find(trees, false), c.find(volumes, true))
+	return errors.Join(c.loadTrees(trees, false), c.loadTrees(volumes, true))
 }
 
-// find adds the trees that lie in a directory.
-func (c *Cache) find(trees string, volume bool) error {
+// loadTrees adds to the cache the trees that an earlier process left in a directory.
+func (c *Cache) loadTrees(trees string, volume bool) error {
 	found, err := os.ReadDir(trees)
 	if err != nil {
 		return err

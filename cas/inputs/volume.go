@@ -20,11 +20,12 @@ import (
 // system creates the files, and to remove it nearly none. Each use mounts it without a place in any mount namespace,
 // so nothing is left mounted when the process dies. That needs root, and Linux 6.15 for a sandbox to show it.
 
-// VolumeUser is who works with the trees of a cache that may have volumes.
+// VolumeUser is implemented by the code that uses a cache's trees. The cache asks it whether volumes (mounted file
+// system images) work on this machine.
 type VolumeUser interface {
-	// TryVolume is called at most once, with the directory of a volume. An error means that it is of no use.
+	// TryVolume tests whether the mounted volume at dir is usable, and returns an error if not. It is called at most once.
 	TryVolume(dir string) error
-	// NoVolumes is told why this machine has none.
+	// NoVolumes is called with the reason why volumes do not work on this machine.
 	NoVolumes(why error)
 }
 
@@ -33,8 +34,8 @@ func suitsVolume(t tree.Totals) bool {
 	return t.Entries >= volumeEntries && t.Bytes <= t.Entries*volumeEntryBytes
 }
 
-// mounts reports whether volumes work here. The first call tries one.
-func (c *Cache) mounts() bool {
+// canMountVolumes reports whether volumes work on this machine. The first call tests one.
+func (c *Cache) canMountVolumes() bool {
 	c.tried.Do(func() {
 		if c.config.Volumes == nil {
 			return
@@ -79,7 +80,8 @@ func mountVolume(file string) (dir string, unmount func(), err error) {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", mount, rootName), func() { unix.Close(mount) }, nil
 }
 
-// createVolume writes a volume to a file. fill adds what is in the tree's root, and returns the root's time.
+// createVolume writes a volume (an EROFS image) to a file. fill adds the entries of the tree's root, and returns the
+// root's modification time.
 func createVolume(file string, o erofs.Options, fill func(*erofs.Writer) (seconds int64, err error)) error {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -96,7 +98,8 @@ func createVolume(file string, o erofs.Options, fill func(*erofs.Writer) (second
 	return errors.Join(err, f.Close())
 }
 
-// writeVolume writes a tree as a volume, with what write gives its entries.
+// writeVolume writes a tree as a volume (an EROFS image). The entries get the same owners, modes and times as with
+// write.
 func (w writer) writeVolume(ctx context.Context, file string, t *tree.Tree) error {
 	own := func(id, present int) uint32 {
 		if id < 0 {
@@ -104,23 +107,23 @@ func (w writer) writeVolume(ctx context.Context, file string, t *tree.Tree) erro
 		}
 		return uint32(id)
 	}
-	o := erofs.Options{UID: own(w.options.UID, os.Geteuid()), GID: own(w.options.GID, os.Getegid()), Directories: directories(t, t.Root)}
+	o := erofs.Options{UID: own(w.options.UID, os.Geteuid()), GID: own(w.options.GID, os.Getegid()), Directories: countDirectories(t, t.Root)}
 	return createVolume(file, o, func(v *erofs.Writer) (int64, error) {
 		newest, err := w.fillVolume(ctx, v, t, t.Root)
 		return w.timeOf(newest), err
 	})
 }
 
-// directories counts a directory and all below it.
-func directories(t *tree.Tree, d cas.Digest) int {
+// countDirectories returns the number of directories in the subtree d, including d itself.
+func countDirectories(t *tree.Tree, d cas.Digest) int {
 	n := 1
 	for _, below := range t.Directory(d).Directories {
-		n += directories(t, below.Digest)
+		n += countDirectories(t, below.Digest)
 	}
 	return n
 }
 
-// noFile is the time offset of the newest file of a directory that has none.
+// noFile is used as the newest file's time offset for a directory that contains no files.
 const noFile = math.MinInt64
 
 // timeOf returns the time of a directory, given the time offset of the newest file below it.

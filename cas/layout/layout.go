@@ -138,7 +138,7 @@ func (d *Dir) Put(ctx context.Context, g cas.Digest, r io.Reader) error {
 // Finding is a blob that is missing or has wrong content.
 type Finding struct {
 	Want cas.Digest
-	// Got is the digest of the file in its place; zero if there is none.
+	// Got is the digest of the file that is stored under the blob's name. It is zero if there is no such file.
 	Got cas.Digest
 }
 
@@ -154,7 +154,7 @@ func (d *Dir) Check(ctx context.Context, ds []cas.Digest) ([]Finding, error) {
 		at[i] = i
 	}
 	err := cas.Parallel(ctx, readers, at, func(_ context.Context, i int) (err error) {
-		got[i], err = d.found(ds[i]) // each index belongs to one call
+		got[i], err = d.actualDigest(ds[i]) // each index belongs to one call
 		return err
 	})
 	if err != nil {
@@ -169,8 +169,8 @@ func (d *Dir) Check(ctx context.Context, ds []cas.Digest) ([]Finding, error) {
 	return out, nil
 }
 
-// found returns the digest of the file in a blob's place; zero if there is none.
-func (d *Dir) found(g cas.Digest) (cas.Digest, error) {
+// actualDigest hashes the file that is stored under the name of blob g. It returns the zero Digest if there is no such file.
+func (d *Dir) actualDigest(g cas.Digest) (cas.Digest, error) {
 	f, err := d.file(g)
 	switch {
 	case errors.Is(err, cas.ErrNotFound) && g == cas.Empty:
@@ -189,7 +189,7 @@ func (d *Dir) found(g cas.Digest) (cas.Digest, error) {
 	return cas.OfSum([sha256.Size]byte(h.Sum(nil)), n), nil
 }
 
-// OpenFound opens the file that Check found in a blob's place. Its content must match f.Got.
+// OpenFound opens the file with wrong content that Check found under a blob's name. The content must match f.Got.
 func (d *Dir) OpenFound(f Finding) (io.ReadCloser, error) {
 	in, err := d.file(f.Want)
 	if err != nil {

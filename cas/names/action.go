@@ -16,24 +16,24 @@ import (
 	"gavel/cas/tree"
 )
 
-// ErrMalformed says that a blob is not what its place in an action asks for.
+// ErrMalformed says that a blob is not the kind of message that an action refers to it as.
 var ErrMalformed = cas.ErrMalformed
 
-// MissingError names blobs, by BLAKE3, that an action needs and the store does not have.
+// MissingError lists the BLAKE3 digests of blobs that an action needs and the store does not have.
 type MissingError struct{ Digests []cas.Digest }
 
 func (e *MissingError) Error() string {
 	return fmt.Sprintf("%d blobs that the action needs are not in the store, such as %s", len(e.Digests), e.Digests[0])
 }
 
-// Unwrap makes it a cas.ErrNotFound.
+// Unwrap returns cas.ErrNotFound.
 func (e *MissingError) Unwrap() error { return cas.ErrNotFound }
 
-// Action returns the SHA-256 name of the same action with its own names in place of those by
-// BLAKE3: in the action and in every directory of its inputs. It stores what it has written anew.
-// The same action always gives the same name.
+// Action translates the action with the BLAKE3 digest d to SHA-256, and returns its new digest. It replaces the digests
+// in the action and in every input directory, and stores the rewritten messages. The same action always gives the same
+// digest.
 func (v View) Action(ctx context.Context, d cas.Digest) (cas.Digest, error) {
-	raw, err := read(ctx, v, d, cas.MaxActionBytes)
+	raw, err := readLimited(ctx, v, d, cas.MaxActionBytes)
 	if errors.Is(err, cas.ErrNotFound) {
 		return cas.Digest{}, &MissingError{[]cas.Digest{d}}
 	}
@@ -53,21 +53,21 @@ func (v View) Action(ctx context.Context, d cas.Digest) (cas.Digest, error) {
 		return cas.Digest{}, fmt.Errorf("%w: the action's input root digest: %w", ErrMalformed, err)
 	}
 	w := &rewriting{View: v, done: map[cas.Digest]cas.Digest{}, found: map[cas.Digest]cas.Digest{}}
-	if err := w.find(ctx, []cas.Digest{command}); err != nil {
+	if err := w.resolveFiles(ctx, []cas.Digest{command}); err != nil {
 		return cas.Digest{}, err
 	}
-	if root, err = w.directory(ctx, root, make(place, 0, tree.MaxDepth+1)); err != nil {
+	if root, err = w.directory(ctx, root, make(dirPath, 0, tree.MaxDepth+1)); err != nil {
 		return cas.Digest{}, err
 	}
-	if err := w.check(ctx); err != nil {
+	if err := w.checkMissing(ctx); err != nil {
 		return cas.Digest{}, err
 	}
 	m.CommandDigest, m.InputRootDigest = w.found[command].Proto(), root.Proto()
 	return w.write(ctx, &m)
 }
 
-// rewriting is the translation of one action. It ends at the first malformed blob, and goes on after
-// missing ones to name them all. It looks for each blob once, whether it finds it or not.
+// rewriting is the state of translating one action from BLAKE3 to SHA-256. It stops at the first malformed blob. It
+// continues after a missing blob, so that the error can list all of them. Each blob is looked up only once.
 type rewriting struct {
 	View
 	budget tree.Budget
@@ -77,8 +77,9 @@ type rewriting struct {
 	lacks  []cas.Digest              // what has no other name, or no content
 }
 
-// find looks up the own names of files. Other machines are asked once for all of them.
-func (w *rewriting) find(ctx context.Context, files []cas.Digest) error {
+// resolveFiles looks up the SHA-256 digests of files that are named by BLAKE3. It asks the other machines once for all unknown
+// files.
+func (w *rewriting) resolveFiles(ctx context.Context, files []cas.Digest) error {
 	files = slices.DeleteFunc(cas.Unique(files), func(d cas.Digest) bool { _, ok := w.found[d]; return ok })
 	if err := w.table.fetch(ctx, files...); err != nil {
 		return err
@@ -97,13 +98,13 @@ func (w *rewriting) find(ctx context.Context, files []cas.Digest) error {
 	return nil
 }
 
-// place has the names that lead from the input root to a directory. Only an error joins them, because a tree may have a
-// million long paths.
-type place []string
+// dirPath lists the names on the path from the input root to a directory. They are joined only for an error message,
+// because a tree may have a million long paths.
+type dirPath []string
 
-func (p place) String() string { return cmp.Or(strings.Join(p, "/"), ".") }
+func (p dirPath) String() string { return cmp.Or(strings.Join(p, "/"), ".") }
 
-func (w *rewriting) directory(ctx context.Context, d cas.Digest, at place) (cas.Digest, error) {
+func (w *rewriting) directory(ctx context.Context, d cas.Digest, at dirPath) (cas.Digest, error) {
 	if own, ok := w.done[d]; ok {
 		return own, nil
 	}
@@ -132,7 +133,7 @@ func (w *rewriting) directory(ctx context.Context, d cas.Digest, at place) (cas.
 			return cas.Digest{}, fmt.Errorf("%w: file %q in %q: %w", ErrMalformed, f.Name, at, err)
 		}
 	}
-	if err := w.find(ctx, files); err != nil {
+	if err := w.resolveFiles(ctx, files); err != nil {
 		return cas.Digest{}, err
 	}
 	for i, f := range m.Files {
@@ -157,7 +158,7 @@ func (w *rewriting) directory(ctx context.Context, d cas.Digest, at place) (cas.
 	return own, err
 }
 
-// write stores a message under its own name, unless it is there.
+// write stores a message under its SHA-256 digest, unless the store already has it, and returns the digest.
 func (w *rewriting) write(ctx context.Context, m proto.Message) (cas.Digest, error) {
 	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
@@ -171,8 +172,8 @@ func (w *rewriting) write(ctx context.Context, m proto.Message) (cas.Digest, err
 	return d, w.own.Put(ctx, d, bytes.NewReader(raw))
 }
 
-// check returns an error that names what is missing.
-func (w *rewriting) check(ctx context.Context) error {
+// checkMissing returns a *MissingError if the store lacks any blob that the action needs.
+func (w *rewriting) checkMissing(ctx context.Context) error {
 	gone, err := w.Missing(ctx, w.files)
 	if err != nil {
 		return err

@@ -6,11 +6,11 @@ import (
 	"gavel/cas"
 )
 
-// Copies are the tables of other machines. All digests are BLAKE3 names.
+// Copies gives access to the name tables of other machines. All digests in its methods are BLAKE3 digests.
 type Copies interface {
-	// Fetch adds to this machine's table what the others know of these names.
+	// Fetch looks up these digests on the other machines, and adds the results to this machine's table.
 	Fetch(ctx context.Context, others []cas.Digest) error
-	// Spread tells the others a name of this machine's table.
+	// Spread sends one entry of this machine's table to the other machines.
 	Spread(ctx context.Context, other cas.Digest) error
 }
 
@@ -34,7 +34,7 @@ func (t *Table) fetch(ctx context.Context, others ...cas.Digest) error {
 	return t.copies.Fetch(ctx, unknown)
 }
 
-// record is Add on all machines.
+// record adds a blob's BLAKE3 and SHA-256 digests to this table, and sends the entry to the other machines.
 func (t *Table) record(ctx context.Context, other, own cas.Digest) error {
 	if err := t.Add(other, own); err != nil || t.copies == nil || own == cas.Empty {
 		return err

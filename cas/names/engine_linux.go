@@ -6,7 +6,7 @@ import (
 	"gavel/internal/store/rows"
 )
 
-// New returns the table in a store's engine. Uploads wait in dir, in files without a name.
+// New returns a Table that is stored in a blob store's database engine. Uploads are buffered in unnamed files in dir.
 func New(db *kv.DB, dir string) *Table { return &Table{names: rows.New(db, kv.Names), dir: dir} }
 
 // Open opens a table with an engine of its own in dir, which may not exist yet. Several processes can share it.

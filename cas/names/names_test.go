@@ -200,7 +200,7 @@ func TestPut(t *testing.T) {
 		if err := view.Put(t.Context(), d, bytes.NewReader(content)); err != nil {
 			t.Errorf("%d bytes: %v", size, err)
 		}
-		got, err := read(t.Context(), view, d, int64(size))
+		got, err := readLimited(t.Context(), view, d, int64(size))
 		if err != nil || !bytes.Equal(got, content) {
 			t.Errorf("%d bytes come back as %d: %v", size, len(got), err)
 		}
@@ -232,7 +232,7 @@ func TestSweep(t *testing.T) {
 	known := func(content string) bool {
 		t.Helper()
 		_, a, err := table.Own(Of([]byte(content)))
-		_, b, berr := table.other(cas.Of([]byte(content)))
+		_, b, berr := table.blake3Of(cas.Of([]byte(content)))
 		if err != nil || berr != nil || a != b {
 			t.Fatalf("%s: %v %v, %v %v", content, a, b, err, berr)
 		}

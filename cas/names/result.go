@@ -18,8 +18,8 @@ import (
 // maxTreeBytes bounds the listings of a result's output directories together.
 const maxTreeBytes = 64 << 20
 
-// Result returns the result of an action with names by BLAKE3. An output that has none yet is read
-// for that. Trees of output directories are stored with their new names.
+// Result returns a copy of an action's result with BLAKE3 digests. An output whose BLAKE3 digest is unknown is read and
+// hashed. The Tree messages of output directories are rewritten and stored.
 func (v View) Result(ctx context.Context, r *repb.ActionResult) (*repb.ActionResult, error) {
 	out := proto.CloneOf(r)
 	w := &renaming{View: v, files: map[cas.Digest]cas.Digest{}, trees: map[cas.Digest]*repb.OutputDirectory{}}
@@ -44,7 +44,7 @@ func (v View) Result(ctx context.Context, r *repb.ActionResult) (*repb.ActionRes
 	return out, nil
 }
 
-// rename replaces a blob's own name by the one by BLAKE3.
+// rename replaces the SHA-256 digest at p with the blob's BLAKE3 digest.
 func (w *renaming) rename(ctx context.Context, p **repb.Digest) error {
 	own, err := cas.FromProto(*p)
 	if err != nil {
@@ -67,7 +67,7 @@ func (v View) otherName(ctx context.Context, own cas.Digest) (cas.Digest, error)
 	if err != nil || len(gone) > 0 {
 		return cas.Digest{}, cmp.Or(err, cas.NotFound(own))
 	}
-	other, ok, err := v.table.other(own)
+	other, ok, err := v.table.blake3Of(own)
 	if err != nil {
 		return cas.Digest{}, err
 	}
@@ -91,7 +91,7 @@ func (v View) otherName(ctx context.Context, own cas.Digest) (cas.Digest, error)
 	return other, v.table.record(ctx, other, own)
 }
 
-// renaming is the translation of a result, whose messages it changes.
+// renaming is the state of translating one result from SHA-256 to BLAKE3. It changes the result's messages in place.
 type renaming struct {
 	View
 	budget   tree.Budget
@@ -103,7 +103,7 @@ type renaming struct {
 	apart    bool                                 // its client wants each directory as a blob too
 }
 
-// tree writes the tree of an output directory anew.
+// tree rewrites the Tree message of an output directory with BLAKE3 digests, stores it, and updates d.
 func (w *renaming) tree(ctx context.Context, d *repb.OutputDirectory) error {
 	at, err := cas.FromProto(d.TreeDigest)
 	if err != nil {
@@ -113,7 +113,7 @@ func (w *renaming) tree(ctx context.Context, d *repb.OutputDirectory) error {
 		d.TreeDigest, d.RootDirectoryDigest = same.TreeDigest, same.RootDirectoryDigest
 		return nil
 	}
-	raw, err := read(ctx, w.own, at, maxTreeBytes-w.bytes)
+	raw, err := readLimited(ctx, w.own, at, maxTreeBytes-w.bytes)
 	if err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (w *renaming) tree(ctx context.Context, d *repb.OutputDirectory) error {
 	return w.Put(ctx, name, bytes.NewReader(raw))
 }
 
-// directory gives all that a directory lists its new name, and returns that of the directory.
+// directory replaces all digests in m and its subdirectories with BLAKE3 digests. It returns the BLAKE3 digest of m.
 func (w *renaming) directory(ctx context.Context, m *repb.Directory, depth int) (cas.Digest, error) {
 	if depth > tree.MaxDepth {
 		return cas.Digest{}, tree.ErrTooDeep

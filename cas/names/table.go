@@ -38,7 +38,7 @@ func FromProto(p *repb.Digest) (cas.Digest, error) {
 	return cas.FromProto(p)
 }
 
-// Proto returns a BLAKE3 name as clients know it.
+// Proto converts a BLAKE3 digest to the REAPI message that clients expect.
 func Proto(d cas.Digest) *repb.Digest {
 	if d == cas.Empty {
 		return &repb.Digest{Hash: emptyHash}
@@ -46,15 +46,16 @@ func Proto(d cas.Digest) *repb.Digest {
 	return d.Proto()
 }
 
-// Table has both names of blobs, with a row for each. A name that a power cut takes away is made again when
-// the blob is uploaded or delivered once more.
+// Table maps between the BLAKE3 and SHA-256 digests of blobs, with a row for each direction. An entry that is lost in a
+// power cut is recreated when the blob is next uploaded or delivered.
 type Table struct {
 	names  storedRows
 	dir    string // where large blobs wait until their own name is known
 	copies Copies // nil if no other machine has a table
 }
 
-// storedRows is a rows.Table. Only Linux has one, so that gavel for other systems links no engine.
+// storedRows is the interface of a rows.Table. It is implemented only on Linux, so that gavel for other systems links
+// no database engine.
 type storedRows interface {
 	Get(key []byte) (*rows.Row, error)
 	Put(...rows.Row) error
@@ -83,10 +84,10 @@ func (t *Table) find(by rows.Function, d cas.Digest) (cas.Digest, bool, error) {
 // Own returns the SHA-256 name of a blob that is named by BLAKE3, if this machine knows it.
 func (t *Table) Own(other cas.Digest) (cas.Digest, bool, error) { return t.find(rows.Blake3, other) }
 
-// other returns the BLAKE3 name of a blob.
-func (t *Table) other(d cas.Digest) (cas.Digest, bool, error) { return t.find(rows.SHA256, d) }
+// blake3Of returns the BLAKE3 digest of the blob with the SHA-256 digest d, and reports whether the table has it.
+func (t *Table) blake3Of(d cas.Digest) (cas.Digest, bool, error) { return t.find(rows.SHA256, d) }
 
-// Add records on this machine both names of a blob. The caller must know that they are right.
+// Add records a blob's BLAKE3 and SHA-256 digests on this machine. The caller must have verified both.
 func (t *Table) Add(other, own cas.Digest) error {
 	if own == cas.Empty {
 		return nil
@@ -112,8 +113,8 @@ func (t *Table) Each(ctx context.Context, visit func(other cas.Digest, made time
 	})
 }
 
-// Sweep removes names from before a time whose blobs are gone. has must not count as a use of a blob, or none would
-// ever go.
+// Sweep removes the entries that are older than `before` and whose blobs are gone. has reports whether a blob exists.
+// It must not count as a use of the blob, or no blob would ever expire.
 func (t *Table) Sweep(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
 	return t.names.Sweep(ctx, before, func(r rows.Row) bool {
 		by, own, to, ok := rows.NameOf(r)

@@ -22,10 +22,10 @@ type View struct {
 
 var _ cas.Store = View{}
 
-// View returns a store, as somebody sees it, with the names of the table.
+// View returns a store that serves the blobs of own by their BLAKE3 digests, using this table.
 func (t *Table) View(own cas.Store) View { return View{t, own} }
 
-// Missing implements cas.Store. A blob whose name nobody has used yet is missing.
+// Missing implements cas.Store. A blob whose BLAKE3 digest is not in the table counts as missing.
 func (v View) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	ds = cas.Unique(ds)
 	if err := v.table.fetch(ctx, ds...); err != nil {
@@ -79,12 +79,12 @@ func (v View) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return r, err
 }
 
-// maxHeldBytes is up to which size a blob waits in memory until its own name is known. A larger one
-// waits in a file.
+// maxHeldBytes is the largest upload that is buffered in memory while its SHA-256 is computed. A larger upload is
+// buffered in a file.
 const maxHeldBytes = 256 << 10
 
-// Put implements cas.Store. The store wants to know a blob's own name first, so the content is read
-// to its end before it is stored.
+// Put implements cas.Store. It reads the whole content before storing it, because the underlying store needs the
+// SHA-256 digest first.
 func (v View) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	if err := errors.Join(ctx.Err(), d.Validate()); err != nil {
 		return err
@@ -127,8 +127,8 @@ func (v View) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	return v.table.record(ctx, d, name)
 }
 
-// read returns a small blob.
-func read(ctx context.Context, from cas.Store, d cas.Digest, limit int64) ([]byte, error) {
+// readLimited reads a whole blob. It refuses a blob of more than limit bytes.
+func readLimited(ctx context.Context, from cas.Store, d cas.Digest, limit int64) ([]byte, error) {
 	if d.Size > limit {
 		return nil, fmt.Errorf("%w: blob %s has more than %d bytes", cas.ErrTooLarge, d, limit)
 	}

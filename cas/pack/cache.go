@@ -20,23 +20,23 @@ import (
 	"gavel/cas"
 )
 
-// Cache is a directory with two files for each pack, named by number: N.pack has the blobs, one after
-// the other, and N.list says which they are. A process adds only to packs of its own.
+// Cache stores small blobs in packs, in one directory. Each pack has a number N and two files: N.pack contains the
+// concatenated blobs, and N.list is its index. A process appends only to packs that it created.
 type Cache struct {
 	dir string
 
 	mu    sync.RWMutex
-	blobs map[[sha256.Size]byte]place // guarded by mu
-	packs map[uint32]*pack            // guarded by mu
-	last  *pack                       // the one to which blobs are added, or nil; guarded by mu
-	next  uint32                      // number of the next pack; guarded by mu
-	bytes int64                       // of all packs and their lists; guarded by mu
+	blobs map[[sha256.Size]byte]location // guarded by mu
+	packs map[uint32]*pack               // guarded by mu
+	last  *pack                          // the one to which blobs are added, or nil; guarded by mu
+	next  uint32                         // number of the next pack; guarded by mu
+	bytes int64                          // of all packs and their lists; guarded by mu
 
 	buffer []byte // of the last Add; guarded by mu
 }
 
-// place is where a blob is. It has no pointers, which saves the garbage collector work.
-type place struct{ pack, offset, size uint32 }
+// location is a blob's position in a pack. It has no pointers, which saves the garbage collector work.
+type location struct{ pack, offset, size uint32 }
 
 type pack struct {
 	number  uint32
@@ -50,7 +50,7 @@ type pack struct {
 
 // Open opens the cache in dir, and creates the directory if necessary. Only one process may use it.
 func Open(dir string) (*Cache, error) {
-	c := &Cache{dir: dir, blobs: map[[sha256.Size]byte]place{}, packs: map[uint32]*pack{}}
+	c := &Cache{dir: dir, blobs: map[[sha256.Size]byte]location{}, packs: map[uint32]*pack{}}
 	if err := c.open(); err != nil {
 		return nil, fmt.Errorf("opening the small-blob cache: %w", errors.Join(err, c.Close()))
 	}
@@ -71,7 +71,7 @@ func (c *Cache) open() error {
 		if !is || err != nil {
 			continue
 		}
-		if err := c.read(uint32(n)); err != nil {
+		if err := c.loadPack(uint32(n)); err != nil {
 			return err
 		}
 		c.next = max(c.next, uint32(n)+1)
@@ -79,8 +79,8 @@ func (c *Cache) open() error {
 	return nil
 }
 
-// read opens the pack of an earlier process.
-func (c *Cache) read(number uint32) error {
+// loadPack opens a pack that an earlier process wrote, and indexes its blobs.
+func (c *Cache) loadPack(number uint32) error {
 	content, err := os.Open(c.path(number, "pack"))
 	if err != nil {
 		return err
@@ -99,10 +99,10 @@ func (c *Cache) read(number uint32) error {
 	}
 	p.listed = int64(len(list))
 	c.bytes += p.bytes + p.listed
-	for _, e := range parse(list, p.bytes) {
+	for _, e := range parseList(list, p.bytes) {
 		// A blob that was damaged is in a newer pack again.
 		if known, ok := c.blobs[e.sum]; !ok || known.pack <= number {
-			c.blobs[e.sum] = place{number, e.offset, e.size}
+			c.blobs[e.sum] = location{number, e.offset, e.size}
 		}
 	}
 	return nil
@@ -136,7 +136,7 @@ func (p *pack) close() error {
 	return err
 }
 
-// Has reports whether the cache should have a blob. It may turn out to be damaged.
+// Has reports whether the cache's index lists a blob. The blob may still turn out to be damaged.
 func (c *Cache) Has(d cas.Digest) bool {
 	if d.Size > MaxBlobBytes {
 		return false
@@ -176,7 +176,7 @@ func (c *Cache) Add(blobs []cas.Content) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(blobs) > 0 {
-		if err := c.room(); err != nil {
+		if err := c.ensureRoom(); err != nil {
 			return fmt.Errorf("caching small blobs: %w", err)
 		}
 		bytes := 0
@@ -209,14 +209,14 @@ func (c *Cache) Add(blobs []cas.Content) error {
 		c.bytes += int64(len(content) + len(list))
 		c.last.used.Store(time.Now().UnixNano())
 		for _, e := range added {
-			c.blobs[e.sum] = place{c.last.number, e.offset, e.size}
+			c.blobs[e.sum] = location{c.last.number, e.offset, e.size}
 		}
 	}
 	return nil
 }
 
-// room makes sure that last has room. mu is held.
-func (c *Cache) room() error {
+// ensureRoom starts a new pack if there is no current pack or it is full. mu must be held.
+func (c *Cache) ensureRoom() error {
 	if c.last != nil && c.last.bytes < packBytes && c.last.blobs < packBlobs {
 		return nil
 	}
@@ -256,7 +256,7 @@ func (c *Cache) Trim(maxBytes int64) error {
 	return nil
 }
 
-// trim is Trim. mu is held.
+// trim implements Trim. mu must be held.
 func (c *Cache) trim(maxBytes int64) error {
 	for len(c.packs) > 0 && (c.bytes > maxBytes || len(c.blobs) > maxBlobs || len(c.packs) > maxPacks) {
 		oldest := slices.MinFunc(slices.Collect(maps.Values(c.packs)), func(a, b *pack) int { return cmp.Compare(a.used.Load(), b.used.Load()) })
@@ -267,14 +267,14 @@ func (c *Cache) trim(maxBytes int64) error {
 	return nil
 }
 
-// remove removes a pack and what it has. mu is held.
+// remove removes a pack and its blobs. mu must be held.
 func (c *Cache) remove(p *pack) error {
 	delete(c.packs, p.number)
 	c.bytes -= p.bytes + p.listed
 	if c.last == p {
 		c.last = nil
 	}
-	maps.DeleteFunc(c.blobs, func(_ [sha256.Size]byte, at place) bool { return at.pack == p.number })
+	maps.DeleteFunc(c.blobs, func(_ [sha256.Size]byte, at location) bool { return at.pack == p.number })
 	return errors.Join(p.close(), os.Remove(c.path(p.number, "pack")), ignoreAbsent(os.Remove(c.path(p.number, "list"))))
 }
 

@@ -179,13 +179,13 @@ func FuzzParse(f *testing.F) {
 	f.Add(entry{sum: [32]byte{1}, offset: 1 << 31, size: 1 << 31}.append([]byte("x")), int64(1)<<33)
 	f.Fuzz(func(t *testing.T, list []byte, packBytes int64) {
 		var again []byte
-		for _, e := range parse(list, packBytes) {
+		for _, e := range parseList(list, packBytes) {
 			if e.size == 0 || e.size > MaxBlobBytes || int64(e.offset)+int64(e.size) > packBytes {
 				t.Fatalf("%d bytes from %d on, in a pack of %d", e.size, e.offset, packBytes)
 			}
 			again = e.append(again)
 		}
-		if len(again)/entryBytes != len(parse(again, packBytes)) || len(again) > len(list) {
+		if len(again)/entryBytes != len(parseList(again, packBytes)) || len(again) > len(list) {
 			t.Fatal("written anew, the list is another")
 		}
 	})

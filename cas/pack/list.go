@@ -20,9 +20,9 @@ func (e entry) append(to []byte) []byte {
 	return binary.LittleEndian.AppendUint32(to, e.size)
 }
 
-// parse reads a list. It leaves out what cannot be in a pack of this size, and what a crash has cut
-// short. Whether an entry is true shows only when its blob is read.
-func parse(list []byte, packBytes int64) (entries []entry) {
+// parseList decodes a pack's index. It skips entries that do not fit into a pack of this size, and an entry that a crash
+// has cut short. An entry is verified only when its blob is read.
+func parseList(list []byte, packBytes int64) (entries []entry) {
 	for ; len(list) >= entryBytes; list = list[entryBytes:] {
 		e := entry{
 			sum:    [sha256.Size]byte(list),

@@ -18,8 +18,8 @@ import (
 	"gavel/internal/store/smallblobs"
 )
 
-// Store keeps small blobs durably, in an engine below its directory. Processes share it in turns, which is slow;
-// gavel itself does not use it. A store whose directory does not exist is empty and takes nothing.
+// Store stores small blobs durably, in a database engine below its directory. Processes that share it take turns, which
+// is slow. Gavel itself does not use it. If the directory does not exist, the store is empty and stores nothing.
 type Store struct {
 	dir     string
 	options StoreOptions
@@ -31,9 +31,10 @@ type Store struct {
 
 // StoreOptions are the settings of a Store.
 type StoreOptions struct {
-	// RecordUse is how old the recorded use of a blob may become. Zero records only that it was added.
+	// RecordUse is the minimum time between two updates of a blob's last-use time. With zero, only the time at which the
+	// blob was added is recorded.
 	RecordUse time.Duration
-	// Log is told what fails in the background.
+	// Log receives the errors of background work.
 	Log *slog.Logger
 }
 
@@ -42,12 +43,12 @@ type StoreOptions struct {
 func OpenStore(dir string, o StoreOptions) (*Store, error) {
 	o.Log = cmp.Or(o.Log, slog.Default())
 	s := &Store{dir: dir, options: o}
-	return s, s.with(syscall.LOCK_SH, func(*smallblobs.Store) error { return nil })
+	return s, s.withLock(syscall.LOCK_SH, func(*smallblobs.Store) error { return nil })
 }
 
-// with calls use unless the directory is absent. It locks the directory, because a process can lose its turn between
-// reading a blob's last use and removing the blob.
-func (s *Store) with(lock int, use func(*smallblobs.Store) error) error {
+// withLock locks the store's directory and calls use. It does nothing if the directory does not exist. Without the lock,
+// another process could take over the engine between reading a blob's last use and removing the blob.
+func (s *Store) withLock(lock int, use func(*smallblobs.Store) error) error {
 	held, err := small.Lock(s.dir, os.O_RDONLY, lock)
 	if err != nil {
 		return ignoreAbsent(err)
@@ -91,26 +92,26 @@ func (s *Store) Close() error {
 // Add stores blobs. Each must match its digest and have at most MaxBlobBytes. Blobs that exist already are written
 // again, so that timing does not reveal which blobs the store has. taken is false if the store has no directory.
 func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
-	err = s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { taken, err = rows.Add(blobs); return err })
+	err = s.withLock(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { taken, err = rows.Add(blobs); return err })
 	return taken && err == nil, err
 }
 
 // Has reports whether the store has a blob, without recording a use.
 func (s *Store) Has(d cas.Digest) (has bool) {
-	return s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) error { has = rows.Has(d); return nil }) == nil && has
+	return s.withLock(syscall.LOCK_SH, func(rows *smallblobs.Store) error { has = rows.Has(d); return nil }) == nil && has
 }
 
-// Missing returns the digests that the store does not have, in their order. Of the other blobs it records a use at
-// a time, unless one is recorded that is later or nearly as late.
+// Missing returns the digests that the store does not have, in order. It updates the last-use time of the blobs that it
+// finds, unless the recorded time is later or only slightly earlier.
 func (s *Store) Missing(ds []cas.Digest, used time.Time) ([]cas.Digest, error) {
-	err := s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { ds, err = rows.Missing(ds, used); return err })
+	err := s.withLock(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { ds, err = rows.Missing(ds, used); return err })
 	return ds, err
 }
 
 // Get returns a verified blob and records its use. If the store does not have it, the error wraps
 // cas.ErrNotFound. A damaged blob leaves the store.
 func (s *Store) Get(d cas.Digest) (content []byte, err error) {
-	err = s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { content, err = rows.Get(d); return err })
+	err = s.withLock(syscall.LOCK_SH, func(rows *smallblobs.Store) (err error) { content, err = rows.Get(d); return err })
 	if content == nil && err == nil {
 		err = cas.NotFound(d)
 	}
@@ -120,7 +121,7 @@ func (s *Store) Get(d cas.Digest) (content []byte, err error) {
 // Each calls visit for every blob with the time of its last recorded use, until visit fails. visit may use the store.
 func (s *Store) Each(visit func(d cas.Digest, used time.Time) error) error {
 	var all *smallblobs.Store
-	err := s.with(syscall.LOCK_SH, func(rows *smallblobs.Store) error { all = rows; return nil })
+	err := s.withLock(syscall.LOCK_SH, func(rows *smallblobs.Store) error { all = rows; return nil })
 	if all == nil {
 		return err
 	}
@@ -134,7 +135,7 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	if err := s.Each(func(d cas.Digest, _ time.Time) error { mayGo[d.Hash] = !keep(d.Hash); return ctx.Err() }); err != nil {
 		return 0, 0, err
 	}
-	err = s.with(syscall.LOCK_EX, func(rows *smallblobs.Store) (err error) {
+	err = s.withLock(syscall.LOCK_EX, func(rows *smallblobs.Store) (err error) {
 		blobs, bytes, err = rows.Sweep(ctx, before, func(hash string) bool { return !mayGo[hash] })
 		return err
 	})

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Address is where a service keeps blobs.
+// Address locates a blob store in an external service.
 type Address struct {
 	Scheme   string // s3, grpc, or grpcs for gRPC with TLS
 	Host     string // the bucket, or HOST:PORT

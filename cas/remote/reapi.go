@@ -18,7 +18,7 @@ import (
 	"gavel/cas/health"
 )
 
-// Attempts is how often a call of a CAS is tried. The farm's clients repeat their own calls.
+// Attempts is how often a call to a remote CAS is tried. The farm's clients also retry their own calls.
 const Attempts = 3
 
 // AtOnce is how many small requests one call sends at the same time, to hide their latency.
@@ -51,22 +51,23 @@ func OpenREAPI(a Address) (Service, error) {
 
 func (r reapi) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	missing, err := r.Client.Missing(ctx, ds)
-	return missing, refusal(err)
+	return missing, translateNonRead(err)
 }
 
 func (r reapi) Put(ctx context.Context, d cas.Digest, from io.Reader) error {
-	return refusal(r.Client.Put(ctx, d, from))
+	return translateNonRead(r.Client.Put(ctx, d, from))
 }
 
 func (r reapi) Upload(ctx context.Context, blobs []cas.Blob, done func(cas.Digest)) error {
-	return refusal(inBatches(blobs, func(b cas.Blob) cas.Digest { return b.Digest }, func(some []cas.Blob) error { return r.Client.Upload(ctx, some, done) }))
+	return translateNonRead(inBatches(blobs, func(b cas.Blob) cas.Digest { return b.Digest }, func(some []cas.Blob) error { return r.Client.Upload(ctx, some, done) }))
 }
 
 func (r reapi) Fetch(ctx context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
 	return inBatches(ds, func(d cas.Digest) cas.Digest { return d }, func(some []cas.Digest) error { return r.Client.Fetch(ctx, some, sink) })
 }
 
-// inBatches calls do with items of at most batchBytes together, or with one, until it fails.
+// inBatches splits items into batches of at most batchBytes, and calls do for each batch until it fails. A larger item
+// gets its own batch.
 func inBatches[T any](items []T, digest func(T) cas.Digest, do func([]T) error) error {
 	for len(items) > 0 {
 		n, cost := 1, cas.BatchCost(digest(items[0]))
@@ -81,9 +82,9 @@ func inBatches[T any](items []T, digest func(T) cas.Digest, do func([]T) error) 
 	return nil
 }
 
-// refusal translates the error of a call that reads no blob. NotFound is then about the instance,
-// and must not be taken for a missing blob.
-func refusal(err error) error {
+// translateNonRead translates the error of a call that reads no blob. NotFound then refers to the instance, and must not be
+// mistaken for a missing blob.
+func translateNonRead(err error) error {
 	switch status.Code(err) {
 	case codes.OK:
 		return nil

@@ -26,10 +26,11 @@ type Service interface {
 // maxHeldBytes is the largest blob that waits in memory for its upload. A larger one waits in a file.
 const maxHeldBytes = 1 << 20
 
-// refusableBytes is the largest write that every service that works takes.
+// refusableBytes is the largest write that every working service accepts. The failure of a larger write does not prove
+// that the service is broken.
 const refusableBytes = 4 << 10
 
-// Store is a Service whose failures are *cas.StoreError.
+// Store adapts a Service to cas.Store. It reports the service's failures as *cas.StoreError.
 type Store struct {
 	service Service
 	watch   *health.Watch
@@ -38,20 +39,25 @@ type Store struct {
 
 var _ cas.Batcher = (*Store)(nil)
 
-// New returns the store of a service, which tells watch of its failures. Large uploads wait in dir.
+// New returns a Store for a service. The Store reports the service's failures to watch, and buffers large uploads in
+// dir.
 func New(service Service, watch *health.Watch, dir string) *Store { return &Store{service, watch, dir} }
 
-// failed says whose failure an error of the service is. ctx comes from Bound.
-func (s *Store) failed(ctx context.Context, err error) error { return s.failedWrite(ctx, 0, err) }
+// classifyError converts an error of the service. If ctx has ended, it returns the cause. Any other error except
+// cas.ErrNotFound is recorded as a failure of the store. ctx must come from Watch.Bound.
+func (s *Store) classifyError(ctx context.Context, err error) error {
+	return s.classifyWriteError(ctx, 0, err)
+}
 
-// failedWrite is failed for a write of so many bytes. Services and proxies refuse large ones with all kinds of errors.
-func (s *Store) failedWrite(ctx context.Context, bytes int64, err error) error {
+// classifyWriteError is like classifyError, for a write of the given size. A failed large write does not mark the store as
+// broken, because services and proxies refuse large writes with all kinds of errors.
+func (s *Store) classifyWriteError(ctx context.Context, bytes int64, err error) error {
 	switch {
 	case err == nil, errors.Is(err, cas.ErrNotFound):
 		return err
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case ended(ctx):
+	case deadlinePassed(ctx):
 		return context.DeadlineExceeded
 	case bytes > refusableBytes:
 		return s.watch.Refused(err)
@@ -70,7 +76,7 @@ func (s *Store) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, err
 	ctx, release := s.watch.Bound(ctx)
 	defer release()
 	missing, err := s.service.Missing(ctx, ds)
-	return missing, s.failed(ctx, err)
+	return missing, s.classifyError(ctx, err)
 }
 
 // Open implements cas.Store.
@@ -85,7 +91,7 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	r, err := s.service.Open(ctx, d)
 	if err != nil {
 		defer release()
-		return nil, s.failed(ctx, err)
+		return nil, s.classifyError(ctx, err)
 	}
 	return &download{r, ctx, release, s.watch}, nil
 }
@@ -112,7 +118,7 @@ func (s *Store) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]
 	return found
 }
 
-// download is a blob on its way from the service.
+// download reads a blob from the service.
 type download struct {
 	from    io.ReadCloser
 	ctx     context.Context
@@ -137,8 +143,8 @@ func (d *download) Close() error {
 	return d.from.Close()
 }
 
-// Put implements cas.Store. It has the whole content before it calls the service, so a slow or
-// lying uploader cannot look like a failing store.
+// Put implements cas.Store. It receives the whole content before it calls the service, so that a slow or dishonest
+// uploader cannot make the store look broken.
 func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	if err := d.Validate(); err != nil {
 		return err
@@ -173,7 +179,7 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 func (s *Store) send(ctx context.Context, d cas.Digest, r io.ReadSeeker) error {
 	ctx, release := s.watch.Bound(ctx)
 	defer release()
-	return s.failedWrite(ctx, d.Size, s.service.Put(ctx, d, r))
+	return s.classifyWriteError(ctx, d.Size, s.service.Put(ctx, d, r))
 }
 
 // PutAll implements cas.Batcher.
@@ -195,7 +201,7 @@ func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	}
 	ctx, release := s.watch.Bound(ctx)
 	defer release()
-	err := s.failedWrite(ctx, total, many.Upload(ctx, right, func(cas.Digest) {}))
+	err := s.classifyWriteError(ctx, total, many.Upload(ctx, right, func(cas.Digest) {}))
 	for i := range errs {
 		if errs[i] == nil {
 			errs[i] = err
@@ -204,8 +210,8 @@ func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	return errs
 }
 
-// ended reports whether the deadline of ctx has passed. A service may notice this before ctx does.
-func ended(ctx context.Context) bool {
+// deadlinePassed reports whether the deadline of ctx has passed. A service may notice this before ctx does.
+func deadlinePassed(ctx context.Context) bool {
 	at, ok := ctx.Deadline()
 	return ok && !time.Now().Before(at)
 }

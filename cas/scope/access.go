@@ -13,7 +13,7 @@ var ErrDenied = errors.New("not allowed")
 // Access decides what an account may do with a blob. Implementations are safe for concurrent use.
 // Assignments and quotas are added by wrapping an Access.
 type Access interface {
-	// MayRead reports whether account may know of d and read it, if it exists.
+	// MayRead reports whether account may learn whether d exists, and read it.
 	MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error)
 	// MayWrite returns nil if account may upload d, else an error wrapping ErrDenied.
 	MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error
@@ -40,7 +40,7 @@ type ManyAccess interface {
 	Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error)
 }
 
-// unreadable is Unreadable of any Access.
+// unreadable returns the digests in ds that account may not read. It uses a single call if a is a ManyAccess.
 func unreadable(ctx context.Context, a Access, account [32]byte, ds []cas.Digest) (closed []cas.Digest, err error) {
 	if many, ok := a.(ManyAccess); ok {
 		return many.Unreadable(ctx, account, ds)
@@ -57,9 +57,9 @@ func unreadable(ctx context.Context, a Access, account [32]byte, ds []cas.Digest
 	return closed, nil
 }
 
-// Unreadable implements ManyAccess, with the answers of MayRead. The exception is an input of one assignment
-// that is also an output to upload for another: it counts as unreadable until the account has uploaded it.
-// Otherwise the worker would be told that the store has the blob, and its delivery would lack it.
+// Unreadable implements ManyAccess. It agrees with MayRead, with one exception. A blob that is an input of one
+// assignment and an output of another counts as unreadable until the account has uploaded it. Otherwise the worker
+// would skip the upload, and its delivery would lack the blob.
 func (l assigned) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
 	rest := make([]cas.Digest, 0, len(ds))
 	var failed error

@@ -17,8 +17,8 @@ import (
 	"gavel/internal/store/rows"
 )
 
-// Accounts is the durable record of the blobs that each account uploaded or was granted: a row for each grant, with the
-// time at which it was last made. Any account may upload.
+// Accounts durably records which blobs each account has uploaded or was granted. It stores one row per grant, with the
+// time at which the grant was last made. Any account may upload.
 type Accounts struct {
 	grants *rows.Table
 	expiry atomic.Pointer[Expiry]                // of the last sweep
@@ -27,10 +27,11 @@ type Accounts struct {
 
 var _ ManyAccess = (*Accounts)(nil)
 
-// NewAccounts returns the record in a store's engine.
+// NewAccounts returns an Accounts that is stored in a blob store's database engine.
 func NewAccounts(db *kv.DB) *Accounts { return &Accounts{grants: rows.New(db, kv.Grants)} }
 
-// openAlone opens a record with an engine of its own, and takes over the files and lists of a release.
+// openAlone opens an Accounts with its own database engine in dir. It first imports the grant files and grant lists of
+// an earlier release.
 func openAlone(dir, listed string) (*Accounts, error) {
 	_, err := oldrows.Grants.Into(dir, dir)
 	if err == nil && listed != "" {
@@ -99,8 +100,8 @@ func granting(err error) error {
 	return nil
 }
 
-// SizeOf returns the size of the blob with a hash, if an account may read it. It is for stores that cannot be asked
-// without a size.
+// SizeOf returns the size of the blob with the given hash, if an account may read the blob. It is for stores that
+// cannot look up a blob by its hash alone.
 func (a *Accounts) SizeOf(account [32]byte, hash string) (size int64, found bool, err error) {
 	d, err := cas.NewDigest(hash, 1)
 	if err != nil {

@@ -6,10 +6,10 @@ import (
 	"gavel/cas"
 )
 
-// WithLeases returns access extended by assignments, which the wire calls leases. An account may
-// also read a blob if reads returns true; a coordinator uses it, from memory, for the inputs of a
-// worker's assignments. If writes is not nil, it may refuse uploads that no assignment needs, with
-// an error that wraps ErrDenied.
+// WithLeases extends access with the rights that workers get from their assignments (called leases in the wire
+// protocol). An account may also read a blob if reads returns true. A coordinator uses this for the inputs of a
+// worker's assignments, and answers from memory. If writes is not nil, it may refuse an upload that no assignment
+// needs, with an error that wraps ErrDenied.
 func WithLeases(access Access, reads func(context.Context, [32]byte, cas.Digest) (bool, error),
 	writes func(context.Context, [32]byte, cas.Digest) error) Access {
 	return assigned{access, reads, writes}

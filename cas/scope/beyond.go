@@ -6,9 +6,10 @@ import (
 	"gavel/cas"
 )
 
-// Beyond returns the action and its command, and the directories and the files that none of the other sets has. Each of
-// these three groups is returned whole or not at all: it must fit into *room, which is reduced by the group's size. A file
-// that alone is larger than the room does not count. Each blob takes blobOverheadBytes beside its content.
+// Beyond returns up to three groups of blobs: the action with its command, the directories that no set in others has,
+// and the files that no set in others has. A group is returned only if it fits completely into *room, which is then
+// reduced by the group's size. A single file that is larger than *room is left out of its group. Each blob counts
+// blobOverheadBytes in addition to its content.
 func (s *Set) Beyond(others []*Set, room *int64) (out []cas.Digest) {
 	var group []key
 	var bytes int64

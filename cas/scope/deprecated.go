@@ -4,7 +4,8 @@ package scope
 
 import "gavel/cas/disk"
 
-// OpenAccounts opens a record in dir, and creates the directory if necessary. Several processes can share it.
+// OpenAccounts opens the record of grants in dir, and creates the directory if necessary. Several processes can share
+// it.
 func OpenAccounts(dir string) (*Accounts, error) { return openAlone(dir, "") }
 
 // OpenJournaled is OpenAccounts.

@@ -13,11 +13,11 @@ import (
 // Expiry says which grants are no longer needed. Each CI job is an account, so grants would otherwise
 // grow by a whole input tree for each job.
 type Expiry struct {
-	// Unneeded reports whether a grant may go once it is old.
+	// Unneeded reports whether a grant may be removed once it is old enough.
 	Unneeded func(account [32]byte, d cas.Digest) bool
-	// Unneeded grants that were made before Remove are removed. Each no longer lists those made before
-	// Hide, a later time. Otherwise coordinators that sweep at different times would copy them from each
-	// other for ever.
+	// Remove is the time before which unneeded grants are removed. Hide is a later time, before which Accounts.Each omits
+	// unneeded grants. Without Hide, coordinators that sweep at different times would keep copying removed grants from each
+	// other.
 	Remove, Hide time.Time
 }
 
@@ -30,8 +30,9 @@ func (a *Accounts) Sweep(ctx context.Context, e Expiry) error {
 	})
 }
 
-// SweepLost removes the grants from before a time whose blobs are gone. Each no longer lists grants of such blobs, so
-// that coordinators do not copy them from each other. has must not count as a use of a blob.
+// SweepLost removes the grants that are older than `before` and whose blobs are gone. Afterwards, Accounts.Each omits
+// the grants of missing blobs, so that coordinators do not copy them from each other. has reports whether a blob
+// exists, and must not count as a use of it.
 func (a *Accounts) SweepLost(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
 	a.has.Store(&has)
 	return a.grants.Sweep(ctx, before, func(r rows.Row) bool {

@@ -1,7 +1,8 @@
 package scope
 
-// maxCachedDigests limits what Reaches keeps: 72 bytes each, so 144 MiB.
+// maxCachedDigests limits the total number of digests in the sets that Reaches caches. Each takes 72 bytes, so the
+// limit is 144 MiB.
 const maxCachedDigests = 2 << 20
 
-// blobOverheadBytes is what a blob takes of the room in Set.Beyond beside its content. It bounds the number of reads.
+// blobOverheadBytes is added to each blob's size in Set.Beyond, which limits the number of blobs to read.
 const blobOverheadBytes = 256

@@ -22,7 +22,7 @@ type Set struct {
 	Totals          tree.Totals // of the input root, expanded
 }
 
-// kind is the use of a blob in a set.
+// kind is a blob's role in a Set: a file, a directory, or the action or command message.
 type kind uint8
 
 const (
@@ -66,8 +66,8 @@ func (s *Set) add(as kind, ds ...cas.Digest) {
 	}
 }
 
-// MissingError lists blobs that an action needs and that its account has not uploaded or may not
-// read, which is not distinguished. It wraps cas.ErrNotFound.
+// MissingError lists blobs that an action needs and that its account has not uploaded or may not read. The two cases
+// are not distinguished. The error wraps cas.ErrNotFound.
 type MissingError struct{ Digests []cas.Digest }
 
 func (e *MissingError) Error() string {
@@ -77,9 +77,8 @@ func (e *MissingError) Error() string {
 // Unwrap returns cas.ErrNotFound.
 func (e *MissingError) Unwrap() error { return cas.ErrNotFound }
 
-// Reach returns the set of an action. It checks that view can read every blob of the set.
-// Otherwise somebody could name the digest of another account's blob in a tree and let a worker
-// read it.
+// Reach returns the set of blobs that an action needs, and checks that view can read each of them. Without this check,
+// somebody could put the digest of another account's blob into a tree, and have a worker read it.
 func Reach(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits) (*Set, error) {
 	s, files, err := named(ctx, view, action, l)
 	if err != nil {
@@ -95,7 +94,7 @@ func Reach(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits
 	return s, nil
 }
 
-// named is Reach without a look at the files, which it returns too.
+// named implements Named. It also returns the digests of the input files, whose presence it does not check.
 func named(ctx context.Context, view cas.Store, action cas.Digest, l tree.Limits) (*Set, []cas.Digest, error) {
 	var a repb.Action
 	if err := readMessage(ctx, view, action, cas.MaxActionBytes, &a); err != nil {

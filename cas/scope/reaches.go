@@ -11,8 +11,8 @@ import (
 	"gavel/cas/tree"
 )
 
-// Reaches computes the sets of actions and remembers them. Each set belongs to one account,
-// because another account may be allowed to read less.
+// Reaches computes and caches the set of blobs that each action needs. The sets are cached per account, because another
+// account may be allowed to read less.
 type Reaches struct {
 	store  cas.Store
 	access Access
@@ -46,20 +46,20 @@ func (r *Reaches) Of(ctx context.Context, account [32]byte, action cas.Digest) (
 // findOrCompute implements Of. fresh reports that the set was computed just now, so the store has all its blobs.
 func (r *Reaches) findOrCompute(ctx context.Context, account [32]byte, action cas.Digest) (s *Set, fresh bool, err error) {
 	k := reachKey{account: account, action: action}
-	if s = r.find(k); s != nil {
+	if s = r.cached(k); s != nil {
 		return s, false, nil
 	}
 	if s, err = Reach(ctx, NewView(r.store, r.access, account), action, r.limits); err != nil {
 		return nil, false, err
 	}
-	r.keep(k, s)
+	r.addToCache(k, s)
 	return s, true, nil
 }
 
-// Has reports whether d belongs to account's action, and the account may read it. Unlike Of it does not look at the
-// other files, of which a worker has most in its cache.
+// Has reports whether account's action needs the blob d, and the account may read it. Unlike Of, it does not check the
+// action's other files, because a worker has most of them in its cache.
 func (r *Reaches) Has(ctx context.Context, account [32]byte, action, d cas.Digest) (bool, error) {
-	if s := r.find(reachKey{account: account, action: action}); s != nil {
+	if s := r.cached(reachKey{account: account, action: action}); s != nil {
 		return s.Has(d), nil
 	}
 	s, err := r.Named(ctx, account, action)
@@ -73,7 +73,7 @@ func (r *Reaches) Has(ctx context.Context, account [32]byte, action, d cas.Diges
 func (r *Reaches) Named(ctx context.Context, account [32]byte, action cas.Digest) (s *Set, err error) {
 	if s = r.Remembered(account, action); s == nil {
 		if s, _, err = named(ctx, NewView(r.store, r.access, account), action, r.limits); err == nil {
-			r.keep(reachKey{account, action, true}, s)
+			r.addToCache(reachKey{account, action, true}, s)
 		}
 	}
 	return s, err
@@ -81,19 +81,19 @@ func (r *Reaches) Named(ctx context.Context, account [32]byte, action cas.Digest
 
 // Remembered is like Named, but reads nothing from the store. It returns nil if the set is not in memory.
 func (r *Reaches) Remembered(account [32]byte, action cas.Digest) *Set {
-	return cmp.Or(r.find(reachKey{account, action, false}), r.find(reachKey{account, action, true}))
+	return cmp.Or(r.cached(reachKey{account, action, false}), r.cached(reachKey{account, action, true}))
 }
 
-// find returns a set that is remembered, or nil.
-func (r *Reaches) find(k reachKey) *Set {
+// cached returns the cached set for k, or nil.
+func (r *Reaches) cached(k reachKey) *Set {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s, _ := r.known.Get(k)
 	return s
 }
 
-// keep remembers a set, in place of those that were not used for the longest time.
-func (r *Reaches) keep(k reachKey, s *Set) {
+// addToCache caches a set. It evicts the least recently used sets if the cache is full.
+func (r *Reaches) addToCache(k reachKey, s *Set) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.known.Contains(k) || s.Len() > maxCachedDigests {
@@ -106,9 +106,9 @@ func (r *Reaches) keep(k reachKey, s *Set) {
 	}
 }
 
-// Held returns the set of account's action, if the store still has all of it: unused blobs may
-// have been removed since the set was computed. This counts as a use of each blob. If a blob is
-// missing, the error wraps cas.ErrNotFound.
+// Held is like Of, but also checks that the store still has every blob of the set, because unused blobs may have been
+// removed since the set was cached. The check counts as a use of each blob. If a blob is missing, the error wraps
+// cas.ErrNotFound.
 func (r *Reaches) Held(ctx context.Context, account [32]byte, action cas.Digest) (*Set, error) {
 	s, fresh, err := r.findOrCompute(ctx, account, action)
 	if err != nil || fresh {

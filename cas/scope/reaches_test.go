@@ -17,12 +17,12 @@ func TestReachesStayWithinTheirLimit(t *testing.T) {
 	key := func(i int) reachKey { return reachKey{account: [32]byte{byte(i), byte(i >> 8)}} }
 	r := NewReaches(nil, nil, tree.Limits{})
 	for i := range maxCachedDigests/each + 1 {
-		r.keep(key(i), s)
-		r.keep(key(i), s) // counts once
-		r.find(key(0))
+		r.addToCache(key(i), s)
+		r.addToCache(key(i), s) // counts once
+		r.cached(key(0))
 	}
 	for i, want := range []*Set{s, nil, s} {
-		if got := r.find(key(i)); got != want {
+		if got := r.cached(key(i)); got != want {
 			t.Errorf("set %d is remembered: %t", i, got != nil)
 		}
 	}

@@ -11,21 +11,22 @@ import (
 	"gavel/cas"
 )
 
-// Family is the first part of an account's id, which the ids of its users have too. It is long enough that
-// nobody finds a key for another account's.
+// Family is the prefix of an account's id that the ids of the account's users share. It is long enough that nobody can
+// find a key with another account's prefix.
 type Family [24]byte
 
 // FamilyOf returns the family of an account or of a user.
 func FamilyOf(id [32]byte) Family { return Family(id[:len(Family{})]) }
 
-// Users extends an Access by users, who share an account and must not read each other's blobs. A user has an id
-// that stands in place of an account's. The account may read the blobs of all its users.
+// Users extends an Access with users, who share an account but must not read each other's blobs. A user's id is passed
+// wherever an account's id is expected. The account itself may read the blobs of all its users.
 type Users struct {
 	Access
 	accounts sync.Map // [32]byte by Family, of the accounts that have users
 }
 
-// Add returns the id of an account's user. A user id means another person on each machine.
+// Add registers a user of an account, and returns the user's id. The id includes the machine, because the same uid may
+// be a different person on each machine.
 func (u *Users) Add(account [32]byte, machine string, uid uint32) (id [32]byte) {
 	u.accounts.LoadOrStore(FamilyOf(account), account)
 	place := sha256.Sum256([]byte(machine))

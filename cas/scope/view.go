@@ -66,8 +66,8 @@ func (v View) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return v.store.Open(ctx, d)
 }
 
-// ReadMany implements bulk.Reader for the blobs that the account may read. It checks no more after a refusal, because
-// each one asks other coordinators, and the caller's Open asks again.
+// ReadMany implements bulk.Reader for the blobs that the account may read. It stops checking blobs after the first
+// refusal. Each refusal costs a query to the other coordinators, which the caller's Open would repeat.
 func (v View) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
 	if _, ok := v.store.(bulk.Reader); !ok {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"gavel/internal/store/bulk"
 )
 
-// FindMissingBlobs implements REAPI: missing is what the account cannot read.
+// FindMissingBlobs implements REAPI. A blob that the account may not read counts as missing.
 func (s *Server) FindMissingBlobs(ctx context.Context, q *repb.FindMissingBlobsRequest) (*repb.FindMissingBlobsResponse, error) {
 	view, err := s.view(ctx, q)
 	if err != nil {
@@ -31,7 +31,7 @@ func (s *Server) FindMissingBlobs(ctx context.Context, q *repb.FindMissingBlobsR
 	}
 	missing, err := view.Missing(ctx, ds)
 	if err != nil {
-		return nil, s.fail(ctx, err)
+		return nil, s.toStatus(ctx, err)
 	}
 	a := &repb.FindMissingBlobsResponse{}
 	for _, d := range missing {
@@ -40,7 +40,7 @@ func (s *Server) FindMissingBlobs(ctx context.Context, q *repb.FindMissingBlobsR
 	return a, nil
 }
 
-// BatchUpdateBlobs implements REAPI: each blob succeeds or fails for itself.
+// BatchUpdateBlobs implements REAPI. Each blob succeeds or fails independently.
 func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsRequest) (*repb.BatchUpdateBlobsResponse, error) {
 	view, err := s.view(ctx, q)
 	if err != nil {
@@ -83,20 +83,20 @@ func (s *Server) BatchUpdateBlobs(ctx context.Context, q *repb.BatchUpdateBlobsR
 	}
 	errs := cas.PutAll(ctx, view.Store, blobs)
 	if ctx.Err() != nil {
-		return nil, s.fail(ctx, ctx.Err())
+		return nil, s.toStatus(ctx, ctx.Err())
 	}
 	for i, err := range errs {
 		if cas.StoreFailed(err) { // the whole call fails, so that the client tries another server
-			return nil, s.fail(ctx, err)
+			return nil, s.toStatus(ctx, err)
 		}
-		answer(at[i], s.fail(ctx, err))
+		answer(at[i], s.toStatus(ctx, err))
 	}
 	out := &repb.BatchUpdateBlobsResponse{Responses: answers}
 	shorten(out, &out.Responses)
 	return out, nil
 }
 
-// BatchReadBlobs implements REAPI: each blob succeeds or fails for itself.
+// BatchReadBlobs implements REAPI. Each blob succeeds or fails independently.
 func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsRequest) (*repb.BatchReadBlobsResponse, error) {
 	view, err := s.view(ctx, q)
 	if err != nil {
@@ -132,11 +132,11 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 				a.Data, a.Compressor = packed, repb.Compressor_ZSTD
 			}
 		}
-		a.Status = status.Convert(s.fail(ctx, err)).Proto()
+		a.Status = status.Convert(s.toStatus(ctx, err)).Proto()
 		return nil
 	})
 	if err != nil {
-		return nil, s.fail(ctx, err)
+		return nil, s.toStatus(ctx, err)
 	}
 	out := &repb.BatchReadBlobsResponse{Responses: answers}
 	shorten(out, &out.Responses)

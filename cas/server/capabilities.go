@@ -29,7 +29,7 @@ func (c capabilities) GetCapabilities(ctx context.Context, _ *repb.GetCapabiliti
 	return out, nil
 }
 
-// Capabilities says what a server of any release offers, with or without execution.
+// Capabilities returns the REAPI capabilities that a server of any release offers, with or without execution.
 func Capabilities(executes bool) *repb.ServerCapabilities {
 	all := &repb.PriorityCapabilities{Priorities: []*repb.PriorityCapabilities_PriorityRange{{MinPriority: math.MinInt32, MaxPriority: math.MaxInt32}}}
 	return &repb.ServerCapabilities{

@@ -200,16 +200,16 @@ func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns, ended := newTurns(1, 2), make(chan error, 2)
 		wait := func(ctx context.Context, account byte) {
-			release, err := turns.take(ctx, [32]byte{account})
+			release, err := turns.acquire(ctx, [32]byte{account})
 			if err == nil {
 				release()
 			}
 			ended <- err
 		}
-		first, _ := turns.take(t.Context(), [32]byte{1})
+		first, _ := turns.acquire(t.Context(), [32]byte{1})
 		go wait(t.Context(), 1)
 		synctest.Wait()
-		other, err := turns.take(t.Context(), [32]byte{2})
+		other, err := turns.acquire(t.Context(), [32]byte{2})
 		if err != nil {
 			t.Fatalf("an account waits for the share of another: %v", err)
 		}

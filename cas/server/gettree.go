@@ -14,9 +14,9 @@ import (
 	"gavel/cas/tree"
 )
 
-// GetTree implements REAPI: every distinct directory once, by breadth, root
-// first; missing ones and what only they lead to are left out. A page token is
-// how many directories to skip.
+// GetTree implements REAPI. It sends each distinct directory once, in breadth-first order from the root. It leaves out
+// missing directories and those that are reachable only through them. A page token is the number of directories to
+// skip.
 func (s *Server) GetTree(q *repb.GetTreeRequest, stream grpc.ServerStreamingServer[repb.GetTreeResponse]) error {
 	ctx := stream.Context()
 	view, err := s.view(ctx, q)
@@ -64,15 +64,15 @@ func (s *Server) breadthFirst(ctx context.Context, view view, root cas.Digest, v
 	queue, seen := []cas.Digest{root}, map[cas.Digest]struct{}{root: {}}
 	var budget tree.Budget
 	if err := budget.Admit(root); err != nil {
-		return s.fail(ctx, err)
+		return s.toStatus(ctx, err)
 	}
 	for i := 0; i < len(queue); i++ {
 		d := queue[i]
 		if err := ctx.Err(); err != nil {
-			return s.fail(ctx, err)
+			return s.toStatus(ctx, err)
 		}
 		raw, err := cas.ReadAll(ctx, view, d)
-		if err = s.fail(ctx, err); err != nil {
+		if err = s.toStatus(ctx, err); err != nil {
 			if i > 0 && status.Code(err) == codes.NotFound {
 				continue
 			}
@@ -80,7 +80,7 @@ func (s *Server) breadthFirst(ctx context.Context, view view, root cas.Digest, v
 		}
 		dir := &repb.Directory{}
 		if err := budget.Decode(raw, dir); err != nil {
-			return s.fail(ctx, fmt.Errorf("directory %s: %w", d, err))
+			return s.toStatus(ctx, fmt.Errorf("directory %s: %w", d, err))
 		}
 		if err := visit(dir, len(raw)); err != nil {
 			return err
@@ -92,7 +92,7 @@ func (s *Server) breadthFirst(ctx context.Context, view view, root cas.Digest, v
 			}
 			if _, queued := seen[child]; !queued {
 				if err := budget.Admit(child); err != nil {
-					return s.fail(ctx, err)
+					return s.toStatus(ctx, err)
 				}
 				seen[child] = struct{}{}
 				queue = append(queue, child)

@@ -9,7 +9,7 @@ import (
 	"gavel/cas/flow"
 )
 
-// incoming is the data that the messages of one upload stream carry, in zstd or not.
+// incoming reads the data in the messages of one upload stream, without decompressing it.
 type incoming struct {
 	stream   bspb.ByteStream_WriteServer
 	messages flow.Receiver
@@ -19,13 +19,14 @@ type incoming struct {
 	end      error  // why nothing follows data; io.EOF if the client has finished the write
 }
 
-// errPaused says that the client closed the stream before the end, to go on later.
+// errPaused says that the client closed the stream before the end of the blob, and may resume later.
 var errPaused = errors.New("the stream ended before the upload was complete")
 
-// errInterrupted is wrapped around what Recv reports.
+// errInterrupted marks an error that the upload stream's Recv returned.
 var errInterrupted = errors.New("upload interrupted")
 
-// next returns the unread data, or else that of the next message. The last data comes together with end.
+// next returns the unread data, or else the data of the next message. The last data is returned together with the error
+// that ended the stream.
 func (in *incoming) next() ([]byte, error) {
 	in.fill()
 	data := in.data
@@ -44,7 +45,7 @@ func (in *incoming) Read(to []byte) (int, error) {
 	return n, nil
 }
 
-// gather receives until so many bytes are unread, or no more will come.
+// gather receives messages until at least n bytes are unread, or the stream has ended.
 func (in *incoming) gather(n int) {
 	var all []byte
 	for len(all) < n && (len(in.data) > 0 || in.end == nil) {
@@ -54,7 +55,7 @@ func (in *incoming) gather(n int) {
 	in.data = all
 }
 
-// fill receives until some data is unread, or no more will come.
+// fill receives messages until some data is unread, or the stream has ended.
 func (in *incoming) fill() {
 	for len(in.data) == 0 && in.end == nil {
 		switch m, err := in.messages.Write(in.stream); {

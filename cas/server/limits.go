@@ -7,28 +7,32 @@ import (
 )
 
 const (
-	// readChunkBytes is one message of a download: large enough that framing is
-	// noise, small enough that the client hashes one while the next is read.
+	// readChunkBytes is the size of the data in one message of a download. It makes the framing overhead negligible, and
+	// still lets the client hash one message while the next is read.
 	readChunkBytes = 64 << 10
 	// maxUploads bounds unfinished ByteStream uploads, each holding two chunks and
 	// a goroutine.
 	maxUploads = 2048
-	// maxUploadsPerAccount keeps one account from taking all of them. Further ones wait.
+	// maxUploadsPerAccount limits the concurrent uploads of one account, so that it cannot use up maxUploads. Further
+	// uploads wait.
 	maxUploadsPerAccount = 256
-	// maxUnpacked limits the uploads in zstd that are decoded while they come, and maxUnpackedPerAccount
-	// those of one account: each may ask for 8 MiB of memory. Further ones wait.
+	// maxUnpacked limits the concurrent zstd uploads that are decoded as a stream, because each may need 8 MiB of memory.
+	// maxUnpackedPerAccount is the limit for one account. Further uploads wait.
 	maxUnpacked           = 64
 	maxUnpackedPerAccount = 8
 	// wholeBytes is the largest blob in zstd that is received first and decoded afterwards.
 	wholeBytes = 1 << 20
 	// minPackedBytes is the smallest blob of a batch that is worth compressing.
 	minPackedBytes = 128
-	// othersPatience is how long an upload waits for those of other accounts. It is shorter than Bazel's time
-	// limit for a call.
+	// othersPatience is how long an upload waits for a slot while other accounts use all slots. It is shorter than Bazel's
+	// timeout for a call.
 	othersPatience = 30 * time.Second
-	// offeredBatchBytes is the size of a batch that GetCapabilities names. Buck2 takes answers of twice the offer, so it
-	// takes as much as other clients. Clients count only the content, but each blob adds some 76 bytes to an answer.
-	// So no offer fits every batch: this one fits all of up to 25,000 blobs. Batches up to cas.MaxBatchBytes are taken too.
+	// offeredBatchBytes is the maximum batch size that GetCapabilities announces. The server also accepts larger batches,
+	// up to cas.MaxBatchBytes.
+	//
+	// Clients count only the content of a batch, but each blob adds about 76 bytes to the response. With this value, the
+	// response fits a client's message limit for batches of up to 25,000 blobs. Buck2 accepts responses of twice the
+	// announced size, which makes its limit equal to that of other clients.
 	offeredBatchBytes = clientMessageBytes / 2
 	// maxDigests limits the digests of one FindMissingBlobs or batch call. It has room for all outputs of an action.
 	maxDigests = 2 * cas.MaxMissingDigests
@@ -38,7 +42,7 @@ const (
 	resumeWindow = 2 * time.Minute
 	// maxTreePage is how many directories one GetTree message carries at most.
 	maxTreePage = 1000
-	// maxTreePageBytes bounds such a message below gRPC's default of 4 MiB, but for
-	// one directory that is larger by itself.
+	// maxTreePageBytes keeps a GetTree message below gRPC's default limit of 4 MiB. A single directory that is larger is
+	// still sent.
 	maxTreePageBytes = 2 << 20
 )

@@ -10,8 +10,7 @@ import (
 	"gavel/cas"
 )
 
-// Read implements ByteStream. What is read from an offset is verified from the
-// first byte on all the same.
+// Read implements ByteStream. A read at an offset still verifies the blob from its first byte.
 func (s *Server) Read(q *bspb.ReadRequest, stream bspb.ByteStream_ReadServer) error {
 	ctx := stream.Context()
 	account, err := s.caller(ctx)
@@ -43,11 +42,11 @@ func (s *Server) Read(q *bspb.ReadRequest, stream bspb.ByteStream_ReadServer) er
 	}
 	r, err := view.Open(ctx, name.Digest)
 	if err != nil {
-		return s.fail(ctx, err)
+		return s.toStatus(ctx, err)
 	}
 	defer r.Close()
 	if _, err := io.CopyN(io.Discard, r, q.ReadOffset); err != nil {
-		return s.fail(ctx, err)
+		return s.toStatus(ctx, err)
 	}
 	if packed {
 		return s.sendPacked(stream, r)
@@ -60,7 +59,7 @@ func (s *Server) Read(q *bspb.ReadRequest, stream bspb.ByteStream_ReadServer) er
 	for left > 0 {
 		chunk := buffer[:min(left, readChunkBytes)]
 		if _, err := io.ReadFull(r, chunk); err != nil {
-			return s.fail(ctx, err)
+			return s.toStatus(ctx, err)
 		}
 		// Send has serialised the chunk when it returns.
 		if err := stream.Send(&bspb.ReadResponse{Data: chunk}); err != nil {

@@ -16,44 +16,45 @@ import (
 	"gavel/cas/scope"
 )
 
-// Config is what a Server serves, and to whom.
+// Config sets the stores that a Server serves, and how it identifies callers.
 type Config struct {
 	Instance
-	// Instances are stores of their own, by REAPI instance name. Any other name
-	// means the Instance above: an account is what separates callers there.
+	// Instances maps REAPI instance names to separate stores. Any other name selects the default Instance, in which callers
+	// are separated only by account.
 	Instances map[string]Instance
-	// AccountFrom names the account a call is made for. A gRPC status error is
-	// passed on to the caller, any other becomes Unauthenticated.
+	// AccountFrom returns the account that makes a call. If it returns a gRPC status error, the caller gets that error. Any
+	// other error becomes Unauthenticated.
 	AccountFrom func(context.Context) ([32]byte, error)
-	// Stream, if set, serves reads of other resources than blobs. taken is false for a blob.
+	// Stream, if set, serves ByteStream reads of resources that are not blobs. It returns taken == false for a blob, which
+	// the server then serves itself.
 	Stream func(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error)
 	// Uploads reports whether the action cache at this address takes results that the caller has made. It may be nil.
 	Uploads func(context.Context) bool
-	// Names has the names of blobs by BLAKE3; nil if they have none.
+	// Names maps between BLAKE3 and SHA-256 digests. If it is nil, BLAKE3 is not supported.
 	Names *names.Table
 	// ReadsAtOnce is how many blobs of a batch are read at the same time. 0 means one, which is
 	// best for a disk of this machine.
 	ReadsAtOnce int
 	// Executes says that the same address also executes actions, for GetCapabilities.
 	Executes bool
-	// Log receives failures of the store, of which callers see only that there was one.
+	// Log receives the details of store failures. Callers learn only that the store failed.
 	Log *slog.Logger
 }
 
-// Instance is a store and what accounts may do in it.
+// Instance is a store together with the access rules for its accounts.
 type Instance struct {
 	Store  cas.Store
 	Access scope.Access
 }
 
-// Server implements both services.
+// Server implements REAPI's ContentAddressableStorage and ByteStream services.
 type Server struct {
 	repb.UnimplementedContentAddressableStorageServer
 	bspb.UnimplementedByteStreamServer
 	config    Config
 	uploads   *uploads
-	writing   *turns // of the uploads that a stream is attached to
-	unpacking *turns // of those among them that have a zstd decoder
+	writing   *uploadLimiter // of the uploads that a stream is attached to
+	unpacking *uploadLimiter // of those among them that have a zstd decoder
 }
 
 // New returns a server; Close it when its gRPC server has stopped.
@@ -61,17 +62,17 @@ func New(c Config) *Server {
 	return &Server{config: c, uploads: newUploads(), writing: newTurns(maxUploadsPerAccount, maxUploads), unpacking: newTurns(maxUnpackedPerAccount, maxUnpacked)}
 }
 
-// Register adds both services to a gRPC server, and the one that says what they offer.
+// Register adds the ContentAddressableStorage, ByteStream and Capabilities services to a gRPC server.
 func (s *Server) Register(to *grpc.Server) {
 	repb.RegisterCapabilitiesServer(to, capabilities{executes: s.config.Executes, uploads: s.config.Uploads, blake3: s.config.Names != nil})
 	repb.RegisterContentAddressableStorageServer(to, s)
 	bspb.RegisterByteStreamServer(to, s)
 }
 
-// Close gives up unfinished uploads and waits for the store to let go of them.
+// Close aborts unfinished uploads, and waits until their calls to the store have returned.
 func (s *Server) Close() { s.uploads.close() }
 
-// caller is the account of a call.
+// caller returns the account that makes a call.
 func (s *Server) caller(ctx context.Context) ([32]byte, error) {
 	account, err := s.config.AccountFrom(ctx)
 	if _, ok := status.FromError(err); !ok {
@@ -80,13 +81,14 @@ func (s *Server) caller(ctx context.Context) ([32]byte, error) {
 	return account, err
 }
 
-// call is the part of a request that names a store and how blobs are named.
+// call is a request that names an instance and a digest function.
 type call interface {
 	GetInstanceName() string
 	GetDigestFunction() repb.DigestFunction_Value
 }
 
-// view is an instance's store as the caller of ctx sees it, with blobs named as the call names them.
+// view returns the store of the request's instance as the calling account sees it. Blobs are named by the request's
+// digest function.
 func (s *Server) view(ctx context.Context, q call) (view, error) {
 	account, err := s.caller(ctx)
 	if err != nil {
@@ -118,8 +120,9 @@ func (s *Server) viewOf(account [32]byte, instance string, blake3 bool) (view, e
 	return view{byBlake3{s.config.Names.View(plain), may}, true}, nil
 }
 
-// byBlake3 asks whether an account may store anything before it takes a blob, whose own name is
-// known only then. Workers may store only what a manifest names, and that is by SHA-256.
+// byBlake3 is a view with BLAKE3 digests that checks the account's right to upload before it receives a blob. The
+// blob's SHA-256 is not known yet, so the check asks whether the account may upload arbitrary blobs. Workers may not:
+// they may upload only the SHA-256 digests that a manifest lists.
 type byBlake3 struct {
 	names.View
 	may func(context.Context, cas.Digest) error
@@ -133,13 +136,13 @@ func (b byBlake3) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	return b.View.Put(ctx, d, r)
 }
 
-// view is a store as a caller sees it and names its blobs.
+// view is a store as one caller sees it, with the caller's digest function.
 type view struct {
 	cas.Store
 	blake3 bool
 }
 
-// digest is a request's digest, or an InvalidArgument.
+// digest parses a digest from a request. It returns an InvalidArgument error if the digest is malformed.
 func (v view) digest(p *repb.Digest) (cas.Digest, error) {
 	read := cas.FromProto
 	if v.blake3 {

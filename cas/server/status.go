@@ -12,9 +12,9 @@ import (
 	"gavel/cas/scope"
 )
 
-// fail turns an error of the store into what its caller may know. Errors about
-// the caller's request are told; others are logged, because they name paths.
-func (s *Server) fail(ctx context.Context, err error) error {
+// toStatus converts an error of the store to a gRPC status. An error about the caller's request keeps its text. Other
+// errors are logged and replaced by a general message, because they contain paths.
+func (s *Server) toStatus(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}

@@ -9,28 +9,29 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// turns bounds the uploads of one kind that go on at once. Further ones wait, in the order in which they came.
-type turns struct {
+// uploadLimiter limits the number of concurrent uploads of one kind, in total and per account. Further uploads wait in order of
+// arrival.
+type uploadLimiter struct {
 	each int           // how many one account may have
 	all  chan struct{} // has a token for each turn that is taken
 
 	mu sync.Mutex
-	by map[[32]byte]*share // guarded by mu
+	by map[[32]byte]*accountSlots // guarded by mu
 }
 
-// share is the turns of one account.
-type share struct {
+// accountSlots counts the upload slots that one account uses.
+type accountSlots struct {
 	taken chan struct{}
 	users int // that have a turn or wait for one; guarded by turns.mu
 }
 
-func newTurns(each, all int) *turns {
-	return &turns{each: each, all: make(chan struct{}, all), by: map[[32]byte]*share{}}
+func newTurns(each, all int) *uploadLimiter {
+	return &uploadLimiter{each: each, all: make(chan struct{}, all), by: map[[32]byte]*accountSlots{}}
 }
 
-// take waits for a turn. It waits for the account's own uploads as long as ctx lasts, and for those of other accounts
-// at most othersPatience.
-func (t *turns) take(ctx context.Context, account [32]byte) (release func(), err error) {
+// acquire waits for an upload slot. If the account is at its own limit, acquire waits until ctx ends. If all of the
+// server's slots are taken, it waits at most othersPatience.
+func (t *uploadLimiter) acquire(ctx context.Context, account [32]byte) (release func(), err error) {
 	own := t.join(account)
 	select {
 	case own.taken <- struct{}{}:
@@ -54,19 +55,19 @@ func (t *turns) take(ctx context.Context, account [32]byte) (release func(), err
 	return nil, err
 }
 
-func (t *turns) join(account [32]byte) *share {
+func (t *uploadLimiter) join(account [32]byte) *accountSlots {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	own := t.by[account]
 	if own == nil {
-		own = &share{taken: make(chan struct{}, t.each)}
+		own = &accountSlots{taken: make(chan struct{}, t.each)}
 		t.by[account] = own
 	}
 	own.users++
 	return own
 }
 
-func (t *turns) leave(account [32]byte, own *share) {
+func (t *uploadLimiter) leave(account [32]byte, own *accountSlots) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if own.users--; own.users == 0 {

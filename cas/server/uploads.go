@@ -14,9 +14,8 @@ import (
 	"gavel/cas"
 )
 
-// uploads holds the ByteStream uploads that have begun and not ended. Each keeps
-// a Put of the store running and feeds it through a pipe, so that content goes
-// to the store as it comes, and an interrupted upload needs nothing but time.
+// uploads tracks the unfinished ByteStream uploads. Each upload feeds a running Put of the store through a pipe. So
+// content reaches the store as it arrives, and an interrupted upload only has to wait for its next stream.
 type uploads struct {
 	running sync.WaitGroup
 
@@ -30,7 +29,7 @@ type uploadKey struct {
 	cas.Resource
 }
 
-// upload is one of them. The stream that attached it owns it until park or drop.
+// upload is one unfinished ByteStream upload. The stream that attached it owns it until park or drop is called.
 type upload struct {
 	key       uploadKey
 	content   *io.PipeWriter
@@ -48,7 +47,7 @@ func newUploads() *uploads {
 	return &uploads{byKey: map[uploadKey]*upload{}, count: map[[32]byte]int{}}
 }
 
-// attach continues the upload k or begins it.
+// attach resumes the upload k, or starts it if it is new.
 func (us *uploads) attach(k uploadKey, to cas.Store) (*upload, error) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
@@ -95,7 +94,7 @@ func (us *uploads) oldestParked(account [32]byte) *upload {
 	return oldest
 }
 
-// park ends a stream's hold of u, which waits for another.
+// park detaches u from its stream. The upload is removed unless another stream resumes it within resumeWindow.
 func (us *uploads) park(u *upload) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
@@ -109,14 +108,14 @@ func (us *uploads) park(u *upload) {
 	})
 }
 
-// drop ends u.
+// drop cancels the upload u and forgets it.
 func (us *uploads) drop(u *upload) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
 	us.remove(u)
 }
 
-// remove ends u, once or again; mu is held.
+// remove implements drop. It may be called more than once for u. mu must be held.
 func (us *uploads) remove(u *upload) {
 	u.stop()
 	u.content.CloseWithError(context.Canceled)
@@ -150,8 +149,8 @@ func (us *uploads) close() {
 	us.running.Wait()
 }
 
-// write gives the store what of data, which starts at offset, it does not have
-// yet: a client may resend what it does not know to be committed.
+// write passes data, which starts at offset, to the store. It skips the bytes that are already committed, because a
+// client may send them again.
 func (u *upload) write(data []byte, offset int64) error {
 	known := min(u.committed.Load()-offset, int64(len(data)))
 	if known == int64(len(data)) {
@@ -166,7 +165,7 @@ func (u *upload) write(data []byte, offset int64) error {
 	return err
 }
 
-// complete tells the store that this was all and returns what it says.
+// complete ends the upload's content, waits for the store's Put, and returns its error.
 func (u *upload) complete() error {
 	u.content.Close()
 	<-u.stored

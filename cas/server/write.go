@@ -46,12 +46,12 @@ func (s *Server) Write(stream bspb.ByteStream_WriteServer) error {
 	from.take(first)
 	end, err := s.store(ctx, t, first.WriteOffset, from)
 	if err != nil {
-		return s.fail(ctx, err)
+		return s.toStatus(ctx, err)
 	}
 	return stream.SendAndClose(&bspb.WriteResponse{CommittedSize: end})
 }
 
-// store takes the data of a stream that begins at offset, and returns the committed size.
+// store writes the data of an upload stream, which starts at offset, to the store. It returns the committed size.
 func (s *Server) store(ctx context.Context, t target, offset int64, from *incoming) (int64, error) {
 	d := t.Digest
 	if !t.packed && offset == 0 && from.end == io.EOF && from.offset == d.Size {
@@ -70,13 +70,13 @@ func (s *Server) store(ctx context.Context, t target, offset int64, from *incomi
 		}
 	}
 	if t.packed {
-		release, err := s.unpacking.take(ctx, t.account)
+		release, err := s.unpacking.acquire(ctx, t.account)
 		if err != nil {
 			return 0, err
 		}
 		defer release()
 	}
-	release, err := s.writing.take(ctx, t.account)
+	release, err := s.writing.acquire(ctx, t.account)
 	if err != nil {
 		return 0, err
 	}
@@ -131,9 +131,8 @@ func receive(u *upload, offset int64, next func() ([]byte, error)) error {
 	}
 }
 
-// QueryWriteStatus implements ByteStream. An upload this server knows nothing of
-// has 0 bytes committed: that is true of it, and all that clients do with the
-// NotFound that ByteStream suggests is to start over or, worse, to give up.
+// QueryWriteStatus implements ByteStream. For an unknown upload it reports 0 committed bytes. ByteStream suggests
+// NotFound instead, but clients then only start over, or even give up.
 func (s *Server) QueryWriteStatus(ctx context.Context, q *bspb.QueryWriteStatusRequest) (*bspb.QueryWriteStatusResponse, error) {
 	account, err := s.caller(ctx)
 	if err != nil {
@@ -149,14 +148,14 @@ func (s *Server) QueryWriteStatus(ctx context.Context, q *bspb.QueryWriteStatusR
 	return &bspb.QueryWriteStatusResponse{CommittedSize: s.uploads.committed(t.uploadKey)}, nil
 }
 
-// target is what the resource name of an upload means for its caller.
+// target is the destination of an upload: its key, the caller's view of the store, and whether the data is compressed.
 type target struct {
 	uploadKey
 	view   view
 	packed bool // the data comes in zstd
 }
 
-// findUpload reads the resource name of an upload. held says that the account has the blob already.
+// findUpload parses the resource name of an upload. held reports whether the account already has the blob.
 func (s *Server) findUpload(ctx context.Context, account [32]byte, resource string) (t target, held bool, err error) {
 	plain, packed := cas.PlainName(resource)
 	name, err := cas.ParseWriteName(plain)
@@ -168,5 +167,5 @@ func (s *Server) findUpload(ctx context.Context, account [32]byte, resource stri
 		return t, false, err
 	}
 	missing, err := view.Missing(ctx, []cas.Digest{name.Digest})
-	return target{uploadKey{account, name}, view, packed}, len(missing) == 0, s.fail(ctx, err)
+	return target{uploadKey{account, name}, view, packed}, len(missing) == 0, s.toStatus(ctx, err)
 }

@@ -12,8 +12,8 @@ import (
 	"gavel/cas/transit"
 )
 
-// The coders of blobs that are in memory as a whole. Each lets as many calls run as there are CPUs. Neither fails with
-// these options.
+// These are the zstd encoder and decoder for blobs that are completely in memory. Each allows one concurrent call per
+// CPU. Creating them cannot fail with these options.
 var (
 	wholeEncoder = sync.OnceValue(func() *zstd.Encoder {
 		e, _ := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
@@ -25,7 +25,7 @@ var (
 	})
 )
 
-// unpackWhole returns the content of a small blob that has come in zstd. It decodes no more than d announces.
+// unpackWhole decompresses a small blob that was uploaded with zstd. It decodes at most d.Size bytes.
 func unpackWhole(packed []byte, d cas.Digest) ([]byte, error) {
 	content, err := wholeDecoder().DecodeAll(packed, make([]byte, 0, d.Size))
 	if err != nil {
@@ -43,7 +43,7 @@ func (s *Server) sendPacked(stream bspb.ByteStream_ReadServer, r io.Reader) erro
 			return nil
 		}
 		if err != nil {
-			return s.fail(stream.Context(), err)
+			return s.toStatus(stream.Context(), err)
 		}
 		if err := stream.Send(&bspb.ReadResponse{Data: buffer[:n]}); err != nil {
 			return err
@@ -51,8 +51,8 @@ func (s *Server) sendPacked(stream bspb.ByteStream_ReadServer, r io.Reader) erro
 	}
 }
 
-// receivePacked is receive for an upload in zstd. Its first offset is one of the blob's
-// own bytes, so it goes on where any other upload of the blob was interrupted.
+// receivePacked is like receive, for an upload that is compressed with zstd. offset counts uncompressed bytes, so the
+// upload can resume where an earlier stream was interrupted, whether that was compressed or not.
 func receivePacked(u *upload, offset int64, from *incoming) error {
 	content, err := transit.Unpack(from)
 	if err != nil {

@@ -24,7 +24,7 @@ func Create(path string, mode uint32, content []byte, finish func(fd int) error)
 	}
 	for err == nil && len(content) > 0 {
 		var n int
-		n, err = again(func() (int, error) { return unix.Write(fd, content) })
+		n, err = ignoringEINTR(func() (int, error) { return unix.Write(fd, content) })
 		content = content[max(n, 0):]
 	}
 	if err != nil {
@@ -38,8 +38,8 @@ func Create(path string, mode uint32, content []byte, finish func(fd int) error)
 	return err
 }
 
-// Read fills b with the beginning of a file. It returns io.ErrUnexpectedEOF if the file is shorter.
-// see is called with what the kernel says of the file, and may end the reading with an error.
+// Read fills b with the beginning of a file. It returns io.ErrUnexpectedEOF if the file is shorter than b. Before
+// reading, it calls see with the file's fstat result, and stops if see returns an error.
 func Read(path string, b []byte, see func(*unix.Stat_t) error) error {
 	fd, err := open(path, unix.O_RDONLY, 0)
 	if err != nil {
@@ -54,7 +54,7 @@ func Read(path string, b []byte, see func(*unix.Stat_t) error) error {
 		return err
 	}
 	for len(b) > 0 {
-		n, err := again(func() (int, error) { return unix.Read(fd, b) })
+		n, err := ignoringEINTR(func() (int, error) { return unix.Read(fd, b) })
 		if err != nil {
 			return &fs.PathError{Op: "read", Path: path, Err: err}
 		}
@@ -68,40 +68,40 @@ func Read(path string, b []byte, see func(*unix.Stat_t) error) error {
 
 // Stat is lstat(2). A file that is not there costs no allocation but that of its name.
 func Stat(path string) (about unix.Stat_t, err error) {
-	_, err = again(func() (int, error) { return 0, unix.Lstat(path, &about) })
+	_, err = ignoringEINTR(func() (int, error) { return 0, unix.Lstat(path, &about) })
 	if err != nil && err != unix.ENOENT {
 		err = &fs.PathError{Op: "lstat", Path: path, Err: err}
 	}
 	return about, err
 }
 
-// SyncDir puts the names in a directory on the disk, so that they outlast a crash.
+// SyncDir fsyncs a directory, so that its entries survive a crash.
 func SyncDir(path string) error { return durable.SyncDir(path) }
 
-// Lock opens a file with these flags of open(2), and locks it as flock(2) is told by how. Closing the
-// file, or the end of the process, unlocks it.
+// Lock opens a file with the given open(2) flags, and locks it with the flock(2) operation `how`. Closing the file, or
+// the end of the process, unlocks it.
 func Lock(path string, flags, how int) (*os.File, error) {
 	fd, err := open(path, flags, 0o644)
 	if err != nil {
 		return nil, err
 	}
 	f := os.NewFile(uintptr(fd), path)
-	if _, err := again(func() (int, error) { return 0, unix.Flock(fd, how) }); err != nil {
+	if _, err := ignoringEINTR(func() (int, error) { return 0, unix.Flock(fd, how) }); err != nil {
 		return nil, errors.Join(&fs.PathError{Op: "locking", Path: path, Err: err}, f.Close())
 	}
 	return f, nil
 }
 
 func open(path string, flags int, mode uint32) (int, error) {
-	fd, err := again(func() (int, error) { return unix.Open(path, flags|unix.O_CLOEXEC, mode) })
+	fd, err := ignoringEINTR(func() (int, error) { return unix.Open(path, flags|unix.O_CLOEXEC, mode) })
 	if err != nil {
 		return -1, &os.PathError{Op: "open", Path: path, Err: err}
 	}
 	return fd, nil
 }
 
-// again repeats a call that a signal interrupts.
-func again(call func() (int, error)) (int, error) {
+// ignoringEINTR repeats a system call as long as a signal interrupts it.
+func ignoringEINTR(call func() (int, error)) (int, error) {
 	for {
 		n, err := call()
 		if err != unix.EINTR {

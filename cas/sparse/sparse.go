@@ -30,7 +30,7 @@ func NewWriter(f *os.File) *Writer { return &Writer{file: f} }
 // Write implements io.Writer.
 func (w *Writer) Write(p []byte) (n int, err error) {
 	for n < len(p) {
-		run, empty := w.run(p[n:])
+		run, empty := w.nextRun(p[n:])
 		if empty {
 			_, err = w.file.Seek(int64(run), io.SeekCurrent)
 			w.hole = true
@@ -47,9 +47,9 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// run returns how many bytes at the beginning of p can be written or skipped together. Only whole
-// blocks are skipped.
-func (w *Writer) run(p []byte) (n int, empty bool) {
+// nextRun returns the length of the run of data or of zeros at the beginning of p, and whether it is zeros that can be
+// skipped. Only whole blocks are skipped.
+func (w *Writer) nextRun(p []byte) (n int, empty bool) {
 	for n < len(p) {
 		size := min(blockBytes-int((w.at+int64(n))%blockBytes), len(p)-n)
 		zero := size == blockBytes && bytes.Equal(p[n:n+size], zeros[:])

@@ -1,8 +1,7 @@
-// Package transit owns the compressed form in which large blobs travel: zstd, as REAPI's
-// compressed-blobs have it. It never decides what a blob is: whoever reads what it unpacks
-// verifies digest and size. It compresses only where that is quicker than sending the bytes
-// as they are, keeps a bounded part of a blob in memory both ways, and compresses long
-// runs of zeros to a few bytes.
+// Package transit compresses large blobs for transfer with zstd, as REAPI's compressed-blobs specify. It does not
+// verify blobs: the reader of the unpacked data must check digest and size. It compresses only if that is faster than
+// sending the raw bytes, but always shrinks long runs of zeros to a few bytes. Packing and unpacking both use a bounded
+// amount of memory.
 package transit
 
 import (
@@ -16,24 +15,24 @@ import (
 )
 
 const (
-	// chunkBytes is what is compressed at once, as a frame of its own.
+	// chunkBytes is how many bytes are compressed at once, into one zstd frame.
 	chunkBytes = 256 << 10
 	// blockBytes is the longest block of a frame (RFC 8878, 3.1.1.2.4).
 	blockBytes = 128 << 10
-	// maxWindowBytes is the memory that a sender may ask for, which RFC 8878 (3.1.1.1.2)
-	// says that every decoder should have.
+	// maxWindowBytes is the largest zstd window that a sender may use. RFC 8878 (3.1.1.1.2) recommends that every decoder
+	// supports this size.
 	maxWindowBytes = 8 << 20
-	// probeEvery is how many chunks pass until compression is tried again where it did not pay.
+	// probeEvery is the number of uncompressed chunks after which compression is tried again.
 	probeEvery = 16
 )
 
-// encoder is shared: each call has a state of its own.
+// encoder returns the shared zstd encoder. Concurrent calls of the encoder each get their own state.
 var encoder = sync.OnceValues(func() (*zstd.Encoder, error) {
 	return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(chunkBytes), zstd.WithEncoderCRC(false), zstd.WithLowerEncoderMem(true))
 })
 
-// packer is a compressed form of from. It measures how long its reader takes to send what
-// it reads, to know what compression is worth.
+// packer is a reader that compresses the data of `from`. It measures the time between Read calls as the time for
+// sending, to decide whether compression is worthwhile.
 type packer struct {
 	from  io.Reader
 	chunk []byte
@@ -50,8 +49,8 @@ type packer struct {
 	untried  int // chunks since compression was tried last
 }
 
-// Pack returns the compressed form of all that r has. An error of r comes before the
-// last bytes of what it spoils.
+// Pack returns a reader of r's content, compressed with zstd. If r fails, the reader returns that error before the last
+// bytes of the affected data.
 func Pack(r io.Reader) io.Reader { return &packer{from: r, chunk: make([]byte, chunkBytes)} }
 
 // Read implements io.Reader.
@@ -92,16 +91,16 @@ func (p *packer) next() {
 	switch {
 	case n > 0 && isHole(chunk):
 		p.frame = appendFrame(p.frame[:0], chunk, true)
-	case p.pays() && p.compress(chunk):
+	case p.compressionPays() && p.compress(chunk):
 	default:
 		p.frame = appendFrame(p.frame[:0], chunk, false)
 	}
 	p.rest = p.frame
 }
 
-// pays says whether sending what compression saves takes longer than compressing, as far
-// as this blob has shown. Now and then it is tried again.
-func (p *packer) pays() bool {
+// compressionPays reports whether compressing has so far saved more sending time than it cost, for this blob. It also returns true
+// every probeEvery chunks, to measure again.
+func (p *packer) compressionPays() bool {
 	if p.in == 0 || p.untried >= probeEvery {
 		return true
 	}
@@ -113,7 +112,7 @@ func (p *packer) pays() bool {
 	return false
 }
 
-// compress makes a frame of a chunk; false where that makes it no smaller.
+// compress compresses a chunk into p.frame, and reports whether the frame is smaller than the chunk.
 func (p *packer) compress(chunk []byte) bool {
 	e, err := encoder()
 	if err != nil {
@@ -133,8 +132,8 @@ func isHole(chunk []byte) bool {
 	return chunk[0] == 0 && bytes.Equal(chunk[1:], chunk[:len(chunk)-1])
 }
 
-// appendFrame appends a frame (RFC 8878, 3.1.1) that has a chunk as it is, or says how
-// long it repeats its first byte.
+// appendFrame appends a zstd frame (RFC 8878, 3.1.1) that contains chunk uncompressed. If repeats is true, the chunk
+// consists of one repeated byte, and is run-length encoded.
 func appendFrame(to, chunk []byte, repeats bool) []byte {
 	const (
 		magic      = 0xfd2fb528
@@ -163,9 +162,9 @@ func appendFrame(to, chunk []byte, repeats bool) []byte {
 	}
 }
 
-// Unpack reads what Pack or another zstd encoder has made. It may give more than anybody
-// expects, so its reader stops at the size that was announced. Close it. It reads r only during a
-// Read, so r may use buffers that its caller frees afterwards.
+// Unpack returns a reader that decompresses the output of Pack or of another zstd encoder. The output size is not
+// limited, so the caller must stop reading at the expected size. The caller must also close the reader. r is read only
+// during a Read call, so r may use buffers that the caller frees afterwards.
 func Unpack(r io.Reader) (io.ReadCloser, error) {
 	d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(maxWindowBytes))
 	if err != nil {

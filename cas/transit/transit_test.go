@@ -82,13 +82,13 @@ func TestCompressionHasToPay(t *testing.T) {
 		t.Errorf("a slow way has %d bytes for %d", sent, len(text))
 	}
 	p := &packer{in: 100, out: 50, packing: time.Second, sent: 100, sending: time.Second}
-	if p.pays() {
+	if p.compressionPays() {
 		t.Error("half a second is saved by a second's work")
 	}
 	for range probeEvery {
-		p.pays()
+		p.compressionPays()
 	}
-	if !p.pays() {
+	if !p.compressionPays() {
 		t.Error("it is never tried again")
 	}
 }

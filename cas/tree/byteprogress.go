@@ -29,7 +29,7 @@ type meter struct {
 	read     map[cas.Digest]int64 // the largest number of bytes read of an unfinished blob; guarded by mu
 }
 
-// start reports the work that is to be done. Call it before anything is counted.
+// start reports the total amount of work. Call it before anything is counted.
 func (m *meter) start(work Progress) {
 	m.progress, m.read = work, map[cas.Digest]int64{}
 	m.report(work)

@@ -8,9 +8,8 @@ import (
 	"gavel/cas"
 )
 
-// measure has the sizes of one distinct directory. Those of a tree are computed from its
-// children's, once for each distinct directory, so a tree that repeats subtrees many times costs
-// no more than its listings.
+// measure contains the total sizes of one distinct directory. They are computed once, from the measures of its
+// children. So checking a tree that repeats subtrees takes time only in proportion to its distinct directories.
 type measure struct {
 	done    bool
 	totals  Totals
@@ -34,7 +33,7 @@ func (t *Tree) check(l Limits) error {
 	}
 	switch {
 	case m.path > MaxPathBytes:
-		return fmt.Errorf("%w: a path has %d bytes, at most %d are allowed: %.200q…", cas.ErrTooLarge, m.path, MaxPathBytes, c.longest(t.Root))
+		return fmt.Errorf("%w: a path has %d bytes, at most %d are allowed: %.200q…", cas.ErrTooLarge, m.path, MaxPathBytes, c.dirOfLongestPath(t.Root))
 	case m.totals.Entries > l.Entries:
 		return fmt.Errorf("%w: the tree has more than %d entries when expanded", cas.ErrTooLarge, l.Entries)
 	case m.totals.Bytes > l.Bytes:
@@ -47,11 +46,11 @@ func (t *Tree) check(l Limits) error {
 	return nil
 }
 
-// longest returns the directory of the longest path below a directory.
-func (c *checker) longest(at cas.Digest) string {
+// dirOfLongestPath returns the directory part of the longest path below the directory `at`.
+func (c *checker) dirOfLongestPath(at cas.Digest) string {
 	for _, n := range c.tree.dirs[at].Directories {
 		if len(n.Name.name)+1+c.measures[n.Digest].path == c.measures[at].path {
-			return n.Name.name + "/" + c.longest(n.Digest)
+			return n.Name.name + "/" + c.dirOfLongestPath(n.Digest)
 		}
 	}
 	return ""
@@ -129,7 +128,7 @@ func (c *checker) symlinks(d *Directory, m *measure) error {
 	return nil
 }
 
-// hashSizes has the size of each hash that was seen.
+// hashSizes maps each hash that was seen to its size.
 type hashSizes map[string]int64
 
 // add refuses a hash that occurs with two sizes, because one of them must be wrong.

@@ -91,7 +91,7 @@ func CheckLink(path, target string) error {
 	return fmt.Errorf("its target %q has .. after a name, as in a/../b; write the target without that step", target)
 }
 
-// checkTarget is CheckLink without a look at any ".." after a name.
+// checkTarget is like CheckLink, but ignores a ".." that follows a name in the target.
 func checkTarget(path, target string) error {
 	ups, err := climb(target)
 	if err != nil {

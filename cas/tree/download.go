@@ -164,7 +164,8 @@ func (w *download) file(e Entry, r io.Reader) error {
 	return nil
 }
 
-// claim refuses to replace a file that somebody else has put into an empty directory during the download.
+// claim returns an error if another process has created a file at path during the download, so that the file is not
+// replaced. It checks this only if the download's directory was new or empty.
 func (w *download) claim(path string) error {
 	if !w.alone {
 		return nil

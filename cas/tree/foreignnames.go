@@ -8,12 +8,12 @@ import (
 	"gavel/internal/base/symlinks"
 )
 
-// notOnWindows matches a path that Windows refuses or reads as another one: it has a character with a
-// meaning there, a name that ends with a dot or a space, or the name of a device.
+// notOnWindows matches a path that Windows refuses or interprets differently. Such a path has a reserved character, a
+// name that ends with a dot or a space, or the name of a device.
 var notOnWindows = regexp.MustCompile(`(?i)[\\:*?"<>|\x00-\x1f]|[. ](/|$)|(^|/)(con|prn|aux|nul|com[0-9]|lpt[0-9]|conin\$|conout\$)(/|$)`)
 
-// checkNames returns an error if a system, named as by runtime.GOOS, cannot hold the entries as they
-// are. File systems of macOS and Windows usually ignore case, so one file would replace another in silence.
+// checkNames returns an error if the entries cannot be written unchanged on the given system, which is a runtime.GOOS
+// value. File systems of macOS and Windows usually ignore case, so one file could silently replace another.
 func checkNames(system string, es []Entry) error {
 	if system != "darwin" && system != "windows" {
 		return nil

@@ -9,11 +9,12 @@ import (
 	"gavel/cas"
 )
 
-// WithDirectories returns the root of a tree that also has the directories at the given clean
-// relative paths, and its directories that t lacks, encoded. Where a file or a link stands in the
-// way nothing is added. A directory that is written anew loses the node properties that ParseDirectory ignores.
-// The paths and the entries must be within the limits of a tree. A few bytes of
-// paths ask for many directories, so maxGrownDirectories and maxGrownBytes limit the work too.
+// WithDirectories computes the tree that results from adding directories to t at the given clean relative paths. It
+// returns the new root, and the encoded directories that t does not have. A path that is blocked by a file or symlink
+// is skipped. A rewritten directory loses the node properties that ParseDirectory ignores.
+//
+// The paths and the entries must be within the limits of a tree. maxGrownDirectories and maxGrownBytes also limit the
+// work, because a few bytes of paths can require many directories.
 func (t *Tree) WithDirectories(paths []string) (root cas.Digest, added map[cas.Digest][]byte, err error) {
 	need, budget := &branch{}, &Budget{limits: Limits{Directories: maxGrownDirectories + 1, ListBytes: maxGrownBytes}}
 	for _, d := range t.order {
@@ -44,10 +45,11 @@ func (t *Tree) WithDirectories(paths []string) (root cas.Digest, added map[cas.D
 	return root, added, err
 }
 
-// branch is a directory that must be there, with those below it.
+// branch is a directory that WithDirectories must ensure, with its required subdirectories.
 type branch struct{ below map[string]*branch }
 
-// grow returns the digest of a directory of t, or of a new one, with all that need has.
+// grow adds the subdirectories in need to the directory `of`, and returns the resulting digest. If t has no such
+// directory, grow starts with an empty one.
 func (t *Tree) grow(of cas.Digest, need *branch, added map[cas.Digest][]byte, budget *Budget) (cas.Digest, error) {
 	old := t.dirs[of]
 	if old == nil {

@@ -5,7 +5,7 @@ import "cmp"
 const (
 	// MaxNameBytes is NAME_MAX of Linux file systems.
 	MaxNameBytes = 255
-	// MaxPathBytes is PATH_MAX less room for the directory a tree is put under.
+	// MaxPathBytes limits a path in a tree. It is PATH_MAX minus some room for the directory that contains the tree.
 	MaxPathBytes = 3840
 	// MaxTargetBytes limits a symlink's target (PATH_MAX, with its NUL).
 	MaxTargetBytes = 4095
@@ -17,10 +17,9 @@ const (
 	// EpochSeconds is the default modification time of files, in seconds since 1970: 1980-01-01
 	// UTC, the earliest time in a zip archive.
 	EpochSeconds = 315_532_800
-	// MinOffsetSeconds and MaxOffsetSeconds limit the distance of a file's modification time from
-	// EpochSeconds. An output that must be built again is one second older. A directory that was
-	// edited and built many times in turns needs one second for each turn, some hundred after
-	// years.
+	// MinOffsetSeconds and MaxOffsetSeconds limit the distance of a file's modification time from EpochSeconds. An outdated
+	// output is made one second older than its sources. Each alternation of editing and building needs another second,
+	// which adds up to a few hundred after years.
 	MinOffsetSeconds = -1
 	MaxOffsetSeconds = 3600
 )
@@ -48,9 +47,9 @@ func (l Limits) orDefault() Limits {
 }
 
 const (
-	// maxGrownDirectories limits the directories that lead to the outputs of an action: two for each
-	// of the 125,000 outputs that it may have. maxGrownBytes is how much more than the tree's own
-	// listings may be written for them.
+	// maxGrownDirectories limits the parent directories that are created for an action's outputs. It allows two for each of
+	// the 125,000 possible outputs. maxGrownBytes limits the size of the rewritten directories, beyond the size of the
+	// tree's own directories.
 	maxGrownDirectories = 250_000
 	maxGrownBytes       = 2 * MaxDirectoryBytes
 	// hashers is how many files a scan hashes at the same time. Hashing needs the processor and

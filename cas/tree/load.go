@@ -47,8 +47,8 @@ func Load(ctx context.Context, from cas.Fetcher, root cas.Digest, l Limits) (*Tr
 	return t, nil
 }
 
-// Missing returns the directories and files of the tree under root that a store lacks, as far as its
-// directories are there. It has DefaultLimits.
+// Missing returns the directories and files of the tree under root that a store lacks. It cannot see below a missing
+// directory. The tree must be within DefaultLimits.
 func Missing(ctx context.Context, from interface {
 	cas.Fetcher
 	Missing(context.Context, []cas.Digest) ([]cas.Digest, error)
@@ -69,8 +69,8 @@ func Missing(ctx context.Context, from interface {
 	return cas.Unique(append(missing, gone...)), err
 }
 
-// fetch fills t.dirs. choose, unless nil, returns the directories of a level that are fetched, and
-// fills in the others itself.
+// fetch loads the tree's directories into t.dirs, level by level. If choose is not nil, it returns which directories of
+// a level to fetch, and must add the level's other directories to t.dirs itself.
 func (t *Tree) fetch(ctx context.Context, from cas.Fetcher, l Limits, choose func([]cas.Digest) ([]cas.Digest, error)) (err error) {
 	budget := &Budget{limits: l}
 	if err := budget.Admit(t.Root); err != nil {
@@ -146,11 +146,11 @@ func (t *Tree) pathOf(d cas.Digest) string {
 // Directories lists the distinct directories, root first. The caller must not change it.
 func (t *Tree) Directories() []cas.Digest { return t.order }
 
-// Directory returns one of Directories.
+// Directory returns the content of a directory that Directories lists.
 func (t *Tree) Directory(d cas.Digest) *Directory { return t.dirs[d] }
 
-// TypeOf returns the type of the entry at a clean relative path, or that of a file or a link on the
-// way to it. It returns 0 if there is none.
+// TypeOf returns the type of the entry at a clean relative path, or 0 if there is none. If a parent in the path is a
+// file or a symlink, TypeOf returns that parent's type.
 func (t *Tree) TypeOf(path string) Type {
 	d := t.dirs[t.Root]
 	for name := range strings.SplitSeq(path, "/") {

@@ -7,8 +7,8 @@ type Options struct {
 	Limits Limits
 	// Progress, if set, is called during the work, one call at a time. Its numbers never decrease.
 	Progress func(Progress)
-	// Without are names at the top of a local directory that are left out, such as .git. Deeper
-	// entries with these names are kept.
+	// Without lists names to leave out at the top level of a local directory, such as .git. Deeper entries with these names
+	// are kept.
 	Without []string
 	// LeaveOut, if set, reports whether to leave out an entry of a local directory; a directory is
 	// left out with all its content. It is called before the entry is read, with its path in the
@@ -22,7 +22,8 @@ type Options struct {
 	// OffsetSeconds, if set, returns how much later than EpochSeconds a file was modified. It is
 	// called after every file was read.
 	OffsetSeconds func(path string) int64
-	// Alone says that the directory of a download is new or empty, so its links need only pass CheckAlone.
+	// Alone says that the download's directory is new or empty. Symlinks are then checked with CheckAlone, which is less
+	// strict than CheckEntries.
 	Alone bool
 }
 
@@ -38,8 +39,8 @@ type Instead struct {
 type Progress struct {
 	Files, HashedFiles int   // in the local directory
 	Bytes, HashedBytes int64 // of those
-	// Blobs and BlobBytes are the blobs to transfer, known once the other side has said what it
-	// needs. MovedBlobs and MovedBlobBytes are those transferred.
+	// Blobs and BlobBytes are the number and size of the blobs to transfer. They are known once the receiver has said which
+	// blobs it needs. MovedBlobs and MovedBlobBytes count the blobs transferred so far.
 	Blobs, MovedBlobs         int
 	BlobBytes, MovedBlobBytes int64
 }

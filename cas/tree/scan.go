@@ -206,8 +206,8 @@ func (s *scan) digestFile(path string, seen fs.FileInfo) (d cas.Digest, head []b
 	return cas.OfSum([sha256.Size]byte(h.Sum(nil)), n), head, nil
 }
 
-// openFile opens the regular file that Lstat saw, and not something that has replaced it, such as
-// a symlink or a fifo. The file is the one at path, or elsewhere if that is not empty.
+// openFile opens the regular file that Lstat described as `seen`. It fails if something else, such as a symlink or a
+// fifo, has replaced the file. It opens `elsewhere` if that is not empty, and otherwise path below root.
 func openFile(root *os.Root, elsewhere, path string, seen fs.FileInfo) (f *os.File, err error) {
 	const flags = os.O_RDONLY | syscall.O_NONBLOCK
 	if elsewhere != "" {

@@ -54,7 +54,7 @@ func total(es []Entry) Totals {
 	return t
 }
 
-// upload sends those of the encoded directories and of the files in es that the store does not have.
+// upload sends the files in es and the encoded directories in lists, skipping the blobs that the store already has.
 func upload(ctx context.Context, to cas.Uploader, dir string, es []Entry, lists map[cas.Digest][]byte, o Options) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -111,17 +111,17 @@ func reopen(root *os.Root, elsewhere string, e Entry, m *meter) (io.ReadCloser, 
 	if err != nil {
 		return nil, err
 	}
-	return &watched{path: e.Path, verified: m.watch(e.Digest, cas.Verify(e.Digest, f)), Closer: f}, nil
+	return &changeDetector{path: e.Path, verified: m.watch(e.Digest, cas.Verify(e.Digest, f)), Closer: f}, nil
 }
 
-// watched reports a digest mismatch as ErrChanged.
-type watched struct {
+// changeDetector reads a scanned file, and reports a digest mismatch as ErrChanged.
+type changeDetector struct {
 	path     string
 	verified io.Reader
 	io.Closer
 }
 
-func (w *watched) Read(p []byte) (int, error) {
+func (w *changeDetector) Read(p []byte) (int, error) {
 	n, err := w.verified.Read(p)
 	if errors.Is(err, cas.ErrDigestMismatch) {
 		err = changed(w.path)

@@ -8,8 +8,8 @@ import (
 	"gavel/internal/base/symlinks"
 )
 
-// CheckAlone is CheckEntries for a tree beside which nothing else lies. It allows a link with ".." after a name, if that
-// stays inside when it is followed through the entries.
+// CheckAlone is like CheckEntries, for a tree that is written to an empty directory. It also allows a symlink target
+// with ".." after a name, if following the link through the entries stays inside the tree.
 func CheckAlone(es []Entry, l Limits) error {
 	if err := CheckCollected(es, l); err != nil {
 		return err
@@ -37,7 +37,8 @@ func CheckAlone(es []Entry, l Limits) error {
 	return nil
 }
 
-// Unusual describes something in the tree that the releases up to c4bcb39 refuse, or returns "" if it has nothing such.
+// Unusual describes a feature of the tree that Gavel releases up to c4bcb39 refuse, such as an absolute symlink. It
+// returns "" if the tree has no such feature.
 func (t *Tree) Unusual() string {
 	if t.outward != "" {
 		return fmt.Sprintf("the link %q, which is absolute or leads out of the tree", t.outward)

@@ -97,5 +97,5 @@ func writeLayer(ctx context.Context, dir string, img sandbox.Image, n int) error
 	})
 }
 
-// wholeFile writes a file so that it is never there incomplete.
+// wholeFile writes files atomically, so that no reader sees an incomplete file.
 var wholeFile = durable.File{Temp: ".incoming-*", Mode: durable.Ordinary, Sync: durable.SyncNothing}

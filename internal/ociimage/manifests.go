@@ -14,13 +14,13 @@ const (
 	MaxManifestBytes = 256 << 10
 )
 
-// Naming returns those of the documents whose digests name an image: each manifest of its config, and each index that
-// leads to such a manifest on linux/architecture. Only a document's own bytes say what it names, and it names one
-// config. So whoever chooses the documents cannot make a digest name another image.
+// Naming returns the documents whose digests identify the image with the given config. These are the manifests of the
+// config, and the indexes that lead to such a manifest on linux/architecture. Each document leads to one config, which
+// only its own bytes determine. So the supplier of the documents cannot make a digest identify another image.
 func Naming(config digest.Digest, architecture string, documents [][]byte) (naming [][]byte) {
 	next := map[digest.Digest]digest.Digest{}
 	for _, raw := range documents {
-		next[digest.FromBytes(raw)], _ = leadsTo(raw, architecture)
+		next[digest.FromBytes(raw)], _ = nextDigest(raw, architecture)
 	}
 	for _, raw := range documents {
 		d := next[digest.FromBytes(raw)]
@@ -46,15 +46,16 @@ func Follow(from digest.Digest, architecture string, get func(digest.Digest) ([]
 			return "", Refuse("manifest %s has more than %d bytes, or another digest", from, MaxManifestBytes)
 		}
 		var isConfig bool
-		if from, isConfig = leadsTo(raw, architecture); isConfig || from == "" {
+		if from, isConfig = nextDigest(raw, architecture); isConfig || from == "" {
 			return from, nil
 		}
 	}
 	return "", nil
 }
 
-// leadsTo returns the config of a manifest, or the entry of an index that is for an architecture, or "".
-func leadsTo(raw []byte, architecture string) (_ digest.Digest, isConfig bool) {
+// nextDigest returns the digest to which a document refers: a manifest's config, or an index's entry for the architecture.
+// It returns "" unless there is exactly one.
+func nextDigest(raw []byte, architecture string) (_ digest.Digest, isConfig bool) {
 	var d struct {
 		Config    imagespec.Descriptor   `json:"config"`
 		Manifests []imagespec.Descriptor `json:"manifests"`
@@ -78,12 +79,13 @@ func leadsTo(raw []byte, architecture string) (_ digest.Digest, isConfig bool) {
 	return fit[0].Digest, false
 }
 
-// IsAttestation reports whether an entry of an index is about an image, and is none itself.
+// IsAttestation reports whether an entry of an index is an attestation about an image, and not an image itself.
 func IsAttestation(d imagespec.Descriptor) bool {
 	return d.Annotations["vnd.docker.reference.type"] != ""
 }
 
-// Plainest leaves out the images that need a newer processor, such as amd64/v3, if there are others.
+// Plainest returns the images that need no newer processor variant, such as amd64/v3. If all images need one, it
+// returns them all.
 func Plainest(fit []imagespec.Descriptor) []imagespec.Descriptor {
 	plain := slices.DeleteFunc(slices.Clone(fit), func(d imagespec.Descriptor) bool {
 		return d.Platform != nil && !slices.Contains([]string{"", "v1", "v8"}, d.Platform.Variant)

@@ -19,7 +19,7 @@ var names = regexp.MustCompile(`^[a-z0-9]+([._/:-][a-z0-9]+)*$`)
 
 // CheckName returns an error if a text cannot be the name of an image.
 func CheckName(n string) error {
-	ref, isDockers := inRegistry(n)
+	ref, isDockers := parseRegistryName(n)
 	if len(n) > MaxNameBytes && !ref.Hosted || !names.MatchString(n) && !isDockers || digests.MatchString(n) || n == "host" || n == "images" {
 		return fmt.Errorf("%w: %q: want a registry's NAME:TAG, or at most %d characters from a-z and 0-9 with single separators (. _ / : -). The names host, images and sha256:… are reserved", ErrName, n, MaxNameBytes)
 	}
@@ -29,7 +29,8 @@ func CheckName(n string) error {
 // MaxEarlier is how many earlier images of a name a farm remembers.
 const MaxEarlier = 100
 
-// OtherOwnerWarning tells a user that a name has led to the image of an account that the farm's admin does not vouch for.
+// OtherOwnerWarning returns the warning for a user whose image name resolved to an image of an account that the farm's
+// admin does not vouch for.
 func OtherOwnerWarning(n, owner, root string) string {
 	return fmt.Sprintf("image %s belongs to account %s, which is no member of the farm. If you trust this image, name it by its digest, %s", n, owner, root)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/name"
 )
 
-// Scheme may stand before a reference.
+// Scheme is the optional prefix of an image reference.
 const Scheme = "docker://"
 
 // maxReferenceBytes is Docker's limit for a repository and a tag together.
@@ -30,12 +30,13 @@ var hubHosts = func() []string {
 	return []string{short, name.DefaultRegistry, "registry-1." + short}
 }()
 
-// Reference is an image as people name it.
+// Reference is a parsed image name, as a user writes it.
 type Reference struct {
 	Name   string // as it was written, without Scheme and digest; empty if there is only a digest
 	Digest string // of a config, a manifest or an index; if there is one, the tag does not count
 
-	// These are empty if Name is one that only a farm can have.
+	// Registry, Path and Tag locate the image in a registry. They are empty if Name is valid only in a farm, and not in a
+	// registry.
 	Registry, Path, Tag string
 	Hosted              bool // Name begins with its registry
 }
@@ -50,7 +51,7 @@ func ParseReference(text string) (Reference, error) {
 	if pinned && !sha256s.MatchString(digest) || !pinned && digests.MatchString(n) {
 		return Reference{}, fmt.Errorf("%w: %.500q: a digest is sha256: followed by 64 lower-case hex digits", ErrName, text)
 	}
-	r, ok := inRegistry(n)
+	r, ok := parseRegistryName(n)
 	if !ok && !pinned && CheckName(n) != nil {
 		return Reference{}, fmt.Errorf("%w: %.500q: write docker://NAME:TAG or docker://NAME@sha256:…, with NAME in lower case", ErrName, text)
 	}
@@ -58,8 +59,8 @@ func ParseReference(text string) (Reference, error) {
 	return r, nil
 }
 
-// inRegistry reads [HOST/]PATH[:TAG].
-func inRegistry(n string) (r Reference, ok bool) {
+// parseRegistryName parses [HOST/]PATH[:TAG]. The defaults are Docker Hub and its default tag.
+func parseRegistryName(n string) (r Reference, ok bool) {
 	r.Registry, r.Path = hubHosts[0], n
 	if host, below, found := strings.Cut(n, "/"); found && isHost(host) {
 		r.Registry, r.Path, r.Hosted = usualHost(host), below, true
@@ -92,7 +93,7 @@ func usualHost(host string) string {
 // Repository returns HOST/PATH.
 func (r Reference) Repository() string { return r.Registry + "/" + r.Path }
 
-// Source returns the one spelling under which a registry is asked for the image.
+// Source returns the canonical name by which the image is requested from its registry.
 func (r Reference) Source() string {
 	if r.Digest != "" {
 		return Scheme + r.Repository() + "@" + r.Digest
@@ -125,7 +126,7 @@ func (r Reference) Spellings() []string {
 		for _, path := range []string{strings.TrimPrefix(r.Path, "library/"), r.Path} {
 			for _, tag := range []string{":" + r.Tag, ""} {
 				n := host + path + tag
-				if same, _ := inRegistry(n); same.Repository() == r.Repository() && same.Tag == r.Tag && !slices.Contains(all, n) {
+				if same, _ := parseRegistryName(n); same.Repository() == r.Repository() && same.Tag == r.Tag && !slices.Contains(all, n) {
 					all = append(all, n)
 				}
 			}

@@ -1,6 +1,6 @@
-// Package ociimage has what a client does with an image on any system: it checks the image's name, reads
-// its variables, and writes it as an OCI layout. It never unpacks an image, which needs Linux. Errors
-// about an image match sandbox.ErrRefused.
+// Package ociimage contains the image operations that a client needs on any operating system: checking an image's name,
+// reading its environment variables, and writing it as an OCI layout. It never unpacks an image, which needs Linux.
+// Errors about an image match sandbox.ErrRefused.
 package ociimage
 
 import (

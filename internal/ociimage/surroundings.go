@@ -23,7 +23,7 @@ type Surroundings struct {
 	// WorkDir is the absolute path where the image's programs start. It is empty if the
 	// image names none.
 	WorkDir string
-	// Left has a sentence for each setting that a sandbox cannot provide.
+	// Left describes, in one sentence each, the image's settings that a sandbox cannot provide.
 	Left []string
 }
 

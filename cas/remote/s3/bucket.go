@@ -41,8 +41,9 @@ type bucket struct {
 	recorded  *lru.Cache[string, time.Time] // uses that this process has recorded, by hash
 }
 
-// Open prepares the connection to a bucket, whose service need not run yet. Uses of a blob are
-// recorded at most once in recordUse; 0 records none. The result also has Sweep, as disk.Store has.
+// Open prepares the connection to a bucket, whose service need not be running yet. recordUse is the minimum time
+// between two updates of a blob's last-use time; 0 records no uses. The result also has a Sweep method like that of
+// disk.Store.
 func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
 	if err := s3utils.CheckValidBucketName(at.Host); err != nil {
 		return nil, err
@@ -53,7 +54,7 @@ func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = remote.AtOnce
-	patient := repeating(webproxy.Named(transport))
+	patient := withRetries(webproxy.Named(transport))
 	creds, err := provider(at.Region, patient)
 	if err != nil {
 		return nil, err
@@ -79,7 +80,7 @@ func (b *bucket) use(hash string) string  { return path.Join(b.at.Path, "used") 
 
 // stat describes an object. One that is absent has size 0 and the zero time.
 func (b *bucket) stat(ctx context.Context, object string) (info minio.ObjectInfo, err error) {
-	there, err := b.find(ctx, object, func() (err error) {
+	there, err := b.tryRead(ctx, object, func() (err error) {
 		info, err = b.client.StatObject(ctx, b.at.Host, object, minio.StatObjectOptions{})
 		return err
 	})
@@ -89,18 +90,19 @@ func (b *bucket) stat(ctx context.Context, object string) (info minio.ObjectInfo
 	return info, nil
 }
 
-// get opens an object. The body is nil if the bucket is there and lacks the object.
+// get opens an object. The returned body is nil if the bucket exists but the object does not.
 func (b *bucket) get(ctx context.Context, object string, part minio.GetObjectOptions) (body io.ReadCloser, info minio.ObjectInfo, err error) {
-	_, err = b.find(ctx, object, func() (err error) {
+	_, err = b.tryRead(ctx, object, func() (err error) {
 		body, info, _, err = minio.Core{Client: b.client}.GetObject(ctx, b.at.Host, object, part)
 		return err
 	})
 	return body, info, err
 }
 
-// find calls read, and reports whether the object is there. Under a policy for one prefix, S3 may answer 403 for an
-// absent object, and does not name the bucket's region. A listing of the object's name settles both.
-func (b *bucket) find(ctx context.Context, object string, read func() error) (there bool, err error) {
+// tryRead calls read, and reports whether the object exists. If the access policy covers only one prefix, S3 may answer
+// 403 for a missing object, and does not name the bucket's region. tryRead then lists the object's name, which answers
+// both questions.
+func (b *bucket) tryRead(ctx context.Context, object string, read func() error) (there bool, err error) {
 	err = read()
 	if status := minio.ToErrorResponse(err).StatusCode; status == http.StatusForbidden || status == http.StatusBadRequest {
 		if there, err = b.lists(ctx, object); minio.ToErrorResponse(err).Region != "" { // the client knows the region now
@@ -115,7 +117,7 @@ func (b *bucket) find(ctx context.Context, object string, read func() error) (th
 	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
 		return false, nil
 	}
-	return err == nil, explain(err)
+	return err == nil, classifyError(err)
 }
 
 func (b *bucket) lists(ctx context.Context, object string) (bool, error) {
@@ -125,11 +127,12 @@ func (b *bucket) lists(ctx context.Context, object string) (bool, error) {
 	return false, ctx.Err()
 }
 
-// fullCodes are how services say that they have no room, besides status 507.
+// fullCodes are the error codes with which services report that they are full. HTTP status 507 means the same.
 var fullCodes = []string{"QuotaExceeded", "XMinioAdminBucketQuotaExceeded", "InsufficientCapacity"}
 
-// explain adds to a service's error what callers must tell apart.
-func explain(err error) error {
+// classifyError wraps a service's error with health.ErrFull or httpretry.ErrBusy if one of them applies. It also gives a
+// missing bucket a clear message.
+func classifyError(err error) error {
 	switch answer := minio.ToErrorResponse(err); {
 	case answer.StatusCode == http.StatusInsufficientStorage, slices.Contains(fullCodes, answer.Code):
 		return fmt.Errorf("%w: %w", health.ErrFull, err)
@@ -145,7 +148,8 @@ func (b *bucket) remove(ctx context.Context, object string) error {
 	return b.client.RemoveObject(ctx, b.at.Host, object, minio.RemoveObjectOptions{})
 }
 
-// Written returns when a blob was written, or the zero time if it is absent. It is no use.
+// Written returns when a blob was written, or the zero time if the blob is missing. The call does not count as a use of
+// the blob.
 func (b *bucket) Written(ctx context.Context, d cas.Digest) (time.Time, error) {
 	info, err := b.stat(ctx, b.blob(d.Hash))
 	if err != nil || info.Size != d.Size {
@@ -160,7 +164,7 @@ func (b *bucket) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, er
 		written, err := b.Written(ctx, d)
 		if !written.IsZero() {
 			there.Store(d, true)
-			b.used(ctx, d.Hash, written)
+			b.recordAccess(ctx, d.Hash, written)
 		}
 		return err
 	})
@@ -189,7 +193,7 @@ func (b *bucket) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) 
 		body.Close()
 		return nil, cas.NotFound(d)
 	}
-	b.used(ctx, d.Hash, info.LastModified)
+	b.recordAccess(ctx, d.Hash, info.LastModified)
 	return &object{body, cas.Verify(d, body), info.LastModified, sync.OnceValue(func() error {
 		if err := b.remove(ctx, b.blob(d.Hash)); err != nil {
 			return fmt.Errorf("removing the damaged blob %s: %w", d, err)
@@ -221,12 +225,12 @@ func (b *bucket) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	return b.put(ctx, b.blob(d.Hash), r, d.Size)
 }
 
-// maxRecorded bounds the uses that are remembered, to some megabytes.
+// maxRecorded limits how many last-use times are cached in memory, so that they take a few megabytes.
 const maxRecorded = 1 << 16
 
-// used records the use of a blob that was written at a time. A failure is ignored, because a full
-// bucket must stay readable, and the next use tries again.
-func (b *bucket) used(ctx context.Context, hash string, written time.Time) {
+// recordAccess updates a blob's last-use time, unless the blob was written or used recently. A failure is ignored, because a
+// full bucket must stay readable. The next use tries again.
+func (b *bucket) recordAccess(ctx context.Context, hash string, written time.Time) {
 	last, _ := b.recorded.Get(hash)
 	if b.recordUse == 0 || time.Since(written) < b.recordUse || time.Since(last.Round(0)) < b.recordUse { // others evict by wall time
 		return

@@ -20,8 +20,8 @@ const keysLast = time.Minute
 // errNoKeys says that neither the environment nor a credentials file has keys.
 var errNoKeys = errors.New("there are no credentials")
 
-// provider returns where credentials come from. Keys come before a web identity, because a cluster may give
-// one to every pod.
+// provider returns the source of the credentials. Access keys take precedence over a web identity, because a Kubernetes
+// cluster may give every pod a web identity.
 func provider(bucketRegion string, transport http.RoundTripper) (credentials.Provider, error) {
 	_, err := new(keys).Retrieve()
 	if errors.Is(err, errNoKeys) && os.Getenv(tokenFileVariable) != "" {

@@ -11,11 +11,11 @@ import (
 	"gavel/cas"
 )
 
-// noSuchUpload is the answer about an upload that has ended, or that another coordinator has removed.
+// noSuchUpload is S3's error code for a multipart upload that has ended, or that another coordinator has removed.
 const noSuchUpload = "NoSuchUpload"
 
-// RemoveBroken removes the parts of the uploads of blobs that began before a time and have not ended. A
-// crash or a cancelled call leaves them, and the service keeps and bills them although no list of objects shows them.
+// RemoveBroken removes the unfinished multipart uploads of blobs that began before the given time. A crash or a
+// cancelled call leaves their parts behind. The service bills these parts although no object listing shows them.
 func (b *bucket) RemoveBroken(ctx context.Context, before time.Time) (uploads int, err error) {
 	core := minio.Core{Client: b.client}
 	var page minio.ListMultipartUploadsResult

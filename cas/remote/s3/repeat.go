@@ -13,14 +13,16 @@ import (
 	"gavel/internal/base/httpretry"
 )
 
-// policy has short pauses, so that a probe of the bucket's health has a dozen tries. All tries take some 15 s.
+// policy is the retry policy for requests. Its pauses are short, so that a health probe gets a dozen tries. All tries
+// together take about 15 s.
 var policy = httpretry.Policy{Tries: 20, First: 50 * time.Millisecond, Most: time.Second}
 
-// heldBytes is the largest content whose request is kept in memory for another try.
+// heldBytes is the largest request body that is kept in memory for a retry.
 const heldBytes = 1 << 20
 
-// large is the content of a larger write. It is a value of the context, under the key large{}.
-type large struct {
+// largeBody lets a retry read the body of a large write again. It is passed in the request's context, under the key
+// largeBody{}.
+type largeBody struct {
 	content   io.ReaderAt
 	partBytes int64
 }
@@ -30,19 +32,20 @@ func (b *bucket) put(ctx context.Context, object string, r io.Reader, size int64
 	var options minio.PutObjectOptions
 	if content, ok := r.(io.ReaderAt); ok && size > heldBytes {
 		_, partBytes, _, _ := minio.OptimalPartInfo(size, 0) // PutObject refuses the same sizes
-		ctx, options.DisableContentSha256 = context.WithValue(ctx, large{}, large{content, partBytes}), true
+		ctx, options.DisableContentSha256 = context.WithValue(ctx, largeBody{}, largeBody{content, partBytes}), true
 		options.SendContentMd5 = b.client.EndpointURL().Scheme == "http" // nothing else guards the bytes on their way
 	}
 	_, err := b.client.PutObject(ctx, b.at.Host, object, r, size, options)
-	return explain(err)
+	return classifyError(err)
 }
 
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(q *http.Request) (*http.Response, error) { return f(q) }
 
-// repeating applies the policy to each request. The library's requests have no GetBody, so it adds one.
-func repeating(base http.RoundTripper) http.RoundTripper {
+// withRetries returns a transport that retries requests according to policy. It sets each request's GetBody, which the S3
+// library leaves nil.
+func withRetries(base http.RoundTripper) http.RoundTripper {
 	tries := &httpretry.Transport{Policy: policy, Base: roundTripper(func(q *http.Request) (*http.Response, error) {
 		a, err := base.RoundTrip(q)
 		if err == nil && q.Method == http.MethodPut && a.StatusCode == http.StatusTooManyRequests && a.Header.Get("Retry-After") == "" {
@@ -55,7 +58,7 @@ func repeating(base http.RoundTripper) http.RoundTripper {
 			return tries.RoundTrip(q)
 		}
 		defer q.Body.Close()
-		l, ok := q.Context().Value(large{}).(large)
+		l, ok := q.Context().Value(largeBody{}).(largeBody)
 		part, _ := strconv.ParseInt(q.URL.Query().Get("partNumber"), 10, 64)
 		offset, size := max(part-1, 0)*l.partBytes, q.ContentLength
 		if !ok || q.Method != http.MethodPut {

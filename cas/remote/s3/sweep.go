@@ -35,7 +35,7 @@ func (b *bucket) Sweep(ctx context.Context, before time.Time, keep func(hash str
 		switch {
 		case err != nil, cas.Digest{Hash: hash, Size: o.Size}.Validate() != nil:
 		case keep(hash):
-			b.used(ctx, hash, o.LastModified)
+			b.recordAccess(ctx, hash, o.LastModified)
 		case o.LastModified.Before(before) && !used[hash]:
 			var gone bool
 			if gone, err = b.sweep(ctx, hash, before); gone {
@@ -60,7 +60,7 @@ func (b *bucket) Size(ctx context.Context) (bytes int64, err error) {
 	return bytes, ctx.Err()
 }
 
-// sweep removes one blob, unless it was used or written again since before.
+// sweep removes one blob, unless it was used or rewritten since `before`.
 func (b *bucket) sweep(ctx context.Context, hash string, before time.Time) (gone bool, err error) {
 	for _, object := range []string{b.use(hash), b.blob(hash)} {
 		if info, err := b.stat(ctx, object); err != nil || !info.LastModified.Before(before) {

@@ -85,7 +85,8 @@ func stsEndpoint(bucketRegion string) (string, error) {
 
 func (w *webIdentity) Retrieve() (credentials.Value, error) { return w.RetrieveWithCredContext(nil) }
 
-// RetrieveWithCredContext is called after four fifths of the credentials' time. If it fails, they serve for the rest.
+// RetrieveWithCredContext renews the credentials. It is called after four fifths of their lifetime. If the renewal
+// fails, it returns the old credentials until they expire.
 func (w *webIdentity) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	v, err := w.STSWebIdentity.RetrieveWithCredContext(cc)
 	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {

@@ -20,8 +20,8 @@ var extensions = map[string]bool{
 	".hi": true, ".dyn_hi": true, ".dyn_o": true, ".rlib": true, ".rmeta": true,
 }
 
-// directories are managed by programs, not by people. Otherwise the files that git writes at each
-// commit would make every product look outdated.
+// directories lists directories that programs manage, not people. Without this list, the files that git writes at each
+// commit would make every build product look outdated.
 var directories = []string{".git", ".hg", ".svn", "node_modules", "__pycache__"}
 
 // magics are the first bytes of programs, objects, archives of objects, and bytecode.

@@ -2,10 +2,9 @@ package ignore
 
 import "strings"
 
-// class reads the set of bytes at the beginning of text, such as [a-z], and its
-// length. It is nil where the set has no end or names a class that there is not. A
-// set never holds the slash.
-func class(text string) (set *[256]bool, length int) {
+// parseClass parses the character class at the beginning of text, such as [a-z], and returns its bytes and its length in
+// text. The set is nil if the class is not closed or names an unknown POSIX class. A set never contains the slash.
+func parseClass(text string) (set *[256]bool, length int) {
 	i := 1
 	negated := i < len(text) && (text[i] == '!' || text[i] == '^')
 	if negated {
@@ -70,7 +69,7 @@ func addRange(set *[256]bool, first, last byte) {
 	}
 }
 
-// classes are those of POSIX, for ASCII.
+// classes defines the POSIX character classes for ASCII.
 var classes = map[string][]struct{ first, last byte }{
 	"alnum":  {{'0', '9'}, {'A', 'Z'}, {'a', 'z'}},
 	"alpha":  {{'A', 'Z'}, {'a', 'z'}},

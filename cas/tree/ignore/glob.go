@@ -2,7 +2,7 @@ package ignore
 
 import "strings"
 
-// glob is a pattern in steps. Names are bytes, as git has them: ? is one byte.
+// glob is a compiled pattern. As in git, it matches bytes and not characters, so ? matches one byte.
 type glob struct {
 	literal string // all of it, where it has no special character
 	suffix  string // what follows a single * at its beginning, where nothing else is special
@@ -30,8 +30,8 @@ const (
 
 const special = `*?[\`
 
-// compile reads a glob. Two stars stand for directories only between slashes, or
-// where everything before them is literal: git compares that part by itself.
+// compile parses a glob. As in git, "**" matches across directories only if it is between slashes, or if everything
+// before it is literal. Git compares such a literal prefix separately.
 func compile(text string) glob {
 	if !strings.ContainsAny(text, special) {
 		return glob{literal: text}
@@ -61,7 +61,7 @@ func compile(text string) glob {
 		case '?':
 			g.steps = append(g.steps, step{kind: anyOne})
 		case '[':
-			set, length := class(text[i:])
+			set, length := parseClass(text[i:])
 			if set == nil {
 				return glob{never: true}
 			}
@@ -80,7 +80,8 @@ func compile(text string) glob {
 	return g
 }
 
-// match runs all ways through the steps at once.
+// match reports whether name matches the glob. It tracks all possible positions in the pattern at once, so it never
+// backtracks.
 func (g *glob) match(name string) bool {
 	switch {
 	case g.never:
@@ -91,7 +92,7 @@ func (g *glob) match(name string) bool {
 	case g.steps == nil:
 		return name == g.literal
 	}
-	now, next := make(places, len(g.steps)+1), make(places, len(g.steps)+1)
+	now, next := make(stateSet, len(g.steps)+1), make(stateSet, len(g.steps)+1)
 	now.reach(g.steps, 0)
 	for _, c := range []byte(name) {
 		clear(next)
@@ -112,11 +113,11 @@ func (g *glob) match(name string) bool {
 	return now[len(g.steps)]
 }
 
-// places are the steps that a way through a glob has come to; the last is its end.
-type places []bool
+// stateSet marks the steps of a glob that matching has reached. The last element stands for the end of the glob.
+type stateSet []bool
 
-// reach comes to a step, and to those behind it that nothing needs to be read for.
-func (p places) reach(steps []step, i int) {
+// reach marks step i as reached, and also the following steps that can be reached without consuming a byte.
+func (p stateSet) reach(steps []step, i int) {
 	for ; ; i++ {
 		p[i] = true
 		if i == len(steps) || steps[i].kind < star {

@@ -6,21 +6,21 @@ import (
 	"unicode/utf8"
 )
 
-// Doubt is a line that may have been meant in another way than it was read.
+// Doubt is a line of an ignore file whose author may have meant something other than how it was parsed.
 type Doubt struct {
 	Line  int // from 1
 	Cause string
 }
 
-// ParseMeant reads a file as people mean it, also where git finds nothing by what they
-// wrote: indented lines, ./ at the beginning, a comment behind a pattern, quotation marks
-// around one, and backslashes between directories.
+// ParseMeant is like Parse, but also understands common mistakes for which git matches nothing. These are indented
+// lines, a leading ./, a comment after a pattern, quotation marks around a pattern, and backslashes between
+// directories.
 func ParseMeant(content []byte) Patterns {
 	patterns, _ := ParseDoubting(content)
 	return patterns
 }
 
-// ParseDoubting is ParseMeant, and says of which lines the meaning is not certain.
+// ParseDoubting is like ParseMeant, and also returns the lines whose meaning is uncertain.
 func ParseDoubting(content []byte) (Patterns, []Doubt) {
 	var doubts []Doubt
 	number := 0
@@ -30,7 +30,7 @@ func ParseDoubting(content []byte) (Patterns, []Doubt) {
 		if line == "" || line[0] == '#' {
 			return nil
 		}
-		readings, cause := readings(line)
+		readings, cause := interpretations(line)
 		if cause != "" {
 			doubts = append(doubts, Doubt{number, cause})
 		}
@@ -39,7 +39,7 @@ func ParseDoubting(content []byte) (Patterns, []Doubt) {
 	return patterns, doubts
 }
 
-// normalise returns a line as git would want it written.
+// normalise rewrites a line in git's syntax.
 func normalise(line string) string {
 	line = strings.TrimLeft(line, " \t")
 	for _, comment := range []string{" #", "\t#"} {
@@ -48,11 +48,11 @@ func normalise(line string) string {
 	if !strings.HasSuffix(strings.TrimRight(line, "\t "), `\`) {
 		line = strings.TrimRight(line, "\t ")
 	}
-	return belowHere(line)
+	return anchorDotSlash(line)
 }
 
-// belowHere writes ./x as /x, which is how git names what lies in the file's directory.
-func belowHere(line string) string {
+// anchorDotSlash rewrites ./x as /x, which is git's syntax for a path relative to the ignore file's directory.
+func anchorDotSlash(line string) string {
 	line, again := strings.CutPrefix(line, "!")
 	if below, ok := strings.CutPrefix(line, "./"); ok {
 		line = "/" + below
@@ -63,21 +63,21 @@ func belowHere(line string) string {
 	return line
 }
 
-// readings are all that a line can mean: as git reads it, and as somebody who does not
-// know git's syntax may have meant it. A file that any of them names is ignored, because an
-// upload cannot be undone. cause says what is not certain.
-func readings(line string) (all []string, cause string) {
+// interpretations returns all patterns that a line may mean: git's interpretation, and those that a user who does not know
+// git's syntax may have intended. A file that matches any of them is ignored, because an upload cannot be undone. cause
+// explains any remaining doubt.
+func interpretations(line string) (all []string, cause string) {
 	all = []string{line}
 	last := line
 	if inner, ok := unquoted(last); ok {
-		last = belowHere(inner)
+		last = anchorDotSlash(inner)
 		all = append(all, last)
 	}
-	switch slashed, certain, doubtful := slashes(last); {
+	switch slashed, certain, doubtful := backslashesToSlashes(last); {
 	case drive.MatchString(last):
 		cause = "it begins with a drive, and names nothing here: write the path relative to this file's directory"
 	case certain:
-		all = append(all, belowHere(slashed))
+		all = append(all, anchorDotSlash(slashed))
 	case doubtful:
 		cause = `a backslash takes the next character as it is, and separates no directories: write / between them`
 	}
@@ -92,7 +92,8 @@ func readings(line string) (all []string, cause string) {
 
 const quotationMarks = "\"'`“”„‟‘’‚«»"
 
-// unquoted is a pattern without the quotation marks around it, and the comma behind them.
+// unquoted removes the quotation marks around a pattern, and a trailing comma. ok is false if the pattern is not
+// quoted.
 func unquoted(line string) (inner string, ok bool) {
 	line, again := strings.CutPrefix(line, "!")
 	line = strings.TrimRight(line, ",; ")
@@ -108,14 +109,14 @@ func unquoted(line string) (inner string, ok bool) {
 	return inner, true
 }
 
-// slashes writes a slash for each backslash that can separate directories. It is certain
-// that one was meant so where git has no use for the backslash, as before a letter;
-// doubtful is one before a wildcard, which git then takes for a plain character.
-func slashes(line string) (slashed string, certain, doubtful bool) {
+// backslashesToSlashes replaces each backslash that may separate directories with a slash. certain reports a backslash that is
+// useless as an escape, such as one before a letter. doubtful reports a backslash before a wildcard, which git treats
+// as an escape.
+func backslashesToSlashes(line string) (slashed string, certain, doubtful bool) {
 	var b strings.Builder
 	for i := 0; i < len(line); i++ {
 		if line[i] == '[' {
-			if set, length := class(line[i:]); set != nil {
+			if set, length := parseClass(line[i:]); set != nil {
 				b.WriteString(line[i : i+length])
 				i += length - 1
 				continue
@@ -147,13 +148,14 @@ func slashes(line string) (slashed string, certain, doubtful bool) {
 	return b.String(), certain, doubtful
 }
 
-// drive matches a path that begins as C:\ does.
+// drive matches a path that begins with a Windows drive, such as C:\.
 var drive = regexp.MustCompile(`^[A-Za-z]:[\\/]`)
 
-// windows1252 are the characters of 0x80 to 0x9f; those above are Unicode's own.
+// windows1252 lists the characters for the bytes 0x80 to 0x9f in Windows-1252. Higher bytes equal their Unicode code
+// points.
 var windows1252 = []rune("€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ")
 
-// fromWindows decodes the code page of Western Europe.
+// fromWindows converts text from Windows-1252 to UTF-8.
 func fromWindows(line string) string {
 	var b strings.Builder
 	for _, c := range []byte(line) {

@@ -8,10 +8,10 @@ import (
 	"unicode/utf16"
 )
 
-// Patterns are those of one file, in its order.
+// Patterns lists the patterns of one ignore file, in order.
 type Patterns []pattern
 
-// pattern is one line.
+// pattern is one parsed line of an ignore file.
 type pattern struct {
 	again    bool // !: what it names is not ignored after all
 	dirOnly  bool // it ended in a slash
@@ -19,17 +19,16 @@ type pattern struct {
 	glob     glob
 }
 
-// Parse reads a file. Every line is a pattern, but for empty ones and comments. A
-// byte-order mark and carriage returns at the ends of lines do not matter. UTF-16,
-// which Windows writes, is read too, though git finds no pattern in it.
+// Parse parses an ignore file. Every line is a pattern, except empty lines and comments. A byte-order mark and carriage
+// returns at the ends of lines are ignored. Unlike git, Parse also reads UTF-16, which Windows writes.
 func Parse(content []byte) Patterns {
 	return parse(content, func(line string) []string { return []string{line} })
 }
 
-// parse reads each line in all the ways that as gives for it.
+// parse parses an ignore file. `as` maps each line to the pattern texts that are parsed for it.
 func parse(content []byte, as func(line string) []string) Patterns {
 	var all Patterns
-	for line := range strings.SplitSeq(text(content), "\n") {
+	for line := range strings.SplitSeq(decodeText(content), "\n") {
 		for _, line := range as(strings.TrimSuffix(line, "\r")) {
 			if line = trimSpaces(line); line == "" || line[0] == '#' {
 				continue
@@ -45,8 +44,8 @@ func parse(content []byte, as func(line string) []string) Patterns {
 	return all
 }
 
-// text is content as git reads it, or decoded from UTF-16.
-func text(content []byte) string {
+// decodeText returns content without its byte-order mark. It converts UTF-16 to UTF-8.
+func decodeText(content []byte) string {
 	var order binary.ByteOrder
 	switch {
 	case bytes.HasPrefix(content, []byte("\xff\xfe")):
@@ -63,7 +62,7 @@ func text(content []byte) string {
 	return string(utf16.Decode(units))
 }
 
-// trimSpaces cuts spaces off the end, up to one that a backslash keeps.
+// trimSpaces removes trailing spaces, except a space that is escaped with a backslash.
 func trimSpaces(line string) string {
 	end := 0
 	for i := 0; i < len(line); i++ {
@@ -77,7 +76,7 @@ func trimSpaces(line string) string {
 	return line[:end]
 }
 
-// match says whether a pattern names path, which is relative to its file's directory.
+// match reports whether the pattern matches path, which is relative to the ignore file's directory.
 func (p *pattern) match(path string, dir bool) bool {
 	if p.dirOnly && !dir {
 		return false
@@ -88,15 +87,16 @@ func (p *pattern) match(path string, dir bool) bool {
 	return p.glob.match(path)
 }
 
-// Rules are the patterns of a directory's file, and of the files above it. Nil are none.
+// Rules contains the patterns of a directory's ignore file and of the ignore files in its parents. A nil *Rules has no
+// patterns.
 type Rules struct {
 	dir      string // with a slash behind it, or empty
 	patterns Patterns
 	above    *Rules
 }
 
-// Below adds the patterns of a file in dir, a clean path, or "." for the top. They
-// come before those of r.
+// Below returns r extended with the patterns of the ignore file in dir. dir is a clean path, or "." for the top
+// directory. The new patterns take precedence over those of r.
 func (r *Rules) Below(dir string, p Patterns) *Rules {
 	if len(p) == 0 {
 		return r
@@ -107,8 +107,8 @@ func (r *Rules) Below(dir string, p Patterns) *Rules {
 	return &Rules{dir, p, r}
 }
 
-// Ignored says whether path is ignored, a clean path from the top whose parents are
-// not: the last pattern that names it decides, in the nearest file that has any.
+// Ignored reports whether path is ignored. path is a clean path from the top directory, and its parents must not be
+// ignored. The nearest ignore file with a matching pattern decides, and within that file the last matching pattern.
 func (r *Rules) Ignored(path string, dir bool) bool {
 	for ; r != nil; r = r.above {
 		below, ok := strings.CutPrefix(path, r.dir)
@@ -121,7 +121,7 @@ func (r *Rules) Ignored(path string, dir bool) bool {
 	return false
 }
 
-// Asked says whether a line names the file at path after a !, without a wildcard.
+// Asked reports whether the file at path is explicitly included by a "!" pattern without wildcards.
 func (r *Rules) Asked(path string) bool {
 	for ; r != nil; r = r.above {
 		below, ok := strings.CutPrefix(path, r.dir)

@@ -52,9 +52,9 @@ func Of(head []byte) Kind {
 	case bytes.HasPrefix(first, []byte(linePrefix)):
 		return Key
 	case bytes.HasPrefix(first, []byte("{")):
-		return object(head)
+		return secretInJSON(head)
 	case bytes.HasPrefix(first, []byte("-----BEGIN ")), bytes.HasPrefix(first, []byte("#")):
-		kind, alone := keys(head)
+		kind, alone := secretInPEM(head)
 		if alone {
 			return kind
 		}
@@ -62,9 +62,9 @@ func Of(head []byte) Kind {
 	return None
 }
 
-// keys finds a secret in the PEM blocks of a text. alone says that the rest has only blank lines
-// and comments.
-func keys(text []byte) (kind Kind, alone bool) {
+// secretInPEM returns the kind of secret in the PEM blocks of text. alone reports whether the rest of text has only blank
+// lines and comments.
+func secretInPEM(text []byte) (kind Kind, alone bool) {
 	alone = true
 	for {
 		begin := bytes.Index(text, []byte("-----BEGIN "))
@@ -142,12 +142,12 @@ func (c Certificates) For(head []byte) bool {
 	return false
 }
 
-// opening matches the beginning of a file that opens a withheld command. The file may be longer
-// than HeadBytes, and then only a part of the command is visible.
+// opening matches the beginning of a file that contains the secret opening of a withheld command. It is for files that
+// are longer than HeadBytes, where only a part of the command is visible.
 var opening = regexp.MustCompile(`^\s*\{\s*"command":\s*"[A-Za-z0-9+/=]{1000,}$`)
 
-// object recognises gavel's secrets among JSON objects.
-func object(head []byte) Kind {
+// secretInJSON returns the kind of gavel secret that head contains as a JSON object, or None.
+func secretInJSON(head []byte) Kind {
 	if len(head) >= HeadBytes-len("\ufeff") && opening.Match(head) {
 		return Opening
 	}
@@ -171,11 +171,12 @@ var journalMagic = []byte("\xed\xda\x0c\xed")
 
 const journalAt = 16
 
-// journals are sets of bucket names that occur together only in databases of a farm's nodes: a
-// worker's journal, and a coordinator's database of unpublished entries.
+// journals lists sets of bucket names that identify the databases of a farm's nodes: a worker's state database, and a
+// coordinator's database of unpublished entries.
 var journals = [][]string{{"attempts", "bids", "durations", "finished"}, {"entries", "items", "transcripts"}}
 
-// isJournal searches the first pages for these names. In a small database they are there.
+// isJournal reports whether a file's first pages contain one of the sets of bucket names in journals. In a small
+// database, the names are on these pages.
 func isJournal(head []byte) bool {
 	if len(head) < journalAt || !bytes.HasPrefix(head[journalAt:], journalMagic) {
 		return false

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// place describes files in which programs store secrets, and how to recognise one there. The names
-// are patterns of path.Match for the end of a file's path.
-type place struct {
+// secretLocation describes files in which programs store secrets, and the pattern that recognises a secret in them. The names
+// are path.Match patterns for the end of a file's path.
+type secretLocation struct {
 	names  []string
 	secret *regexp.Regexp
 }
@@ -21,9 +21,9 @@ const (
 	concealed = `(?im)^\s*(?:export\s+)?\w*(?:pass|secret|token|key|cred|auth|dsn|database_url)\w*\s*=\s*["']?[^\s"'#$]`
 )
 
-// places are the files with secrets that people most often have among their sources. References to
-// the environment, such as ${TOKEN}, are not secrets.
-var places = []place{
+// secretLocations lists the files with secrets that people most often have among their sources. References to the environment,
+// such as ${TOKEN}, are not secrets.
+var secretLocations = []secretLocation{
 	{[]string{".env", ".env.local", ".env.*.local", ".env.prod", ".env.production", ".env.staging"}, regexp.MustCompile(assigned)},
 	{[]string{".env.*", "*.env", ".envrc", ".env-*", ".env_*"}, regexp.MustCompile(concealed)},
 	{[]string{".npmrc", ".yarnrc"}, regexp.MustCompile(`(?m)(?:_authToken|_auth|_password)["']?\s*[= ]\s*["']?[^\s"'$]`)},
@@ -76,13 +76,13 @@ func Personal(name string, head []byte) bool {
 	if bytes.HasPrefix(head, []byte("PuTTY-User-Key-File-")) || bytes.Contains(head, []byte("\nAGE-SECRET-KEY-1")) || bytes.HasPrefix(head, []byte("AGE-SECRET-KEY-1")) {
 		return true
 	}
-	return slices.ContainsFunc(places, func(p place) bool {
-		return slices.ContainsFunc(p.names, func(n string) bool { return ends(parts, n) }) && p.secret.Match(head)
+	return slices.ContainsFunc(secretLocations, func(p secretLocation) bool {
+		return slices.ContainsFunc(p.names, func(n string) bool { return pathEndsWith(parts, n) }) && p.secret.Match(head)
 	})
 }
 
-// ends reports whether the end of a path matches pattern, part by part.
-func ends(parts []string, pattern string) bool {
+// pathEndsWith reports whether the last components of a path match pattern.
+func pathEndsWith(parts []string, pattern string) bool {
 	n := strings.Count(pattern, "/") + 1
 	if n > len(parts) {
 		return false

@@ -40,7 +40,7 @@ func TestPersonal(t *testing.T) {
 }
 
 func TestPlaces(t *testing.T) {
-	for _, p := range places {
+	for _, p := range secretLocations {
 		for _, n := range p.names {
 			if _, err := path.Match(n, "x"); err != nil || n != strings.ToLower(n) {
 				t.Errorf("%q: %v", n, err)
