@@ -1,23 +1,23 @@
 package clock
 
-// abi lists the system calls by which programs of one architecture read the clock. A call
-// that the architecture does not have is 0; on each architecture, number 0 is a call that
-// is none of these.
+// abi lists the numbers of the system calls with which programs of one architecture read the clock. A call that the
+// architecture lacks has the number 0, which is not a clock call on any architecture.
 type abi struct {
 	arch uint32 // as in linux/audit.h
 	// wide is true if registers and times have 64 bits, and false if they have 32.
 	wide bool
-	// The calls that return the time.
+	// These are the numbers of the system calls that return the time.
 	clockGettime, clockGettime64, gettimeofday, time uint32
-	// The calls that wait until a time, if their deadlines are translated.
+	// These are the numbers of the system calls that wait until a deadline. They are set only if the tracer translates
+	// their deadlines.
 	futex, clockNanosleep uint32
-	// The calls that return the times of a file. They are all 0 if these times stay as they
-	// are.
+	// These are the numbers of the system calls that return a file's timestamps. They are all 0 if the tracer does not
+	// translate these timestamps.
 	stat, fstat, lstat, newfstatat, statx uint32
 }
 
-// asked returns in which form the call with this number returns the time.
-func (a *abi) asked(call uint32) answerKind {
+// answerKindOf returns the format in which the system call with this number returns the time.
+func (a *abi) answerKindOf(call uint32) answerKind {
 	switch call {
 	case 0:
 		return answerNothing

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// answerKind is the form in which a call returns the time.
+// answerKind is the binary format in which a system call returns the time, such as a 64-bit timespec.
 type answerKind uint8
 
 const (
@@ -58,20 +58,20 @@ type response struct {
 	flags  uint32
 }
 
-// answerer answers the notifications of one listener. It reuses the memory that it passes
-// to the kernel, so that a program without garbage collection can run it for any time.
+// answerer answers the seccomp notifications for system calls that read the time. It reuses the memory that it passes
+// to the kernel, so that it can run indefinitely in a program without garbage collection.
 type answerer struct {
 	listener int
-	face     *face
-	reach    reach
+	face     *simulatedClock
+	reach    memoryAccess
 	asked    notification
 	reply    response
 	buffer   [16]byte
 }
 
-// answer tells the time to every process that asks, until no process is left that could
-// ask. It never waits for the tracer, and the tracer never waits for it.
-func answer(listener int, f *face, r reach) {
+// serveTime answers the intercepted clock calls on a seccomp listener with the simulated time, until no process is left
+// that could call. It never waits for the tracer, and the tracer never waits for it.
+func serveTime(listener int, f *simulatedClock, r memoryAccess) {
 	runtime.LockOSThread()
 	a := answerer{listener: listener, face: f, reach: r}
 	// The answered thread is woken on this CPU, because this thread waits next. This takes
@@ -111,7 +111,7 @@ func (a *answerer) prepare() {
 		a.proceed()
 		return
 	}
-	kind := abi.asked(uint32(a.asked.call))
+	kind := abi.answerKindOf(uint32(a.asked.call))
 	seconds, nanos := a.face.now()
 	text, result := kind.append(a.buffer[:0], seconds, nanos)
 	var errno unix.Errno
@@ -143,7 +143,7 @@ func (a *answerer) prepare() {
 	}
 }
 
-// proceed lets the kernel answer the call, with the machine's time.
+// proceed lets the kernel execute the intercepted call, which then returns the machine's real time.
 func (a *answerer) proceed() { a.reply.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE }
 
 // write writes b to the caller's memory, after checking that the caller still waits for

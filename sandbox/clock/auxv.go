@@ -23,7 +23,7 @@ type memory interface {
 	write(address uint64, b []byte) unix.Errno
 }
 
-// words reads a stack upwards, one page at a time.
+// words reads the words of a process's stack towards higher addresses, one page at a time.
 type words struct {
 	from  memory
 	size  uint64 // of a word: 4 or 8

@@ -338,7 +338,7 @@ func ownStatus(t *testing.T, field string, base int) uint64 {
 }
 
 // ownReach returns how this machine lets a process access memory.
-func ownReach(t *testing.T) reach {
+func ownReach(t *testing.T) memoryAccess {
 	t.Helper()
 	r, errno := probe(os.Getpid())
 	if errno != 0 {

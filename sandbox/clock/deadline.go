@@ -13,19 +13,20 @@ import (
 // argument, because a call must not change that register. The time is not translated in
 // place, because other threads may use it, too.
 
-// belowStack is how far below the stack pointer the translated time lies. The first 128
-// bytes stay free, because amd64 lets leaf functions use them.
+// belowStack is the distance below the stack pointer at which a translated deadline is written. The first 128 bytes
+// stay untouched, because amd64 lets leaf functions use them.
 const belowStack = 128 + 16
 
-// wait is the original argument of a waiting thread, and the register to which it belongs.
-type wait struct {
+// savedArgument is the original deadline argument of a thread that is in a waiting system call, and the register that contained
+// it.
+type savedArgument struct {
 	register int
 	own      uint64
 }
 
-// translate replaces the deadline of the thread whose registers are read by the same moment
-// of the machine's clock. If it returns false, nothing was changed.
-func (t *Tree) translate(pid int) bool {
+// translateDeadline converts the deadline of a stopped thread's system call from the simulated clock to the machine's clock.
+// t.registers must contain the thread's registers. It returns false if it changed nothing.
+func (t *Tree) translateDeadline(pid int) bool {
 	r := &t.registers
 	var argument int
 	switch r.word(wideCall) {
@@ -59,12 +60,12 @@ func (t *Tree) translate(pid int) bool {
 	if r.set(pid) != 0 {
 		return false
 	}
-	t.waits[pid] = wait{wideArgument[argument], own}
+	t.waits[pid] = savedArgument{wideArgument[argument], own}
 	return true
 }
 
-// restore gives the thread, whose registers are read, its original argument back.
-func (t *Tree) restore(pid int, kept wait) {
+// restoreArgument undoes translateDeadline at the end of the system call. t.registers must contain the thread's registers.
+func (t *Tree) restoreArgument(pid int, kept savedArgument) {
 	delete(t.waits, pid)
 	t.registers.setWord(kept.register, kept.own)
 	_ = t.registers.set(pid) // fails with ESRCH if the thread was killed

@@ -26,10 +26,9 @@ const (
 	mostFileTimes = 4 // access, birth, change and modification
 )
 
-// toldTimes returns where the call in the registers has the times of a file written, how
-// many there are, and whether their nanoseconds have 64 bits instead of 32. ok is false if
-// the call returns no file times.
-func (r *registers) toldTimes() (at uint64, times int, wideNanos, ok bool) {
+// fileTimesAddress returns where the stat-like system call in the registers writes a file's timestamps. It also returns their
+// number, and whether their nanoseconds have 64 bits instead of 32. ok is false for other system calls.
+func (r *registers) fileTimesAddress() (at uint64, times int, wideNanos, ok bool) {
 	a := &abis[0]                                   // the filter picks no such calls of other architectures
 	argument := 1                                   // stat, fstat and lstat have a name or descriptor, and then the buffer
 	switch call := uint32(r.word(wideCall)); call { // the kernel takes only the lower half
@@ -46,9 +45,9 @@ func (r *registers) toldTimes() (at uint64, times int, wideNanos, ok bool) {
 	return r.word(wideArgument[argument]) + uint64(statTimes), 3, true, true
 }
 
-// showTimes replaces a file's times by what the clock showed, at the end of a call.
-func (t *Tree) showTimes(pid int) {
-	at, times, wideNanos, ok := t.registers.toldTimes()
+// translateFileTimes converts the timestamps that a stat-like system call has just returned to the simulated clock.
+func (t *Tree) translateFileTimes(pid int) {
+	at, times, wideNanos, ok := t.registers.fileTimesAddress()
 	if !ok || t.registers.word(wideResult) != 0 {
 		return
 	}
@@ -57,15 +56,15 @@ func (t *Tree) showTimes(pid int) {
 	if n, errno := there.read(at, b); errno != 0 || n != len(b) {
 		return
 	}
-	if t.face.showIn(b, wideNanos, time.Now()) {
+	if t.face.translateTimes(b, wideNanos, time.Now()) {
 		// This fails if nobody may write to the process, or if its memory is gone. The
 		// caller then sees the machine's times.
 		_ = there.write(at, b)
 	}
 }
 
-// showIn replaces the times in b, and returns whether there was one to replace.
-func (f *face) showIn(b []byte, wideNanos bool, now time.Time) (changed bool) {
+// translateTimes converts the file timestamps in b to the simulated clock, and reports whether it changed any.
+func (f *simulatedClock) translateTimes(b []byte, wideNanos bool, now time.Time) (changed bool) {
 	le := binary.LittleEndian
 	for ; len(b) >= timeBytes; b = b[timeBytes:] {
 		moment := [2]int64{int64(le.Uint64(b)), int64(le.Uint32(b[8:]))}

@@ -218,7 +218,7 @@ func TestShowTimesByRegisters(t *testing.T) {
 		ask := func() {
 			*buffer = kept
 			buffer.Mtim = unix.Timespec{Sec: made, Nsec: 5}
-			tree.showTimes(os.Getpid())
+			tree.translateFileTimes(os.Getpid())
 		}
 		if n := testing.AllocsPerRun(100, ask); n != 0 {
 			t.Errorf("%s: %v allocations", c.name, n)
@@ -275,7 +275,7 @@ func TestShowInChangesOnlyTimesOfTheRun(t *testing.T) {
 				}
 			}
 		}
-		if changed := f.showIn(b, wideNanos, now); changed != any || string(b) != string(want) {
+		if changed := f.translateTimes(b, wideNanos, now); changed != any || string(b) != string(want) {
 			t.Fatalf("%v %x, want %v %x", changed, b, any, want)
 		}
 	})

@@ -22,9 +22,9 @@ const (
 // timeOfDayClocks are the clocks of clock_gettime that show the time of day.
 var timeOfDayClocks = []uint32{unix.CLOCK_REALTIME, unix.CLOCK_REALTIME_COARSE, unix.CLOCK_REALTIME_ALARM, unix.CLOCK_TAI}
 
-// notifyFilter returns the seccomp program that picks the calls that return the time of
-// day, wait for it, or return the times of files. It allows all other calls. If another
-// filter refuses a call, that has precedence.
+// notifyFilter returns the seccomp program that intercepts the system calls that return the time of day, wait for a
+// time of day, or return file timestamps. It allows all other calls. If another filter refuses a call, the refusal
+// takes precedence.
 func notifyFilter() []unix.SockFilter {
 	var p program
 	for i := range abis {
@@ -38,7 +38,7 @@ func notifyFilter() []unix.SockFilter {
 	return p
 }
 
-// filter returns the part for one architecture. It always ends with an answer.
+// filter returns the part of the seccomp program for one architecture. It always ends with a return instruction.
 func (a *abi) filter() program {
 	var p program
 	for _, call := range []uint32{a.clockGettime, a.clockGettime64} {
@@ -98,7 +98,8 @@ func (p *program) ifEqual(k, a uint32)      { p.jump(unix.BPF_JEQ, k, 0, 1); p.a
 func (p *program) ifAnyBit(k, a uint32)     { p.jump(unix.BPF_JSET, k, 0, 1); p.answer(a) }
 func (p *program) unlessAnyBit(k, a uint32) { p.jump(unix.BPF_JSET, k, 1, 0); p.answer(a) }
 
-// forCall adds what body does for one call. If body gives no answer, the call is allowed.
+// forCall appends the instructions of body, to run only for the given system call. If they return no verdict, the call
+// is allowed.
 func (p *program) forCall(call uint32, body func(*program)) {
 	if call == 0 { // this architecture does not have the call
 		return

@@ -21,8 +21,8 @@ const (
 	firstFile  = 4
 )
 
-// stage is how far the launcher came. It is the first byte of a message to PID 1, and none
-// of its values is a printable character.
+// stage is the setup step that the launcher has reached. It is the first byte of a message to PID 1, and none of its
+// values is a printable character.
 type stage byte
 
 const (
@@ -57,7 +57,7 @@ func Main() {
 	runtime.LockOSThread()
 	at, errno := launch()
 	// If nobody reads this, PID 1 is gone, and this process ends with it.
-	_ = say(at, errno, -1)
+	_ = reportStage(at, errno, -1)
 	unix.Exit(1)
 }
 
@@ -82,7 +82,7 @@ func launch() (stage, unix.Errno) {
 	}
 	// From here until the command starts, nothing may ask for the time, because PID 1 may
 	// not answer yet.
-	if err := say(stageListening, 0, listener); err != nil {
+	if err := reportStage(stageListening, 0, listener); err != nil {
 		return stageNotify, errnoOf(err)
 	}
 	unix.Close(listener)
@@ -155,8 +155,9 @@ func readWhole(b []byte) error {
 	return nil
 }
 
-// say tells PID 1 how far the launcher came. It sends fd along unless that is -1.
-func say(at stage, errno unix.Errno, fd int) error {
+// reportStage tells PID 1 which setup step the launcher has reached, and its errno. It also sends the descriptor fd, unless
+// that is -1.
+func reportStage(at stage, errno unix.Errno, fd int) error {
 	message := binary.LittleEndian.AppendUint32([]byte{byte(at)}, uint32(errno))
 	var rights []byte
 	if fd >= 0 {
@@ -169,7 +170,7 @@ func say(at stage, errno unix.Errno, fd int) error {
 	}
 }
 
-// errnoOf returns the errno of err, or EINVAL if err is none.
+// errnoOf returns the errno in err, or EINVAL if err contains no errno.
 func errnoOf(err error) unix.Errno {
 	if errno, ok := err.(unix.Errno); ok {
 		return errno

@@ -8,21 +8,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reach is how this process accesses the memory of others. It uses process_vm_readv and
-// process_vm_writev, which check each access as if the other process made it. If an outer
-// filter refuses these, as Docker's own did until version 23, it uses files in /proc. These
-// can also write to pages that the other process may only read, but only to that process's
-// own memory.
-type reach struct{ files bool }
+// memoryAccess selects how this process reads and writes the memory of other processes. It normally uses process_vm_readv and
+// process_vm_writev, which respect the other process's page permissions. If an outer seccomp filter refuses these
+// calls, as Docker's did until version 23, it uses /proc/PID/mem. That file can also write to read-only pages, but only
+// within that process's own memory.
+type memoryAccess struct{ files bool }
 
 // memoryOf returns the memory of one process, by the id of any of its threads.
-func (r reach) memoryOf(pid int) remote { return remote{pid, r.files} }
+func (r memoryAccess) memoryOf(pid int) remote { return remote{pid, r.files} }
 
-// probe finds out how to access the memory of pid, which must be accessible to this user.
-// If it fails here, every answer would fail.
-func probe(pid int) (reach, unix.Errno) {
+// probe finds a way to access the memory of pid, which must be accessible to this user. If there is none, the simulated
+// clock cannot work.
+func probe(pid int) (memoryAccess, unix.Errno) {
 	var last unix.Errno
-	for _, r := range []reach{{files: false}, {files: true}} {
+	for _, r := range []memoryAccess{{files: false}, {files: true}} {
 		// The /proc of another namespace numbers other processes.
 		if self, err := os.Readlink("/proc/self"); r.files && (err != nil || self != strconv.Itoa(os.Getpid())) {
 			break
@@ -36,7 +35,7 @@ func probe(pid int) (reach, unix.Errno) {
 			return r, 0
 		}
 	}
-	return reach{}, last
+	return memoryAccess{}, last
 }
 
 // isNothingThere returns whether errno means that nothing is mapped at an address, rather
@@ -52,7 +51,7 @@ type remote struct {
 // read fills b from address and returns how many bytes were readable.
 func (r remote) read(address uint64, b []byte) (int, unix.Errno) {
 	if r.files {
-		return r.file(unix.SYS_PREAD64, unix.O_RDONLY, address, b)
+		return r.transferByFile(unix.SYS_PREAD64, unix.O_RDONLY, address, b)
 	}
 	return r.move(unix.SYS_PROCESS_VM_READV, address, b)
 }
@@ -64,7 +63,7 @@ func (r remote) write(address uint64, b []byte) unix.Errno {
 	var n int
 	var errno unix.Errno
 	if r.files {
-		n, errno = r.file(unix.SYS_PWRITE64, unix.O_WRONLY, address, b)
+		n, errno = r.transferByFile(unix.SYS_PWRITE64, unix.O_WRONLY, address, b)
 	} else {
 		n, errno = r.move(unix.SYS_PROCESS_VM_WRITEV, address, b)
 	}
@@ -84,9 +83,9 @@ func (r remote) move(call uintptr, address uint64, b []byte) (int, unix.Errno) {
 	return int(n), 0
 }
 
-// file makes one transfer through the process's /proc/PID/mem. It allocates nothing,
-// because it runs at each answer, in programs without garbage collection.
-func (r remote) file(call uintptr, mode int, address uint64, b []byte) (int, unix.Errno) {
+// transferByFile reads or writes the process's memory once through /proc/PID/mem. It allocates nothing, because it runs for every
+// clock call, in programs without garbage collection.
+func (r remote) transferByFile(call uintptr, mode int, address uint64, b []byte) (int, unix.Errno) {
 	var path [32]byte // zeroed, so the path ends with a zero byte
 	copy(path[len(strconv.AppendInt(append(path[:0], "/proc/"...), int64(r.pid), 10)):], "/mem")
 	at := unix.AT_FDCWD

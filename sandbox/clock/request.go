@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// launchRequest is what the launcher is to execute.
+// launchRequest describes the command that the launcher must execute.
 type launchRequest struct {
 	program   string
 	argv, env []string
@@ -45,7 +45,7 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.LittleEndian.AppendUint32(b, uint32(len(s))), s...)
 }
 
-// decodeRequest reads what follows the length.
+// decodeRequest decodes a launchRequest, without its length prefix.
 func decodeRequest(b []byte) (launchRequest, error) {
 	d := decoder{rest: b}
 	o := launchRequest{program: d.text(), argv: d.list(), env: d.list(), filter: d.instructions()}
@@ -55,7 +55,7 @@ func decodeRequest(b []byte) (launchRequest, error) {
 	return o, nil
 }
 
-// decoder takes values off rest. It sets bad at the first value that does not fit.
+// decoder decodes values from the front of rest. It sets bad at the first value that is malformed.
 type decoder struct {
 	rest []byte
 	bad  bool
@@ -71,7 +71,7 @@ func (d *decoder) take(n int) []byte {
 	return taken
 }
 
-// number takes a count of items that each need at least size bytes.
+// number decodes the length of a list whose items each need at least size bytes.
 func (d *decoder) number(size int) int {
 	b := d.take(4)
 	if b == nil {

@@ -24,19 +24,19 @@ func (s Setting) after(elapsed time.Duration) (seconds, nanos int64) {
 	return s.StartSeconds + whole, int64(elapsed % time.Second)
 }
 
-// face is a running clock. Several threads read it.
-type face struct {
+// simulatedClock is the running clock that the command sees. Several threads read it.
+type simulatedClock struct {
 	setting Setting
 	made    time.Time
 	start   atomic.Int64 // nanoseconds after made at which the command started
 }
 
-func newFace(s Setting) *face { return &face{setting: s, made: time.Now()} }
+func newFace(s Setting) *simulatedClock { return &simulatedClock{setting: s, made: time.Now()} }
 
-// begin sets the command's start to now.
-func (f *face) begin() { f.start.Store(int64(time.Since(f.made))) }
+// begin records that the command starts now.
+func (f *simulatedClock) begin() { f.start.Store(int64(time.Since(f.made))) }
 
-func (f *face) now() (seconds, nanos int64) {
+func (f *simulatedClock) now() (seconds, nanos int64) {
 	return f.setting.after(time.Since(f.made) - time.Duration(f.start.Load()))
 }
 
@@ -44,11 +44,10 @@ func (f *face) now() (seconds, nanos int64) {
 // are the times of the last tick, and the slowest kernels have a hundred ticks a second.
 const tick = 10 * time.Millisecond
 
-// ofFile translates a file's time, a moment of the machine's clock, to what this clock
-// showed then. now is the machine's time. ok is false if the moment is before the start or
-// after now, because only a program can have set such a time. The result is the same
-// whenever it is asked for.
-func (f *face) ofFile(moment [2]int64, now time.Time) (shown [2]int64, ok bool) {
+// ofFile converts a file's timestamp from the machine's clock to the simulated clock. now is the machine's current
+// time. ok is false if the timestamp is before the command's start or after now; such timestamps are not converted. A
+// timestamp always converts to the same result.
+func (f *simulatedClock) ofFile(moment [2]int64, now time.Time) (shown [2]int64, ok bool) {
 	began := f.made.Add(time.Duration(f.start.Load()))
 	if moment[0] < began.Unix()-1 || moment[0] > now.Unix() || moment[1] < 0 || moment[1] >= second {
 		return shown, false
@@ -64,11 +63,9 @@ func (f *face) ofFile(moment [2]int64, now time.Time) (shown [2]int64, ok bool) 
 
 const second = int64(time.Second)
 
-// inMachineTime translates a deadline of this clock, wanted, to the moment of the machine's
-// clock that is as far away. shown and real are what the two clocks show now. A program
-// computes a deadline as the time that it sees plus a duration, and the duration is what
-// matters. ok is false if wanted is no valid time, which the kernel then refuses, or is too
-// far away to matter.
+// inMachineTime converts the deadline `wanted` from the simulated clock to the machine's clock, so that the remaining
+// duration stays the same. shown and real are the current times of the two clocks. ok is false if wanted is not a valid
+// time, which the kernel then refuses, or is too far away to matter.
 func inMachineTime(wanted, shown, real [2]int64) (moment [2]int64, ok bool) {
 	const farSeconds = 1 << 40 // thirty thousand years
 	if wanted[0] < 0 || wanted[0] > farSeconds || wanted[1] < 0 || wanted[1] >= second {

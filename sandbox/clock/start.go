@@ -9,17 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Threads is how many threads PID 1 needs for a clock besides its own. LauncherThreads is
-// how many the launcher has, which ends before the command starts. Limits on processes must
-// add these.
+// Threads is how many extra threads PID 1 needs to simulate a clock. LauncherThreads is how many threads the launcher
+// has; they end before the command starts. Process limits must allow for both.
 const (
 	Threads         = 1 + spareThreads
 	LauncherThreads = 6 // five, as measured
 )
 
-// spareThreads are made before the command starts. The Go runtime needs another thread when
-// two wait in the kernel, and it ends the process if it cannot make one because the command
-// has used up the limit.
+// spareThreads is how many idle threads are created before the command starts. The Go runtime needs another thread when
+// two are blocked in the kernel. It would crash if the command had used up the process limit by then.
 const spareThreads = 3
 
 // Settle makes n spare threads, which the Go runtime uses later instead of new ones.
@@ -40,7 +38,7 @@ func Settle(n int) {
 	ended.Wait()
 }
 
-// Command is what Start starts. It inherits the caller's working directory, umask, limits,
+// Command describes the program that Start runs. The program inherits the caller's working directory, umask, limits,
 // user and capabilities, and becomes the leader of a new session.
 type Command struct {
 	Program   string     // the path for execve, which is not looked up in PATH
@@ -96,15 +94,15 @@ func Start(s Setting, c Command) (*Tree, error) {
 	if err != nil {
 		return nil, &SetupError{"starting " + program + " as launcher", err}
 	}
-	t := &Tree{command: pid, face: newFace(s), waits: map[int]wait{}}
+	t := &Tree{command: pid, face: newFace(s), waits: map[int]savedArgument{}}
 	if err := t.launch(pair[0], launchRequest{c.Program, c.Argv, c.Env, c.Filter}); err != nil {
 		return nil, err
 	}
 	return t, nil
 }
 
-// launch brings the launcher, which has just started, to the command's first instruction.
-// If that fails, the launcher is ended.
+// launch drives the newly started launcher until the command is about to execute its first instruction. If that fails,
+// the launcher is ended.
 func (t *Tree) launch(socket int, o launchRequest) error {
 	if err := t.prepare(socket, o); err != nil {
 		t.discard()
@@ -116,7 +114,7 @@ func (t *Tree) launch(socket int, o launchRequest) error {
 			return &SetupError{"waiting for the launcher", err}
 		}
 		if pid == t.command {
-			at, errno, _, err := hear(socket)
+			at, errno, _, err := receiveStage(socket)
 			if err == nil && at == stageExec {
 				return errno
 			}
@@ -126,7 +124,7 @@ func (t *Tree) launch(socket int, o launchRequest) error {
 	return nil
 }
 
-// discard kills the launcher and collects it.
+// discard kills the launcher and reaps it.
 func (t *Tree) discard() {
 	_ = unix.Kill(t.command, unix.SIGKILL) // it may have ended already
 	for {
@@ -136,13 +134,12 @@ func (t *Tree) discard() {
 	}
 }
 
-// prepare brings the launcher to the point where it only has to install the command's
-// filter and call execve.
+// prepare drives the launcher to the point where it only has to install the command's filter and call execve.
 func (t *Tree) prepare(socket int, o launchRequest) error {
 	if err := sendWhole(socket, o.append(nil)); err != nil {
 		return &SetupError{"sending the command to the launcher", err}
 	}
-	at, errno, listener, err := hear(socket)
+	at, errno, listener, err := receiveStage(socket)
 	if err != nil || at != stageListening || listener < 0 {
 		return launcherFailure(at, errno, err)
 	}
@@ -150,7 +147,7 @@ func (t *Tree) prepare(socket int, o launchRequest) error {
 		unix.Close(listener)
 		return err
 	}
-	go answer(listener, t.face, t.reach)
+	go serveTime(listener, t.face, t.reach)
 	if err := sendWhole(socket, []byte{1}); err != nil {
 		return &SetupError{"releasing the launcher", err}
 	}
@@ -169,7 +166,8 @@ func (t *Tree) attach() error {
 	return nil
 }
 
-// launcherFailure returns the error for what the launcher reported, or for its silence.
+// launcherFailure returns the error for a failure that the launcher reported, or for a launcher that ended without a
+// report.
 func launcherFailure(at stage, errno unix.Errno, err error) error {
 	what := map[stage]string{
 		stageRequest:   "reading the order in the launcher",
@@ -187,8 +185,8 @@ func launcherFailure(at stage, errno unix.Errno, err error) error {
 	return &SetupError{"waiting for the launcher's report", err}
 }
 
-// hear receives a message of the launcher. fd is -1 if the message carried no descriptor.
-func hear(socket int) (at stage, errno unix.Errno, fd int, err error) {
+// receiveStage receives a message from the launcher. fd is -1 if the message carried no descriptor.
+func receiveStage(socket int) (at stage, errno unix.Errno, fd int, err error) {
 	var message [messageBytes]byte
 	rights := make([]byte, unix.CmsgSpace(4))
 	for {

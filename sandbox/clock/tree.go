@@ -10,10 +10,10 @@ import (
 // Tree is a running command and its descendants. One thread traces them all.
 type Tree struct {
 	command   int
-	face      *face
-	reach     reach
-	started   bool         // the command's first instruction was reached
-	waits     map[int]wait // by thread: waits whose deadline was translated
+	face      *simulatedClock
+	reach     memoryAccess
+	started   bool                  // the command's first instruction was reached
+	waits     map[int]savedArgument // by thread: waits whose deadline was translated
 	stack     words
 	target    remote
 	registers registers
@@ -25,9 +25,9 @@ type Tree struct {
 const traceOptions = unix.PTRACE_O_TRACEFORK | unix.PTRACE_O_TRACEVFORK | unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_TRACEEXEC |
 	unix.PTRACE_O_TRACESECCOMP | unix.PTRACE_O_TRACESYSGOOD | unix.PTRACE_O_EXITKILL
 
-// Wait collects every process that ends, as the first process of a namespace must, until
-// the command itself ends, and returns how the command ended. Its other descendants run on
-// until the caller ends, which kills them.
+// Wait waits until the command ends, and returns how it ended. Meanwhile it reaps every process that ends, as the first
+// process of a PID namespace must. The command's other descendants keep running until the caller exits, which kills
+// them.
 func (t *Tree) Wait() (syscall.WaitStatus, error) {
 	for {
 		pid, status, err := t.next()
@@ -65,10 +65,10 @@ func (t *Tree) next() (pid int, status syscall.WaitStatus, err error) {
 func (t *Tree) resume(pid, signal, event int) {
 	switch {
 	case event == unix.PTRACE_EVENT_EXEC:
-		t.executed(pid)
+		t.onExec(pid)
 		trace(unix.PTRACE_CONT, pid, 0)
 	case event == unix.PTRACE_EVENT_SECCOMP:
-		if t.attend(pid) {
+		if t.onCallEntry(pid) {
 			trace(unix.PTRACE_SYSCALL, pid, 0) // stop again at the end of the call
 		} else {
 			trace(unix.PTRACE_CONT, pid, 0)
@@ -80,39 +80,40 @@ func (t *Tree) resume(pid, signal, event int) {
 	case event != 0: // a new descendant, its parent, or a process that was continued
 		trace(unix.PTRACE_CONT, pid, 0)
 	case signal == int(unix.SIGTRAP)|0x80: // the end of a call
-		t.finish(pid)
+		t.onCallExit(pid)
 		trace(unix.PTRACE_CONT, pid, 0)
 	default: // a signal is about to be delivered
 		trace(unix.PTRACE_CONT, pid, signal)
 	}
 }
 
-// attend handles a call that the filter picked, before the kernel sees it. It returns
-// whether the tracee must stop again at the end of the call.
-func (t *Tree) attend(pid int) bool {
+// onCallEntry handles an intercepted system call before the kernel executes it. It reports whether the tracee must stop
+// again at the end of the call.
+func (t *Tree) onCallEntry(pid int) bool {
 	if t.registers.get(pid) != 0 || !t.registers.wide() {
 		return false
 	}
-	if _, _, _, ok := t.registers.toldTimes(); ok {
+	if _, _, _, ok := t.registers.fileTimesAddress(); ok {
 		return t.started
 	}
-	return t.translate(pid)
+	return t.translateDeadline(pid)
 }
 
-// finish handles the end of a call for which attend returned true.
-func (t *Tree) finish(pid int) {
+// onCallExit handles the end of a system call for which onCallEntry returned true.
+func (t *Tree) onCallExit(pid int) {
 	if t.registers.get(pid) != 0 || !t.registers.wide() {
 		return // ESRCH: it was killed
 	}
 	if kept, ok := t.waits[pid]; ok {
-		t.restore(pid, kept)
+		t.restoreArgument(pid, kept)
 	} else {
-		t.showTimes(pid)
+		t.translateFileTimes(pid)
 	}
 }
 
-// executed prepares a new program before its first instruction.
-func (t *Tree) executed(pid int) {
+// onExec hides the vDSO from a newly executed program, before its first instruction. At the command's own exec, it
+// also starts the simulated clock.
+func (t *Tree) onExec(pid int) {
 	delete(t.waits, pid) // the thread that executed the program took over this id
 	if errno := t.registers.get(pid); errno == 0 {
 		stack, wordBytes := t.registers.stack()
@@ -157,5 +158,5 @@ func (r *registers) move(request uintptr, pid, size int) unix.Errno {
 	return errno
 }
 
-// wide returns whether the program has 64 bits.
+// wide reports whether the tracee runs a 64-bit program.
 func (r *registers) wide() bool { return r.have == wideRegisterBytes }

@@ -14,8 +14,8 @@ import (
 // mounts the overlay on the slot, the overlay appears in the container, too, if runtime and
 // kernel pass mounts on. ShownIn checks that.
 
-// MakeAhead is Make for a container that starts before its inputs are known. It uses only
-// Bytes, Hostname and Root of t.
+// MakeAhead is like Make, for a container that starts before its inputs are known. It uses only t.Bytes, t.Hostname and
+// t.Root. Call Fill later to add the inputs.
 func (s Scratch) MakeAhead(t Tree) error {
 	t.Copied = false
 	if err := s.mount(t); err != nil {
@@ -32,18 +32,17 @@ func (s Scratch) MakeAhead(t Tree) error {
 	return nil
 }
 
-// slotDir exists only in a directory that MakeAhead made.
+// slotDir is the mount point for the inputs of a container that was started in advance. Only MakeAhead creates it.
 const slotDir = "slot"
 
-// Slot returns the directory to bind as build directory. ok is false if MakeAhead did not
-// make one.
+// Slot returns the empty directory that is bound into a container as its build directory, and on which Fill later
+// mounts the inputs. ok is false unless MakeAhead created this Scratch.
 func (s Scratch) Slot() (dir string, ok bool) {
 	_, err := os.Lstat(s.path(slotDir))
 	return s.path(slotDir), err == nil
 }
 
-// Fill mounts the input tree in what MakeAhead prepared, with the times that the run asks
-// for.
+// Fill mounts the input tree in a Scratch that MakeAhead created, and sets the file times that t asks for.
 func (s Scratch) Fill(t Tree) error {
 	when := time.Unix(t.Epoch, 0)
 	for _, name := range NameFiles {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// copier copies an input tree into a run's tmpfs, for runs whose owner or order of
-// directory entries differs from the usual. An overlay's lower layer cannot show these.
+// copier copies an input tree into a run's tmpfs. It is for runs that vary the files' owner or the order of directory
+// entries, which an overlay's lower layer cannot do.
 type copier struct {
 	owner    int  // user and group; -1 keeps the original's
 	reverse  bool // list each directory in the reverse of how its original is listed
@@ -20,8 +20,7 @@ type copier struct {
 	onDisk   bool // ext4 puts a short name into an earlier gap, so the order is not checked
 }
 
-// newestFirst finds out whether this kernel's file system at dir lists the newest entry of
-// a directory first or last.
+// newestFirst reports whether the file system at dir lists the newest entry of a directory first, and not last.
 func newestFirst(dir string) (bool, error) {
 	probe := filepath.Join(dir, "order")
 	if err := os.Mkdir(probe, 0o700); err != nil {

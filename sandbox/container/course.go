@@ -17,12 +17,11 @@ import (
 // ErrUndead is returned by Watch if the container is still alive some time after SIGKILL.
 var ErrUndead = errors.New("the container is still running after SIGKILL")
 
-// Course follows one container's command, from PID 1's reports and the clock. The goroutine
-// that reads the container's streams writes to Output and Report. All methods run in the
-// goroutine of the run.
+// Course tracks the progress of one container's command, using PID 1's reports and the clock. The goroutine that reads
+// the container's streams writes to Output and Report. All methods must be called from the goroutine of the run.
 type Course struct {
 	Log *sandbox.CappedLog
-	// Output takes PID 1's standard output, and passes it to Log and the Spec's streams.
+	// Output receives PID 1's standard output, and forwards it to Log and to the Spec's streams.
 	Output io.Writer
 	// Input is PID 1's standard input. It must be set before Watch if the Spec has a Grace.
 	Input  io.Writer
@@ -32,7 +31,8 @@ type Course struct {
 	OutOfMemory bool
 	// Refused is set if the runner itself saw that a process or thread could not start.
 	Refused bool
-	// First returns the machine's id of PID 1, if the runner knows it. It must be set before Watch if the Spec has Started.
+	// First returns the host PID of the container's PID 1, if the runner knows it. If Spec.Started is set, First must be
+	// set before Watch is called.
 	First func() (pid int, ok bool)
 
 	began  time.Time
@@ -44,8 +44,8 @@ type Course struct {
 	timedOut           bool
 }
 
-// NewCourse begins to follow the command of s, whose limits must be complete. began is when
-// the run began.
+// NewCourse returns a Course for the command of s. s.Limits must have its defaults filled in. began is the start time
+// of the run.
 func NewCourse(s sandbox.Spec, began time.Time) *Course {
 	c := &Course{
 		Log: sandbox.NewEndedLog(s.Log, s.Limits.LogBytes), began: began, spec: s,
@@ -56,12 +56,13 @@ func NewCourse(s sandbox.Spec, began time.Time) *Course {
 		stdout, stderr := s.Streams(c.Log)
 		c.Output = &pid1.Frames{To: [2]io.Writer{stdout, stderr}}
 	}
-	c.Report.OnLine = stamp(c.starts, c.ends)
+	c.Report.OnLine = recordReportTimes(c.starts, c.ends)
 	return c
 }
 
-// stamp returns a function that sends the time at which each step was first reported.
-func stamp(starts, ends chan<- time.Time) func(pid1.Report) {
+// recordReportTimes returns a callback for PID 1's reports. The callback sends the current time to starts or ends when the
+// command's start or end is first reported.
+func recordReportTimes(starts, ends chan<- time.Time) func(pid1.Report) {
 	var before pid1.Report
 	return func(rep pid1.Report) {
 		if rep.Started && !before.Started {
@@ -74,8 +75,8 @@ func stamp(starts, ends chan<- time.Time) func(pid1.Report) {
 	}
 }
 
-// Watch waits for a value from ended and returns it. It calls kill after the time limit and its grace, when
-// ctx ends, or if the command does not start in time.
+// Watch waits for a value from ended and returns it. It calls kill when the time limit and grace period have passed,
+// when ctx ends, or if the command does not start in time.
 func (c *Course) Watch(ctx context.Context, ended <-chan error, kill func()) error {
 	deadline := time.NewTimer(LaunchTimeout)
 	defer deadline.Stop()
@@ -128,13 +129,13 @@ func (c *Course) Watch(ctx context.Context, ended <-chan error, kill func()) err
 	}
 }
 
-// Result returns how the command of a dead container ended, from PID 1's report. It calls
-// oomKilled only if there is no report or PID 1 cannot know. drained is the error with
-// which the streams ended, and how says what else is known about the container's end.
+// Result returns how the command of a dead container ended, according to PID 1's report. It calls oomKilled only if
+// there is no report, or if PID 1 could not read the OOM count. drained is the error with which the container's streams
+// ended. how describes the container's exit, for error messages.
 func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandbox.Result, error) {
 	rep := c.Report.Report()
 	res := sandbox.Result{LogTruncated: c.Log.Truncated(), CPUNanos: rep.CPUNanos}
-	c.times(&res)
+	c.setDurations(&res)
 	switch {
 	case c.OutOfMemory, rep.Ended && rep.OOMKills > 0:
 		c.outOfMemory(&res)
@@ -157,7 +158,7 @@ func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandb
 	case drained != nil:
 		return sandbox.Result{}, Unavailable(fmt.Errorf("the connection to the container broke: %w", drained))
 	default:
-		return sandbox.Result{}, Unavailable(fmt.Errorf("the container was stopped from outside before its command ended (it exited %s)%s", how, c.stray()))
+		return sandbox.Result{}, Unavailable(fmt.Errorf("the container was stopped from outside before its command ended (it exited %s)%s", how, c.strayOutput()))
 	}
 	if c.Refused || rep.Refused {
 		res.Note(reached.Pids(c.spec.Limits.Pids))
@@ -168,9 +169,9 @@ func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandb
 	return res, nil
 }
 
-// stray returns output of PID 1 that is no report, such as the messages of a crash, as the
-// end of a sentence.
-func (c *Course) stray() string {
+// strayOutput returns any output of PID 1 that is not a report, such as a crash message. The text is formatted for appending
+// to an error message.
+func (c *Course) strayOutput() string {
 	text := strings.Join(strings.Fields(c.Report.Stray()), " ")
 	if text == "" {
 		return ""
@@ -178,7 +179,7 @@ func (c *Course) stray() string {
 	return "; its first process printed: " + text[:min(len(text), maxStray)]
 }
 
-// maxStray is how much of that output is shown.
+// maxStray is how many bytes of PID 1's unexpected output an error message shows.
 const maxStray = 1000
 
 func (c *Course) outOfMemory(res *sandbox.Result) {
@@ -189,9 +190,9 @@ func (c *Course) outOfMemory(res *sandbox.Result) {
 	}
 }
 
-// times sets when the command started and ended. Reports that came together with the exit
-// may still wait in the channels.
-func (c *Course) times(res *sandbox.Result) {
+// setDurations sets the setup time and the run time in res. It first drains the channels, because reports may have arrived
+// together with the container's exit.
+func (c *Course) setDurations(res *sandbox.Result) {
 	end := time.Now()
 	select {
 	case c.startedAt = <-c.starts:

@@ -12,7 +12,7 @@ import (
 	"gavel/sandbox/cpus"
 )
 
-// cpusDir is the directory below a Place with the files that show each number of CPUs.
+// cpusDir is the directory in a Place with the simulated /proc and /sys files for each number of CPUs.
 const cpusDir = "cpus"
 
 // CPUs chooses the CPUs that each run's command sees and may use. It is safe for concurrent
@@ -23,7 +23,7 @@ type CPUs struct {
 	dir    string
 }
 
-// CPUs prepares to show CPUs from files below the place.
+// CPUs returns a CPU chooser that keeps its simulated /proc and /sys files in the Place.
 func (p *Place) CPUs() (*CPUs, error) {
 	spread, err := cpus.NewSpread()
 	if err != nil {
@@ -44,9 +44,9 @@ func (c *CPUs) makeDir() error {
 	return nil
 }
 
-// For chooses the CPUs of s and returns their numbers, or none if the command may use all.
-// dir has the files that show them (cpus.WriteFiles). A limit above the machine's number of
-// CPUs means all of them, but a variation with more CPUs than the machine has is an error.
+// For chooses the CPUs for s and returns their numbers, or none if the command may use all. dir contains the matching
+// /proc and /sys files (see cpus.WriteFiles). A limit above the machine's number of CPUs means all CPUs. A variation
+// with more CPUs than the machine has is an error.
 func (c *CPUs) For(s sandbox.Spec) (taken []uint32, dir string, err error) {
 	n := s.Surroundings().CPUs
 	if s.Variation.CPUs == 0 {
@@ -63,21 +63,21 @@ func (c *CPUs) For(s sandbox.Spec) (taken []uint32, dir string, err error) {
 	} else {
 		n = c.spread.Count()
 	}
-	if dir, err = c.show(n); err != nil {
+	if dir, err = c.filesFor(n); err != nil {
 		return nil, "", Unavailable(fmt.Errorf("creating the /proc and /sys files for %d CPUs: %w", n, err))
 	}
 	return taken, dir, nil
 }
 
-// show makes the files for n CPUs, unless they exist.
-func (c *CPUs) show(n int) (string, error) {
+// filesFor returns the directory with the /proc and /sys files for n CPUs, and creates it if necessary.
+func (c *CPUs) filesFor(n int) (string, error) {
 	dir := filepath.Join(c.dir, strconv.Itoa(n))
 	if _, err := os.Stat(dir); err == nil {
 		return dir, nil
 	}
 	making, err := os.MkdirTemp(c.dir, "new-")
 	if errors.Is(err, fs.ErrNotExist) { // another program removed the directory
-		if err = errors.Join(c.place.mend(), c.makeDir()); err == nil {
+		if err = errors.Join(c.place.repair(), c.makeDir()); err == nil {
 			making, err = os.MkdirTemp(c.dir, "new-")
 		}
 	}
@@ -94,8 +94,8 @@ func (c *CPUs) show(n int) (string, error) {
 	return dir, err
 }
 
-// CPUFiles maps the files below a directory that For returned to the paths at which to show
-// them, for a root with a complete /proc and /sys.
+// CPUFiles maps each file in a directory that For returned to its mount target in the container. It is for containers
+// with a complete /proc and /sys.
 var CPUFiles = map[string]string{
 	cpus.InfoFile:               "/proc/cpuinfo",
 	cpus.StatFile:               "/proc/stat",

@@ -4,8 +4,7 @@ package container
 
 import _ "embed"
 
-// embeddedInit is the program sandbox/container/init, which make build puts into embed
-// first.
+// embeddedInit is the binary of sandbox/container/init, which `make build` builds first and embeds here.
 //
 //go:embed embed/init.bin
 var embeddedInit []byte

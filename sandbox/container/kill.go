@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kill kills a container's processes without its engine, and returns when they are dead or
-// patience is over. An engine that dies leaves its containers running, even one that it was
-// just starting. Kill finds the processes by their cgroup, because every engine puts the
-// container's id into the cgroup's name.
+// Kill kills a container's processes without its engine. It returns when they are dead, or when the timeout `patience`
+// has passed. It is needed because an engine that dies leaves its containers running, even one that it was just
+// starting. Kill finds the processes by their cgroup, because every engine puts the container's id into the cgroup's
+// name.
 func Kill(id string, patience time.Duration) { killAmong(pids, id, patience) }
 
 // killAmong is Kill for the processes that pids lists.
@@ -54,9 +54,8 @@ func pids() []int {
 	return list
 }
 
-// killMember kills a process if it belongs to the container, and returns whether it did. It
-// opens the descriptor before the second check, so that the check and the signal are about
-// the same process, and not about a later one with the same number.
+// killMember kills a process if it belongs to the container, and reports whether it did. It checks the membership again
+// after opening a pidfd, so that it cannot kill a later process that reuses the PID.
 func killMember(pid int, id string, patience time.Duration) bool {
 	if !Holds(pid, id) {
 		return false
@@ -82,8 +81,7 @@ func Holds(pid int, id string) bool {
 	return err == nil && bytes.Contains(groups, []byte(id))
 }
 
-// Exited waits at most patience for the process of a descriptor to end, and returns whether
-// it did.
+// Exited waits for the process of a pidfd to end, for at most `patience`, and reports whether it ended.
 func Exited(fd int, patience time.Duration) bool {
 	giveUp := time.Now().Add(patience)
 	for {

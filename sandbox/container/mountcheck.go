@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ShownIn returns an error if a process does not see, at target, what Fill mounted.
+// ShownIn returns an error unless process pid sees the file system that Fill mounted at the path target.
 func (s Scratch) ShownIn(pid int, target string) error {
 	var filled unix.Stat_t
 	if err := unix.Stat(s.path(slotDir), &filled); err != nil {

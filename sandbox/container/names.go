@@ -13,11 +13,11 @@ import (
 // namesDir is the directory on a run's tmpfs with the NameFiles.
 const namesDir = "names"
 
-// namesBytes is how much of the tmpfs they take: a page for each that is not empty.
+// namesBytes is the tmpfs space that the NameFiles take: one page for each file that is not empty.
 const namesBytes = 2 * 4096
 
-// NameFiles are files of /etc that are the same for every image and machine. resolv.conf is
-// empty, because without a network there is no name server.
+// NameFiles lists the host name and resolver files in /etc, which are the same for every image and machine. resolv.conf
+// is empty, because without a network there is no name server.
 var NameFiles = []string{"hosts", "hostname", "resolv.conf"}
 
 // writeNames writes NameFiles with the same content as in the native sandbox.
@@ -43,9 +43,9 @@ func (s Scratch) writeNames(t Tree) error {
 	return nil
 }
 
-// showNames puts NameFiles in front of the image's /etc, and gives the new directory the
-// attributes of the image's.
-func (s Scratch) showNames(t Tree, image string) error {
+// overlayNames puts NameFiles into an overlay layer above the image's /etc. The layer's /etc gets the attributes of the
+// image's /etc.
+func (s Scratch) overlayNames(t Tree, image string) error {
 	etc := s.path("points/etc")
 	if err := os.Mkdir(etc, 0o755); err != nil {
 		return fmt.Errorf("adding the container's host name and resolver files to /etc: %w", err)

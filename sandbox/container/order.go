@@ -6,7 +6,8 @@ import (
 	"gavel/sandbox/container/pid1"
 )
 
-// Order returns what PID 1 is to run for s on these CPUs. No CPUs mean all.
+// Order returns the instructions with which PID 1 runs the command of s on the given CPUs. An empty list means all
+// CPUs.
 func Order(s sandbox.Spec, cpus []uint32) pid1.Order {
 	v := s.Surroundings()
 	o := pid1.Order{

@@ -13,10 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A place has a lock file and the directory runsDir. That has one directory for each run,
-// on which the run's tmpfs is mounted. Nothing else is written below runsDir, so unmount
-// and rmdir clean it up. A recursive removal is never needed; it could follow a mount into
-// a user's inputs.
+// These are the names in a Place: a lock file and the directory runsDir. runsDir has one directory for each run, on
+// which the run's tmpfs is mounted. Nothing else is written below runsDir, so unmount and rmdir are enough to clean it.
+// A recursive removal would be dangerous, because it could follow a mount into a user's inputs.
 const (
 	lockName = "lock"
 	runsDir  = "runs"
@@ -32,9 +31,9 @@ type Place struct {
 	mending sync.Mutex // guards lock, and the making of directories while runs are under way
 }
 
-// TakePlace makes the directory, checks that file systems can be mounted there, and locks
-// it until this process ends, Release or Remove. Only root can read the runs' directories;
-// the members of one group can pass through them.
+// TakePlace creates and locks a runner's directory, and checks that file systems can be mounted there. The lock lasts
+// until Release, Remove or the end of the process. Only root can list the runs' directories, and the members of one
+// group can traverse them.
 func TakePlace(dir string, group int) (*Place, error) {
 	p := &Place{Dir: dir, group: group}
 	if err := p.makeDirs(); err != nil {
@@ -65,9 +64,8 @@ func (p *Place) makeDirs() error {
 	return nil
 }
 
-// takeLock locks the lock file, and checks that the locked file still has the lock's name.
-// The previous owner may have removed it meanwhile (Remove), and then locking it keeps
-// nobody out.
+// takeLock locks the lock file, and then checks that the file is still at its path. The previous owner may have removed
+// it in the meantime (see Remove), and a lock on a removed file excludes nobody.
 func (p *Place) takeLock() error {
 	for {
 		lock, err := os.OpenFile(filepath.Join(p.Dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
@@ -82,7 +80,7 @@ func (p *Place) takeLock() error {
 		if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 			return errors.Join(fmt.Errorf("another worker uses the scratch directory %s; give each worker its own directory: %w", p.Dir, err), lock.Close())
 		}
-		if p.named(lock) {
+		if p.isCurrentLock(lock) {
 			p.lock = lock
 			return nil
 		}
@@ -90,8 +88,8 @@ func (p *Place) takeLock() error {
 	}
 }
 
-// named returns whether an open file is the one that has the lock's name now.
-func (p *Place) named(lock *os.File) bool {
+// isCurrentLock reports whether the open file `lock` is still the file at the lock's path.
+func (p *Place) isCurrentLock(lock *os.File) bool {
 	if lock == nil {
 		return false
 	}
@@ -103,15 +101,15 @@ func (p *Place) named(lock *os.File) bool {
 	return err == nil && os.SameFile(open, there)
 }
 
-// mend makes directories again that another program removed, for example when it cleaned up
-// /run. It also restores the lock, because otherwise a second worker could take the place.
-func (p *Place) mend() error {
+// repair recreates directories that another program removed, for example when it cleaned up /run. It also restores the
+// lock, because otherwise a second worker could take the Place.
+func (p *Place) repair() error {
 	p.mending.Lock()
 	defer p.mending.Unlock()
 	if err := p.makeDirs(); err != nil {
 		return err
 	}
-	if p.named(p.lock) {
+	if p.isCurrentLock(p.lock) {
 		return nil
 	}
 	gone := p.lock
@@ -134,7 +132,7 @@ func (p *Place) Run(run string) Scratch {
 	return Scratch{Dir: filepath.Join(p.Dir, runsDir, run), place: p}
 }
 
-// Runs lists the runs of which files exist here.
+// Runs lists the runs that have files in the Place.
 func (p *Place) Runs() ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(p.Dir, runsDir))
 	names := make([]string, 0, len(entries))
@@ -166,7 +164,7 @@ func (p *Place) Remove() error {
 	errs := []error{os.RemoveAll(filepath.Join(p.Dir, cpusDir))}
 	for _, path := range []string{filepath.Join(p.Dir, runsDir), filepath.Join(p.Dir, lockName), p.Dir} {
 		err := os.Remove(path)
-		if path == p.Dir && errors.Is(err, unix.ENOTEMPTY) && p.onlyOurs() {
+		if path == p.Dir && errors.Is(err, unix.ENOTEMPTY) && p.hasOnlyOwnFiles() {
 			err = nil // another runner is taking the place; our lock file is gone already
 		}
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -177,8 +175,8 @@ func (p *Place) Remove() error {
 	return errors.Join(append(errs, p.Release())...)
 }
 
-// onlyOurs returns whether the directory has only files that every runner makes there.
-func (p *Place) onlyOurs() bool {
+// hasOnlyOwnFiles reports whether the directory contains only the entries that a runner creates there.
+func (p *Place) hasOnlyOwnFiles() bool {
 	entries, err := os.ReadDir(p.Dir)
 	return err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		return !slices.Contains([]string{lockName, runsDir, cpusDir}, e.Name())

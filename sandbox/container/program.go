@@ -65,14 +65,14 @@ func initProgram(from string) ([]byte, error) {
 			return nil, fmt.Errorf("reading the init program: %w", err)
 		}
 	}
-	if err := static(program); err != nil {
+	if err := checkStatic(program); err != nil {
 		return nil, fmt.Errorf("the containers' init program %s needs shared libraries that an image might lack (%w); build gavel with make build, or with CGO_ENABLED=0", pid1.Path, err)
 	}
 	return program, nil
 }
 
-// static returns an error if the program needs more than the kernel.
-func static(program []byte) error {
+// checkStatic returns an error unless program is a statically linked ELF binary.
+func checkStatic(program []byte) error {
 	f, err := elf.NewFile(bytes.NewReader(program))
 	if err != nil {
 		return err

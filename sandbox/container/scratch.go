@@ -32,16 +32,16 @@ type Tree struct {
 	Root     int   // the machine's id of the container's root
 	Hostname string
 	OnDisk   bool // see sandbox.Spec.OnDisk
-	// Copied means that the inputs are copied, which another owner or Reversed needs.
-	// Reversed means that directories list their entries in the reverse order.
+	// Copied says that the inputs are copied instead of overlaid, which is necessary for a different owner or for Reversed.
+	// Reversed says that directories list their entries in reverse order.
 	Copied, Reversed bool
-	// Standing lists the outputs that exist among the inputs and are to be made anew. nil
-	// means none.
+	// Standing lists the declared outputs that already exist among the inputs, and that the command must produce again. It
+	// is nil if there are none.
 	Standing *sandbox.Standing
 }
 
-// TreeOf returns the build directory for s, whose limits must be complete. base is the
-// machine's id of the container's user 0.
+// TreeOf describes the build directory for s. s.Limits must have its defaults filled in. base is the host UID of the
+// container's user 0.
 func TreeOf(s sandbox.Spec, base int) Tree {
 	v, root := s.Surroundings(), base
 	if s.Profile.OneUser { // the command's user owns what root would
@@ -74,7 +74,7 @@ func (s Scratch) Make(t Tree) error {
 func (s Scratch) mount(t Tree) error {
 	err := os.Mkdir(s.Dir, 0o700)
 	if errors.Is(err, os.ErrNotExist) {
-		if err = s.place.mend(); err == nil {
+		if err = s.place.repair(); err == nil {
 			err = os.Mkdir(s.Dir, 0o700)
 		}
 	}
@@ -127,7 +127,7 @@ func (s Scratch) layers(t Tree) error {
 			return err
 		}
 	}
-	if err := s.stand(t); err != nil {
+	if err := s.copyStanding(t); err != nil {
 		return err
 	}
 	upper, epoch := s.path("upper"), time.Unix(t.Epoch, 0)
@@ -167,8 +167,8 @@ func (s Scratch) OverlayOptions() string {
 	return "lowerdir=" + s.path("lower") + ",upperdir=" + s.path("upper") + ",workdir=" + s.path("work")
 }
 
-// Show returns the build directory, to be bound into a container. It mounts the overlay, so
-// nobody else may mount it. Call Open only after Show.
+// Show mounts the build directory's overlay and returns its path, to be bound into a container. Nobody else may then
+// mount the overlay. For a copied tree, it returns the copy. Call Open only after Show.
 func (s Scratch) Show() (string, error) {
 	if dir, ok := s.Copy(); ok {
 		return dir, nil
@@ -179,10 +179,9 @@ func (s Scratch) Show() (string, error) {
 	return s.path("merged"), nil
 }
 
-// MountRoot mounts a container's root, made of read-only trees. Files of earlier trees hide
-// those of later ones. In front of them all lie the directories in points, with the given
-// modes, as mount points for runtimes that cannot write to the root, and NameFiles in /etc.
-// If the last tree's /etc is not a directory, it stays as it is.
+// MountRoot mounts a container's root as an overlay of read-only trees, in which earlier trees hide later ones. The top
+// layer contains the directories in points with the given modes, as mount points for runtimes that cannot write to the
+// root. It also contains NameFiles in /etc, unless the last tree's /etc is not a directory.
 func (s Scratch) MountRoot(t Tree, points map[string]os.FileMode, trees ...string) (string, error) {
 	for p := range points {
 		if err := os.MkdirAll(filepath.Join(s.path("points"), p), 0o755); err != nil {
@@ -201,7 +200,7 @@ func (s Scratch) MountRoot(t Tree, points map[string]os.FileMode, trees ...strin
 	if err != nil {
 		return "", fmt.Errorf("creating mount points in the root file system: %w", err)
 	}
-	if err := s.showNames(t, trees[len(trees)-1]); err != nil {
+	if err := s.overlayNames(t, trees[len(trees)-1]); err != nil {
 		return "", err
 	}
 	lower := s.path("points")

@@ -13,7 +13,7 @@ import (
 	"gavel/sandbox"
 )
 
-// TreeAnew is like TreeOf, and also sets Standing if outputs are to be made anew.
+// TreeAnew is like TreeOf, but also sets Tree.Standing if s.Anew is set and declared outputs exist among the inputs.
 func TreeAnew(s sandbox.Spec, base int) (Tree, error) {
 	t := TreeOf(s, base)
 	standing, err := s.Standing()
@@ -23,7 +23,7 @@ func TreeAnew(s sandbox.Spec, base int) (Tree, error) {
 	return t, err
 }
 
-// standingBytes returns how much copies of Standing take.
+// standingBytes returns the space for the copies of the outputs that already exist among the inputs.
 func (t Tree) standingBytes() int64 {
 	if t.Standing == nil {
 		return 0
@@ -31,10 +31,9 @@ func (t Tree) standingBytes() int64 {
 	return t.Standing.Bytes
 }
 
-// stand copies the outputs that exist among the inputs to the upper layer, in front of the
-// originals. The command then changes them in the same way as its own new files; see
-// sandbox.Standing.
-func (s Scratch) stand(t Tree) error {
+// copyStanding copies the declared outputs that already exist among the inputs to the overlay's upper layer, where they hide
+// the originals. The command then changes them in the same way as its own new files; see sandbox.Standing.
+func (s Scratch) copyStanding(t Tree) error {
 	if t.Standing == nil {
 		return nil
 	}
@@ -78,7 +77,7 @@ func (s Scratch) stand(t Tree) error {
 	return nil
 }
 
-// grow enlarges a tmpfs that was mounted before Standing was known.
+// grow enlarges a tmpfs that was mounted in advance, to make room for the copies of t.Standing.
 func (s Scratch) grow(t Tree) error {
 	if t.Standing == nil {
 		return nil

@@ -1,7 +1,7 @@
-// Package cpus controls which CPUs a command sees and uses. It distributes commands over
-// the machine's CPUs, binds them, and writes the files that replace those of /proc and
-// /sys. It reads their processor time. It mounts nothing and limits no CPU time; the runners do that. For the same count
-// and model of CPU, the files are the same on every machine and at any time.
+// Package cpus controls which CPUs a command sees and uses. It distributes commands over the machine's CPUs, sets their
+// affinity, and reads their processor time. It also writes replacements for the CPU files in /proc and /sys. For the
+// same number and model of CPUs, these files are the same on every machine and at any time. Mounting them and limiting
+// CPU time is left to the runners.
 package cpus
 
 import (
@@ -53,8 +53,8 @@ func Bind(numbers []int) error {
 // ErrTooFew is wrapped by errors about more CPUs than the machine has.
 var ErrTooFew = errors.New("this machine has too few CPUs")
 
-// Spread hands out CPUs in turn, so that commands share as few of them as possible. It is
-// safe for concurrent use.
+// Spread assigns CPUs to commands in round-robin order, so that commands share as few CPUs as possible. It is safe for
+// concurrent use.
 type Spread struct {
 	allowed []int
 

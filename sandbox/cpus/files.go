@@ -14,8 +14,8 @@ import (
 // bootSeconds is the boot time in /proc/stat. It is the same on every machine.
 const bootSeconds = 946684800 // the year 2000
 
-// kept are the lines of /proc/cpuinfo that depend only on the model of CPU. They stay,
-// because programs choose instructions and tuning by them.
+// kept lists the lines of /proc/cpuinfo that are copied from the machine. They depend only on the CPU model, and
+// programs use them to choose instructions and tuning.
 var kept = []string{
 	// x86
 	"vendor_id", "cpu family", "model", "model name", "stepping", "cache size", "fpu", "fpu_exception", "cpuid level", "wp",
@@ -59,7 +59,7 @@ func info(n int, machine string) string {
 	return b.String()
 }
 
-// stat returns /proc/stat of a machine with n CPUs that has never done anything.
+// stat returns the content of /proc/stat for a machine with n CPUs, with no recorded activity.
 func stat(n int) string {
 	var b strings.Builder
 	idle := " 0 0 0 0 0 0 0 0 0 0\n"
@@ -79,9 +79,8 @@ const (
 	SysDir   = "sys" // shown as /sys; it has only devices/system/cpu
 )
 
-// WriteFiles makes the files that show n CPUs to a command, in the new directory dir.
-// Everybody can read them, and they are to be shown read-only. owner is the id of their
-// user and group on this machine, or -1 for this process's.
+// WriteFiles writes the /proc and /sys files for n CPUs into the new directory dir. They are readable by everybody, and
+// should be mounted read-only. owner is their host UID and GID, or -1 for those of this process.
 func WriteFiles(dir string, n, owner int) error {
 	if err := write(dir, n); err != nil {
 		return err

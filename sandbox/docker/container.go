@@ -21,10 +21,12 @@ const (
 	runLabel   = "gavel.run"   // the run's id
 )
 
-// hiddenSys is what an engine hides of /sys by default. A container's own list replaces the engine's.
+// hiddenSys lists the paths in /sys that an engine hides by default. They are repeated here because a container's own
+// list replaces the engine's.
 var hiddenSys = []string{"/sys/firmware", "/sys/devices/virtual/powercap"}
 
-// readonlyProc is what an engine makes read-only by default. A container's own list replaces the engine's.
+// readonlyProc lists the paths in /proc that an engine makes read-only by default. They are repeated here because a
+// container's own list replaces the engine's.
 var readonlyProc = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
 
 // files are one run's directories on this machine.
@@ -41,8 +43,8 @@ func (r *Runner) labels(run string) map[string]string {
 	return map[string]string{ownerLabel: r.config.Owner, runLabel: run}
 }
 
-// containerConfig returns a config that replaces everything in the image's own config that
-// would have an effect, except volumes. The image must have none.
+// containerConfig returns a container config that overrides every effective setting in the image's config. Volumes
+// cannot be overridden, so the image must have none.
 func (r *Runner) containerConfig(run string, s sandbox.Spec, facts imageFacts) *engine.Config {
 	v := s.Surroundings()
 	return &engine.Config{
@@ -63,7 +65,7 @@ func (r *Runner) containerConfig(run string, s sandbox.Spec, facts imageFacts) *
 	}
 }
 
-// hostConfig returns the settings that isolate the container. s.Limits must be complete.
+// hostConfig returns the settings that isolate the container. s.Limits must have its defaults filled in.
 func (r *Runner) hostConfig(run string, s sandbox.Spec, f files) *engine.HostConfig {
 	pids := container.Pids(s)
 	filter := r.seccomp
@@ -134,9 +136,9 @@ func (r *Runner) mounts(run string, s sandbox.Spec, f files) []mount.Mount {
 	return mounts
 }
 
-// workMount returns the mount of the build directory: the copy of the inputs, if there is
-// one (its file system is already nosuid and nodev); the slot, if the container is a spare;
-// and otherwise an overlay over the inputs.
+// workMount returns the mount for the build directory. It is the copy of the inputs if there is one, whose file system
+// is already nosuid and nodev. For a container that is started in advance, it is the empty Scratch.Slot. Otherwise it
+// is an overlay over the inputs.
 func (r *Runner) workMount(run, target string, sc container.Scratch) mount.Mount {
 	if dir, copied := sc.Copy(); copied {
 		return mount.Mount{Type: mount.TypeBind, Source: dir, Target: target}

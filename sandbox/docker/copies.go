@@ -22,7 +22,7 @@ import (
 // If the engine cannot show an image as the native sandbox does, commands run in a copy of that image. A copy counts
 // against Config.ImageBytes.
 
-// These suffixes end the names of copies.
+// These suffixes end the names of modified copies of an image.
 const (
 	oneUserSuffix = "-one-user"
 	// Only an image that a person or an earlier release has loaded can have volumes. Its copy has the same layers.
@@ -68,14 +68,15 @@ func (r *Runner) imageFor(ctx context.Context, root string, p sandbox.Profile) (
 	return original, nil
 }
 
-// copyOf returns a copy of the image root, which has the engine's id. It makes the copy if the engine lacks it.
+// copyOf returns a modified copy of the image named root, whose id in the engine is given. It creates the copy if the
+// engine does not have it.
 func (r *Runner) copyOf(ctx context.Context, root, id string, kind copyKind) (imageFacts, error) {
 	name := root + kind.suffix
 	defer r.use(name)()
 	if facts, known := r.images.Get(name); known {
 		return facts, nil
 	}
-	err := r.take(ctx, name, func(load func(sandbox.Image) error) error { return r.copyIfItFits(ctx, root, id, kind, load) })
+	err := r.ensureImage(ctx, name, func(load func(sandbox.Image) error) error { return r.copyIfItFits(ctx, root, id, kind, load) })
 	if errors.Is(err, errCopyTooLarge) {
 		return imageFacts{}, err
 	}

@@ -167,7 +167,7 @@ func (c Config) check() error {
 func (c Config) lists(id string) bool { return slices.Contains(strings.Fields(c.Images), id) }
 
 func (r *Runner) open(ctx context.Context) error {
-	if err := r.survey(ctx); err != nil {
+	if err := r.queryEngine(ctx); err != nil {
 		return err
 	}
 	place, err := container.TakePlace(r.config.ScratchDir, 0)

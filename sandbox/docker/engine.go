@@ -42,13 +42,13 @@ func connect(host string) (*client.Client, error) {
 	return engine, nil
 }
 
-// survey asks the engine for its properties and checks that it can run commands.
-func (r *Runner) survey(ctx context.Context) error {
+// queryEngine reads the engine's properties, and checks that the engine can run commands.
+func (r *Runner) queryEngine(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	info, err := r.engine.Info(ctx)
 	if err != nil {
-		return container.Unavailable(r.unreachableSentence(err))
+		return container.Unavailable(r.unreachableError(err))
 	}
 	// Without an answer the engine counts as Docker's. Try fails if it is not.
 	if version, _ := r.engine.ServerVersion(ctx); isPodman(version) {
@@ -71,8 +71,8 @@ func (r *Runner) survey(ctx context.Context) error {
 	return nil
 }
 
-// unreachableSentence returns an error that says what to start or type.
-func (r *Runner) unreachableSentence(err error) error {
+// unreachableError explains why the engine cannot be reached, and tells the user what to do.
+func (r *Runner) unreachableError(err error) error {
 	host := r.engine.DaemonHost()
 	switch {
 	case errors.Is(err, fs.ErrPermission):
@@ -145,8 +145,8 @@ func containerdImages(info system.Info) bool {
 	})
 }
 
-// connectionLost returns whether err means that there is no engine, or that it ended during
-// the call. Errors that the engine answered are none of these.
+// connectionLost reports whether err means that no engine is running, or that it ended during the call. It is false for
+// errors that the engine itself returned.
 func connectionLost(err error) bool {
 	return client.IsErrConnectionFailed(err) ||
 		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
@@ -173,7 +173,7 @@ func (r *Runner) retry(ctx context.Context, what string, call func(context.Conte
 		case giveUp.IsZero():
 			giveUp = time.Now().Add(restartTimeout)
 		case time.Now().After(giveUp):
-			return container.Unavailable(fmt.Errorf("%s: %w", what, r.unreachableSentence(err)))
+			return container.Unavailable(fmt.Errorf("%s: %w", what, r.unreachableError(err)))
 		}
 		if !retry.Pause(ctx, restartPoll) {
 			return ctx.Err()
@@ -181,7 +181,7 @@ func (r *Runner) retry(ctx context.Context, what string, call func(context.Conte
 	}
 }
 
-// tracersPassFilters reports whether a kernel lets a tracer change a system call after seccomp has judged it.
+// tracersPassFilters reports whether a kernel lets a tracer change a system call after seccomp has checked it.
 func tracersPassFilters(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)

@@ -18,11 +18,12 @@ type imageFacts struct {
 	hasVolumes bool
 	// variables are the names of the config's environment variables.
 	variables []string
-	// copyBytes is the size of the last copy, if that was made and did not fit.
+	// copyBytes is the size of the image's last modified copy, if that copy was too large to load.
 	copyBytes int64
 }
 
-// image looks an image up in the cache or the engine. It refuses images that Roots hides.
+// image returns the facts about an image, from the cache or from the engine. It refuses images that Roots does not
+// list.
 func (r *Runner) image(ctx context.Context, id string) (imageFacts, error) {
 	facts, known := r.images.Get(id)
 	if known {
@@ -62,7 +63,8 @@ func (r *Runner) inspect(ctx context.Context, name string) (image.InspectRespons
 	return found, err
 }
 
-// unknownImage says the same about an image that the engine lacks and about one that Roots hides.
+// unknownImage returns the error for an image that cannot be used. The text is the same whether the engine lacks the
+// image or Roots does not list it.
 func unknownImage(id string) error {
 	return container.Refuse("this worker's Docker engine has no image %s for builds; add it to the farm with gavel image add, or list it under docker_images in the worker's configuration", id)
 }

@@ -11,7 +11,7 @@ const (
 	// started yet. systemd restarts an engine in about 3 s.
 	restartTimeout = 15 * time.Second
 	restartPoll    = 250 * time.Millisecond
-	// pingEvery is how often the engine is asked whether it is there, during a call without a time limit.
+	// pingEvery is how often the engine is pinged during a call that has no time limit.
 	pingEvery = 5 * time.Second
 	// killCallTimeout is how long the engine may take to answer a kill. After that, this
 	// process kills the container itself.
@@ -26,10 +26,10 @@ const (
 	// maxRemovals is how many containers may be removed at the same time. If there are
 	// more, the next Run waits. The engine removes about 25 a second.
 	maxRemovals = 8
-	// maxSpoilt is how many spares in a row may fail before no more are made, because each
-	// costs the machine a container for nothing.
-	maxSpoilt = 3
-	// diskSpareBytes must stay free on the engine's disk, for its containers and its own records.
+	// maxFailedSpares is how many spare (pre-started) containers may fail in a row before the runner stops starting them. Each
+	// failure wastes a container start.
+	maxFailedSpares = 3
+	// diskSpareBytes is how much space must stay free on the engine's disk, for its containers and its own records.
 	diskSpareBytes = 64 << 20
 	// maxImages limits the cache of image facts. A farm uses only a few images.
 	maxImages = 256

@@ -53,7 +53,7 @@ func (r *Runner) load(ctx context.Context, img sandbox.Image, tag string) (id st
 // errLoaded stops the writing of an archive when the engine reads no further.
 var errLoaded = errors.New("the engine has stopped reading the archive")
 
-// send calls the engine's load. The engine reports a failure in the body of its answer.
+// send sends an image archive to the engine's load API. The engine reports a failure in the body of its response.
 func (r *Runner) send(ctx context.Context, archive io.Reader) error {
 	answer, err := r.engine.ImageLoad(ctx, archive)
 	if err != nil {
@@ -76,7 +76,7 @@ func (r *Runner) send(ctx context.Context, archive io.Reader) error {
 	}
 }
 
-// imageOf returns an image of some layers for this machine, whose config sets nothing.
+// imageOf returns an image with the given layers and an empty config, for this machine's architecture.
 func imageOf(layers ...sandbox.Layer) sandbox.Image {
 	const config = `{"architecture":%q,"os":"linux","created":"1970-01-01T00:00:00Z","config":{},"rootfs":{"type":"layers","diff_ids":[%s]}}`
 	var ids []string

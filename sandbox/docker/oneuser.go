@@ -17,7 +17,8 @@ import (
 // that way, so the runner loads a copy with that owner. It unpacks the image as the native sandbox does, and so both show
 // the same files.
 
-// imageName returns the name of the copy that a profile needs, or else root.
+// imageName returns the name of the image in which commands with profile p run. That is the one-user copy of root if p
+// needs it, and otherwise root.
 func imageName(root string, p sandbox.Profile) string {
 	if p.OneUser {
 		return root + oneUserSuffix

@@ -28,7 +28,7 @@ func (p *process) killedForMemory(ctx context.Context, exitCode int64) bool {
 	if p.r.reportsOOM(ctx, p.container) {
 		return true
 	}
-	return exitCode == exitKilled && oom.MachineKills() > p.oomKills && p.r.diedUnasked(ctx, p.id)
+	return exitCode == exitKilled && oom.MachineKills() > p.oomKills && p.r.diedWithoutKill(ctx, p.id)
 }
 
 // reportsOOM returns whether the engine saw that a container was killed for memory. The
@@ -54,8 +54,8 @@ func (r *Runner) reportsOOM(ctx context.Context, name string) bool {
 	}
 }
 
-// diedUnasked returns whether the engine's recent events have a container's death, and no request to kill it.
-func (r *Runner) diedUnasked(ctx context.Context, id string) bool {
+// diedWithoutKill reports whether the engine's recent events show that a container died without a request to kill it.
+func (r *Runner) diedWithoutKill(ctx context.Context, id string) bool {
 	ctx, cancel := context.WithTimeout(ctx, killCallTimeout)
 	defer cancel()
 	past, ended := r.engine.Events(ctx, events.ListOptions{

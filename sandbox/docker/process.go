@@ -17,9 +17,9 @@ import (
 	"gavel/sandbox/oom"
 )
 
-// process is one container, from before it is made until it is dead. All its methods run in
-// one goroutine: that of Run, or the one that makes a spare. The goroutine that reads the
-// stream uses the course's log and report.
+// process represents one container, from before its creation until it is dead. All its methods run in one goroutine:
+// that of Run, or the one that starts a spare container. The goroutine that reads the stream uses only the Course's log
+// and report.
 type process struct {
 	r         *Runner
 	run       string
@@ -74,8 +74,8 @@ func (p *process) attach(ctx context.Context) error {
 	return nil
 }
 
-// command sends the order to PID 1, and passes its log and report to course.
-func (p *process) command(order pid1.Order, course *container.Course) {
+// sendOrder sends the order to PID 1, and starts forwarding PID 1's output and report to course.
+func (p *process) sendOrder(order pid1.Order, course *container.Course) {
 	p.oomKills = oom.MachineKills()
 	stream := p.stream
 	drained := make(chan error, 1)
@@ -147,7 +147,7 @@ func (p *process) start(ctx context.Context) error {
 	case err == nil:
 		return nil
 	case connectionLost(err) || starting.Err() != nil: // it may have started
-		return p.lostWhile(ctx, err)
+		return p.abortLostEngine(ctx, err)
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
@@ -179,7 +179,7 @@ func (p *process) follow(ctx context.Context) (sandbox.Result, error) {
 	if err := p.course.Watch(ctx, ended, func() { p.kill(ctx) }); errors.Is(err, container.ErrUndead) {
 		return sandbox.Result{}, container.Unavailable(fmt.Errorf("container %s is still running %v after SIGKILL; inspect it with docker ps", p.container, container.KillTimeout))
 	} else if err != nil {
-		return sandbox.Result{}, p.lostWhile(ctx, err)
+		return sandbox.Result{}, p.abortLostEngine(ctx, err)
 	}
 	drainErr := p.awaitStream(container.DrainTimeout)
 	if err := ctx.Err(); err != nil {
@@ -201,9 +201,9 @@ func (p *process) kill(ctx context.Context) {
 	}
 }
 
-// lostWhile ends a run that lost its engine. Nobody can know how the command would have
-// ended, so it must not go on.
-func (p *process) lostWhile(ctx context.Context, err error) error {
+// abortLostEngine kills the container of a run whose connection to the engine broke, and returns the run's error. The command
+// must not continue, because its result could not be observed.
+func (p *process) abortLostEngine(ctx context.Context, err error) error {
 	p.stream.Close() // this ends PID 1 if the engine still lives
 	container.Kill(p.id, container.KillTimeout)
 	p.r.mu.Lock()
@@ -215,8 +215,7 @@ func (p *process) lostWhile(ctx context.Context, err error) error {
 	return container.Unavailable(fmt.Errorf("the connection to the Docker engine broke while the command ran; retry the build when the engine is running again: %w", err))
 }
 
-// awaitStream waits for the end of the log, at most patience long, and then closes the
-// stream.
+// awaitStream waits for the end of the log, for at most `patience`, and then closes the stream.
 func (p *process) awaitStream(patience time.Duration) error {
 	if p.drained == nil {
 		return nil

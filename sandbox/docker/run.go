@@ -59,8 +59,7 @@ func (r *Runner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error
 	return res, nil
 }
 
-// runIn runs the order in the spare, if there is one that fits, and otherwise in a new
-// container.
+// runIn runs the command in the spare (pre-started) container if that matches s, and otherwise in a new container.
 func (r *Runner) runIn(ctx context.Context, s sandbox.Spec, facts imageFacts, shown string, order pid1.Order, course *container.Course) (res sandbox.Result, err error) {
 	p := r.takeSpare(ctx, s, shown)
 	spare := p != nil
@@ -81,7 +80,7 @@ func (r *Runner) runIn(ctx context.Context, s sandbox.Spec, facts imageFacts, sh
 		return sandbox.Result{}, err
 	}
 	if spare {
-		p.command(order, course)
+		p.sendOrder(order, course)
 	} else {
 		if err := p.start(ctx); err != nil {
 			return sandbox.Result{}, err
@@ -121,7 +120,7 @@ func (r *Runner) prepare(ctx context.Context, s sandbox.Spec, facts imageFacts, 
 	})
 	switch {
 	case err == nil:
-		p.command(order, course)
+		p.sendOrder(order, course)
 	case cerrdefs.IsNotFound(err):
 		r.images.Remove(s.Root)
 		r.images.Remove(s.Root + noVolumesSuffix)

@@ -15,8 +15,8 @@ import (
 	"gavel/sandbox/container"
 )
 
-// kind is everything on which a container's config depends. Two Specs of the same kind can
-// use the same spare.
+// kind contains everything on which a container's config depends. A pre-started container can serve any Spec of its
+// kind.
 type kind struct {
 	root    string
 	profile sandbox.Profile
@@ -24,24 +24,23 @@ type kind struct {
 	cpus    string         // the directory with the CPU files
 }
 
-// kindOf returns the kind of s, whose limits must be complete. ok is false if s needs a
-// container of its own: for a variation, a disk, a low priority, or the machine's network, whose resolv.conf
-// may change while a spare waits.
+// kindOf returns the container kind for s. s.Limits must have its defaults filled in. ok is false if s cannot use a
+// pre-started container, because it needs a variation, a disk, a low priority or the machine's network. The machine's
+// resolv.conf could change while such a container waits.
 func kindOf(s sandbox.Spec, shown string) (kind, bool) {
 	k := kind{root: s.Root, profile: s.Profile, limits: s.Limits, cpus: shown}
 	k.limits.TimeMillis, k.limits.LogBytes = 0, 0
 	return k, s.Yield == nil && !s.OnDisk && !s.Network && s.Variation == sandbox.Variation{}
 }
 
-// spec returns the Spec for which a spare of this kind is made.
+// spec returns the Spec for which a spare container of this kind is created.
 func (k kind) spec() sandbox.Spec {
 	return sandbox.Spec{Root: k.root, Profile: k.profile, Limits: k.limits}
 }
 
-// A spare is a container that was started ahead. Its PID 1 waits for an order, and its
-// build directory is still empty. A command that gets a spare does not wait for the engine
-// and the runtime, which take nine tenths of a start. There is at most one spare, because
-// each needs a process, a shim and memory of the engine. It is made after a Run.
+// A spare is a container that was started in advance, after a Run. Its PID 1 waits for an order, and its build
+// directory is still empty. A command that gets a spare skips the engine and the runtime, which take nine tenths of the
+// start time. There is at most one spare, because each needs a process, a shim and memory in the engine.
 type spare struct {
 	kind kind
 	made chan struct{} // closed when process is set or the attempt has failed
@@ -58,7 +57,7 @@ func (r *Runner) makeSpare(k kind, facts imageFacts) {
 	defer r.mu.Unlock()
 	again := r.lastKind == k
 	r.lastKind = k
-	if r.closed || r.spoilt >= maxSpoilt {
+	if r.closed || r.spoilt >= maxFailedSpares {
 		return
 	}
 	if old := r.spare; old != nil {
@@ -75,20 +74,20 @@ func (r *Runner) makeSpare(k kind, facts imageFacts) {
 		if err == nil {
 			s.process = p
 		} else if !cerrdefs.IsNotFound(err) && !connectionLost(err) { // the image was removed, or the engine is gone
-			r.spoil()
+			r.countFailedSpare()
 		}
 	}()
 }
 
-// spoil counts a spare that failed. After maxSpoilt in a row no more are made, because with
-// some runtimes, such as virtual machines, they always fail.
-func (r *Runner) spoil() {
+// countFailedSpare counts a spare container that failed. After maxFailedSpares in a row, no more are started. With some runtimes,
+// such as virtual machines, spares always fail.
+func (r *Runner) countFailedSpare() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.spoilt++
 }
 
-// startAhead makes the container of a spare. If it fails, it removes everything.
+// startAhead creates and starts a spare container. If that fails, it removes everything that it created.
 func (r *Runner) startAhead(k kind, facts imageFacts) (_ *process, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
@@ -117,12 +116,12 @@ func (r *Runner) startAhead(k kind, facts imageFacts) (_ *process, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return p, p.hold(found.State.Pid)
+	return p, p.openPidfd(found.State.Pid)
 }
 
-// hold opens the container's first process, so that the runner can check and kill it
-// without the engine.
-func (p *process) hold(pid int) error {
+// openPidfd opens a pidfd for the container's first process, so that the runner can check and kill the process without the
+// engine.
+func (p *process) openPidfd(pid int) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
 		return fmt.Errorf("opening the first process of container %s: %w", p.container, err)
@@ -135,8 +134,8 @@ func (p *process) hold(pid int) error {
 	return nil
 }
 
-// takeSpare returns the spare with the inputs of s, or nil if there is none that fits and
-// works. The Run then makes a container, so a bad spare only costs time.
+// takeSpare returns the spare container with the inputs of s mounted, or nil if no working spare matches s. Run then
+// creates a new container, so a bad spare only costs time.
 func (r *Runner) takeSpare(ctx context.Context, s sandbox.Spec, shown string) *process {
 	k, ok := kindOf(s, shown)
 	if !ok {
@@ -160,7 +159,7 @@ func (r *Runner) takeSpare(ctx context.Context, s sandbox.Spec, shown string) *p
 	if p == nil {
 		return nil
 	}
-	if !p.waits(ctx) || p.fill(s) != nil {
+	if !p.stillWaiting(ctx) || p.fill(s) != nil {
 		r.dropLater(sp)
 		return nil
 	}
@@ -170,9 +169,10 @@ func (r *Runner) takeSpare(ctx context.Context, s sandbox.Spec, shown string) *p
 	return p
 }
 
-// waits returns whether the spare still waits for its order, and starts to watch it.
-func (p *process) waits(ctx context.Context) bool {
-	if container.Exited(p.pidfd, 0) || !p.silent() {
+// stillWaiting reports whether the spare container is still alive and waiting for its order. It also starts to watch for the
+// container's exit.
+func (p *process) stillWaiting(ctx context.Context) bool {
+	if container.Exited(p.pidfd, 0) || !p.streamIdle() {
 		return false
 	}
 	// If the engine answers this call, it is alive. If the spare ends afterwards, the run
@@ -184,13 +184,13 @@ func (p *process) waits(ctx context.Context) bool {
 	case <-p.exited:
 		return false
 	default:
-		return p.silent()
+		return p.streamIdle()
 	}
 }
 
-// silent returns whether the stream is open and has no data, as PID 1 has nothing to report
-// yet. It asks the kernel, because the engine may have ended just now.
-func (p *process) silent() bool {
+// streamIdle reports whether the container's stream is open and has no data, as expected while PID 1 waits for its order.
+// It asks the kernel, because the engine may have just ended.
+func (p *process) streamIdle() bool {
 	conn, ok := p.stream.Conn.(interface {
 		SyscallConn() (syscall.RawConn, error)
 	})
@@ -218,13 +218,13 @@ func (p *process) fill(s sandbox.Spec) error {
 		return err // the Run makes another container and reports the reason if that fails, too
 	}
 	if err = p.scratch.ShownIn(p.pid, s.Surroundings().WorkRoot); err != nil {
-		p.r.spoil()
+		p.r.countFailedSpare()
 	}
 	return err
 }
 
-// abandon ends a container that got no order. It kills PID 1 without the engine, which may
-// be gone, and has the rest removed.
+// abandon ends a container that never got an order. It kills PID 1 without the engine, which may be gone, and then
+// releases the container's resources.
 func (p *process) abandon() error {
 	if p.pidfd < 0 {
 		container.Kill(p.id, container.KillTimeout) // the container may run although its start failed
@@ -234,7 +234,7 @@ func (p *process) abandon() error {
 	return p.end()
 }
 
-// drop waits until the spare is made and ends it.
+// drop waits until the spare container has been started, and then ends it.
 func (s *spare) drop() error {
 	<-s.made
 	if s.process == nil {

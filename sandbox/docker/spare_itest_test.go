@@ -224,7 +224,7 @@ func TestSparesAreGivenUp(t *testing.T) {
 	part.Long(t)
 	r := newRunner(t)
 	closing(t, r)
-	for range maxSpoilt {
+	for range maxFailedSpares {
 		s, _ := shell(t, busybox, "true")
 		mustRun(t, r, s)
 		waiting(t, r).process.pid = os.Getpid()

@@ -73,7 +73,7 @@ func (r *Runner) sweep(ctx context.Context) error {
 	}
 	var errs []error
 	for _, c := range containers {
-		if !r.current(c.Labels) {
+		if !r.belongsToCurrentRun(c.Labels) {
 			errs = append(errs, r.remove(ctx, c.ID))
 		}
 	}
@@ -82,7 +82,7 @@ func (r *Runner) sweep(ctx context.Context) error {
 		return errors.Join(append(errs, fmt.Errorf("listing volumes: %w", err))...)
 	}
 	for _, v := range volumes.Volumes {
-		if r.current(v.Labels) {
+		if r.belongsToCurrentRun(v.Labels) {
 			continue
 		}
 		if err := r.engine.VolumeRemove(ctx, v.Name, false); err != nil && !cerrdefs.IsNotFound(err) {
@@ -92,8 +92,8 @@ func (r *Runner) sweep(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// current returns whether something with these labels belongs to a current run.
-func (r *Runner) current(labels map[string]string) bool {
+// belongsToCurrentRun reports whether a container or volume with these labels belongs to a run in progress.
+func (r *Runner) belongsToCurrentRun(labels map[string]string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.runs[labels[runLabel]]

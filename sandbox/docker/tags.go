@@ -10,10 +10,9 @@ import (
 	"github.com/docker/docker/api/types/image"
 )
 
-// tagPrefix begins the tags that runners give to images that they took: "gavel-image/", a
-// hash of the owner, ":", and the image's name. docker image prune keeps tagged images.
-// Each owner removes only its own tags, and the engine deletes an image when its last tag
-// is removed.
+// tagPrefix begins the tags of the images that runners have loaded. A tag consists of "gavel-image/", a hash of the
+// owner, ":", and the image's name. docker image prune keeps tagged images. Each owner removes only its own tags, and
+// the engine deletes an image when its last tag is removed.
 const tagPrefix = "gavel-image/"
 
 // repository returns the first part of an owner's tags, before the colon.
@@ -27,7 +26,7 @@ func (r *Runner) tag(name string) string {
 	return repository(r.config.Owner) + ":" + strings.TrimPrefix(name, "sha256:")
 }
 
-// nameOfTag returns the name of the image that has a tag of any runner, or "" for another tag.
+// nameOfTag returns the image name in a tag that any gavel runner has set. It returns "" for other tags.
 func nameOfTag(tag string) string {
 	rest, ours := strings.CutPrefix(tag, tagPrefix)
 	_, name, _ := strings.Cut(rest, ":")
@@ -46,33 +45,33 @@ func (r *Runner) list(ctx context.Context) (all []image.Summary, err error) {
 	return all, err
 }
 
-// held is an image that this owner took.
-type held struct {
+// ownedImage is an image that this runner's owner has loaded or tagged.
+type ownedImage struct {
 	name  string
 	bytes int64 // including layers that it shares with other images
 }
 
-// own returns the images that have a tag of this owner.
-func (r *Runner) own(all []image.Summary) (mine []held) {
+// ownImages returns the images in all that have a tag of this runner's owner.
+func (r *Runner) ownImages(all []image.Summary) (mine []ownedImage) {
 	for _, i := range all {
 		for _, tag := range i.RepoTags {
 			if name := nameOfTag(tag); name != "" && tag == r.tag(name) {
-				mine = append(mine, held{name, i.Size})
+				mine = append(mine, ownedImage{name, i.Size})
 			}
 		}
 	}
 	return mine
 }
 
-// Roots lists the images that this owner took, and those of Config.Images that the engine has. It hides all others,
-// because they may be private to the machine's owner or to another farm.
+// Roots lists the images that were added with TakeImage under this owner, and the images in Config.Images that the
+// engine has. It omits all other images, because they may be private to the machine's owner or to another farm.
 func (r *Runner) Roots(ctx context.Context) ([]string, error) {
 	all, err := r.list(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var roots []string
-	for _, h := range r.own(all) {
+	for _, h := range r.ownImages(all) {
 		if originalOf(h.name) == h.name {
 			roots = append(roots, h.name)
 		}

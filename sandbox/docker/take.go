@@ -19,26 +19,26 @@ import (
 	"gavel/sandbox/rootfs"
 )
 
-// TakeImage loads an image into the engine and tags it as this owner's. If Config.ImageBytes or the inodes
-// of the engine's disk need that, it removes other images that this owner took, those first that were not used
-// for the longest time.
+// TakeImage loads an image into the engine and tags it for this runner's owner. If Config.ImageBytes or the inodes of
+// the engine's disk require it, TakeImage removes the owner's least recently used images.
 //
-// It reads the layers even if a person has put the same image into the engine. Otherwise the
-// config of a private image would be enough to run commands in it.
+// It reads the layers even if a person has put the same image into the engine. Otherwise the config of a private image
+// would be enough to run commands in it.
 func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (string, error) {
 	if err := r.enter(); err != nil {
 		return "", err
 	}
 	defer r.running.Done()
 	root := img.Root()
-	if err := r.take(ctx, root, func(load func(sandbox.Image) error) error { return load(img) }); err != nil {
+	if err := r.ensureImage(ctx, root, func(load func(sandbox.Image) error) error { return load(img) }); err != nil {
 		return "", err
 	}
 	return root, nil
 }
 
-// take gives this owner the image with a name. If no runner has that image, take calls provide, which must call load with it.
-func (r *Runner) take(ctx context.Context, name string, provide func(load func(sandbox.Image) error) error) error {
+// ensureImage makes the named image available under this owner's tag. If no runner has loaded the image, it calls provide,
+// which must pass the image to load.
+func (r *Runner) ensureImage(ctx context.Context, name string, provide func(load func(sandbox.Image) error) error) error {
 	select { // one at a time, so that each counts the images of the others
 	case r.takes <- struct{}{}:
 	case <-ctx.Done():
@@ -46,14 +46,15 @@ func (r *Runner) take(ctx context.Context, name string, provide func(load func(s
 	}
 	defer func() { <-r.takes }()
 	r.touch(name)
-	if shared, err := r.share(ctx, name); err != nil || shared {
+	if shared, err := r.tagIfLoaded(ctx, name); err != nil || shared {
 		return err
 	}
 	return provide(func(img sandbox.Image) error { return r.add(ctx, name, img) })
 }
 
-// share tags an image for this owner if any runner has loaded it, so that it stays when the other owner removes it.
-func (r *Runner) share(ctx context.Context, name string) (bool, error) {
+// tagIfLoaded adds this owner's tag to an image that any runner has already loaded, and reports whether it did. The image
+// then stays when the other owner removes its tag.
+func (r *Runner) tagIfLoaded(ctx context.Context, name string) (bool, error) {
 	all, err := r.list(ctx)
 	if err != nil {
 		return false, err
@@ -106,8 +107,8 @@ func (r *Runner) untag(ctx context.Context, tag string) error {
 	return err
 }
 
-// makeRoom removes images of this owner until more bytes fit, and the engine's disk has the inodes for them. It never
-// removes keep and images in use. If these leave too few bytes, it returns an error.
+// makeRoom removes this owner's images until another `more` bytes fit, and the engine's disk has enough inodes for
+// them. It never removes the image `keep` or images in use, and returns an error if these leave too little space.
 func (r *Runner) makeRoom(ctx context.Context, more int64, keep string) error {
 	exceeds := func(held int64) bool { return r.config.ImageBytes > 0 && held+more > r.config.ImageBytes }
 	held, err := r.dropWhile(ctx, keep, func(held int64) bool { return exceeds(held) || imageroom.Short(r.dataDir, more) })
@@ -117,7 +118,7 @@ func (r *Runner) makeRoom(ctx context.Context, more int64, keep string) error {
 	return err
 }
 
-// DropUnusedImages removes the images that the runner took and that no command uses. It is for a full disk.
+// DropUnusedImages removes the images that TakeImage added and that no command uses. Call it when the disk is full.
 func (r *Runner) DropUnusedImages(ctx context.Context) error {
 	if err := r.enter(); err != nil {
 		return err
@@ -127,23 +128,24 @@ func (r *Runner) DropUnusedImages(ctx context.Context) error {
 	return err
 }
 
-// dropWhile removes unused images of this owner except keep, the least recently used first, while needed returns true.
-// needed gets the bytes of the owner's images, and dropWhile returns the bytes that are left.
+// dropWhile removes this owner's unused images, the least recently used first, while needed returns true. It never
+// removes the image `keep`. needed receives the total size of the owner's images, and dropWhile returns the total size
+// that remains.
 func (r *Runner) dropWhile(ctx context.Context, keep string, needed func(held int64) bool) (total int64, _ error) {
 	all, err := r.list(ctx)
 	if err != nil {
 		return 0, err
 	}
-	mine := r.own(all)
+	mine := r.ownImages(all)
 	for _, h := range mine {
 		total += h.bytes
 	}
-	slices.SortFunc(mine, func(a, b held) int { return cmp.Compare(r.lastUse(a.name), r.lastUse(b.name)) })
+	slices.SortFunc(mine, func(a, b ownedImage) int { return cmp.Compare(r.lastUse(a.name), r.lastUse(b.name)) })
 	for _, h := range mine {
 		if !needed(total) {
 			break
 		}
-		if h.name == keep || !r.letGo(h.name) {
+		if h.name == keep || !r.forgetIfUnused(h.name) {
 			continue
 		}
 		if err := r.dropSpareOf(ctx, h.name); err != nil {
@@ -165,7 +167,7 @@ func (r *Runner) dropImages() error {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
 	all, err := r.list(ctx)
-	for _, h := range r.own(all) {
+	for _, h := range r.ownImages(all) {
 		if untagErr := r.untag(ctx, r.tag(h.name)); !cerrdefs.IsConflict(untagErr) {
 			err = errors.Join(err, untagErr)
 		}
@@ -205,8 +207,9 @@ func (r *Runner) use(root string) (done func()) {
 	}
 }
 
-// letGo forgets an image and returns true, unless the image is in use. A copy without volumes is in use with its original.
-func (r *Runner) letGo(root string) bool {
+// forgetIfUnused removes an image from the runner's caches and returns true, unless the image is in use. An image's copy without
+// volumes counts as in use while its original is.
+func (r *Runner) forgetIfUnused(root string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.users[root] > 0 || r.users[strings.TrimSuffix(root, noVolumesSuffix)] > 0 {

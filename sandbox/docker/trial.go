@@ -22,16 +22,16 @@ import (
 // Ping asks the engine once whether it is there, and looks at its disk. Its error wraps sandbox.ErrUnavailable, and also
 // syscall.ENOSPC if that disk is nearly full.
 func (r *Runner) Ping(ctx context.Context) error {
-	if err := r.answers(ctx); err != nil {
+	if err := r.pingEngine(ctx); err != nil {
 		return err
 	}
 	return r.checkDisk()
 }
 
-// answers returns an error unless the engine answers.
-func (r *Runner) answers(ctx context.Context) error {
+// pingEngine returns an error if the engine does not answer.
+func (r *Runner) pingEngine(ctx context.Context) error {
 	if _, err := r.engine.Ping(ctx); err != nil {
-		return container.Unavailable(r.unreachableSentence(err))
+		return container.Unavailable(r.unreachableError(err))
 	}
 	return nil
 }
@@ -43,7 +43,7 @@ func (r *Runner) whileAnswering(ctx context.Context) (_ context.Context, stop fu
 	go func() {
 		for retry.Pause(ctx, pingEvery) {
 			asking, done := context.WithTimeout(ctx, callTimeout)
-			err := r.answers(asking)
+			err := r.pingEngine(asking)
 			done()
 			if err != nil {
 				cancel(err)
@@ -53,8 +53,8 @@ func (r *Runner) whileAnswering(ctx context.Context) (_ context.Context, stop fu
 	return ctx, func() { cancel(nil) }
 }
 
-// Try loads an empty image of its own, starts a container in it, and removes both. Roots never lists that image. The
-// error is ctx's, or wraps sandbox.ErrUnavailable.
+// Try checks that the sandbox works. It loads an empty test image, starts a container in it, and removes both. Roots
+// never lists that image. The error is ctx's, or wraps sandbox.ErrUnavailable.
 func (r *Runner) Try(ctx context.Context) error {
 	if err := r.enter(); err != nil {
 		return err
@@ -104,7 +104,8 @@ func (r *Runner) tryIn(ctx context.Context, facts imageFacts) error {
 // trialTag returns the tag of the trial's image.
 func (r *Runner) trialTag() string { return repository(r.config.Owner) + ":trial" }
 
-// dropTrial removes the trial's image, if the engine has it. If that fails, the next trial or Runner removes it.
+// dropTrial removes the test image that Try loads, if the engine has it. If that fails, the next Try or the next Runner
+// removes it.
 func (r *Runner) dropTrial(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()

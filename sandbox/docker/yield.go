@@ -6,15 +6,15 @@ import (
 	engine "github.com/docker/docker/api/types/container"
 )
 
-// The shares of the processors of a container that yields, and of any other. The engine owns the cgroups, so these
-// count only against what shares their parent: other containers, and under systemd other services.
+// These are the CPU shares of a low-priority container and of a normal one. The engine owns the cgroups, so the shares
+// count only against groups with the same parent: other containers, and under systemd other services.
 const (
 	lowShares   = 2
 	usualShares = 1024
 )
 
-// raiseAfter gives a container that was made with lowShares the usual ones when the context ends, unless stop is
-// called before.
+// raiseAfter restores the normal CPU shares of a low-priority container when the context `until` ends. Calling stop
+// cancels that.
 func (p *process) raiseAfter(until context.Context) (stop func() bool) {
 	name := p.container
 	return context.AfterFunc(until, func() {

@@ -102,15 +102,15 @@ func openDebootstrap(ctx context.Context, r *reader, rest string) error {
 	if err := b.make(ctx, tool, dir, r.progress); err != nil {
 		return err
 	}
-	if err := forgetMachine(dir); err != nil {
+	if err := removeMachineSpecific(dir); err != nil {
 		return fmt.Errorf("cleaning the fresh root file system: %w", err)
 	}
 	return errors.Join(openDir(ctx, r, dir), rootfs.Remove(dir))
 }
 
-// make makes the root in dir. debootstrap cannot install every package: it does not know that
-// libc6-dev stands for libc-dev, and gives up where too much depends on such a name. So apt-get
-// installs what is missing, or all of b.include.
+// make creates the root file system in dir. debootstrap cannot install every package, because it does not resolve
+// virtual packages such as libc-dev. So apt-get installs the missing dependencies afterwards, or all of b.include if
+// debootstrap failed.
 func (b bootstrap) make(ctx context.Context, tool, dir string, progress func(string)) error {
 	var missing []string
 	err := b.run(ctx, tool, dir, progress)
@@ -130,7 +130,7 @@ func (b bootstrap) make(ctx context.Context, tool, dir string, progress func(str
 	return b.complete(ctx, dir, missing, progress)
 }
 
-// run has debootstrap make the root in dir, which must not exist.
+// run runs debootstrap to create the root file system in dir, which must not exist.
 func (b bootstrap) run(ctx context.Context, tool, dir string, progress func(string)) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		return err
@@ -141,8 +141,8 @@ func (b bootstrap) run(ctx context.Context, tool, dir string, progress func(stri
 	return runBootstrap(ctx, "debootstrap", tool, b.args(dir), progress)
 }
 
-// completion is the shell script of complete; its arguments are the root and packages. No package
-// may start a service here. A few look at /proc when they are set up.
+// completion is the shell script that bootstrap.complete runs. Its arguments are the root directory and the packages.
+// No package may start a service during the installation. A few packages read /proc while they are configured.
 const completion = `set -e
 umask 022
 root=$1
@@ -159,7 +159,8 @@ if ! install "$@"; then
 fi
 rm "$root/usr/sbin/policy-rc.d"`
 
-// complete installs packages, and what the installed ones need.
+// complete installs packages in the root at dir with apt-get, together with any missing dependencies of the installed
+// packages.
 func (b bootstrap) complete(ctx context.Context, dir string, packages []string, progress func(string)) error {
 	if err := runBootstrap(ctx, "apt-get", "/bin/sh", append([]string{"-c", completion, "sh", dir}, packages...), progress); err != nil {
 		return fmt.Errorf("installing the dependencies of %s: %w", strings.Join(b.include, ", "), err)
@@ -167,8 +168,8 @@ func (b bootstrap) complete(ctx context.Context, dir string, packages []string, 
 	return nil
 }
 
-// runBootstrap runs a tool, which messages call name, in its own mount namespace, so that its mounts
-// disappear when it ends for any reason.
+// runBootstrap runs a tool in its own mount namespace, so that the tool's mounts disappear however it ends. Messages
+// refer to the tool as name.
 func runBootstrap(ctx context.Context, name, tool string, args []string, progress func(string)) error {
 	cmd := exec.CommandContext(ctx, tool, args...)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", "TZ=UTC", "HOME=/root"}
@@ -223,8 +224,8 @@ var machineOwn = struct{ emptiedDirs, emptiedFiles, removed []string }{
 	},
 }
 
-// forgetMachine removes the files from a new root that would differ on another machine.
-func forgetMachine(dir string) error {
+// removeMachineSpecific removes or empties the files in a new root that would differ on another machine.
+func removeMachineSpecific(dir string) error {
 	root, err := os.OpenRoot(dir) // OpenRoot does not follow links out of dir
 	if err != nil {
 		return err
@@ -255,14 +256,15 @@ func forgetMachine(dir string) error {
 			return err
 		}
 	}
-	return forgetDay(root)
+	return clearPasswordDates(root)
 }
 
-// changedOn matches an account's name, its password, and the day on which that was set, in shadow(5).
+// changedOn matches the first three fields of a line in shadow(5): the account's name, its password, and the day of the
+// last password change.
 var changedOn = regexp.MustCompile(`(?m)^([^:\n]*:[^:\n]*:)[0-9]+:`)
 
-// forgetDay removes the day on which the accounts were made. Their passwords then never expire.
-func forgetDay(root *os.Root) error {
+// clearPasswordDates removes the day of the last password change from all accounts. Their passwords then never expire.
+func clearPasswordDates(root *os.Root) error {
 	const name = "etc/shadow"
 	accounts, err := root.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -55,7 +55,7 @@ func readDockerArchive(ctx context.Context, r *reader, m members) error {
 	}
 	config, err := read(m, name, sandbox.MaxImageConfigBytes)
 	if err != nil {
-		return missing(err, "config", name)
+		return explainMissing(err, "config", name)
 	}
 	names := images[0].Layers
 	diffIDs, err := checkLayers(config, len(names))
@@ -70,7 +70,7 @@ func readDockerArchive(ctx context.Context, r *reader, m members) error {
 		}
 		l, err := r.memberLayer(ctx, m, name)
 		if err != nil {
-			return missing(err, "layer", name)
+			return explainMissing(err, "layer", name)
 		}
 		if l.DiffID == "" {
 			l.DiffID = diffIDs[n] // the reader of the layer checks it
@@ -82,8 +82,9 @@ func readDockerArchive(ctx context.Context, r *reader, m members) error {
 	return nil
 }
 
-// missing returns the error for a part that an image names but does not have.
-func missing(err error, what, name string) error {
+// explainMissing converts a not-exist error into a refusal that names the missing part of the image. It returns other errors
+// unchanged.
+func explainMissing(err error, what, name string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return refuse("the image is incomplete: %s %s is missing; create or download the image again", what, name)
 	}
@@ -119,8 +120,8 @@ func (r *reader) memberLayer(ctx context.Context, m members, name string) (sandb
 	return s.layer(), nil
 }
 
-// checkLayers returns the DiffIDs of the layers that a config names. Their number must be
-// the number of given layers. It also checks the limit before any layer is read.
+// checkLayers returns the layer DiffIDs in an image's config. It fails unless there are exactly `given` of them, and at
+// most sandbox.MaxImageLayers. Call it before any layer is read.
 func checkLayers(config []byte, given int) ([]digest.Digest, error) {
 	var c imagespec.Image
 	if err := json.Unmarshal(config, &c); err != nil {

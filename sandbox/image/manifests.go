@@ -13,13 +13,13 @@ import (
 // maxNotedBytes bounds the manifests and indexes of a source that are kept while it is read.
 const maxNotedBytes = 32 << 20
 
-// noting is blobs whose manifests and indexes the reader keeps.
-type noting struct {
+// recordingBlobs wraps blobs, and records in the reader each manifest and index that is fetched.
+type recordingBlobs struct {
 	blobs
 	reader *reader
 }
 
-func (n noting) manifest(ctx context.Context, d imagespec.Descriptor) ([]byte, error) {
+func (n recordingBlobs) manifest(ctx context.Context, d imagespec.Descriptor) ([]byte, error) {
 	raw, err := n.blobs.manifest(ctx, d)
 	if err == nil {
 		n.reader.note(raw)
@@ -33,17 +33,17 @@ func (r *reader) note(document []byte) {
 	}
 }
 
-// manifests returns the noted documents that name the image.
+// manifests returns the recorded manifests and indexes whose digests identify the image that was read.
 func (r *reader) manifests() [][]byte {
 	all := ociimage.Naming(digest.FromBytes(r.source.Image.Config), runtime.GOARCH, r.noted)
 	return all[max(0, len(all)-ociimage.MaxManifests):] // manifests are read after their indexes
 }
 
-// noteLayout notes the manifests in an archive of docker save, which is also an OCI layout since Docker 25. The image
-// does not depend on them, so a fault in them only leaves it without these digests.
+// noteLayout records the manifests in an archive of docker save, which is also an OCI layout since Docker 25. Errors
+// are ignored, because the image does not depend on these manifests. It then only lacks their digests.
 func (r *reader) noteLayout(ctx context.Context, m members) {
 	l := &layout{m}
 	if picked, err := r.pickIn(ctx, l, ""); err == nil {
-		_, _ = fetchManifest(ctx, noting{l, r}, picked)
+		_, _ = fetchManifest(ctx, recordingBlobs{l, r}, picked)
 	}
 }

@@ -20,7 +20,7 @@ type members interface {
 	member(name string) (io.ReadCloser, int64, error)
 }
 
-// read returns the content of a member of at most so many bytes.
+// read returns the content of a file in an archive or layout. It fails if the file exceeds the given size.
 func read(m members, name string, most int64) ([]byte, error) {
 	r, size, err := m.member(name)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 // ociIndex is the file in an OCI layout that lists its images.
 const ociIndex = "index.json"
 
-// blobs gives access to the content that descriptors refer to: in a layout or a registry.
+// blobs reads the content that OCI descriptors refer to, from a layout or a registry.
 type blobs interface {
 	// manifest returns a manifest or index of at most maxManifestBytes. The caller checks
 	// its digest.
@@ -81,10 +81,10 @@ func readOCI(ctx context.Context, r *reader, l *layout, chosen digest.Digest) er
 	if err != nil {
 		return err
 	}
-	return r.readManifest(ctx, noting{l, r}, picked)
+	return r.readManifest(ctx, recordingBlobs{l, r}, picked)
 }
 
-// pickIn finds the manifest that readOCI reads.
+// pickIn returns the descriptor of the manifest in a layout that is for this machine, or that has the chosen digest.
 func (r *reader) pickIn(ctx context.Context, l *layout, chosen digest.Digest) (none imagespec.Descriptor, _ error) {
 	b, err := read(l.files, ociIndex, maxManifestBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -98,7 +98,7 @@ func (r *reader) pickIn(ctx context.Context, l *layout, chosen digest.Digest) (n
 	if err := json.Unmarshal(b, &index); err != nil {
 		return none, refuse("the image's %s is not a valid OCI index: %v", ociIndex, err)
 	}
-	p := &picker{from: noting{l, r}, chosen: chosen, seen: map[digest.Digest]bool{}}
+	p := &picker{from: recordingBlobs{l, r}, chosen: chosen, seen: map[digest.Digest]bool{}}
 	if err := p.walk(ctx, index.Manifests, 1); err != nil {
 		return none, err
 	}
@@ -169,7 +169,7 @@ func readConfig(ctx context.Context, from blobs, d imagespec.Descriptor) ([]byte
 	}
 	r, err := from.blob(ctx, d)
 	if err != nil {
-		return nil, missing(err, "config", d.Digest.String())
+		return nil, explainMissing(err, "config", d.Digest.String())
 	}
 	defer r.Close()
 	b, err := io.ReadAll(io.LimitReader(r, sandbox.MaxImageConfigBytes+1))
@@ -196,7 +196,7 @@ func (r *reader) blobLayer(ctx context.Context, from blobs, d imagespec.Descript
 	}
 	in, err := from.blob(ctx, d)
 	if err != nil {
-		return sandbox.Layer{}, missing(err, "layer", d.Digest.String())
+		return sandbox.Layer{}, explainMissing(err, "layer", d.Digest.String())
 	}
 	defer in.Close()
 	r.progress(fmt.Sprintf("reading layer %s, %d bytes", d.Digest, d.Size))

@@ -105,7 +105,7 @@ func (p *picker) look(ctx context.Context, d imagespec.Descriptor, depth int) er
 	return nil
 }
 
-// hasChosenConfig reports whether a manifest is that of the image whose own digest was chosen.
+// hasChosenConfig reports whether a manifest's config has the digest that the user chose.
 func (p *picker) hasChosenConfig(ctx context.Context, d imagespec.Descriptor) bool {
 	var m imagespec.Manifest
 	b, err := fetchManifest(ctx, p.from, d) // a layout need not have the images that were not chosen
@@ -142,7 +142,8 @@ func (p *picker) note(d imagespec.Descriptor, what string) {
 	}
 }
 
-// pick returns the image that fits. choose tells the user how to choose one of several.
+// pick returns the one image that matches this machine. If several match, the error includes `choose`, which tells the
+// user how to select one.
 func (p *picker) pick(choose string) (imagespec.Descriptor, error) {
 	there := "nothing"
 	if len(p.all) > 0 {

@@ -19,11 +19,12 @@ import (
 	"gavel/sandbox/image/internal/dial"
 )
 
-// silence is how long a server may send nothing during a pull.
-const silence = time.Minute
+// idleTimeout is how long a server may send nothing during a pull.
+const idleTimeout = time.Minute
 
-// Puller reads images from registries for a server, whose clients choose the image. A registry may redirect it, and
-// name the server of its tokens. The Puller follows only to public addresses with TLS, and to trusted hosts.
+// Puller reads images from registries on behalf of a server whose clients choose the image. A registry may redirect
+// requests, and may name a token server. The Puller follows these only to trusted hosts, and to public addresses with
+// TLS.
 type Puller struct {
 	trusted     []string          // origins
 	any, public *http.Transport   // public refuses to connect to other addresses
@@ -76,8 +77,8 @@ func (p *Puller) Digest(ctx context.Context, source string) (string, error) {
 	return got.Digest.String(), nil
 }
 
-// Open is the package's Open for docker://REFERENCE, whose uncompressed layers may have at most so many bytes. It never
-// takes source for a file.
+// Open is like the function Open, for a source of the form docker://REFERENCE. The uncompressed layers may have at most
+// mostBytes in total. It never treats source as a file name.
 func (p *Puller) Open(ctx context.Context, source string, mostBytes int64, opts Options) (*Source, error) {
 	return openWith(ctx, source, opts, func(ctx context.Context, r *reader) error {
 		r.left, r.transport = min(r.left, mostBytes), roundTripper(p.roundTrip)
@@ -127,14 +128,15 @@ func origin(u *url.URL) string {
 	return u.Scheme + "://" + net.JoinHostPort(strings.ToLower(u.Hostname()), port)
 }
 
-// special are ranges that netip counts as global, and that lead into a site's own networks or nowhere (RFC 6890).
+// special lists the address ranges that netip counts as global, but that are private to a site or not routed (RFC
+// 6890).
 var special = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("192.0.0.0/24"),
 	netip.MustParsePrefix("198.18.0.0/15"), netip.MustParsePrefix("240.0.0.0/4"), netip.MustParsePrefix("::/96"),
 	netip.MustParsePrefix("64:ff9b:1::/48"), netip.MustParsePrefix("2002::/16"), netip.MustParsePrefix("fec0::/10"),
 }
 
-// nat64 has an IPv4 address in its last bytes (RFC 6052).
+// nat64 is the IPv6 prefix whose addresses contain an IPv4 address in their last bytes (RFC 6052).
 var nat64 = netip.MustParsePrefix("64:ff9b::/96")
 
 func isPublic(a netip.Addr) bool {
@@ -148,22 +150,22 @@ func isPublic(a netip.Addr) bool {
 func newTransport(check func(network, address string, _ syscall.RawConn) error) *http.Transport {
 	dialer := &net.Dialer{Timeout: 15 * time.Second, Control: check}
 	return &http.Transport{
-		ForceAttemptHTTP2: true, TLSHandshakeTimeout: 15 * time.Second, IdleConnTimeout: silence / 2,
+		ForceAttemptHTTP2: true, TLSHandshakeTimeout: 15 * time.Second, IdleConnTimeout: idleTimeout / 2,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := dialer.DialContext(ctx, network, address)
 			if err != nil {
 				return nil, err
 			}
-			return impatient{c}, nil
+			return idleTimeoutConn{c}, nil
 		},
 	}
 }
 
-// impatient is a connection that fails after silence.
-type impatient struct{ net.Conn }
+// idleTimeoutConn is a connection that fails if the server sends nothing for idleTimeout.
+type idleTimeoutConn struct{ net.Conn }
 
-func (c impatient) Read(p []byte) (int, error) {
-	if err := c.SetReadDeadline(time.Now().Add(silence)); err != nil {
+func (c idleTimeoutConn) Read(p []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(idleTimeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(p)

@@ -59,7 +59,8 @@ func (r *registry) blob(ctx context.Context, d imagespec.Descriptor) (io.ReadClo
 	return &download{ReadCloser: b, open: l.Compressed}, nil
 }
 
-// download is a blob on its way. If it is cut after its token or signed address has expired, it is opened anew.
+// download reads a blob from a registry. If the transfer breaks after its token or signed URL has expired, the blob is
+// opened again.
 type download struct {
 	io.ReadCloser
 	open         func() (io.ReadCloser, error)
@@ -97,7 +98,7 @@ func openRegistry(ctx context.Context, r *reader, source string) error {
 	if err != nil {
 		return err
 	}
-	from := noting{repository, r}
+	from := recordingBlobs{repository, r}
 	r.progress("asking " + ref.Context().RegistryStr() + " for " + ref.Name())
 	got, err := repository.puller.Get(ctx, ref)
 	if err != nil {

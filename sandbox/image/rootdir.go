@@ -34,7 +34,7 @@ func openDir(ctx context.Context, r *reader, dir string) error {
 	defer unix.Close(fd)
 	r.progress("packing " + dir)
 	left, open := 0, false
-	layer, err := r.keep(func(w io.Writer) error {
+	layer, err := r.writeTemp(func(w io.Writer) error {
 		p := &packer{ctx: ctx, out: tar.NewWriter(w), links: map[fileID]string{}, bytesLeft: r.left}
 		if err := p.pack(fd); err != nil {
 			return err

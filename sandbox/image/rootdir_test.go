@@ -195,7 +195,7 @@ func TestBootstrapWishes(t *testing.T) {
 func TestFreshRootsForgetTheirDay(t *testing.T) {
 	dir := t.TempDir()
 	tree{"etc/shadow": []byte("root:*:20812:0:99999:7:::\n_apt:!:20812::::::\nnone:x::1:::::\n")}.write(t, dir)
-	if err := forgetMachine(dir); err != nil {
+	if err := removeMachineSpecific(dir); err != nil {
 		t.Fatal(err)
 	}
 	const want = "root:*::0:99999:7:::\n_apt:!:::::::\nnone:x::1:::::\n"
@@ -219,7 +219,7 @@ func TestFreshRootsForgetTheirMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := forgetMachine(dir); err != nil {
+	if err := removeMachineSpecific(dir); err != nil {
 		t.Fatal(err)
 	}
 	var files []string

@@ -23,8 +23,8 @@ func (s spooled) layer() sandbox.Layer {
 	return sandbox.Layer{DiffID: s.digest, Size: s.size, Open: func(context.Context) (io.ReadCloser, error) { return os.Open(s.path) }}
 }
 
-// input is the reader of what is spooled. It remembers whether reading failed, because the
-// image is not at fault then.
+// input wraps the reader whose data is written to a temporary file. It remembers a read error, because such an error is
+// not the image's fault.
 type input struct {
 	ctx   context.Context
 	inner io.Reader
@@ -43,8 +43,7 @@ func (i *input) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// spool decompresses from to a temporary file of at most so many bytes, and reads from to
-// its end.
+// spool decompresses `from` into a temporary file, up to the given size limit. It reads `from` to its end.
 func (r *reader) spool(ctx context.Context, from io.Reader, most int64) (s spooled, err error) {
 	in := &input{ctx: ctx, inner: from}
 	defer func() {
@@ -57,7 +56,7 @@ func (r *reader) spool(ctx context.Context, from io.Reader, most int64) (s spool
 		return spooled{}, refuse("the compressed data is damaged: %v; create or download the image again", err)
 	}
 	defer unpacked.Close()
-	s, err = r.keep(func(w io.Writer) error {
+	s, err = r.writeTemp(func(w io.Writer) error {
 		n, err := io.Copy(w, io.LimitReader(unpacked, most+1))
 		var full *os.PathError
 		switch {
@@ -74,8 +73,8 @@ func (r *reader) spool(ctx context.Context, from io.Reader, most int64) (s spool
 	return s, err
 }
 
-// keep stores what write writes in a temporary file.
-func (r *reader) keep(write func(io.Writer) error) (s spooled, err error) {
+// writeTemp calls write with a new temporary file, and returns the file's path, digest and size.
+func (r *reader) writeTemp(write func(io.Writer) error) (s spooled, err error) {
 	f, err := os.CreateTemp(r.source.temp, "layer-")
 	if err != nil {
 		return spooled{}, fmt.Errorf("creating a temporary file: %w", err)

@@ -13,8 +13,8 @@ import (
 	"gavel/sandbox/native/box"
 )
 
-// cell is one box from the runner's side. It runs one command, or one after another if it
-// is kept.
+// cell is the runner's handle for one box, which is a sandbox with its first process. A box runs one command, or
+// several in turn if it is kept for reuse.
 type cell struct {
 	process *spawnerProcess
 	group   *group // nil if the machine does not allow cgroups
@@ -27,7 +27,7 @@ type cell struct {
 	killed bool
 }
 
-// launch asks a spawner for a box, which then waits for its plan.
+// launch asks a spawner to start a box (a sandbox's first process), which then waits for its plan.
 func (r *Runner) launch(p *spawnerProcess, q box.Request) (_ *cell, err error) {
 	c := &cell{process: p, pidfd: -1}
 	var sent []int // in the order that the spawner expects
@@ -51,14 +51,14 @@ func (r *Runner) launch(p *spawnerProcess, q box.Request) (_ *cell, err error) {
 		sent = append(sent, c.group.takeProcs()...)
 	}
 	if err := send(p.socket, q.Encode(), sent); err != nil {
-		return nil, fmt.Errorf("%w: %w", c.lost(), err)
+		return nil, fmt.Errorf("%w: %w", c.spawnerLost(), err)
 	}
 	return c, nil
 }
 
-// lost waits a moment until the spawner is known to be dead, so that the next attempt uses
-// another one, and returns errSpawnerLost.
-func (c *cell) lost() error {
+// spawnerLost returns errSpawnerLost. It first waits briefly for the spawner's death to be noticed, so that the next attempt
+// uses a new spawner.
+func (c *cell) spawnerLost() error {
 	c.spawnerDied()
 	return errSpawnerLost
 }
@@ -102,8 +102,8 @@ func (c *cell) receive() (r box.Report, fd int, err error) {
 	return r, fd, err
 }
 
-// adopt stores the box's pidfd.
-func (c *cell) adopt(pidfd int) {
+// setPidfd stores the box's pidfd. It kills the box if kill was called before.
+func (c *cell) setPidfd(pidfd int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.pidfd = pidfd
@@ -143,7 +143,7 @@ func (c *cell) awaitDeath() {
 	}
 }
 
-// halt kills the box, and returns when nothing of it runs.
+// halt kills the box, and returns when all its processes are dead.
 func (c *cell) halt() {
 	if c.control != nil {
 		c.kill()

@@ -39,8 +39,8 @@ type cgroups struct {
 	// 2 there is only one, with the key "".
 	dirs map[string]string
 	next atomic.Int64
-	// unbound are the optional controllers that are missing, because the owner of the
-	// version 2 hierarchy did not delegate them.
+	// unbound lists the optional controllers that are unavailable, because the owner of the cgroup v2 hierarchy did not
+	// delegate them.
 	unbound []string
 	// removeDir removes a cgroup. It is rmdir except in tests, where directories contain
 	// files.
@@ -209,11 +209,10 @@ func (g *group) refused() bool {
 	return g.refusals > before
 }
 
-// forget makes oomKilled say nothing about the commands so far. It returns false if that is
-// not possible.
-func (g *group) forget() bool { return g != nil && g.kills.Forget() }
+// resetOOM makes oomKilled ignore the commands that have run so far. It returns false if that is not possible.
+func (g *group) resetOOM() bool { return g != nil && g.kills.Forget() }
 
-// takeProcs returns the descriptors for joining. The caller must close them.
+// takeProcs returns the open cgroup.procs files through which a process joins the group. The caller must close them.
 func (g *group) takeProcs() []int {
 	fds := g.procs
 	g.procs = nil

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cgroupPlaces is a place where this process may make cgroups.
+// cgroupPlaces lists the directories in which this process may create cgroups, for one cgroup version.
 type cgroupPlaces struct {
 	unified bool              // version 2
 	dirs    map[string]string // directories by controller; version 2 has only one, with the key ""
@@ -48,13 +48,13 @@ func findCgroups(mountinfo, self string) ([]cgroupPlaces, error) {
 		case "cgroup2":
 			// This process's own group comes first, because it may be delegated. Only root
 			// can use the top group. The leaf of makeRoom stands for its parent.
-			for _, dir := range slices.Compact([]string{strings.TrimSuffix(within(point, root, own[""]), "/"+leafName), point}) {
+			for _, dir := range slices.Compact([]string{strings.TrimSuffix(groupDir(point, root, own[""]), "/"+leafName), point}) {
 				found = append(found, cgroupPlaces{unified: true, dirs: map[string]string{"": dir}})
 			}
 		case "cgroup":
 			for _, c := range strings.Split(b[2], ",") {
 				if slices.Contains(controllers, c) && v1.dirs[c] == "" {
-					v1.dirs[c] = within(point, root, own[c])
+					v1.dirs[c] = groupDir(point, root, own[c])
 				}
 			}
 		}
@@ -68,10 +68,9 @@ func findCgroups(mountinfo, self string) ([]cgroupPlaces, error) {
 	return found, nil
 }
 
-// within returns the directory of a group, or the mount point if the mount does not show
-// the group. In a container, a mount often shows only a part of the hierarchy, or under
-// another name.
-func within(point, root, group string) string {
+// groupDir returns the directory of a cgroup below a mount point, or the mount point itself if the mount does not contain
+// the group. In a container, a mount often shows only a part of the hierarchy, or shows it under another name.
+func groupDir(point, root, group string) string {
 	// In a cgroup namespace, the path of a group outside of it begins with "/..".
 	if strings.HasPrefix(group+"/", "/../") {
 		return point
@@ -147,7 +146,7 @@ func attribute(dir, name string) string {
 func openPlace(p cgroupPlaces, name string) (*cgroups, error) {
 	if p.unified {
 		var err error
-		if p.unbound, err = usable(p.dirs[""]); err != nil {
+		if p.unbound, err = checkControllers(p.dirs[""]); err != nil {
 			return nil, err
 		}
 		if err := makeRoom(p.dirs[""], p.unbound); err != nil {
@@ -157,13 +156,12 @@ func openPlace(p cgroupPlaces, name string) (*cgroups, error) {
 	return newCgroups(p, name)
 }
 
-// delegate tells the operator what to do if a version 2 group cannot be used.
+// delegate is the advice for the operator if a cgroup v2 group cannot be used.
 const delegate = "start the worker in a scope of its own (systemd-run --scope -p Delegate=yes gavel worker ..., and --user before --scope unless you are root), or write Delegate=yes into the [Service] section of its unit"
 
-// usable returns the optional controllers that a version 2 group lacks. Only cpu is
-// optional; many systems do not delegate it to users. If another controller is missing, or
-// the group is for threads only, usable returns an error.
-func usable(dir string) (unbound []string, err error) {
+// checkControllers returns the optional controllers that a cgroup v2 group lacks. Only cpu is optional, because many systems do
+// not delegate it to users. It returns an error if another controller is missing, or if the group is for threads only.
+func checkControllers(dir string) (unbound []string, err error) {
 	// The top group has no such file. Its type is always domain.
 	if b, err := os.ReadFile(filepath.Join(dir, "cgroup.type")); err == nil && strings.TrimSpace(string(b)) != "domain" {
 		return nil, fmt.Errorf("cgroup %s has the type %q, in which memory cannot be limited; %s", dir, strings.TrimSpace(string(b)), delegate)
@@ -212,7 +210,7 @@ func ownGroup(mountinfo, self string, attribute func(dir, name string) string) (
 	if err := delegated(dir, attribute); err != nil {
 		return "", err
 	}
-	unbound, err := usable(dir)
+	unbound, err := checkControllers(dir)
 	if err == nil {
 		err = makeRoom(dir, unbound)
 	}

@@ -18,11 +18,11 @@ const leafName = "gavel-worker"
 // roomAttempts bounds how often makeRoom moves processes. gavel up may start further ones meanwhile.
 const roomAttempts = 20
 
-// makeRoom makes it possible that children of a version 2 group have controllers. The kernel does not allow
-// that while processes are in the group itself. If all of them are of this process's family, as in a
-// service or a container, makeRoom moves them into a child.
+// makeRoom enables controllers for the children of a cgroup v2 group. The kernel refuses that while the group itself
+// contains processes. If all of them belong to gavel, as in a service or a container, makeRoom moves them into a child
+// group.
 func makeRoom(dir string, unbound []string) error {
-	leaf, head := filepath.Join(dir, leafName), headOfFamily()
+	leaf, head := filepath.Join(dir, leafName), topGavelProcess()
 	for attempt := 0; ; attempt++ {
 		err := enableControllers(dir, unbound)
 		if err == nil || attempt == roomAttempts {
@@ -33,7 +33,7 @@ func makeRoom(dir string, unbound []string) error {
 			return fmt.Errorf("reading the processes of cgroup %s: %w", dir, err)
 		}
 		pids := strings.Fields(string(b))
-		if slices.ContainsFunc(pids, func(pid string) bool { return foreign(pid, head) }) {
+		if slices.ContainsFunc(pids, func(pid string) bool { return isForeign(pid, head) }) {
 			return fmt.Errorf("the worker needs its own cgroup, but cgroup %s has other processes: %s", dir, delegate)
 		}
 		if err := os.Mkdir(leaf, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
@@ -47,8 +47,8 @@ func makeRoom(dir string, unbound []string) error {
 	}
 }
 
-// headOfFamily returns the id of this process, or of its parent if that runs the same program, as gavel up does.
-func headOfFamily() string {
+// topGavelProcess returns the PID of this process, or of its parent if the parent runs the same program, as with gavel up.
+func topGavelProcess() string {
 	parent := strconv.Itoa(os.Getppid())
 	own, err := os.Stat("/proc/self/exe")
 	if theirs, theirErr := os.Stat("/proc/" + parent + "/exe"); err == nil && theirErr == nil && os.SameFile(own, theirs) {
@@ -57,8 +57,9 @@ func headOfFamily() string {
 	return strconv.Itoa(os.Getpid())
 }
 
-// foreign reports whether a process is neither head nor a descendant of it. One that has ended is not.
-func foreign(pid, head string) bool {
+// isForeign reports whether the process pid is neither head nor a descendant of head. It returns false for a process that
+// has ended.
+func isForeign(pid, head string) bool {
 	for at := pid; at != head; {
 		stat, err := os.ReadFile("/proc/" + at + "/stat")
 		fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:])) // state, parent, …

@@ -19,7 +19,7 @@ func TestOnlyTheFamilyIsMoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	for pid, want := range map[int]bool{os.Getpid(): false, child.Process.Pid: false, ended.Process.Pid: false, os.Getppid(): true, 0: true} {
-		if got := foreign(strconv.Itoa(pid), headOfFamily()); got != want {
+		if got := isForeign(strconv.Itoa(pid), topGavelProcess()); got != want {
 			t.Errorf("process %d is foreign: %t, want %t", pid, got, want)
 		}
 	}

@@ -41,7 +41,7 @@ func TestGroupsThatAreNoGoodSayWhy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			files(t, dir, c.content)
-			unbound, err := usable(dir)
+			unbound, err := checkControllers(dir)
 			if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) || strings.Join(unbound, " ") != c.unbound {
 				t.Errorf("unbound %v, error %v", unbound, err)
 			}

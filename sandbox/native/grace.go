@@ -12,8 +12,8 @@ import (
 	"gavel/sandbox/native/box"
 )
 
-// expire ends a command at its time limit. With a grace, its processes first get SIGTERM. The runner sends it, because
-// the box would need a thread that waits for this moment during every command.
+// expire ends a command that has reached its time limit. If grace is not 0, the command's processes first get SIGTERM.
+// The runner sends the signal, because the box would otherwise need an extra thread during every command.
 func (c *command) expire(grace time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -33,7 +33,7 @@ func (c *command) expire(grace time.Duration) {
 	}
 }
 
-// pid returns the machine's number of the box, if it lives.
+// pid returns the host PID of the box's first process. ok is false if the process is dead.
 func (c *cell) pid() (pid int, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 )
 
-// HostView says what commands in HostRoot see of the machine.
+// HostView describes which parts of the machine are visible to commands in HostRoot.
 type HostView struct {
-	// Trees are the directories that they see as they are now. Not all of them exist.
+	// Trees lists the host directories that commands see with their current content. Some of them may not exist.
 	Trees []string
 	// Goroot is the machine's directory of Go, or "". It is in one of Trees.
 	Goroot string
@@ -18,7 +18,7 @@ type HostView struct {
 	Etc string
 }
 
-// HostView returns what commands in HostRoot see of the machine.
+// HostView returns the parts of the machine that are visible to commands in HostRoot.
 func (r *Runner) HostView() (HostView, error) {
 	v := HostView{Goroot: r.goroot.outside}
 	for _, d := range hostDirs {

@@ -44,7 +44,7 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (root string,
 	return root, blameMachine(ctx, err)
 }
 
-// DropUnusedImages removes the images that the runner took and that no command uses. It is for a full disk.
+// DropUnusedImages removes the images that TakeImage added and that no command uses. Call it when the disk is full.
 func (r *Runner) DropUnusedImages(context.Context) error {
 	leave, err := r.enter()
 	if err != nil {
@@ -57,7 +57,8 @@ func (r *Runner) DropUnusedImages(context.Context) error {
 	return r.shelf.DropUnused()
 }
 
-// blameMachine wraps an error of the shelf in ErrUnavailable, unless its cause is known.
+// blameMachine wraps an error of the image store in sandbox.ErrUnavailable. It leaves the error unchanged if ctx has
+// ended, or if it already wraps ErrRefused or ErrUnavailable.
 func blameMachine(ctx context.Context, err error) error {
 	if ctx.Err() != nil || errors.Is(err, sandbox.ErrRefused) || errors.Is(err, sandbox.ErrUnavailable) {
 		return err

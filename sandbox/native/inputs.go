@@ -13,19 +13,20 @@ import (
 // and the runner writes their content before the command starts. So the content lies outside the command's cgroup, and a
 // command that deletes its inputs gains no memory. Standing outputs are the command's own files, so the box copies them whole.
 
-// memoryStep is the unit in which a limit of memory grows for the entries of a copy. Commands with
-// similar inputs then have equal limits, and can use the same kept box.
+// memoryStep is the unit to which the extra memory for a copy of the inputs is rounded up. Commands with similar inputs
+// then have equal limits, and can reuse the same box.
 const memoryStep = 512 << 10
 
-// shownInputs says how a command gets its inputs.
-type shownInputs struct {
+// inputSetup describes how a command gets its inputs: through an overlay or as a copy.
+type inputSetup struct {
 	standing sandbox.Standing
 	copied   bool
 	size     inputcopy.Size // of the copy, with the standing outputs; zero without a copy
 }
 
-// inputsOf measures what the inputs of s take in the file system to which the command writes.
-func (r *Runner) inputsOf(s sandbox.Spec) (in shownInputs, err error) {
+// inputsOf decides whether the inputs of s are copied, and measures the space that they take in the command's writable
+// file system.
+func (r *Runner) inputsOf(s sandbox.Spec) (in inputSetup, err error) {
 	if in.standing, err = s.Standing(); err != nil {
 		return in, err
 	}
@@ -41,16 +42,17 @@ func (r *Runner) inputsOf(s sandbox.Spec) (in shownInputs, err error) {
 }
 
 // memoryBytes returns how much of the box's memory the inputs take before the command starts.
-func (in shownInputs) memoryBytes() int64 {
+func (in inputSetup) memoryBytes() int64 {
 	entries := in.size.Entries * inputcopy.EntryBytes
 	return in.standing.Bytes + (entries+memoryStep-1)/memoryStep*memoryStep
 }
 
 // diskBytes returns how much the inputs take of a file system on disk.
-func (in shownInputs) diskBytes() int64 { return max(in.standing.Bytes, in.size.DiskBytes()) }
+func (in inputSetup) diskBytes() int64 { return max(in.standing.Bytes, in.size.DiskBytes()) }
 
-// fill writes the content of the copy in work.
-func (in shownInputs) fill(ctx context.Context, s sandbox.Spec, work *os.File) error {
+// fill writes the contents of the input files into the build directory `work`. It does nothing unless the inputs are
+// copied.
+func (in inputSetup) fill(ctx context.Context, s sandbox.Spec, work *os.File) error {
 	if !in.copied {
 		return nil
 	}

@@ -18,13 +18,14 @@ import (
 // The sizes of a sandbox's own file systems that Limits do not set.
 const (
 	sharedMemoryBytes = 64 << 20 // of /dev/shm, the same as in container engines
-	// The number of files in each tmpfs: one for every four kilobytes. Each takes a
-	// kilobyte of kernel memory.
+	// These constants limit the number of files in each tmpfs to one for every four kilobytes. Each file takes a kilobyte
+	// of kernel memory.
 	bytesPerFile       = 4 << 10
 	minFiles, maxFiles = 64 << 10, 1 << 20
 )
 
-// stillProc are files about the first process that grow with its work.
+// stillProc lists the /proc files of the first process whose counters grow as it works. Commands see a frozen copy of
+// them.
 var stillProc = []string{"stat", "status", "sched", "schedstat"}
 
 // readOnly are the mount attributes of everything that belongs to the machine or an image.
@@ -38,8 +39,8 @@ var (
 	protectedProc = []string{"sys"}
 )
 
-// The sources of mounts lie below workRoot, in the new root. Each command's own tmpfs covers
-// them.
+// These are the mount points for the sources of other mounts. They are below workRoot in the new root, where each
+// command's own tmpfs hides them.
 const (
 	workRoot  = "build"
 	inputTree = workRoot + "/inputs"
@@ -48,16 +49,17 @@ const (
 	etcTree   = workRoot + "/etc" // the files of /etc that are made for one command
 )
 
-// planFor returns the steps by which the box builds the sandbox of a Spec, whose limits
-// must be complete, and the room that these steps begin with. scratch is nil for a command that writes to memory.
-func (r *Runner) planFor(s sandbox.Spec, imageDir string, inputs shownInputs, scratch *os.File) (*box.Plan, *room, error) {
+// planFor returns the plan from which a box builds the sandbox for s. It also returns the plan's room, which is the
+// part that commands can share. s.Limits must have its defaults filled in. scratch is nil for a command that writes to
+// memory.
+func (r *Runner) planFor(s sandbox.Spec, imageDir string, inputs inputSetup, scratch *os.File) (*box.Plan, *room, error) {
 	v := s.Surroundings()
 	p := &box.Plan{
 		Hostname: v.Hostname, Loopback: !s.Network, Epoch: s.FileEpoch(), Rooted: r.rooted(s),
 		WorkRoot: v.WorkRoot, Dir: s.Dir(), Argv: s.Argv, Umask: v.Umask, User: -1, FixedAddresses: v.FixedAddresses,
 		Standing: inputs.standing.Paths, Waits: s.Anew || inputs.copied, Apart: s.Apart(), Idle: r.yieldsByPolicy(s), NoGroups: s.Profile.OneUser,
 	}
-	p.Kept = r.keeps(s) && !p.Idle
+	p.Kept = r.mayKeepBox(s) && !p.Idle
 	for _, l := range sandbox.ResourceLimits() {
 		p.Limits = append(p.Limits, box.Limit(l))
 	}
@@ -91,7 +93,8 @@ func (r *Runner) planFor(s sandbox.Spec, imageDir string, inputs shownInputs, sc
 	return p, in, nil
 }
 
-// roomSteps returns the steps that build a room on a root.
+// roomSteps returns the steps that build the shared part of a sandbox (the room): the root file system and the system
+// mounts.
 func (r *Runner) roomSteps(root string, key roomKey) ([]box.Step, error) {
 	steps := []box.Step{directory(workRoot)}
 	if root == sandbox.HostRoot {
@@ -114,13 +117,13 @@ func directory(target string) box.Step {
 	return box.Step{Op: box.Directory, Target: target, Flags: 0o755}
 }
 
-// tree shows a directory of the worker, which the build's user may not be able to reach by
-// its path.
+// tree returns the step that mounts a host directory read-only. The build's user need not be able to reach the
+// directory by its path.
 func tree(source, target string) box.Step {
 	return box.Step{Op: box.Tree, FD: -1, Source: source, Target: target, Flags: readOnly}
 }
 
-// hostRoot shows the machine's programs.
+// hostRoot returns the steps that mount the machine's own programs and /etc.
 func (r *Runner) hostRoot(network bool) []box.Step {
 	var steps []box.Step
 	for _, d := range hostDirs {
@@ -146,8 +149,8 @@ func (r *Runner) hostRoot(network bool) []box.Step {
 	return steps
 }
 
-// imageRoot shows each entry of an unpacked image by itself, so that mount points that the
-// image lacks can be made beside them.
+// imageRoot returns the steps that mount an unpacked image. Each top-level entry is mounted separately, so that missing
+// mount points can be created next to them.
 func (r *Runner) imageRoot(dir, hostname string, network bool) ([]box.Step, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -178,14 +181,14 @@ func (r *Runner) imageRoot(dir, hostname string, network bool) ([]box.Step, erro
 	return append(steps, names...), err
 }
 
-// systemMounts are the parts that every sandbox has, independent of its root: devices,
-// /proc, and the CPUs.
+// systemMounts returns the steps for the parts that every sandbox has, whatever its root: devices, /proc and the CPU
+// files.
 func systemMounts(cpuDir string, rooted bool) []box.Step {
 	var steps []box.Step
 	if rooted {
 		// Containers have such a /dev, too. Without a user root inside, it would belong to
 		// the command, which could then write to it.
-		steps = append(steps, directory("dev"), box.Step{Op: box.Tmpfs, Target: "dev", Options: "mode=0755,size=64k,nr_inodes=64" + owned(rooted, 0)})
+		steps = append(steps, directory("dev"), box.Step{Op: box.Tmpfs, Target: "dev", Options: "mode=0755,size=64k,nr_inodes=64" + ownerOptions(rooted, 0)})
 	}
 	steps = append(steps, directory("dev/shm"), directory("dev/pts"), directory("dev/mqueue"), directory("proc"), directory("tmp"))
 	for _, d := range []string{"null", "zero", "full", "random", "urandom", "tty"} {
@@ -219,8 +222,9 @@ func systemMounts(cpuDir string, rooted bool) []box.Step {
 	return steps
 }
 
-// ownMounts are what each command has for itself: the inputs, and memory or scratch to write to.
-func (r *Runner) ownMounts(s sandbox.Spec, in shownInputs, scratch *os.File) []box.Step {
+// ownMounts returns the steps for the mounts that belong to one command: its inputs, and its writable file systems in
+// memory or on disk.
+func (r *Runner) ownMounts(s sandbox.Spec, in inputSetup, scratch *os.File) []box.Step {
 	v, rooted := s.Surroundings(), r.rooted(s)
 	inputs := box.Step{Op: box.Overlay, Source: inputTree, Target: strings.TrimPrefix(v.WorkRoot, "/"), Options: workRoot}
 	if in.copied {
@@ -230,13 +234,13 @@ func (r *Runner) ownMounts(s sandbox.Spec, in shownInputs, scratch *os.File) []b
 		}
 	}
 	written := []box.Step{
-		r.tmpfs("tmp", "1777"+owned(rooted, 0), s.Limits.DiskBytes, s.Limits),
-		r.workTmpfs("0755"+owned(rooted, v.UID), in, s.Limits),
+		r.tmpfs("tmp", "1777"+ownerOptions(rooted, 0), s.Limits.DiskBytes, s.Limits),
+		r.workTmpfs("0755"+ownerOptions(rooted, v.UID), in, s.Limits),
 	}
 	if scratch != nil {
 		written = onDisk(scratch)
 	}
-	return slices.Concat([]box.Step{r.tmpfs("dev/shm", "1777"+owned(rooted, 0), sharedMemoryBytes, s.Limits)}, written,
+	return slices.Concat([]box.Step{r.tmpfs("dev/shm", "1777"+ownerOptions(rooted, 0), sharedMemoryBytes, s.Limits)}, written,
 		warmSteps(s.Warm), []box.Step{directory(inputTree), tree(s.InputDir, inputTree), inputs})
 }
 
@@ -244,8 +248,9 @@ func (r *Runner) tmpfs(target, mode string, size int64, l sandbox.Limits) box.St
 	return tmpfsOf(target, mode, size, r.filesIn(size, l))
 }
 
-// workTmpfs is the tmpfs of workRoot. It has room for the inputs besides what the command may write.
-func (r *Runner) workTmpfs(mode string, in shownInputs, l sandbox.Limits) box.Step {
+// workTmpfs returns the step that mounts the tmpfs at workRoot. Its size covers the inputs in addition to what the
+// command may write.
+func (r *Runner) workTmpfs(mode string, in inputSetup, l sandbox.Limits) box.Step {
 	size := l.DiskBytes + in.standing.Bytes
 	files := r.filesIn(size, l)
 	if in.copied {
@@ -267,9 +272,9 @@ func tmpfsOf(target, mode string, size, files int64) box.Step {
 	return box.Step{Op: box.Tmpfs, Target: target, Options: fmt.Sprintf("mode=%s,size=%d,nr_inodes=%d", mode, size, files)}
 }
 
-// openTrees opens, as root, the directories of the plan that its user could not reach by
-// path, and sets their numbers in the steps. If the worker is not root, the user is the worker's own, and nothing has to be
-// opened.
+// openTrees opens the plan's host directories as root, because the build's user may not be able to reach them by path.
+// It stores the descriptors' indexes in the steps. If the worker is not root, the build has the worker's own user, and
+// nothing is opened.
 func (r *Runner) openTrees(p *box.Plan) ([]int, error) {
 	if !r.ranged {
 		return nil, nil

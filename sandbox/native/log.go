@@ -20,7 +20,7 @@ const logPatience = time.Second
 // pipeBytes is the most that a pipe holds, on machines with the largest pages. No command can enlarge one.
 const pipeBytes = 1 << 20
 
-// logs reads what a command prints: from one pipe, or from one for each stream.
+// logs reads a command's output, from one pipe or from separate pipes for stdout and stderr.
 type logs struct {
 	pipes   []*os.File
 	reading sync.WaitGroup
@@ -64,7 +64,8 @@ func logPipe() (*os.File, int, error) {
 	return os.NewFile(uintptr(fds[0]), "log"), fds[1], nil
 }
 
-// copyLog ends when the last writer closes the pipe, or at the deadline after the sandbox's death. to never fails.
+// copyLog copies a pipe to `to`, whose Write must never fail. It returns when the last writer closes the pipe, or at
+// the read deadline that is set after the sandbox has died.
 func copyLog(to io.Writer, pipe *os.File) {
 	buffer := logBuffers.Get().(*[32 << 10]byte)
 	defer logBuffers.Put(buffer)
@@ -86,7 +87,8 @@ func copyLog(to io.Writer, pipe *os.File) {
 	})
 }
 
-// logBuffers are used again, because most commands print little or nothing.
+// logBuffers is a pool of copy buffers. Allocating one for each command would be wasteful, because most commands print
+// little or nothing.
 var logBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 
 // finish reads the rest of what a dead sandbox printed.

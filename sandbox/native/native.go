@@ -29,9 +29,9 @@ import (
 	"gavel/sandbox/rootfs"
 )
 
-// IDBase is the machine's id of the sandbox's user 0, if the worker can choose users
-// (Description.InputUID is then not -1). User n inside is IDBase+n. Images whose files were
-// shifted by IDBase show the right owners.
+// IDBase is the host UID of the sandbox's user 0, if the worker can choose users (Description.InputUID is then not -1).
+// User n inside the sandbox is IDBase+n on the host. So an image whose file owners were shifted by IDBase has the right
+// owners inside.
 const IDBase = box.HostBase
 
 // MaybeInit runs the spawner or a sandbox's first process if this process was started as
@@ -92,7 +92,7 @@ func New(ctx context.Context, c Config) (*Runner, error) {
 	r := &Runner{config: c, goroot: findGoroot()}
 	r.rooms, _ = lru.New[roomKey, *room](maxRooms) // fails only without a size
 	if err := r.open(ctx, initBinary); err != nil {
-		return nil, errors.Join(withChange(err), r.release())
+		return nil, errors.Join(withAdvice(err), r.release())
 	}
 	r.makeSpare()
 	return r, nil
@@ -144,9 +144,8 @@ func (r *Runner) open(ctx context.Context, binary []byte) error {
 	return r.try(ctx)
 }
 
-// tmpfsKeepsAttributes returns whether an overlay in a user namespace can mark removed
-// directories on a tmpfs. It tries that with a file in memory, because those are in a
-// tmpfs, too.
+// tmpfsKeepsAttributes reports whether a tmpfs can store the extended attributes with which an overlay in a user
+// namespace marks removed directories. It tests this on an in-memory file, which is also in a tmpfs.
 func tmpfsKeepsAttributes() bool {
 	fd, err := unix.MemfdCreate("gavel-attributes", unix.MFD_CLOEXEC)
 	if err != nil {
@@ -237,7 +236,7 @@ func (r *Runner) Describe() sandbox.Description {
 	return d
 }
 
-// enter registers a call, for which Close waits until leave is called.
+// enter registers a call in progress. Close waits until the returned function leave is called.
 func (r *Runner) enter() (leave func(), err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

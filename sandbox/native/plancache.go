@@ -6,12 +6,12 @@ import (
 	"gavel/sandbox/native/box"
 )
 
-// maxRooms bounds the rooms that are remembered. Each takes some ten kilobytes.
+// maxRooms limits the number of cached rooms (the shared parts of plans). Each takes about ten kilobytes.
 const maxRooms = 64
 
-// room is the part of a plan that many commands have in common. Nobody changes it. Rooms are remembered,
-// because to plan one takes a tenth of the time of a short command. A room is planned again after keptFor,
-// so that it follows changes of the machine's directories.
+// room is the part of a sandbox's plan that many commands share. It is immutable. Rooms are cached, because planning
+// one takes a tenth of a short command's time. A cached room expires after keptFor, so that it follows changes in the
+// machine's directories.
 type room struct {
 	steps   []box.Step
 	encoded string // by Plan.Room
@@ -19,7 +19,8 @@ type room struct {
 	made    time.Time
 }
 
-// roomKey is all that a room depends on, besides the runner and the machine's files.
+// roomKey is the cache key of a room. It contains everything that the room depends on, except the runner and the
+// machine's files.
 type roomKey struct {
 	imageDir string // "" for HostRoot
 	image    imageID

@@ -20,7 +20,7 @@ func (c *command) result(ctx context.Context, s sandbox.Spec, log *sandbox.Cappe
 	if c.end != nil && c.end.Nanos > 0 {
 		res.RunNanos, res.CPUNanos = c.end.Nanos, c.end.CPU
 	}
-	if err := c.judge(&res, s, log); err != nil {
+	if err := c.setStatus(&res, s, log); err != nil {
 		return sandbox.Result{}, err
 	}
 	if c.refused || c.end != nil && c.end.Code != 0 && c.end.Begun >= c.tasks {
@@ -36,9 +36,8 @@ func (c *command) result(ctx context.Context, s sandbox.Spec, log *sandbox.Cappe
 	return res, nil
 }
 
-// judge sets the status. If the kernel or this runner killed the command, that has
-// precedence over what the command reported.
-func (c *command) judge(res *sandbox.Result, s sandbox.Spec, log *sandbox.CappedLog) error {
+// setStatus sets the status in res. A kill by the kernel or by this runner takes precedence over the command's own report.
+func (c *command) setStatus(res *sandbox.Result, s sandbox.Spec, log *sandbox.CappedLog) error {
 	outOfMemory := c.end != nil && c.end.Kind == box.MemoryOver
 	if c.group != nil {
 		killed, err := c.group.oomKilled()
@@ -113,8 +112,8 @@ func setupFailure(r box.Report) error {
 	return fmt.Errorf("%w: %s: %w", sandbox.ErrUnavailable, what, r.Errno)
 }
 
-// withChange adds to the failure of a runner's start what the operator can do, if that is known.
-func withChange(err error) error {
+// withAdvice adds advice for the operator to an error from the runner's start, if a remedy is known.
+func withAdvice(err error) error {
 	var change string
 	switch errno, _ := errors.AsType[unix.Errno](err); errno {
 	case unix.EPERM, unix.EACCES, unix.ENOSPC, unix.EUSERS:

@@ -13,16 +13,15 @@ import (
 )
 
 const (
-	// keptFor is how long a box waits for its next command.
+	// keptFor is how long an idle box (a sandbox that is kept for reuse) waits for its next command.
 	keptFor = 30 * time.Second
-	// keptEach is how many boxes may wait for each CPU. Each is a process of a few
-	// megabytes.
+	// keptEach is how many idle boxes may be kept per CPU. Each is a process of a few megabytes.
 	keptEach = 4
 )
 
-// kind describes the commands that may run in one box, one after the other. What differs
-// between them is in the steps of their plans. Boxes are never shared between accounts,
-// because a box cannot show that nothing of a command is left in the kernel's memory.
+// kind identifies the commands that may run one after another in the same box. Such commands differ only in the steps
+// of their plans. Accounts never share a box, because nobody can prove that a command left nothing in the kernel's
+// memory.
 type kind struct {
 	account           string
 	image             imageID // zero for HostRoot
@@ -31,8 +30,8 @@ type kind struct {
 	room              string // encoded
 }
 
-// imageID tells an unpacked image from one that was unpacked later in the same place. A waiting box
-// does not keep its image from being removed, and would show an empty one then.
+// imageID distinguishes an unpacked image from one that was later unpacked at the same path. An idle box does not keep
+// its image from being removed, and would then show an empty image.
 type imageID struct {
 	device, inode uint64
 	changed       unix.Timespec
@@ -58,15 +57,15 @@ func (r *Runner) request(s sandbox.Spec, p *box.Plan) box.Request {
 	return q
 }
 
-// keeps returns whether the box of s may be kept. As an ordinary user, a command could
-// change the first process's limits, and without cgroups nobody would count its memory
-// alone. Volumes are unmounted by the end of the box.
-func (r *Runner) keeps(s sandbox.Spec) bool {
+// mayKeepBox reports whether the box that runs s may be kept for another command. The sandbox needs a separate root user, or
+// the command could change the first process's limits. It needs cgroups to measure each command's memory. It must have
+// no volumes, which are unmounted only when the box ends.
+func (r *Runner) mayKeepBox(s sandbox.Spec) bool {
 	return s.Account != "" && !s.OnDisk && s.Warm == nil && !s.Network && s.Variation == (sandbox.Variation{}) && r.rooted(s) && r.cgroups != nil
 }
 
-// take returns a box of kind k that waits for its plan, and whether it ran commands before.
-func (r *Runner) take(k kind, kept bool) (_ *cell, again bool, err error) {
+// takeBox returns a box of kind k that waits for its plan, and reports whether the box has run commands before.
+func (r *Runner) takeBox(k kind, kept bool) (_ *cell, again bool, err error) {
 	if kept {
 		if c := r.takeKept(k); c != nil {
 			return c, true, nil
@@ -87,7 +86,7 @@ func (r *Runner) take(k kind, kept bool) (_ *cell, again bool, err error) {
 	return c, false, nil
 }
 
-// takeKept returns the box of kind k that ran a command last, or nil.
+// takeKept removes the most recently used idle box of kind k from the pool and returns it, or returns nil.
 func (r *Runner) takeKept(k kind) *cell {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -100,14 +99,15 @@ func (r *Runner) takeKept(k kind) *cell {
 	return nil
 }
 
-// leave ends the use of a cell by a command: it keeps the box for the next one, or ends it.
-func (r *Runner) leave(c *command) error {
+// releaseBox is called when a command has ended. It keeps the command's box for reuse if possible, and otherwise ends the
+// box.
+func (r *Runner) releaseBox(c *command) error {
 	c.mu.Lock()
 	c.over = true
 	c.mu.Unlock()
 	if c.end != nil && c.end.Kept && !c.timedOut.Load() && c.reusable() {
 		c.close()
-		r.keep(c.cell)
+		r.keepBox(c.cell)
 		return nil
 	}
 	c.halt()
@@ -120,18 +120,17 @@ func (r *Runner) leave(c *command) error {
 func (c *cell) reusable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.killed && c.group.forget()
+	return !c.killed && c.group.resetOOM()
 }
 
-// keep has a box wait for its next command. If too many wait, the one that waited longest
-// ends.
-func (r *Runner) keep(c *cell) {
+// keepBox adds a box to the pool of idle boxes. If the pool is then too large, it ends the boxes that have waited longest.
+func (r *Runner) keepBox(c *cell) {
 	c.idle = time.Now()
 	r.mu.Lock()
 	r.kept = append(r.kept, c)
 	if !r.expires {
 		r.expires = true
-		time.AfterFunc(keptFor, r.expire)
+		time.AfterFunc(keptFor, r.expireIdleBoxes)
 	}
 	var over []*cell
 	if most := keptEach * r.spread.Count(); len(r.kept) > most {
@@ -143,8 +142,8 @@ func (r *Runner) keep(c *cell) {
 	_ = discardAll(over)
 }
 
-// expire ends the boxes that waited for keptFor, and comes back as long as others wait.
-func (r *Runner) expire() {
+// expireIdleBoxes ends the boxes that have been idle for keptFor. It schedules itself again while other boxes are idle.
+func (r *Runner) expireIdleBoxes() {
 	leave, err := r.enter()
 	if err != nil {
 		return // Close ends all boxes
@@ -158,13 +157,13 @@ func (r *Runner) expire() {
 	over := slices.Clone(r.kept[:n])
 	r.kept = slices.Delete(r.kept, 0, n)
 	if r.expires = len(r.kept) > 0; r.expires {
-		time.AfterFunc(time.Until(r.kept[0].idle.Add(keptFor)), r.expire)
+		time.AfterFunc(time.Until(r.kept[0].idle.Add(keptFor)), r.expireIdleBoxes)
 	}
 	r.mu.Unlock()
 	_ = discardAll(over) // see keep
 }
 
-// dropKept ends all boxes that wait.
+// dropKept ends all idle boxes.
 func (r *Runner) dropKept() error {
 	r.mu.Lock()
 	over := r.kept

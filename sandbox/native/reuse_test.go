@@ -36,7 +36,7 @@ const inBox = "readlink /proc/self/ns/ipc"
 
 func needKept(t testing.TB, r *Runner) bool {
 	t.Helper()
-	kept := r.keeps(sandbox.Spec{Account: "a", Root: sandbox.HostRoot})
+	kept := r.mayKeepBox(sandbox.Spec{Account: "a", Root: sandbox.HostRoot})
 	if !kept {
 		t.Log("this worker keeps no boxes, because it is not root or has no cgroups")
 	}

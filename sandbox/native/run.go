@@ -21,7 +21,7 @@ const (
 	// setupPatience is the time limit for building a sandbox, which usually takes
 	// milliseconds.
 	setupPatience = 30 * time.Second
-	// deathPatience is how much later than its boxes a spawner may be seen to be dead.
+	// deathPatience is how long the runner waits, after a box has died, to see whether the box's spawner has died too.
 	deathPatience = 200 * time.Millisecond
 	// spawnAttempts is how often a command that did not start is tried, each time with
 	// another spawner.
@@ -85,8 +85,8 @@ func (r *Runner) run(ctx context.Context, s sandbox.Spec, imageDir string) (sand
 	return res, err
 }
 
-// runOn is run with a file system on disk, or in memory if scratch is nil.
-func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, inputs shownInputs, scratch *os.File) (sandbox.Result, error) {
+// runOn implements run. The command writes to the file system scratch on disk, or to memory if scratch is nil.
+func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, inputs inputSetup, scratch *os.File) (sandbox.Result, error) {
 	plan, in, err := r.planFor(s, imageDir, inputs, scratch)
 	if err != nil {
 		return sandbox.Result{}, err
@@ -131,15 +131,15 @@ func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, inp
 }
 
 // attempt runs s in one box of kind k.
-func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, inputs shownInputs, k kind) (res sandbox.Result, err error) {
+func (r *Runner) attempt(ctx context.Context, plan *box.Plan, s sandbox.Spec, inputs inputSetup, k kind) (res sandbox.Result, err error) {
 	c := &command{start: time.Now(), tasks: k.pids, inputs: inputs, raise: func() {}}
 	defer r.priorities.Enter()()
 	log := sandbox.NewEndedLog(s.Log, s.Limits.LogBytes)
 	defer log.End() // adds the end of a long log, after all of it was read
-	if c.cell, c.again, err = r.take(k, plan.Kept); err != nil {
+	if c.cell, c.again, err = r.takeBox(k, plan.Kept); err != nil {
 		return res, err
 	}
-	defer func() { err = errors.Join(err, unavailable(r.leave(c))) }()
+	defer func() { err = errors.Join(err, unavailable(r.releaseBox(c))) }()
 	if err := c.begin(r, plan, s, log); err != nil {
 		return res, err
 	}
@@ -173,12 +173,12 @@ func unavailable(err error) error {
 	return fmt.Errorf("%w: %w", sandbox.ErrUnavailable, err)
 }
 
-// command is one command in a cell.
+// command is the state of one command while it runs in a box.
 type command struct {
 	*cell
 	again  bool // the cell has run others before
 	logs   logs
-	inputs shownInputs
+	inputs inputSetup
 	start  time.Time
 	tasks  int64 // the limit of processes and threads, with those of the box
 
@@ -240,7 +240,7 @@ func (c *command) begin(r *Runner, plan *box.Plan, s sandbox.Spec, log *sandbox.
 		return nil // there is no box any more; follow finds out why
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", c.lost(), err)
+		return fmt.Errorf("%w: %w", c.spawnerLost(), err)
 	}
 	return nil
 }
@@ -259,9 +259,8 @@ func memoryFile(b []byte) (int, error) {
 	return fd, nil
 }
 
-// follow reads reports until the command and all that it started are dead, and calls ready
-// when the command is about to start. It returns s with a record of its outputs at that
-// time.
+// follow reads the box's reports until the command and all its descendants are dead. It calls ready when the command is
+// about to start. It returns s with a record of the outputs that existed at that time; see sandbox.Spec.Observed.
 func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (sandbox.Spec, error) {
 	cancel := context.AfterFunc(ctx, c.stop)
 	defer cancel()
@@ -282,10 +281,10 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 		}
 		switch r.Kind {
 		case box.Spawned:
-			c.adopt(fd)
+			c.setPidfd(fd)
 		case box.Ready:
 			c.work = os.NewFile(uintptr(fd), sandbox.WorkRoot)
-			if s, err = c.complete(ctx, s); err != nil {
+			if s, err = c.finishInputs(ctx, s); err != nil {
 				failure = err
 				c.stop()
 			}
@@ -314,14 +313,14 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 		return s, failure
 	}
 	if c.work == nil && ctx.Err() == nil {
-		return s, c.lost()
+		return s, c.spawnerLost()
 	}
 	return s, nil
 }
 
-// complete fills a copy of the inputs, and records the outputs of s if they are to be made anew.
-// The box waits for that.
-func (c *command) complete(ctx context.Context, s sandbox.Spec) (sandbox.Spec, error) {
+// finishInputs fills in the copied input files, if the inputs are copied, and records the existing outputs if s.Anew is
+// set. It then tells the waiting box to start the command.
+func (c *command) finishInputs(ctx context.Context, s sandbox.Spec) (sandbox.Spec, error) {
 	if !s.Anew && !c.inputs.copied {
 		return s, nil
 	}

@@ -7,7 +7,7 @@ import (
 	"gavel/sandbox/native/box"
 )
 
-// sparePatience is how long Close waits for the pidfd of a spare that was just started.
+// sparePatience is how long Close waits for the pidfd of a spare (pre-started) box that was just started.
 const sparePatience = 2 * time.Second
 
 // A spare is a box that was started ahead and waits for a plan, so that a command does not
@@ -24,7 +24,7 @@ func (r *Runner) makeSpare() {
 	spare := make(chan *cell, 1)
 	r.spare = spare
 	go func() {
-		c, err := r.fresh(r.defaultBoxRequest())
+		c, err := r.startBox(r.defaultBoxRequest())
 		if err != nil {
 			c = nil // the next Run tries again and reports the error
 		}
@@ -53,7 +53,7 @@ func (r *Runner) takeUnused(q box.Request) (*cell, error) {
 			}
 		}
 	}
-	return r.fresh(q)
+	return r.startBox(q)
 }
 
 func (r *Runner) takeSpare() *cell {
@@ -77,13 +77,13 @@ func (r *Runner) dropSpare() error {
 	// spare's death. If the spawner died before it sent the pidfd, none comes.
 	_ = c.control.SetReadDeadline(time.Now().Add(sparePatience)) // this never fails for a socket
 	if report, fd, err := c.receive(); err == nil && fd >= 0 && report.Kind == box.Spawned {
-		c.adopt(fd)
+		c.setPidfd(fd)
 	}
 	return c.discard()
 }
 
-// fresh starts a new box.
-func (r *Runner) fresh(q box.Request) (*cell, error) {
+// startBox starts a new box.
+func (r *Runner) startBox(q box.Request) (*cell, error) {
 	p, err := r.spawner.wait()
 	if err != nil {
 		return nil, err

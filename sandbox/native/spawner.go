@@ -18,7 +18,7 @@ import (
 	"gavel/sandbox/slack"
 )
 
-// How a dead spawner is replaced.
+// These constants control how quickly a dead spawner is restarted.
 const (
 	restartPause    = 10 * time.Millisecond // doubled each time the spawner dies early
 	maxRestartPause = time.Second
@@ -64,7 +64,7 @@ func startSpawner(binary []byte) (*spawner, error) {
 		}
 		s.program = f
 	}
-	go s.keep()
+	go s.supervise()
 	if _, err := s.wait(); err != nil {
 		s.close()
 		return nil, err
@@ -93,9 +93,9 @@ func executable(binary []byte) (*os.File, error) {
 	return f, nil
 }
 
-// keep starts spawners until close. It keeps its thread, because a child is killed when the
-// thread that started it ends.
-func (s *spawner) keep() {
+// supervise starts a spawner process, and restarts it whenever it dies, until close is called. It stays locked to its
+// thread, because a child is killed when the thread that started it ends.
+func (s *spawner) supervise() {
 	runtime.LockOSThread()
 	defer close(s.done)
 	pauses := retry.Backoff{First: restartPause, Most: maxRestartPause}

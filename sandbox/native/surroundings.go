@@ -18,8 +18,8 @@ import (
 // them, so a varied name must be in all.
 var namedFiles = []string{"hostname", "hosts"}
 
-// writtenName returns the step that writes one of these files, or resolvConf, to the tmpfs
-// that the inputs will cover.
+// writtenName returns the step that writes one of namedFiles, or resolvConf, with the given host name. The file is
+// written to the tmpfs that the inputs later hide.
 func writtenName(name, hostname string) box.Step {
 	content := strings.ReplaceAll(etcWritten[name], sandbox.Hostname, hostname)
 	return box.Step{Op: box.Content, Target: etcTree + "/" + name, Options: content}
@@ -39,9 +39,9 @@ func variedNames(hostname string) []box.Step {
 	return steps
 }
 
-// imageNames returns the steps that put namedFiles and resolvConf in front of an image's
-// /etc, which may lack them or have links in their places. With the machine's network,
-// resolvConf is the machine's. If the image's /etc is not a directory, it stays as it is.
+// imageNames returns the steps that overlay namedFiles and resolvConf on an image's /etc, where they may be missing or
+// be symlinks. With the machine's network, resolvConf is the machine's file. If the image's /etc is not a directory, it
+// is left unchanged.
 func (r *Runner) imageNames(dir, hostname string, network bool) ([]box.Step, error) {
 	info, err := os.Lstat(filepath.Join(dir, "etc"))
 	if err == nil && !info.IsDir() {
@@ -68,9 +68,9 @@ func (r *Runner) imageNames(dir, hostname string, network bool) ([]box.Step, err
 	return steps, nil
 }
 
-// cpusFor chooses the CPUs of s and returns their numbers, or none if the command may use
-// all. n is how many it is shown. A limit above the machine's number of CPUs means
-// all of them, but a variation with more CPUs than the machine has is an error.
+// cpusFor chooses the CPUs for s and returns their numbers, or none if the command may use all. n is the number of CPUs
+// that the command sees. A limit above the machine's number of CPUs means all CPUs. A variation with more CPUs than the
+// machine has is an error.
 func (r *Runner) cpusFor(s sandbox.Spec) (taken []int, n int, err error) {
 	n = s.Surroundings().CPUs
 	if s.Variation.CPUs == 0 {
@@ -83,7 +83,7 @@ func (r *Runner) cpusFor(s sandbox.Spec) (taken []int, n int, err error) {
 	return taken, n, unavailable(err)
 }
 
-// cpuSteps returns the steps that show the files of cpuDir.
+// cpuSteps returns the steps that mount the simulated /proc and /sys files from cpuDir.
 func cpuSteps(dir string) []box.Step {
 	return []box.Step{
 		directory(cpuTree), tree(dir, cpuTree), directory(cpus.SysDir),
@@ -93,8 +93,7 @@ func cpuSteps(dir string) []box.Step {
 	}
 }
 
-// cpuDir returns the directory with the files that show n CPUs. It makes them the first
-// time.
+// cpuDir returns the directory with the simulated /proc and /sys files for n CPUs. It creates the files on first use.
 func (r *Runner) cpuDir(n int) (string, error) {
 	dir := filepath.Join(r.dir, "cpus", strconv.Itoa(n))
 	if _, err := os.Stat(dir); err == nil {

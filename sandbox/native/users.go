@@ -34,10 +34,12 @@ func (r *Runner) profiles() []sandbox.Profile {
 	return slices.DeleteFunc(all, func(p sandbox.Profile) bool { return !r.ranged && !p.OneUser })
 }
 
-// rooted returns whether the sandbox of s has a user root, and all other users. If not, the command's user is the only one.
+// rooted reports whether the sandbox of s has the full range of users, including root. If not, the command's user is
+// the only one.
 func (r *Runner) rooted(s sandbox.Spec) bool { return r.ranged && !s.Profile.OneUser }
 
-// hostUID returns the machine's id of the command's user. Only a ranged runner may call it.
+// hostUID returns the host UID of the command's user. It is valid only if the runner maps a range of host users
+// (Runner.ranged).
 func hostUID(s sandbox.Spec) int {
 	if s.Profile.OneUser {
 		return box.HostSingle
@@ -78,9 +80,9 @@ func isRoot(idMap string) bool {
 	return false
 }
 
-// owned returns the mount options for a directory that belongs to a user inside, if the
-// sandbox has more than one user.
-func owned(rooted bool, uid int) string {
+// ownerOptions returns the mount options that make uid the owner of a file system. It returns "" if the sandbox has only one
+// user.
+func ownerOptions(rooted bool, uid int) string {
 	if !rooted {
 		return ""
 	}

@@ -20,7 +20,8 @@ const warmTree = workRoot + "/warm"
 // writable are the flags of mounts that a command writes to.
 const writable = unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV
 
-// scratch returns the file system on disk for a command. held is how many bytes the inputs take there from the start.
+// scratch creates the writable file system on disk for a command. held is the space that the inputs take there from the
+// start.
 func (r *Runner) scratch(ctx context.Context, s sandbox.Spec, held int64) (*os.File, error) {
 	if !r.ranged {
 		return nil, errors.New("disk volumes need root, but the worker does not run as root")
@@ -39,17 +40,18 @@ func (r *Runner) scratch(ctx context.Context, s sandbox.Spec, held int64) (*os.F
 	return mount, nil
 }
 
-// mounted shows a mount that is attached nowhere. openTrees knows such a step by its empty Source.
+// mounted returns the step that attaches a detached mount at target. openTrees recognises such a step by its empty
+// Source.
 func mounted(mount *os.File, target string) box.Step {
 	return box.Step{Op: box.Tree, FD: int32(mount.Fd()), Target: target, Flags: writable}
 }
 
-// onDisk are the steps that put workRoot and /tmp on a scratch file system.
+// onDisk returns the steps that put workRoot and /tmp on a scratch file system.
 func onDisk(scratch *os.File) []box.Step {
 	return []box.Step{mounted(scratch, workRoot), {Op: box.Bind, Source: workRoot + "/" + volume.Tmp, Target: "tmp", Flags: writable}}
 }
 
-// warmSteps show the directories of a warm file system, which may be nil.
+// warmSteps returns the steps that mount the cache directories of a sandbox.Warm, which may be nil.
 func warmSteps(w *sandbox.Warm) []box.Step {
 	if w == nil {
 		return nil

@@ -11,12 +11,12 @@ func (r *Runner) sharesByGroup() bool {
 	return r.cgroups != nil && !slices.Contains(r.cgroups.unbound, "cpu")
 }
 
-// yieldsByPolicy returns whether s runs under SCHED_IDLE, for want of a cgroup. It then cannot get the usual priority
-// again, and its box is not kept.
+// yieldsByPolicy reports whether s must get its low priority through SCHED_IDLE, because there is no cgroup with the
+// cpu controller. Such a command cannot return to normal priority, and its box is not reused.
 func (r *Runner) yieldsByPolicy(s sandbox.Spec) bool { return s.Yields() && !r.sharesByGroup() }
 
-// yield lowers the cgroup of a command that is about to start, if s asks for that. The box is built at the usual
-// priority, because it then holds locks of the kernel that all other boxes need.
+// yield lowers the priority of a command's cgroup just before the command starts, if s asks for that. The box is built
+// at normal priority, because building it takes kernel locks that all other boxes need.
 func (c *command) yield(r *Runner, s sandbox.Spec) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -16,11 +16,11 @@ import (
 	"gavel/sandbox/cpus"
 )
 
-// readonlyPaths are the same as Docker's.
+// readonlyPaths lists the paths that are read-only in a container. The list is the same as Docker's.
 var readonlyPaths = []string{"/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"}
 
-// shown are the directories of the machine that a run's container shows.
-type shown struct {
+// hostDirs lists the host directories that are mounted in a run's container.
+type hostDirs struct {
 	root string
 	work string // the build directory
 	cpus string // the files that show the CPUs
@@ -28,8 +28,8 @@ type shown struct {
 	etc  bool   // whether the root has an /etc with NameFiles
 }
 
-// spec returns the configuration of a container for s, whose limits must be complete.
-func (r *Runner) spec(run string, s sandbox.Spec, d shown) *specs.Spec {
+// spec returns the OCI configuration of a container for s. s.Limits must have its defaults filled in.
+func (r *Runner) spec(run string, s sandbox.Spec, d hostDirs) *specs.Spec {
 	v := s.Surroundings()
 	return &specs.Spec{
 		Version: "1.0.2", // nothing newer is used, and older runtimes accept this version, too
@@ -61,8 +61,8 @@ func (r *Runner) spec(run string, s sandbox.Spec, d shown) *specs.Spec {
 // cgroup returns the path of a run's cgroup, relative to the mount of each hierarchy.
 func (r *Runner) cgroup(run string) string { return path.Join(r.parent, r.name, run) }
 
-// namespaces returns all kinds of namespaces except that of time. With the host's network,
-// the one of networks is left out, too.
+// namespaces returns all kinds of namespaces except the time namespace. If the command uses the host's network, the
+// network namespace is left out too.
 func namespaces(network bool) []specs.LinuxNamespace {
 	list := []specs.LinuxNamespace{
 		{Type: specs.PIDNamespace}, {Type: specs.MountNamespace}, {Type: specs.IPCNamespace},
@@ -74,8 +74,8 @@ func namespaces(network bool) []specs.LinuxNamespace {
 	return list
 }
 
-// filterFor returns the filter of system calls. If the command has its own clock, it is
-// that of a supervisor.
+// filterFor returns the container's seccomp filter. If the command has a simulated clock, this is the wider filter that
+// lets PID 1 trace the command.
 func (r *Runner) filterFor(s sandbox.Spec) *specs.LinuxSeccomp {
 	if s.Variation.Clock != nil {
 		return r.tracing
@@ -101,7 +101,7 @@ func (r *Runner) resources(s sandbox.Spec) *specs.LinuxResources {
 }
 
 // mounts returns the container's mounts. Later mounts cover earlier ones.
-func (r *Runner) mounts(s sandbox.Spec, d shown) []specs.Mount {
+func (r *Runner) mounts(s sandbox.Spec, d hostDirs) []specs.Mount {
 	bind := func(source, target string, options ...string) specs.Mount {
 		return specs.Mount{Destination: target, Type: "bind", Source: source, Options: append([]string{"bind", "nosuid", "nodev"}, options...)}
 	}

@@ -52,8 +52,7 @@ func (m cgroupMounts) limitSwap() bool {
 	return false
 }
 
-// kills returns because of which memory limit the kernel killed processes in a cgroup, if
-// it did.
+// kills reports whether the kernel killed processes in a cgroup for lack of memory, and whose memory limit caused that.
 func (m cgroupMounts) kills(group string) oom.Kills {
 	for _, mount := range m {
 		if kills, err := oom.In(filepath.Join(mount, group)); err == nil && kills != oom.None { // otherwise the group is in another hierarchy

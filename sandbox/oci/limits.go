@@ -6,8 +6,8 @@ const (
 	// runtimeTimeout is the time limit of one call of the runtime. On a busy machine, a
 	// call takes seconds.
 	runtimeTimeout = 60 * time.Second
-	// maxSaid is how much of a runtime's error output is shown.
-	maxSaid = 4 << 10
+	// maxErrorOutput is how many bytes of a runtime's error output are shown.
+	maxErrorOutput = 4 << 10
 	// cpuPeriodMicros is the kernel's default period of CPU quotas.
 	cpuPeriodMicros = 100_000
 	// removeTimeout is how long a cgroup may take to become empty after its last process

@@ -188,7 +188,7 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (string, erro
 	return root, err
 }
 
-// DropUnusedImages removes the images that the runner took and that no command uses. It is for a full disk.
+// DropUnusedImages removes the images that TakeImage added and that no command uses. Call it when the disk is full.
 func (r *Runner) DropUnusedImages(context.Context) error {
 	if err := r.enter(); err != nil {
 		return err

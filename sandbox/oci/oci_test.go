@@ -165,7 +165,7 @@ func TestHierarchies(t *testing.T) {
 func TestContainerIsolation(t *testing.T) {
 	r := &Runner{config: Config{Owner: "me"}, name: "gavel-oci-00", filter: profile.OCI(false), swap: true}
 	s := sandbox.Spec{Root: "sha256:00", Limits: sandbox.Limits{MemoryBytes: 64 << 20, CPUMillis: 1500, Pids: 20, DiskBytes: 1 << 20}}
-	c := r.spec("abc", s, shown{root: "/run/root", work: "/run/work", cpus: "/run/cpus"})
+	c := r.spec("abc", s, hostDirs{root: "/run/root", work: "/run/work", cpus: "/run/cpus"})
 	p := c.Process
 	if p.Terminal || p.User.UID != sandbox.UID || p.User.GID != sandbox.UID || !slices.Equal(p.User.AdditionalGids, []uint32{sandbox.UID}) || !p.NoNewPrivileges ||
 		!slices.Equal(p.Args, []string{pid1.Path}) || len(p.Env) != 0 || len(p.Rlimits) != 0 {
@@ -178,7 +178,7 @@ func TestContainerIsolation(t *testing.T) {
 		t.Errorf("root %+v, host name %s, hooks %+v", c.Root, c.Hostname, c.Hooks)
 	}
 	own := &Runner{name: "gavel-oci-00", parent: "system.slice/farm.service"}
-	if got := own.spec("abc", s, shown{}).Linux.CgroupsPath; got != "/system.slice/farm.service/gavel-oci-00/abc" {
+	if got := own.spec("abc", s, hostDirs{}).Linux.CgroupsPath; got != "/system.slice/farm.service/gavel-oci-00/abc" {
 		t.Errorf("in a group of its own: %s", got)
 	}
 	l := c.Linux
@@ -205,7 +205,7 @@ func TestContainerIsolation(t *testing.T) {
 	checkMounts(t, c.Mounts)
 
 	s.Network, s.Variation, s.Limits.CPUMillis, r.swap = true, sandbox.Variation{UID: 7, Hostname: "h", WorkRoot: "/build/x"}, 0, false
-	c = r.spec("abc", s, shown{work: "/run/work"})
+	c = r.spec("abc", s, hostDirs{work: "/run/work"})
 	if c.Process.User.UID != 7 || c.Hostname != "h" || len(c.Linux.Namespaces) != 6 || c.Linux.Resources.CPU != nil || c.Linux.Resources.Memory.Swap != nil {
 		t.Errorf("varied: %+v", c)
 	}

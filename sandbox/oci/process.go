@@ -19,8 +19,8 @@ import (
 	"gavel/sandbox/oom"
 )
 
-// process is one container from its start to its removal. All its methods run in Run's
-// goroutine. The goroutines that read the streams use the course's log and report.
+// process represents one container from its start to its removal. All its methods run in Run's goroutine. The
+// goroutines that read the streams use only the Course's log and report.
 type process struct {
 	r      *Runner
 	run    string
@@ -61,7 +61,7 @@ func (p *process) execute(ctx context.Context, order pid1.Order, uid int) (_ san
 		}
 		return sandbox.Result{}, err
 	}
-	first, err := p.find(pid)
+	first, err := p.openPidfd(pid)
 	if err != nil {
 		return sandbox.Result{}, container.Unavailable(err)
 	}
@@ -91,7 +91,7 @@ func (p *process) execute(ctx context.Context, order pid1.Order, uid int) (_ san
 	return p.course.Result(func() bool { return false }, drainErr, "without a report from its first process")
 }
 
-// lower gives the container the lowest priority if its command yields, until raise is called.
+// lower gives the container the lowest priority if Spec.Yield is set, until raise is called.
 func (p *process) lower() (raise func()) {
 	if p.yield != nil {
 		mounts, _ := findHierarchies() // without them the command runs as any other
@@ -150,9 +150,9 @@ func (p *process) open(uid int) (theirs [3]*os.File, err error) {
 	return theirs, nil
 }
 
-// find opens a descriptor of PID 1. If PID 1 has ended already, its id may belong to
-// another process, and find returns -1.
-func (p *process) find(pid int) (fd int, err error) {
+// openPidfd opens a pidfd for the container's PID 1. It returns -1 if that process has already ended, because its PID may
+// then belong to another process.
+func (p *process) openPidfd(pid int) (fd int, err error) {
 	fd, err = unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {
 		return -1, nil

@@ -63,7 +63,7 @@ func (r *Runner) runIn(ctx context.Context, s sandbox.Spec, image string) (_ san
 	if s, err = sc.Observed(s); err != nil {
 		return sandbox.Result{}, err
 	}
-	d := shown{cpus: dir}
+	d := hostDirs{cpus: dir}
 	if tmp, onDisk := sc.Tmp(); onDisk {
 		d.tmp = tmp
 	}

@@ -24,7 +24,7 @@ type runtime struct {
 	state   string // directory in which the runtime keeps the state of containers
 }
 
-// installing says how to install each known runtime.
+// installing maps each known runtime to instructions for installing it.
 var installing = map[string]string{
 	"runc": "apt-get install runc",
 	"crun": "apt-get install crun",
@@ -57,7 +57,7 @@ func findRuntime(ctx context.Context, name, state string) (runtime, error) {
 	return rt, nil
 }
 
-// notes returns what a worker says about its sandbox when it starts.
+// notes returns the remarks about this runtime that a worker shows at startup.
 func (rt runtime) notes(swap bool) []string {
 	notes := []string{sandboxnote.Runtime(rt.path, rt.version)}
 	if strings.Contains(rt.version, "runsc") {
@@ -80,7 +80,7 @@ func (rt runtime) start(ctx context.Context, bundle, id string, streams [3]*os.F
 		err = cmd.Wait()
 	}
 	if err != nil {
-		return 0, rt.complaint("starting a container", err, said(log))
+		return 0, rt.callError("starting a container", err, readLog(log))
 	}
 	text, err := os.ReadFile(pidFile)
 	if err == nil {
@@ -102,7 +102,7 @@ func (rt runtime) remove(ctx context.Context, id string) error {
 	cmd := rt.command(ctx, "delete", "--force", id)
 	cmd.Stderr = &complaints
 	if err := cmd.Run(); err != nil {
-		return rt.complaint("removing a container", err, complaints.String())
+		return rt.callError("removing a container", err, complaints.String())
 	}
 	return nil
 }
@@ -114,18 +114,17 @@ func (rt runtime) command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// complaint returns the error of a failed call, together with the runtime's own error
-// output.
-func (rt runtime) complaint(what string, err error, said string) error {
+// callError returns the error for a failed call of the runtime, including the runtime's own error output.
+func (rt runtime) callError(what string, err error, said string) error {
 	said = strings.Join(strings.Fields(said), " ")
 	if said == "" {
 		return container.Unavailable(fmt.Errorf("%s with %s: %w", what, rt.path, err))
 	}
-	return container.Unavailable(fmt.Errorf("%s with %s: %w: %s", what, rt.path, err, said[:min(len(said), maxSaid)]))
+	return container.Unavailable(fmt.Errorf("%s with %s: %w: %s", what, rt.path, err, said[:min(len(said), maxErrorOutput)]))
 }
 
-// said reads a log. It returns "" if there is none.
-func said(log string) string {
+// readLog returns the content of a log file, or "" if it cannot be read.
+func readLog(log string) string {
 	text, err := os.ReadFile(log)
 	if err != nil {
 		return ""
@@ -133,9 +132,8 @@ func said(log string) string {
 	return string(text)
 }
 
-// explain adds what to do to an error from the first container. left are the controllers of
-// version 2 on a machine that has both versions of cgroups. crun only accepts such a
-// machine if version 2 has no controllers, not even unused ones.
+// explain adds advice to the error with which crun rejects a machine that mixes cgroups v1 and v2. crun accepts such a
+// machine only if v2 has no controllers, not even unused ones. left lists the controllers that v2 still has.
 func explain(err error, left []string) error {
 	if !strings.Contains(err.Error(), "hybrid mode not supported") || len(left) == 0 {
 		return err

@@ -14,8 +14,7 @@ import (
 
 func (r *Runner) skeletonPath() string { return filepath.Join(r.config.ScratchDir, "skeleton") }
 
-// makeSkeleton makes the tree that is put in front of every image. It contains PID 1's
-// program.
+// makeSkeleton creates the tree that is overlaid on every image. It contains PID 1's program.
 func (r *Runner) makeSkeleton() error {
 	dir := r.skeletonPath()
 	if err := os.RemoveAll(dir); err != nil {

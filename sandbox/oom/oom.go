@@ -1,7 +1,6 @@
-// Package oom finds out because of which memory limit the kernel killed processes in a
-// cgroup: the group's own, or that of a group above it, for which the processes in the
-// group may not be responsible. It never changes a group, and it supports both versions of
-// cgroups. It is small enough for the first processes of sandboxes.
+// Package oom finds out which memory limit made the kernel kill processes in a cgroup: the group's own limit, or that
+// of a parent group. In the second case, the group's processes may not be at fault. The package never changes a group,
+// and supports cgroups v1 and v2. It is small enough to link into a sandbox's first process.
 package oom
 
 import (
@@ -16,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kills says because of which memory limit the kernel killed processes of a group.
+// Kills says whether the kernel killed processes of a cgroup for lack of memory, and whose memory limit caused that.
 type Kills uint8
 
 // The results of In.
@@ -26,7 +25,8 @@ const (
 	Above       // because of the limit of a group above it, or because the machine has no memory left
 )
 
-// ErrAbove means that a command lost a process but stayed within its own limit.
+// ErrAbove means that the kernel killed one of a command's processes although the command stayed within its own memory
+// limit.
 var ErrAbove = errors.New("the kernel killed a process of the command although the command was within its memory limit: this machine, or the service that the worker runs in, has too little memory for its builds; add memory, or give the worker fewer slots")
 
 // In returns the Kills of the group whose directory is dir. The error wraps fs.ErrNotExist
@@ -45,16 +45,16 @@ func MachineKills() int64 {
 	return kills
 }
 
-// Forget makes In ignore what has happened in a group so far. It returns false if it cannot,
-// because a process was killed or memory was refused.
+// Forget resets the cgroup in dir so that In ignores its history. It returns false if that is impossible, because a
+// process was already killed or memory was refused.
 func Forget(dir string) bool {
 	g := Group{Dir: dir}
 	defer g.Close()
 	return g.Forget()
 }
 
-// Group is a cgroup that is asked again and again. It keeps its files open until Close, because
-// to open them takes longer than to read them. It is not safe for concurrent use.
+// Group is a cgroup that is queried repeatedly. It keeps the cgroup's files open until Close, because opening them
+// takes longer than reading them. It is not safe for concurrent use.
 type Group struct {
 	Dir string
 
@@ -65,7 +65,7 @@ type Group struct {
 // The files that count kills, in version 2 and in version 1.
 const events, control = "memory.events", "memory.oom_control"
 
-// Kills is In for this group.
+// Kills is like the function In, for this group.
 func (g *Group) Kills() (Kills, error) {
 	text, err := g.readCounts()
 	if err != nil {
@@ -85,13 +85,13 @@ func (g *Group) Kills() (Kills, error) {
 		}
 		return Own, nil
 	}
-	if below(g.Dir, "memory", false) && below(g.Dir, "memory.memsw", true) {
+	if stayedBelowLimit(g.Dir, "memory", false) && stayedBelowLimit(g.Dir, "memory.memsw", true) {
 		return Above, nil
 	}
 	return Own, nil
 }
 
-// Forget is the function Forget for this group.
+// Forget is like the function Forget, for this group.
 func (g *Group) Forget() bool {
 	text, err := g.readCounts()
 	if killed, known := field(text, "oom_kill"); err != nil || !known || killed > 0 {
@@ -139,8 +139,8 @@ func (g *Group) reset(name string) error {
 	return err
 }
 
-// file returns the descriptor of one of the group's files. Package os would first try to wait for it as
-// for a socket, which takes longer than reading it.
+// file returns the descriptor of one of the group's files. It avoids package os, which would try to register the file
+// with the poller, and that takes longer than reading it.
 func (g *Group) file(name string, access int) (int, error) {
 	if fd, ok := g.open[name]; ok {
 		return fd, nil
@@ -157,22 +157,21 @@ func (g *Group) file(name string, access int) (int, error) {
 	return fd, nil
 }
 
-// read reads a small file from its beginning. The kernel then writes a cgroup's file anew.
+// read reads a small cgroup file from its beginning, which makes the kernel regenerate the content.
 func read(fd int) (string, error) {
 	var b [512]byte
 	n, err := unix.Pread(fd, b[:], 0)
 	return string(b[:max(n, 0)]), err
 }
 
-// near is how far below its limit a group's memory can be when the kernel refuses more: the
-// size of one huge page, and what the kernel hands out in advance.
+// near is how far below its limit a group's memory use can be when the kernel refuses more. It covers one huge page,
+// and the memory that the kernel charges in advance.
 const near = 4 << 20
 
-// below returns whether a group of version 1 always stayed clearly below one of its limits.
-// The names of the limit's files begin with prefix. If there are no such files, below
-// returns unknown. The kernel's own count of refusals, failcnt, cannot be used, because it
-// stays 0 in Linux 6.18.
-func below(dir, prefix string, unknown bool) bool {
+// stayedBelowLimit reports whether a cgroup v1 group always stayed clearly below one of its memory limits. The names of the
+// limit's files begin with prefix. If these files are missing, it returns the argument `unknown`. The kernel's own
+// count of refusals, failcnt, cannot be used, because it stays 0 in Linux 6.18.
+func stayedBelowLimit(dir, prefix string, unknown bool) bool {
 	limit, limited := number(filepath.Join(dir, prefix+".limit_in_bytes"))
 	most, counted := number(filepath.Join(dir, prefix+".max_usage_in_bytes"))
 	if !limited || !counted {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// attributes are the attributes of an entry that its file gets.
+// attributes is the metadata of a tar entry that is applied to the unpacked file.
 type attributes struct {
 	uid, gid int // ids in the image
 	mode     uint32
@@ -20,7 +20,7 @@ type attributes struct {
 	xattrs   map[string]string
 }
 
-// implied are the attributes of a directory that has no entry of its own in the layer.
+// implied contains the attributes for a directory that has no entry of its own in the layer.
 var implied = attributes{mode: 0o755}
 
 const (

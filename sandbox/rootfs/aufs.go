@@ -26,7 +26,7 @@ func isAufs(elements []string) bool {
 	return len(elements) > 0 && elements[0] != opaqueMarker && len(elements[0]) > len(aufsPrefix) && strings.HasPrefix(elements[0], aufsPrefix)
 }
 
-// linked is a file to which hard links of the same layer may lead.
+// linked is a file in aufs's own link directory. Hard links in the same layer may refer to it.
 type linked struct {
 	header tar.Header
 	path   string // temporary file with the content, outside of the root
@@ -56,7 +56,7 @@ func (u *unpacker) keepLinked(h *tar.Header, elements []string, content io.Reade
 
 // linkedFile makes the file for a hard link to a file of aufsLinks. Like engines, it makes
 // a copy.
-func (u *unpacker) linkedFile(h *tar.Header, base string, parent place, name string) error {
+func (u *unpacker) linkedFile(h *tar.Header, base string, parent openedDir, name string) error {
 	from, there := u.linked[base]
 	if !there {
 		return refuseEntry(h.Name, "is a hard link to %q, which is not in the layer", filepath.Join(aufsLinks, base))

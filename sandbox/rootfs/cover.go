@@ -6,12 +6,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// uncover makes sure that the path in elements can be a directory of this layer. If a lower
-// layer has a symlink on the path, or a file and files is set, uncover replaces it by a new
-// directory. Engines unpack each layer by itself and put it over the lower ones, so a
-// directory on the path of a new file hides what lower layers have there. Symlinks of the
-// layer itself are followed. changed is true if something was replaced. Then the
-// directories up to there exist, and the caller makes the rest.
+// uncover makes sure that the path in elements can be a directory in the current layer. If a lower layer has a symlink
+// on the path, uncover replaces it with a new directory. It does the same for a file if files is true. This matches
+// engines, which overlay separately unpacked layers. Symlinks in the current layer are followed.
+//
+// changed reports whether something was replaced. The directories up to that point then exist, and the caller creates
+// the rest.
 func (u *unpacker) uncover(name string, elements []string, files bool) (changed bool, err error) {
 	if !u.lower {
 		return false, nil
@@ -35,7 +35,7 @@ func (u *unpacker) uncover(name string, elements []string, files bool) (changed 
 			return changed, entryError(name, "looking at the directory", err)
 		}
 		kind := st.Mode & unix.S_IFMT
-		var next place
+		var next openedDir
 		switch {
 		case kind == unix.S_IFDIR:
 			next, err = u.directoryIn(at, base)
@@ -57,27 +57,27 @@ func (u *unpacker) uncover(name string, elements []string, files bool) (changed 
 	return changed, nil
 }
 
-// replace removes what lower layers have at base, and makes a directory there.
-func (u *unpacker) replace(name string, at place, base string) (place, error) {
-	if err := u.count(name); err != nil {
-		return place{}, err
+// replace removes the lower layers' entry at base, and creates a directory there.
+func (u *unpacker) replace(name string, at openedDir, base string) (openedDir, error) {
+	if err := u.countEntry(name); err != nil {
+		return openedDir{}, err
 	}
 	if err := u.clear(name, at, base); err != nil {
-		return place{}, err
+		return openedDir{}, err
 	}
 	return u.makeDirectory(at, base, implied)
 }
 
 // directoryIn opens a directory in p.
-func (u *unpacker) directoryIn(p place, base string) (place, error) {
+func (u *unpacker) directoryIn(p openedDir, base string) (openedDir, error) {
 	fd, err := unix.Openat(p.fd, base, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return place{}, err
+		return openedDir{}, err
 	}
 	ino, err := inode(fd)
 	if err != nil {
 		unix.Close(fd)
-		return place{}, err
+		return openedDir{}, err
 	}
-	return place{fd, ino}, nil
+	return openedDir{fd, ino}, nil
 }

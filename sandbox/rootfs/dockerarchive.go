@@ -16,15 +16,15 @@ import (
 // prune` would remove the image.
 func DockerTag(root string) string { return "gavel:" + strings.TrimPrefix(root, "sha256:") }
 
-// WriteDockerArchive writes img to w as an archive for `docker load`. The engine gives the
-// image the id img.Root(), because the config is the same to the byte, and the tag
-// DockerTag of that. Layers are checked while they are copied, and never kept in memory. If
-// it fails, the archive in w lacks the manifest, which comes last, and no engine loads it.
+// WriteDockerArchive writes img to w as an archive for `docker load`. The config is copied unchanged, so the engine
+// gives the image the id img.Root(). The image's tag is DockerTag of that id. Layers are verified while they are
+// copied, and are never kept in memory. After a failure the archive lacks its manifest, which comes last, so no engine
+// loads it.
 func WriteDockerArchive(ctx context.Context, w io.Writer, img sandbox.Image) error {
 	return WriteDockerArchiveAs(ctx, w, img, DockerTag(img.Root()))
 }
 
-// WriteDockerArchiveAs is WriteDockerArchive with another tag.
+// WriteDockerArchiveAs is like WriteDockerArchive, but gives the image the specified tag.
 func WriteDockerArchiveAs(ctx context.Context, w io.Writer, img sandbox.Image, tag string) error {
 	if err := img.Validate(runtime.GOARCH); err != nil {
 		return err

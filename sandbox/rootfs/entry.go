@@ -14,7 +14,7 @@ import (
 )
 
 // directory makes a directory, or sets the attributes of one that exists.
-func (u *unpacker) directory(name string, parent place, base string, a attributes) error {
+func (u *unpacker) directory(name string, parent openedDir, base string, a attributes) error {
 	fd, err := unix.Openat(parent.fd, base, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err == nil {
 		defer unix.Close(fd)
@@ -39,13 +39,13 @@ func (u *unpacker) directory(name string, parent place, base string, a attribute
 }
 
 // makeDirectory makes a directory. Nothing may exist at its path.
-func (u *unpacker) makeDirectory(parent place, base string, a attributes) (place, error) {
+func (u *unpacker) makeDirectory(parent openedDir, base string, a attributes) (openedDir, error) {
 	if err := unix.Mkdirat(parent.fd, base, 0o700); err != nil {
-		return place{}, err
+		return openedDir{}, err
 	}
 	fd, err := unix.Openat(parent.fd, base, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return place{}, err
+		return openedDir{}, err
 	}
 	ino, err := inode(fd)
 	if err == nil {
@@ -55,17 +55,17 @@ func (u *unpacker) makeDirectory(parent place, base string, a attributes) (place
 	}
 	if err != nil {
 		unix.Close(fd)
-		return place{}, err
+		return openedDir{}, err
 	}
 	if u.lower {
 		u.cleared[ino] = true
 		u.made[entryKey{parent.ino, base}] = true
 	}
-	return place{fd, ino}, nil
+	return openedDir{fd, ino}, nil
 }
 
 // file writes a regular file.
-func (u *unpacker) file(h *tar.Header, parent place, base string, a attributes, content io.Reader) (err error) {
+func (u *unpacker) file(h *tar.Header, parent openedDir, base string, a attributes, content io.Reader) (err error) {
 	// A sparse file can be large although it takes little space in the archive, so its full
 	// size counts.
 	if h.Size < 0 || h.Size > u.bytesLeft {
@@ -132,7 +132,7 @@ func pwriteAll(fd int, p []byte, at int64) error {
 }
 
 // symlink makes a symlink. Only the sandbox follows it, and never this process.
-func (u *unpacker) symlink(h *tar.Header, parent place, base string, a attributes) error {
+func (u *unpacker) symlink(h *tar.Header, parent openedDir, base string, a attributes) error {
 	if h.Linkname == "" || len(h.Linkname) > maxLinkName || strings.ContainsRune(h.Linkname, 0) {
 		return refuseEntry(h.Name, "is a symlink whose target is not a valid path")
 	}
@@ -148,9 +148,9 @@ func (u *unpacker) symlink(h *tar.Header, parent place, base string, a attribute
 	return nil
 }
 
-// hardLink makes another name for a file or symlink that exists. Both share their
-// attributes. kept is false if the target is a file that was left out.
-func (u *unpacker) hardLink(h *tar.Header, elements []string, parent place, base string) (kept bool, err error) {
+// hardLink creates a hard link to an existing file or symlink. kept is false if the link's target is a file that was
+// left out.
+func (u *unpacker) hardLink(h *tar.Header, elements []string, parent openedDir, base string) (kept bool, err error) {
 	to, err := split(h.Linkname)
 	if err != nil {
 		return false, fmt.Errorf("checking the target of hard link %q: %w", h.Name, err)

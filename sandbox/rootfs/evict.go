@@ -12,12 +12,12 @@ import (
 	"gavel/sandbox/internal/imageroom"
 )
 
-// reserve makes room for more bytes and reserves it for the caller.
+// reserve reserves `more` bytes of the size limit for the caller. It removes unused images if necessary.
 func (s *Shelf) reserve(more int64) error {
 	s.mu.Lock()
 	doomed, err := s.makeRoom(more)
 	if err == nil && s.maxBytes > 0 {
-		if free := s.maxBytes - s.held() - s.reserved; more > free {
+		if free := s.maxBytes - s.usedBytes() - s.reserved; more > free {
 			err = fmt.Errorf("%w: the image needs %d more bytes, but images in use leave only %d of the image directory's %d bytes; raise the directory's size limit or try again later",
 				sandbox.ErrUnavailable, more, max(free, 0), s.maxBytes)
 		}
@@ -40,27 +40,26 @@ func (s *Shelf) giveBack(bytes int64) {
 	s.reserved -= bytes
 }
 
-// held returns the size of the shelf's own images. The caller holds mu.
-func (s *Shelf) held() (total int64) {
+// usedBytes returns the total size of the images that the Shelf has unpacked. The caller holds mu.
+func (s *Shelf) usedBytes() (total int64) {
 	for _, held := range s.images {
 		total += held.bytes
 	}
 	return total
 }
 
-// makeRoom takes images off the shelf until more bytes fit or no unused image is left. It
-// begins with those that were not used for the longest time. The caller holds mu, and must
-// discard the returned ones, even if there is an error.
+// makeRoom evicts the least recently used images until `more` additional bytes fit, or no unused image is left. The
+// caller holds mu. It must discard the returned directories, even if there is an error.
 func (s *Shelf) makeRoom(more int64) (doomed []*staging, err error) {
 	if s.maxBytes <= 0 || more > s.maxBytes { // even an empty shelf would not have enough room
 		return nil, nil
 	}
-	for s.held()+s.reserved+more > s.maxBytes {
+	for s.usedBytes()+s.reserved+more > s.maxBytes {
 		oldest := s.oldestUnused()
 		if oldest == "" {
 			break
 		}
-		st, err := s.unshelve(oldest)
+		st, err := s.evict(oldest)
 		if err != nil {
 			return doomed, fmt.Errorf("making room for an image: %w", err)
 		}
@@ -79,10 +78,11 @@ func (s *Shelf) oldestUnused() (oldest string) {
 	return oldest
 }
 
-// DropUnused removes the images that are not in use, except those that a person put there. It is for a full disk.
+// DropUnused removes the images that are not in use, except those that a person put into the directory. Call it when
+// the disk is full.
 func (s *Shelf) DropUnused() error { return s.dropWhile(func() bool { return true }) }
 
-// freeInodes removes unused images until the disk has the inodes for an image of more bytes.
+// freeInodes removes unused images until the disk has enough inodes for an image of `more` bytes.
 func (s *Shelf) freeInodes(more int64) error {
 	return s.dropWhile(func() bool { return imageroom.Short(s.dir, more) })
 }
@@ -90,7 +90,7 @@ func (s *Shelf) freeInodes(more int64) error {
 // dropWhile removes unused images one by one, the least recently used first, while needed returns true.
 func (s *Shelf) dropWhile(needed func() bool) error {
 	for needed() {
-		st, err := s.unshelveOldest()
+		st, err := s.evictOldest()
 		if err != nil || st == nil {
 			return err
 		}
@@ -101,21 +101,20 @@ func (s *Shelf) dropWhile(needed func() bool) error {
 	return nil
 }
 
-// unshelveOldest is unshelve for oldestUnused. It returns nil if there is no such image.
-func (s *Shelf) unshelveOldest() (*staging, error) {
+// evictOldest evicts the least recently used image that is not in use. It returns nil if there is no such image.
+func (s *Shelf) evictOldest() (*staging, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	oldest := s.oldestUnused()
 	if oldest == "" {
 		return nil, nil
 	}
-	return s.unshelve(oldest)
+	return s.evict(oldest)
 }
 
-// unshelve takes away an image's final name, so that nobody sees it while it is being
-// removed. The caller discards the result. The caller holds mu, or no other goroutine uses
-// the shelf yet.
-func (s *Shelf) unshelve(name string) (*staging, error) {
+// evict moves an image to a temporary directory, so that nobody sees it while it is being deleted. The caller must
+// discard the returned directory. The caller holds mu, unless no other goroutine uses the Shelf yet.
+func (s *Shelf) evict(name string) (*staging, error) {
 	st, err := stage(s.dir)
 	if errors.Is(err, syscall.ENOSPC) && os.Remove(s.recordPath(name)) == nil { // the record gives its inode and its block
 		st, err = stage(s.dir)

@@ -87,7 +87,7 @@ func (u *unpacker) archive(tr *tar.Reader) error {
 		if h.Typeflag == tar.TypeXGlobalHeader {
 			continue // a comment, as git writes it
 		}
-		if err := u.count(h.Name); err != nil {
+		if err := u.countEntry(h.Name); err != nil {
 			return err
 		}
 		if err := u.entry(h, tr); err != nil {
@@ -128,7 +128,7 @@ func (u *unpacker) entry(h *tar.Header, content io.Reader) error {
 	}
 	defer parent.close()
 	base := elements[len(elements)-1]
-	if err := u.fits(h.Name, parent, base); err != nil {
+	if err := u.checkPathLimits(h.Name, parent, base); err != nil {
 		return err
 	}
 	kept, err := u.make(h, elements, parent, base, a, content)
@@ -156,9 +156,9 @@ func (u *unpacker) rootEntry(h *tar.Header, a attributes) error {
 	return nil
 }
 
-// make puts the entry into parent, where it replaces an existing one. kept is false if the
-// entry is left out.
-func (u *unpacker) make(h *tar.Header, elements []string, parent place, base string, a attributes, content io.Reader) (kept bool, err error) {
+// make creates the file for a tar entry in parent, and replaces an existing one. kept is false if the entry is left
+// out.
+func (u *unpacker) make(h *tar.Header, elements []string, parent openedDir, base string, a attributes, content io.Reader) (kept bool, err error) {
 	switch h.Typeflag {
 	case tar.TypeDir:
 		return true, u.directory(h.Name, parent, base, a)
@@ -175,7 +175,7 @@ func (u *unpacker) make(h *tar.Header, elements []string, parent place, base str
 }
 
 // leaveOut removes what the entry would replace, and puts nothing in its place.
-func (u *unpacker) leaveOut(name string, elements []string, parent place, base string) error {
+func (u *unpacker) leaveOut(name string, elements []string, parent openedDir, base string) error {
 	if u.leftOut == nil {
 		u.leftOut = map[string]bool{}
 	}
@@ -185,7 +185,7 @@ func (u *unpacker) leaveOut(name string, elements []string, parent place, base s
 }
 
 // clear removes base from parent, whatever it is.
-func (u *unpacker) clear(name string, parent place, base string) error {
+func (u *unpacker) clear(name string, parent openedDir, base string) error {
 	if err := removeAt(parent.fd, base); err != nil && !errors.Is(err, unix.ENOENT) {
 		return fmt.Errorf("entry %q: removing the file that it replaces: %w", name, err)
 	}

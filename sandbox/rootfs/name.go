@@ -52,7 +52,7 @@ func split(name string) ([]string, error) {
 	return elements, nil
 }
 
-// hiding is what an entry hides in lower layers because of its name.
+// hiding is the effect of an entry on lower layers: whiteouts and opaque markers hide files there.
 type hiding uint8
 
 const (
@@ -61,7 +61,7 @@ const (
 	hidesContent        // everything in the directory of the entry
 )
 
-// whiteout returns what an entry hides. For hidesName, it also returns the hidden name.
+// whiteout returns what an entry's name hides in lower layers. For hidesName, it also returns the hidden name.
 func whiteout(name string, elements []string) (hiding, string, error) {
 	for i, e := range elements {
 		rest, special := strings.CutPrefix(e, whiteoutPrefix)

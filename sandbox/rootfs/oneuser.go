@@ -24,9 +24,9 @@ const (
 	oneUserDirMode  = 0o700
 )
 
-// AcquireForOneUser is Acquire for a sandbox with only one user. It returns the files as a process without root would
-// have unpacked them, and they belong to sandbox.UID. The first call copies the image, and the copy counts against
-// the shelf's size limit. Only root can call it.
+// AcquireForOneUser is like Acquire, for a sandbox with only one user. It returns a copy of the image as a process
+// without root would have unpacked it, with all files owned by sandbox.UID. The first call creates the copy, which
+// counts against the size limit. Only root can call it.
 func (s *Shelf) AcquireForOneUser(ctx context.Context, root string) (dir string, release func(), err error) {
 	original, releaseOriginal, err := s.Acquire(root)
 	if err != nil {
@@ -38,12 +38,12 @@ func (s *Shelf) AcquireForOneUser(ctx context.Context, root string) (dir string,
 		if dir, release, held := s.hold(name); held {
 			return dir, release, nil
 		}
-		err := s.once(ctx, name, func() error {
+		err := s.createOnce(ctx, name, func() error {
 			expected, err := diskBytes(original)
 			if err != nil {
 				return err
 			}
-			return s.shelve(name, expected, func(st *staging) error { return copyForOneUser(ctx, original, st, s.opts) })
+			return s.addImage(name, expected, func(st *staging) error { return copyForOneUser(ctx, original, st, s.opts) })
 		})
 		if err != nil {
 			return "", nil, fmt.Errorf("copying image %s for a sandbox with one user: %w", root, err)
@@ -51,7 +51,7 @@ func (s *Shelf) AcquireForOneUser(ctx context.Context, root string) (dir string,
 	}
 }
 
-// copyForOneUser unpacks the tree in the directory from once more, in st.
+// copyForOneUser copies the unpacked image in the directory `from` into st, with all files owned by one user.
 func copyForOneUser(ctx context.Context, from string, st *staging, opts Options) error {
 	u, err := newUnpacker(st.root(), opts)
 	if err != nil {
@@ -114,7 +114,7 @@ func walkForOneUser(ctx context.Context, from string, entry func(*tar.Header, io
 	})
 }
 
-// headerOf returns the entry that makes the file at path again under the given name.
+// headerOf returns the tar header that recreates the file at path under the given name.
 func headerOf(path, name string, first map[uint64]string) (*tar.Header, error) {
 	info, err := os.Lstat(path)
 	if err != nil {

@@ -21,7 +21,7 @@ const recordSuffix = ".json"
 // rules are unpacked again, because all validators must see the same root.
 const rules = 1
 
-// record is what a shelf stores about an image, in a file beside the image's directory.
+// record is the metadata that a Shelf stores about an image, in a file next to the image's directory.
 type record struct {
 	Bytes  int64  `json:"bytes"`  // disk space that its directory takes
 	Owners string `json:"owners"` // see ownersOf
@@ -90,7 +90,7 @@ func (s *Shelf) readRecords() ([]record, error) {
 }
 
 // use records that an image is used now. The caller holds mu.
-func (s *Shelf) use(name string, held *shelved) {
+func (s *Shelf) use(name string, held *storedImage) {
 	s.uses++
 	held.lastUse = s.uses
 	if !held.foreign {

@@ -32,24 +32,23 @@ type Shelf struct {
 	lock     *os.File
 
 	mu       sync.Mutex
-	images   map[string]*shelved      // by the names of their directories
+	images   map[string]*storedImage  // by the names of their directories
 	taking   map[string]chan struct{} // by image; closed when the current unpacking ends
 	reserved int64                    // how much the current unpackings may need
 	uses     int64                    // number of uses so far, which orders them
 }
 
-// shelved is one image on the shelf. The Shelf's mu guards it.
-type shelved struct {
+// storedImage is the state of one unpacked image in a Shelf. The Shelf's mu guards it.
+type storedImage struct {
 	bytes   int64
 	lastUse int64 // value of Shelf.uses at the last use
 	users   int
 	foreign bool // a person put it there
 }
 
-// OpenShelf opens the shelf in dir, or makes it. It removes images that are incomplete, or
-// that were unpacked by other rules or for other owners than those in opts. maxBytes limits
-// how much disk space the shelf's images take; 0 means no limit. The directory is closed to
-// other users.
+// OpenShelf opens the store of unpacked images in dir, and creates it if necessary. It removes images that are
+// incomplete, or that were unpacked by other rules or for other owners than those in opts. maxBytes limits the disk
+// space of the images; 0 means no limit. Other users cannot enter the directory.
 func OpenShelf(dir string, maxBytes int64, opts Options) (*Shelf, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the image directory: %w", err)
@@ -65,7 +64,7 @@ func OpenShelf(dir string, maxBytes int64, opts Options) (*Shelf, error) {
 		lock.Close()
 		return nil, fmt.Errorf("the image directory %s is in use; give each worker its own directory: %w", dir, err)
 	}
-	s := &Shelf{dir: dir, maxBytes: maxBytes, opts: opts, lock: lock, images: map[string]*shelved{}, taking: map[string]chan struct{}{}}
+	s := &Shelf{dir: dir, maxBytes: maxBytes, opts: opts, lock: lock, images: map[string]*storedImage{}, taking: map[string]chan struct{}{}}
 	if err := s.load(); err != nil {
 		lock.Close()
 		return nil, fmt.Errorf("opening the image directory %s: %w", dir, err)
@@ -88,7 +87,7 @@ func (s *Shelf) load() error {
 	}
 	for _, e := range entries {
 		if e.IsDir() && isName(e.Name()) {
-			s.images[e.Name()] = &shelved{foreign: true}
+			s.images[e.Name()] = &storedImage{foreign: true}
 		}
 	}
 	for _, r := range records { // the least recently used comes first
@@ -100,7 +99,7 @@ func (s *Shelf) load() error {
 			continue
 		}
 		if r.Owners != ownersOf(s.opts) || r.Rules != rules {
-			st, err := s.unshelve(r.name)
+			st, err := s.evict(r.name)
 			if err != nil {
 				return err
 			}
@@ -110,7 +109,7 @@ func (s *Shelf) load() error {
 			continue
 		}
 		s.uses++
-		*held = shelved{bytes: r.Bytes, lastUse: s.uses}
+		*held = storedImage{bytes: r.Bytes, lastUse: s.uses}
 	}
 	doomed, err := s.makeRoom(0)
 	return errors.Join(err, discardAll(doomed))
@@ -157,7 +156,8 @@ func (s *Shelf) Acquire(root string) (dir string, release func(), err error) {
 	return dir, release, nil
 }
 
-// hold keeps a directory on the shelf until release is called. ok is false if it is not there.
+// hold protects an unpacked image from removal until release is called, and returns its directory. ok is false if the
+// Shelf does not have the image.
 func (s *Shelf) hold(name string) (dir string, release func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,10 +174,9 @@ func (s *Shelf) hold(name string) (dir string, release func(), ok bool) {
 	}), true
 }
 
-// Take unpacks img, unless it is on the shelf, and returns its name. If several callers
-// need the same image, only one unpacks it. Other images are removed to make room,
-// beginning with those that were not used for the longest time. If the images in use leave
-// too little room, the error wraps sandbox.ErrUnavailable.
+// Take unpacks img, unless it is already unpacked, and returns its name. If several callers need the same image, only
+// one unpacks it. The least recently used images are removed to make room. If the images in use leave too little room,
+// the error wraps sandbox.ErrUnavailable.
 func (s *Shelf) Take(ctx context.Context, img sandbox.Image) (root string, err error) {
 	root = img.Root()
 	name, err := nameOf(root)
@@ -188,8 +187,8 @@ func (s *Shelf) Take(ctx context.Context, img sandbox.Image) (root string, err e
 	for _, l := range img.Layers {
 		expected += max(l.Size, 0) // unpackStaged refuses a wrong size
 	}
-	err = s.once(ctx, name, func() error {
-		return s.shelve(name, expected, func(st *staging) error { return unpackStaged(ctx, img, st, s.opts) })
+	err = s.createOnce(ctx, name, func() error {
+		return s.addImage(name, expected, func(st *staging) error { return unpackStaged(ctx, img, st, s.opts) })
 	})
 	if err != nil {
 		return "", err
@@ -197,10 +196,10 @@ func (s *Shelf) Take(ctx context.Context, img sandbox.Image) (root string, err e
 	return root, nil
 }
 
-// once calls create, unless the directory is on the shelf or another caller puts it there meanwhile.
-func (s *Shelf) once(ctx context.Context, name string, create func() error) error {
+// createOnce calls create, unless the named image already exists or a concurrent caller creates it in the meantime.
+func (s *Shelf) createOnce(ctx context.Context, name string, create func() error) error {
 	for {
-		done, here := s.begin(name)
+		done, here := s.claim(name)
 		if here {
 			return nil
 		}
@@ -216,10 +215,10 @@ func (s *Shelf) once(ctx context.Context, name string, create func() error) erro
 	}
 }
 
-// begin returns without waiting. here is true if the image is on the shelf. Otherwise, done
-// is closed when another caller has finished unpacking it. If done is nil, this caller must
-// unpack it and then call end.
-func (s *Shelf) begin(name string) (done <-chan struct{}, here bool) {
+// claim decides, without blocking, who unpacks an image. here is true if the image is already unpacked. Otherwise, done
+// is closed when another caller has finished unpacking it. If done is nil, this caller must unpack the image and then
+// call end.
+func (s *Shelf) claim(name string) (done <-chan struct{}, here bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if held := s.images[name]; held != nil {
@@ -240,8 +239,9 @@ func (s *Shelf) end(name string) {
 	delete(s.taking, name)
 }
 
-// shelve makes a directory, which fill writes. The shelf never exceeds its size limit meanwhile.
-func (s *Shelf) shelve(name string, expected int64, fill func(*staging) error) (err error) {
+// addImage adds an image directory, whose content fill writes. It reserves the expected size first, so that the Shelf
+// stays within its size limit.
+func (s *Shelf) addImage(name string, expected int64, fill func(*staging) error) (err error) {
 	reserved := expected
 	if err := s.reserve(expected); err != nil {
 		return err
@@ -282,7 +282,7 @@ func (s *Shelf) shelve(name string, expected int64, fill func(*staging) error) (
 	defer s.mu.Unlock()
 	s.reserved -= reserved // from now on, held counts these bytes
 	reserved = 0
-	held := &shelved{bytes: taken}
+	held := &storedImage{bytes: taken}
 	s.images[name] = held
 	s.use(name, held)
 	return nil

@@ -61,7 +61,7 @@ func TestShelfKeepsImagesOverRestarts(t *testing.T) {
 	if _, err := OpenShelf(dir, 0, Options{}); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("opened twice: %v", err)
 	}
-	held := s.held()
+	held := s.usedBytes()
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -74,8 +74,8 @@ func TestShelfKeepsImagesOverRestarts(t *testing.T) {
 		t.Fatal(err)
 	}
 	s = openShelf(t, dir, 0)
-	if got := s.Roots(); !slices.Equal(got, []string{root}) || s.held() != held || held == 0 {
-		t.Errorf("after a restart: roots %v, %d bytes, before %d", got, s.held(), held)
+	if got := s.Roots(); !slices.Equal(got, []string{root}) || s.usedBytes() != held || held == 0 {
+		t.Errorf("after a restart: roots %v, %d bytes, before %d", got, s.usedBytes(), held)
 	}
 	left, err := filepath.Glob(filepath.Join(dir, stagingPrefix+"*"))
 	if _, statErr := os.Stat(orphan); err != nil || len(left) != 0 || !errors.Is(statErr, fs.ErrNotExist) {
@@ -158,8 +158,8 @@ func TestShelfMakesRoom(t *testing.T) {
 		small = append(small, file("d/"+strings.Repeat("n", i+1), "x"))
 	}
 	take(t, s, sandboxtest.Image(t, sandboxtest.Archive(t, small...)))
-	if s.held() > room {
-		t.Errorf("the shelf holds %d bytes of %d", s.held(), room)
+	if s.usedBytes() > room {
+		t.Errorf("the shelf holds %d bytes of %d", s.usedBytes(), room)
 	}
 }
 
@@ -201,8 +201,8 @@ func TestShelfLeavesAPersonsImageAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := openShelf(t, dir, 1)
-	if got := s.Roots(); !slices.Equal(got, []string{"sha256:" + name}) || s.held() != 0 {
-		t.Errorf("roots %v, %d bytes", got, s.held())
+	if got := s.Roots(); !slices.Equal(got, []string{"sha256:" + name}) || s.usedBytes() != 0 {
+		t.Errorf("roots %v, %d bytes", got, s.usedBytes())
 	}
 	if _, err := s.Take(context.Background(), imageOf(t, "a", 0)); !errors.Is(err, sandbox.ErrUnavailable) {
 		t.Errorf("no room: %v", err)

@@ -29,8 +29,8 @@ type Options struct {
 // stagingPrefix begins the names of directories with incomplete roots.
 const stagingPrefix = ".gavel-root-"
 
-// staging is a temporary directory of this process, beside the final names. Sweeps leave it
-// alone as long as it is locked.
+// staging is a temporary directory of this process, next to the completed images. Sweep leaves it alone as long as it
+// is locked.
 type staging struct {
 	dir  string
 	lock *os.File

@@ -52,20 +52,20 @@ type dirFacts struct {
 	length int // length of its real path, with a leading slash for each element
 }
 
-// entryKey is a name in a directory. Keys of removed directories can stay: another
-// directory only gets the same inode if the same layer or a later one makes it.
+// entryKey identifies a directory entry by the directory's inode and the entry's name. Keys of removed directories need
+// not be deleted, because an inode is reused only for a directory that the same or a later layer creates.
 type entryKey struct {
 	dir  uint64
 	name string
 }
 
-// place is an open directory of the tree.
-type place struct {
+// openedDir is an open directory in the tree that is being unpacked.
+type openedDir struct {
 	fd  int
 	ino uint64
 }
 
-func (p place) close() { unix.Close(p.fd) }
+func (p openedDir) close() { unix.Close(p.fd) }
 
 func newUnpacker(dir string, opts Options) (*unpacker, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -118,35 +118,34 @@ func inode(fd int) (uint64, error) {
 	return st.Ino, err
 }
 
-func (u *unpacker) openPlace(elements []string, resolve uint64) (place, error) {
+func (u *unpacker) openPlace(elements []string, resolve uint64) (openedDir, error) {
 	name := strings.Join(elements, "/")
 	if name == "" {
 		name = "."
 	}
 	fd, err := openat2(u.root, name, unix.O_PATH|unix.O_DIRECTORY, resolve)
 	if err != nil {
-		return place{}, err
+		return openedDir{}, err
 	}
 	ino, err := inode(fd)
 	if err != nil {
 		unix.Close(fd)
-		return place{}, err
+		return openedDir{}, err
 	}
-	return place{fd, ino}, nil
+	return openedDir{fd, ino}, nil
 }
 
 // parent opens the directory of elements, and makes the parts that do not exist. name is
 // the name of the entry, for errors.
-func (u *unpacker) parent(name string, elements []string) (place, error) {
+func (u *unpacker) parent(name string, elements []string) (openedDir, error) {
 	if _, err := u.uncover(name, elements, true); err != nil {
-		return place{}, err
+		return openedDir{}, err
 	}
 	return u.makeParent(name, elements)
 }
 
-// makeParent does the same as parent, after files of lower layers were moved out of the
-// way.
-func (u *unpacker) makeParent(name string, elements []string) (place, error) {
+// makeParent implements parent. It expects that conflicting files of lower layers have already been removed.
+func (u *unpacker) makeParent(name string, elements []string) (openedDir, error) {
 	p, err := u.openPlace(elements, insideRoot)
 	if !errors.Is(err, unix.ENOENT) {
 		if err != nil {
@@ -156,29 +155,29 @@ func (u *unpacker) makeParent(name string, elements []string) (place, error) {
 	}
 	above, err := u.makeParent(name, elements[:len(elements)-1])
 	if err != nil {
-		return place{}, err
+		return openedDir{}, err
 	}
 	defer above.close()
 	base := elements[len(elements)-1]
-	if err := u.count(name); err != nil {
-		return place{}, err
+	if err := u.countEntry(name); err != nil {
+		return openedDir{}, err
 	}
-	if err := u.fits(name, above, base); err != nil {
-		return place{}, err
+	if err := u.checkPathLimits(name, above, base); err != nil {
+		return openedDir{}, err
 	}
 	p, err = u.makeDirectory(above, base, implied)
 	if errors.Is(err, unix.EEXIST) {
-		return place{}, refuseEntry(name, "lies below the symlink %q, whose target does not exist in the image", path.Join(elements...))
+		return openedDir{}, refuseEntry(name, "lies below the symlink %q, whose target does not exist in the image", path.Join(elements...))
 	}
 	if err != nil {
-		return place{}, entryError(name, "making the directory", err)
+		return openedDir{}, entryError(name, "making the directory", err)
 	}
 	return p, nil
 }
 
-// fits returns an error if base in p would be nested too deeply or have too long a path. It
-// uses the real path, which can be longer than the entry's name because of symlinks.
-func (u *unpacker) fits(name string, p place, base string) error {
+// checkPathLimits returns an error if the entry base in p would be nested too deeply or have too long a path. It checks the real
+// path, which can be longer than the entry's name because of symlinks.
+func (u *unpacker) checkPathLimits(name string, p openedDir, base string) error {
 	at := u.dirs[p.ino]
 	if at.depth+1 > maxDepth {
 		return refuseEntry(name, "is nested deeper than %d directories", maxDepth)
@@ -189,8 +188,8 @@ func (u *unpacker) fits(name string, p place, base string) error {
 	return nil
 }
 
-// count counts one entry, and returns an error if there are too many.
-func (u *unpacker) count(name string) error {
+// countEntry counts one entry of the image, and returns an error if there are too many.
+func (u *unpacker) countEntry(name string) error {
 	if u.entries--; u.entries < 0 {
 		return refuseEntry(name, "exceeds the limit of %d entries for an image", maxEntries)
 	}
@@ -198,14 +197,14 @@ func (u *unpacker) count(name string) error {
 }
 
 // mark records that this layer made base in p.
-func (u *unpacker) mark(p place, base string) {
+func (u *unpacker) mark(p openedDir, base string) {
 	if u.lower {
 		u.made[entryKey{p.ino, base}] = true
 	}
 }
 
-// entryError returns an error about the image if the kernel's error shows that the entry
-// asks for something impossible, and otherwise an error about the machine.
+// entryError converts a system call's error for a layer entry. The result blames the image if the entry asks for
+// something impossible, and otherwise blames the machine.
 func entryError(name, doing string, err error) error {
 	for _, own := range []error{
 		unix.ENOTDIR, unix.ELOOP, unix.ENOENT, unix.ENAMETOOLONG, unix.EINVAL, unix.EMLINK, unix.EEXIST, unix.EXDEV, unix.E2BIG, unix.ERANGE,

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hide applies a whiteout or opaque marker in the directory dir. It removes what lower
-// layers have there, and keeps what the current layer has made.
+// hide applies a whiteout or opaque marker in the directory dir. It removes the affected files of lower layers, and
+// keeps those of the current layer.
 func (u *unpacker) hide(name string, dir []string, what hiding, hidden string) error {
 	if !u.lower {
 		return nil
@@ -47,7 +47,7 @@ func (u *unpacker) hide(name string, dir []string, what hiding, hidden string) e
 
 // hideName removes the parts of base in p that come from lower layers. stays is true if
 // base still exists afterwards.
-func (u *unpacker) hideName(p place, base string) (stays bool, err error) {
+func (u *unpacker) hideName(p openedDir, base string) (stays bool, err error) {
 	key := entryKey{p.ino, base}
 	fd, err := unix.Openat(p.fd, base, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	switch {
@@ -66,7 +66,7 @@ func (u *unpacker) hideName(p place, base string) (stays bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	stays, err = u.hideContent(place{fd, ino})
+	stays, err = u.hideContent(openedDir{fd, ino})
 	switch {
 	case err != nil || u.made[key]:
 		return true, err
@@ -81,7 +81,7 @@ func (u *unpacker) hideName(p place, base string) (stays bool, err error) {
 // hideContent applies hideName to everything in p. stays is true if anything is left. For
 // each directory, it does that only once a layer, because files of lower layers cannot come
 // back.
-func (u *unpacker) hideContent(p place) (stays bool, err error) {
+func (u *unpacker) hideContent(p openedDir) (stays bool, err error) {
 	if u.cleared[p.ino] {
 		names, err := namesIn(p.fd, 1)
 		return len(names) > 0, err
@@ -101,8 +101,8 @@ func (u *unpacker) hideContent(p place) (stays bool, err error) {
 	return stays, nil
 }
 
-// namesIn lists at most that many names in an open directory, or all if most is -1. fd may
-// have been opened with O_PATH.
+// namesIn lists up to `most` names in an open directory, or all names if most is -1. fd may have been opened with
+// O_PATH.
 func namesIn(fd, most int) ([]string, error) {
 	readable, err := unix.Openat(fd, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {

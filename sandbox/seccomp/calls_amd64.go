@@ -8,8 +8,7 @@ const nativeArch = unix.AUDIT_ARCH_X86_64
 // amd64.
 const foreignCalls = 0x40000000
 
-// nativeAllowedCalls are older forms of the allowed calls, which only this architecture
-// has.
+// nativeAllowedCalls lists older variants of the allowed system calls, which exist only on this architecture.
 var nativeAllowedCalls = []uint32{
 	// Files.
 	unix.SYS_ACCESS, unix.SYS_CHMOD, unix.SYS_CHOWN, unix.SYS_CREAT, unix.SYS_DUP2, unix.SYS_FUTIMESAT, unix.SYS_GETDENTS,
@@ -24,8 +23,8 @@ var nativeAllowedCalls = []uint32{
 	unix.SYS_URETPROBE, unix.SYS_VFORK,
 }
 
-// nativeDeniedCalls fail with EPERM, too. They access hardware, or current kernels do not
-// have them any more.
+// nativeDeniedCalls lists the system calls of this architecture that fail with EPERM. They access hardware, or current
+// kernels have removed them.
 var nativeDeniedCalls = []uint32{
 	unix.SYS_IOPL, unix.SYS_IOPERM, unix.SYS_MODIFY_LDT, unix.SYS_USELIB, unix.SYS__SYSCTL, unix.SYS_CREATE_MODULE,
 	unix.SYS_GET_KERNEL_SYMS, unix.SYS_QUERY_MODULE, unix.SYS_USTAT, unix.SYS_SYSFS, unix.SYS_AFS_SYSCALL, unix.SYS_TUXCALL,

@@ -8,11 +8,11 @@ const nativeArch = unix.AUDIT_ARCH_AARCH64
 // are none here.
 const foreignCalls = 0
 
-// nativeAllowedCalls is empty, because this architecture has only the newer forms.
+// nativeAllowedCalls is empty, because this architecture has no older variants of the allowed system calls.
 var nativeAllowedCalls []uint32
 
-// nativeDeniedCalls fail with EPERM, too. The one here is reserved for calls of single
-// architectures.
+// nativeDeniedCalls lists the system calls of this architecture that fail with EPERM. The only entry is a number that
+// is reserved for architecture-specific calls.
 var nativeDeniedCalls = []uint32{
 	unix.SYS_ARCH_SPECIFIC_SYSCALL,
 }

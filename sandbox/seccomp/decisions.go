@@ -23,9 +23,9 @@ const (
 	Judged                  // depends on its arguments; see Judgement
 )
 
-// Calls returns the decision on every call that is on a list, by number. All other calls
-// are Absent. supervisor means the filter for a first process that gives its command
-// another clock. The command itself must get the stricter filter.
+// Calls returns the decision for every listed system call, by number. All other calls are Absent. If supervisor is
+// true, the decisions are those for a first process that simulates a clock for its command. The command itself must get
+// the stricter filter.
 func Calls(supervisor bool) map[uint32]Decision {
 	decided := make(map[uint32]Decision)
 	for _, l := range lists(supervisor) {
@@ -63,7 +63,7 @@ type Condition struct {
 	Mask, Value uint32
 }
 
-// A Judgement decides about one call by its arguments.
+// A Judgement is a rule that allows or denies one system call depending on its arguments.
 type Judgement struct {
 	Call uint32
 	// Cases are alternatives. One of them applies if all its conditions hold.
@@ -73,7 +73,7 @@ type Judgement struct {
 	Deny bool
 }
 
-// Judgements returns all judgements.
+// Judgements returns the rules for all system calls that are allowed or denied depending on their arguments.
 func Judgements() []Judgement { return slices.Clone(judgements) }
 
 const whole = ^uint32(0)

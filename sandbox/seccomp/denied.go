@@ -23,10 +23,9 @@ var deniedCalls = []uint32{
 // command another clock.
 var supervisorCalls = []uint32{unix.SYS_PIDFD_GETFD}
 
-// absentCalls fail with ENOSYS, like calls that are newer than this list, so that libraries
-// use older ones: clone instead of clone3, whose flags a filter cannot read, and /proc,
-// which shows only the sandbox, instead of the calls that list mounts, namespaces and
-// security modules.
+// absentCalls fail with ENOSYS, like system calls that are newer than this list, so that libraries fall back to older
+// interfaces. They use clone instead of clone3, whose flags a filter cannot read. They read /proc, which shows only the
+// sandbox, instead of using the calls that list mounts, namespaces and security modules.
 var absentCalls = []uint32{
 	unix.SYS_CLONE3, unix.SYS_STATMOUNT, unix.SYS_LISTMOUNT, unix.SYS_LISTNS, unix.SYS_LSM_GET_SELF_ATTR, unix.SYS_LSM_SET_SELF_ATTR,
 	unix.SYS_LSM_LIST_MODULES,

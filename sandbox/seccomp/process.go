@@ -13,7 +13,7 @@ var machineCalls = []uint32{
 // socketType is the part of a socket's type without its flags (SOCK_TYPE_MASK in linux/net.h).
 const socketType = 0xf
 
-// processJudgements replace the usual ones for a command without namespaces.
+// processJudgements replaces the usual argument rules for a command that runs without namespaces.
 var processJudgements = []Judgement{
 	// A datagram socket of a pair could still send to any named socket.
 	{Call: unix.SYS_SOCKETPAIR, Cases: [][]Condition{

@@ -18,7 +18,7 @@ func WatchedProgram() []unix.SockFilter { return compile(forWatched) }
 // machine's sockets and queues, and the limits of other processes.
 func ProcessProgram() []unix.SockFilter { return compile(forProcess) }
 
-// kind says whom a filter is for.
+// kind selects a variant of the seccomp filter.
 type kind uint8
 
 const (
@@ -116,10 +116,10 @@ func compile(k kind) []unix.SockFilter {
 	return p
 }
 
-// nearSteps is a number of steps whose code a conditional jump can always skip.
+// nearSteps is a number of steps whose instructions are always few enough for a conditional jump to skip.
 const nearSteps = 8
 
-// search adds code that finds the step of the loaded number.
+// search appends a binary search that finds the step for the loaded system call number.
 func (p *program) search(s []step) {
 	if len(s) == 1 {
 		p.decide(s[0])
@@ -158,7 +158,7 @@ func (p *program) decide(s step) {
 	}
 }
 
-// judge adds code that checks the cases in their order.
+// judge appends the instructions that check a Judgement's cases in order.
 func (p *program) judge(j *Judgement) {
 	matched, other := answerAllow, answerEPERM
 	if j.Deny {

@@ -1,8 +1,7 @@
-// Package slack sets how late the kernel may wake a thread that sleeps for a given time (timer slack,
-// prctl(2)). Go's runtime has a thread that looks around every 20 µs for a while after anything has
-// happened. In the many small processes of a farm on one machine this took a third of the processor
-// time, and a longer slack takes nearly all of it away. Threads and programs inherit the slack from the
-// thread that starts them, so what a worker starts for commands must get the usual one.
+// Package slack sets the timer slack of threads, which is how late the kernel may wake a sleeping thread (prctl(2)).
+// After any activity, a thread of Go's runtime polls every 20 µs for a while. With a whole farm on one machine, that
+// polling takes a third of the processor time, and a longer slack removes nearly all of it. Threads and programs
+// inherit the slack, so a worker must restore the usual value for the commands that it starts.
 package slack
 
 import (
@@ -16,16 +15,16 @@ import (
 )
 
 const (
-	// Usual is what the kernel gives every program.
+	// Usual is the kernel's default timer slack.
 	Usual = 50 * time.Microsecond
-	// Node is for coordinators and workers, which wait for the network and disks.
+	// Node is the timer slack for coordinators and workers, which wait for the network and disks.
 	Node = time.Millisecond
-	// Box is for the first processes of sandboxes, which only wait for commands.
+	// Box is the timer slack for the first processes of sandboxes, which only wait for commands.
 	Box = 4 * time.Millisecond
 )
 
-// With calls start, which starts a program that is to have this slack. The calling thread has its own
-// again afterwards. Some sandboxed kernels know no slack, and then there is none to set.
+// With calls start with the calling thread's timer slack changed, so that a program that start launches inherits the
+// value. It then restores the thread's slack. On sandboxed kernels without timer slack, it only calls start.
 func With(d time.Duration, start func() error) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -41,8 +40,8 @@ func Restore() { _ = set(Usual) }
 
 func set(d time.Duration) error { return unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(d), 0, 0, 0) }
 
-// All gives all threads of this process a slack, and so those that they make later. That takes the rights
-// of root (CAP_SYS_NICE).
+// All sets the timer slack of all threads of this process. Threads that are created later inherit it. It needs
+// CAP_SYS_NICE.
 func All(d time.Duration) error {
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {

@@ -9,15 +9,14 @@
 // written, or in Frames. Report lines go to standard error, which the command does not get.
 package pid1
 
-// Path is where the engine shows this program in the container. The program is also started
-// under this name, which tells a gavel binary to run as PID 1.
+// Path is where this program is mounted in the container. The program is also started under this name, which tells a
+// gavel binary to run as PID 1.
 const Path = "/.gavel-init"
 
-// Threads is the most processes and threads that this program needs of a container's limit:
-// those that the Go runtime makes with one processor, and spareThreads.
+// Threads is how much of a container's process limit this program may need. It covers the threads of the Go runtime
+// with one processor, and spareThreads.
 const Threads = 32
 
-// spareThreads are made before the command starts, so that no thread has to be made
-// afterwards. Four were too few for a fork bomb with thousands of processes: if the runtime
-// finds no idle thread it makes another, and if it cannot it ends the process.
+// spareThreads is how many idle threads are created before the command starts. The Go runtime crashes if it needs
+// another thread and cannot create one. Four are too few when a fork bomb has thousands of processes.
 const spareThreads = 16

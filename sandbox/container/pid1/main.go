@@ -28,8 +28,8 @@ import (
 // worker reads the report and not the code.
 const exitFault = 125
 
-// MaybeRun calls Main if this process was started as a container's PID 1, and otherwise
-// does nothing. A binary that may be shown at Path calls it first in main.
+// MaybeRun calls Main if this process was started as a container's PID 1, and otherwise does nothing. A binary that may
+// be mounted at Path must call it first in main.
 func MaybeRun() {
 	if clock.IsRole() {
 		clock.Main()
@@ -266,7 +266,7 @@ func reap(pid int) (syscall.WaitStatus, error) {
 	}
 }
 
-// inGrace is set when Terminate has come.
+// inGrace is set once the worker has sent Terminate.
 var inGrace atomic.Bool
 
 // followWorker carries out Terminate, and ends the sandbox when standard input ends. The engine closes standard input

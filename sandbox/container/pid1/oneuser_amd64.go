@@ -2,5 +2,6 @@ package pid1
 
 import "golang.org/x/sys/unix"
 
-// nativeIDCalls are the older forms, which this architecture still has.
+// nativeIDCalls lists the older variants of the system calls that take user or group ids, which exist on this
+// architecture.
 var nativeIDCalls = []idCall{{unix.SYS_CHOWN, []uint32{1, 2}}, {unix.SYS_LCHOWN, []uint32{1, 2}}}

@@ -1,4 +1,5 @@
 package pid1
 
-// nativeIDCalls is empty, because this architecture has only the newer forms.
+// nativeIDCalls is empty, because this architecture has no older variants of the system calls that take user or group
+// ids.
 var nativeIDCalls []idCall

@@ -10,28 +10,28 @@ import (
 	"gavel/sandbox/clock"
 )
 
-// Order is what PID 1 starts.
+// Order is the worker's instruction to PID 1: the command to start, and its environment.
 type Order struct {
 	Dir  string   // absolute working directory
 	Argv []string // has at least the command's name
 	Env  []string // the command's whole environment, as "K=V"
-	// Umask is the command's, at most 0o777.
+	// Umask is the command's umask, at most 0o777.
 	Umask uint32
 	// CPUs are the numbers of the CPUs that the command may use. None means all.
 	CPUs []uint32
 	// FixedAddresses turns address space randomisation off.
 	FixedAddresses bool
-	// Clock gives the command its own time of day, as Time says.
+	// Clock gives the command a simulated time of day, which Time configures.
 	Clock bool
 	Time  clock.Setting
-	// Apart keeps the command's two streams apart; see Frames.
+	// Apart keeps the command's stdout and stderr separate; see Frames.
 	Apart bool
 	// OneUser answers the command's system calls as if no other user or group existed.
 	OneUser bool
 }
 
-// Terminate follows an Order on standard input at the command's time limit. PID 1 then sends SIGTERM to all processes,
-// and waits for all of them.
+// Terminate is the message that the worker sends on standard input, after the Order, when the command reaches its time
+// limit. PID 1 then sends SIGTERM to all processes, and waits for all of them.
 const Terminate = 'T'
 
 // maxOrderBytes is the most bytes that an Order may take: twice what the kernel usually
@@ -44,11 +44,12 @@ const maxCPUs = 8192
 // ErrOrder is wrapped by errors of ReadOrder about the content of the order.
 var ErrOrder = errors.New("malformed request to the container's first process")
 
-// AppendOrder appends o's encoding to b: the length of the rest, Dir, the number of Argv
-// and each, the number of Env and each, Umask, the number of CPUs and each, FixedAddresses,
-// Clock and Apart as 0 or 1, and the start and step of Time, each as its high and its low half.
-// The number 1 follows only for OneUser, so that the init program of an earlier release reads all other orders.
-// Lengths and numbers take 4 bytes, big-endian. Strings follow their length.
+// AppendOrder appends o's encoding to b. The fields are, in order: the length of the rest; Dir; Argv; Env; Umask; CPUs;
+// FixedAddresses, Clock and Apart as 0 or 1; and the start and step of Time, each as a high and a low half. Lengths and
+// numbers take 4 bytes, big-endian. Strings and lists are preceded by their length.
+//
+// A final 1 is appended only if OneUser is set, so that the init program of an earlier release can read all other
+// orders.
 func AppendOrder(b []byte, o Order) []byte {
 	start := len(b)
 	b = appendString(append(b, 0, 0, 0, 0), o.Dir)
@@ -118,7 +119,7 @@ func ReadOrder(r io.Reader) (Order, error) {
 	return o, nil
 }
 
-// decoder takes values off rest. It sets bad at the first value that does not fit.
+// decoder decodes values from the front of rest. It sets bad at the first value that is malformed.
 type decoder struct {
 	rest []byte
 	bad  bool

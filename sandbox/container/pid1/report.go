@@ -20,11 +20,12 @@ type Report struct {
 	OOMKills int64
 	// CPUNanos is the processor time of the command's processes that were waited for.
 	CPUNanos int64
-	// Refused says that a process or thread could not start, and Full that the command left no room for files.
+	// Refused says that the command could not create a process or thread. Full says that the command filled up its disk
+	// space.
 	Refused, Full bool
 	// Failure says why the command could not be started, if the sandbox is at fault.
 	Failure string
-	// Unlaunched says why the command could not be executed, if its streams are kept apart.
+	// Unlaunched says why the command could not be executed. It is set only if stdout and stderr are kept separate.
 	Unlaunched string
 }
 

@@ -9,15 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A container has only one stream for its command. If an Order keeps the command's two streams apart, PID 1 reads them
-// from pipes and writes frames: a byte that is 0 for standard output and 1 for standard error, the length in two
-// bytes, big-endian, and so many bytes.
+// These constants describe the frames that multiplex stdout and stderr, because a container has only one stream for its
+// command. If Order.Apart is set, PID 1 reads both from pipes and writes frames. A frame is one byte that is 0 for
+// stdout and 1 for stderr, a two-byte big-endian length, and the data.
 const (
 	frameHead  = 3
 	frameBytes = 32 << 10
 )
 
-// relay passes the command's streams on in frames.
+// relay forwards the command's stdout and stderr as frames on one stream.
 type relay struct {
 	theirs [2]uintptr
 	ends   [3]unix.PollFd // of the two streams, and of the pipe that says that the command is dead
@@ -73,7 +73,7 @@ func (r *relay) pass() error {
 	}
 }
 
-// finish kills what the command left running, and returns when all that was printed is passed on.
+// finish kills the processes that the command left running, and returns when all their output has been forwarded.
 func (r *relay) finish() error {
 	_ = unix.Kill(-1, unix.SIGKILL) // ESRCH means that nothing is left
 	for {
@@ -88,7 +88,7 @@ func (r *relay) finish() error {
 	return nil
 }
 
-// Frames takes the standard output of a PID 1 that keeps the streams apart, and writes each stream to its writer.
+// Frames splits PID 1's framed standard output into the command's stdout and stderr, and writes each to its writer.
 type Frames struct {
 	To [2]io.Writer // for standard output and standard error
 
@@ -96,7 +96,7 @@ type Frames struct {
 	left int    // bytes of its content that are still to come
 }
 
-// Write accepts any part of the frames.
+// Write decodes frames. p may begin or end in the middle of a frame.
 func (f *Frames) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0; {
 		if len(f.head) < frameHead {

@@ -33,7 +33,7 @@ func Of(first int) (found []Process) {
 	return found
 }
 
-// Signal sends a signal to the descendants of a process. Parents get it first, so that no shell goes on to its next
+// Signal sends a signal to the descendants of a process. Parents get it first, so that a shell cannot start its next
 // command.
 func Signal(first int, signal unix.Signal) {
 	inside := map[int]bool{first: true}
@@ -49,7 +49,7 @@ func Signal(first int, signal unix.Signal) {
 	}
 }
 
-// read returns a process. Its parent is 0 if it has ended.
+// read reads a process's entry from /proc. Parent is 0 if the process has ended.
 func read(pid int) Process {
 	stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]) // the name before them may hold anything

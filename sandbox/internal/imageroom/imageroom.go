@@ -8,5 +8,5 @@ import "gavel/internal/base/hostos"
 // bytesPerInode is half of the mean size of a file in an image of Debian, so the estimate is seldom too low.
 const bytesPerInode = 8 << 10
 
-// Short reports whether images must leave the disk of dir before it takes an image of so many bytes.
+// Short reports whether the disk of dir probably has too few free inodes to unpack an image of the given size.
 func Short(dir string, bytes int64) bool { return hostos.InodesOf(dir).Short(bytes / bytesPerInode) }

@@ -1,5 +1,5 @@
-// Package nocommand has the run with which a runner tries itself. Its command does not exist, so it needs no tools and no
-// image. A sandbox that reports the command as missing has gone through every step of a start.
+// Package nocommand provides the test run with which a runner checks itself. The run's command does not exist, so it
+// needs no tools and no image. A sandbox that reports the command as missing has completed every step of a start.
 package nocommand
 
 import (
@@ -10,10 +10,11 @@ import (
 	"gavel/sandbox"
 )
 
-// timeMillis is far more than a start takes on a busy machine.
+// timeMillis is the test run's time limit. It is far more than a start takes on a busy machine.
 const timeMillis = 30_000
 
-// Spec returns the run, with complete limits and without a Root. empty is a directory without files.
+// Spec returns the Spec of the test run, with all limits filled in and without a Root. empty must be an empty
+// directory.
 func Spec(empty string) sandbox.Spec {
 	return sandbox.Spec{Argv: []string{"/no-command"}, InputDir: empty, Limits: sandbox.Limits{TimeMillis: timeMillis}.WithDefaults()}
 }
@@ -26,7 +27,8 @@ func Check(res sandbox.Result) error {
 	return nil
 }
 
-// Blame wraps the error of a trial in sandbox.ErrUnavailable, unless ctx has ended. No customer's command can be at fault.
+// Blame wraps the error of a test run in sandbox.ErrUnavailable, because no customer's command can be at fault. If ctx
+// has ended, it returns ctx's error instead.
 func Blame(ctx context.Context, err error) error {
 	switch {
 	case err == nil, errors.Is(err, sandbox.ErrUnavailable):

@@ -1,6 +1,6 @@
-// Package priority gives the cgroup of a command the lowest share of the processors, and the usual one again.
-// Unlike a nice value, that needs no privilege to be undone, and the command cannot see it. It never fails: a
-// command whose group cannot be changed runs as any other.
+// Package priority lowers the CPU share of a command's cgroup to the minimum, and restores it later. Unlike a nice
+// value, the change can be undone without privileges, and the command cannot see it. The package never fails: a command
+// whose cgroup cannot be changed runs at normal priority.
 package priority
 
 import (
@@ -10,9 +10,9 @@ import (
 	"sync"
 )
 
-// Groups are the cgroups of a runner's commands, which share a parent that has no others. The kernel compares a
-// group only with its siblings, so the parent is lowered too while only lowered commands run. The zero value is
-// ready, and is safe for concurrent use.
+// Groups manages the priorities of a runner's command cgroups, which must be the only children of their parent. The
+// kernel compares a cgroup only with its siblings, so the parent is lowered too while all running commands are lowered.
+// The zero value is ready to use, and is safe for concurrent use.
 type Groups struct {
 	mu      sync.Mutex
 	usual   int    // commands at the usual priority
@@ -21,14 +21,14 @@ type Groups struct {
 	low     bool   // the parent is lowered
 }
 
-// Enter notes a command at the usual priority, until leave is called.
+// Enter registers a running command with normal priority, until leave is called.
 func (g *Groups) Enter() (leave func()) {
 	g.count(1, 0, "")
 	return func() { g.count(-1, 0, "") }
 }
 
-// Lower lowers the group in dir of a command that has entered, until the context ends or raise is called. raise must
-// be called before the command leaves, and may be called again.
+// Lower gives the cgroup in dir the lowest priority, until the context ends or raise is called. The command must have
+// been registered with Enter. Call raise before Enter's leave; calling it more than once is safe.
 func (g *Groups) Lower(until context.Context, dir string) (raise func()) {
 	if until.Err() != nil || !set(dir, true) {
 		return func() {}
@@ -66,7 +66,8 @@ var controls = []struct{ file, low, usual string }{
 	{"cpu.shares", "2", "1024"}, // version 1
 }
 
-// Controls reports whether a group's share can be set in dir. Version 1 has the group in other hierarchies too.
+// Controls reports whether the cgroup directory dir has a file that sets the CPU share. With cgroups v1, a group also
+// has directories in hierarchies without such a file.
 func Controls(dir string) bool {
 	for _, c := range controls {
 		if _, err := os.Stat(filepath.Join(dir, c.file)); err == nil {
@@ -76,7 +77,7 @@ func Controls(dir string) bool {
 	return false
 }
 
-// set writes the first control that the group has, and reports whether there was one.
+// set writes a CPU share to the first file in controls that the cgroup has, and reports whether it has one.
 func set(dir string, low bool) bool {
 	for _, c := range controls {
 		f, err := os.OpenFile(filepath.Join(dir, c.file), os.O_WRONLY|os.O_TRUNC, 0)

@@ -1,6 +1,6 @@
-// Package procmem measures the memory of a command's processes where no cgroup does. A page that
-// several of them share counts once, and programs and other files on disk do not count. It only reads
-// /proc, and is small enough for the first processes of sandboxes.
+// Package procmem measures the memory of a command's processes on machines without cgroups. A page that several
+// processes share counts once. Programs and other files on disk do not count. The package only reads /proc, and is
+// small enough to link into a sandbox's first process.
 package procmem
 
 import (
@@ -13,15 +13,17 @@ import (
 )
 
 const (
-	// A walk through all pages takes some 10 ms for each GiB that a process maps. The next one waits
-	// restFactor times as long, but at most maxRest. So walks take about a fifth of one processor.
+	// These constants limit the cost of walking through a command's memory pages, which takes about 10 ms for each mapped
+	// GiB. After a walk, the next one waits restFactor times as long, but at most maxRest. So walks take about a fifth of
+	// one processor.
 	restFactor = 4
 	maxRest    = time.Second
-	// maxWalks bounds the walks of one poll, so that processes that keep ending cannot put off its answer.
+	// maxWalks limits the page walks in one poll, so that processes that keep ending cannot delay the result forever.
 	maxWalks = 6
 )
 
-// Meter polls one command. Its zero value is ready, and it is not safe for concurrent use.
+// Meter measures the memory of one command by polling. Its zero value is ready to use. It is not safe for concurrent
+// use.
 type Meter struct {
 	// InputsDevice is the tmpfs that holds a copy of the command's inputs, or 0. Mappings of its files
 	// do not count, as if the files were on disk.
@@ -30,9 +32,8 @@ type Meter struct {
 	restUntil time.Time
 }
 
-// Exceeds reports whether the processes hold more than limitBytes. Processes that have ended count as
-// nothing. fileBytes is what the command holds in files in memory. It counts too, but not again where
-// a process maps such a file.
+// Exceeds reports whether the processes use more than limitBytes of memory. Processes that have ended are ignored.
+// fileBytes is the size of the command's in-memory files. It is included once, even if a process maps such a file.
 func (m *Meter) Exceeds(pids []int, fileBytes, limitBytes int64) bool {
 	var all, largest int64
 	for _, pid := range pids {
@@ -64,8 +65,9 @@ func (m *Meter) Exceeds(pids []int, fileBytes, limitBytes int64) bool {
 	return true
 }
 
-// resident returns all that a process has in memory: its own pages, including those that it shares with
-// its forks, and those of files and shared memory. dir describes that memory, and is "" if the process has ended.
+// resident returns a process's resident memory. own counts its anonymous pages, including those shared with its forks.
+// shared counts the pages of files and shared memory. dir is the /proc directory that describes this memory, or "" if
+// the process has ended.
 func resident(pid int) (dir string, own, shared int64) {
 	dir = "/proc/" + strconv.Itoa(pid)
 	if own, shared, ok := statm(dir); ok {
@@ -117,8 +119,8 @@ func (m *Meter) walk(pids []int) (own, mapped int64, alive int) {
 	return own, mapped, alive
 }
 
-// mappedKiB returns a process's share of the pages that it maps from files of a device. smaps is the
-// text of that file (proc_pid_smaps(5)). Pages that the process has changed in a private mapping are its own.
+// mappedKiB returns a process's proportional share of the pages that it maps from files on a device. smaps is the
+// content of /proc/PID/smaps. Pages that the process has changed in a private mapping are not included.
 func mappedKiB(smaps string, device uint64) (total int64) {
 	var share int64 // of the current mapping; 0 if it has another device
 	var onDevice bool
@@ -157,7 +159,7 @@ func sameMemory(child, parent int) bool {
 	return ok
 }
 
-// field returns the number behind a key that begins a line other than the first.
+// field returns the number after key in the text of a /proc file. The key must begin a line, and not the first line.
 func field(text, key string) (n int64, ok bool) {
 	_, rest, ok := strings.Cut(text, "\n"+key)
 	line, _, _ := strings.Cut(rest, "\n")
@@ -165,7 +167,7 @@ func field(text, key string) (n int64, ok bool) {
 	return n, ok
 }
 
-// read returns "" if the process has ended or refuses.
+// read returns the content of a /proc file, or "" if the process has ended or access is denied.
 func read(path string) string {
 	b, _ := os.ReadFile(path)
 	return string(b)

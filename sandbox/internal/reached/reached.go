@@ -1,5 +1,6 @@
-// Package reached finds the limits that make a call fail and leave the command alive: those of processes and of the
-// disk. What it finds is only told to people. It is small enough for the first processes of sandboxes.
+// Package reached detects that a command has reached its process limit or its disk limit. These limits only make a
+// system call fail, and do not kill the command. The findings are used only in messages for people. The package is
+// small enough to link into a sandbox's first process.
 package reached
 
 import (
@@ -9,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Refusals returns how many processes and threads the cgroup in dir could not start, in either version of cgroups.
-// It is 0 if the group has no such count. The kernel also counts what a group further up refuses, such as a
-// service with TasksMax, so it is 0 too if the group is known to have stayed below its own limit.
+// Refusals returns how often the cgroup in dir refused to create a process or thread, with cgroups v1 or v2. It returns
+// 0 if the group has no such counter. It also returns 0 if the group is known to have stayed below its own limit. The
+// counter then comes from a parent's limit, such as a service's TasksMax.
 func Refusals(dir string) int64 {
 	count, _ := number(dir + "/pids.events")
 	if count == 0 {
@@ -38,8 +39,8 @@ func number(path string) (n int64, ok bool) {
 	return n, err == nil
 }
 
-// Full reports whether the build directory or /tmp has no room for more bytes or files. Both lie in memory, or both on
-// disk. A file system on disk refuses writes a little before its last block.
+// Full reports whether the build directory or /tmp has run out of space or inodes. Both are in memory, or both are on
+// disk. A file system on disk refuses writes shortly before its last block is used.
 func Full(workRoot string) bool {
 	var st unix.Statfs_t
 	inMemory := unix.Statfs("/tmp", &st) == nil && st.Type == unix.TMPFS_MAGIC
@@ -54,22 +55,23 @@ func Full(workRoot string) bool {
 	return false
 }
 
-// Pids is the remark on a command that could not start a process or a thread.
+// Pids returns the message for a command that could not create a process or thread.
 func Pids(limit int64) string {
 	return "the command reached its limit of " + strconv.FormatInt(limit, 10) + " processes and threads: " + Advice("pids")
 }
 
-// Memory is the remark on a command that was killed for its memory.
+// Memory returns the message for a command that was killed for exceeding its memory limit.
 func Memory(limit int64) string {
 	return "killed at its memory limit of " + strconv.FormatInt(limit, 10) + " bytes"
 }
 
-// Disk is the remark on a command that left a file system Full.
+// Disk returns the message for a command that filled up a file system; see Full.
 func Disk(limit int64) string {
 	return "the command reached its disk limit of " + strconv.FormatInt(limit, 10) + " bytes: " + Advice("disk")
 }
 
-// Advice says what raises a limit. A worker does not know which client has asked.
+// Advice returns the sentence that tells a user how to raise the named limit. It lists the way for every client,
+// because a worker does not know which client was used.
 func Advice(name string) string {
 	return "raise it with the platform property " + name + ", the flag --" + name + ", or the key " + name + " in gavel.toml"
 }

@@ -8,16 +8,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// How much a pipe and a socket can hold. No command can enlarge a pipe; sockets can be
-// enlarged up to the usual net.core.wmem_max. It is not known how much they really hold, so
-// they always count as full.
+// These are the assumed capacities of a pipe and a socket. A command cannot enlarge a pipe, but can enlarge a socket up
+// to the usual net.core.wmem_max. Their real fill level is unknown, so they always count as full.
 const (
 	pipeBytes   = 64 << 10
 	socketBytes = 2 * 212992
 )
 
-// lookedAt is how many descriptors one poll examines. The last process may exceed it.
-const lookedAt = 2048
+// maxDescriptorsPerPoll is how many descriptors one poll examines. The last process of a poll is examined completely, even beyond
+// this limit.
+const maxDescriptorsPerPoll = 2048
 
 // descriptors finds memory that processes hold only through open descriptors: in files
 // without a name, which no file system lists, and in pipes and sockets. If there are many
@@ -46,13 +46,13 @@ func newDescriptors() *descriptors {
 	return d
 }
 
-// held returns how much the descriptors of pids hold, as far as is known. Each file counts
-// once, even if several processes have it open.
+// held returns the known size of the unnamed files and of the pipe and socket buffers that the processes in pids have
+// open. Each file counts once, even if several processes have it open.
 func (d *descriptors) held(pids []int) (files, buffers uint64) {
 	if len(d.rest) == 0 {
 		d.last, d.round, d.seen, d.rest = d.round, heldBytes{}, map[openFile]heldBytes{}, pids
 	}
-	for left := lookedAt; left > 0 && len(d.rest) > 0; d.rest = d.rest[1:] {
+	for left := maxDescriptorsPerPoll; left > 0 && len(d.rest) > 0; d.rest = d.rest[1:] {
 		left -= d.process(d.rest[0])
 	}
 	if len(d.rest) == 0 {

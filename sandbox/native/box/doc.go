@@ -44,9 +44,9 @@ func IsRole() bool {
 	return len(os.Args) > 0 && (os.Args[0] == SpawnerName || os.Args[0] == boxName) || clock.IsRole()
 }
 
-// init keeps a role on the first thread, because commands see that thread's name and capabilities in /proc/1.
-// Only that thread has the parent death signal, so asUser must never get it.
-// The lock in Main is too late for both, because Go may move main to another thread before it.
+// init locks the main goroutine of a spawner or box to the first thread, because commands see that thread's name and
+// capabilities in /proc/1. Only that thread has the parent death signal, so asUser must never run on it. Locking in
+// Main would be too late, because Go may move main to another thread before that.
 func init() {
 	if IsRole() {
 		runtime.LockOSThread()

@@ -34,10 +34,10 @@ func runBox() {
 	unix.Umask(0o022) // the other threads would keep the worker's, and some make directories for the command
 	plan, err := awaitPlan()
 	if err == nil {
-		err = enter(plan)
+		err = buildRoom(plan)
 	}
 	if err == nil && plan.Kept {
-		err = keep(plan)
+		err = runReusableBox(plan)
 	}
 	if err == nil {
 		err = plan.prepare()
@@ -53,7 +53,7 @@ func runBox() {
 	}
 	kept := uint32(0)
 	if plan.User >= 0 {
-		kept = launching
+		kept = launchCapabilities
 	}
 	if err = dropPrivileges(kept); err == nil && plan.NoGroups {
 		err = hideGroups()
@@ -69,7 +69,7 @@ func runBox() {
 	exit(plan.run())
 }
 
-// failure reports a step that failed before the command started.
+// failure returns the Report for a setup step that failed before the command started.
 func failure(err error) Report {
 	r := Report{Kind: SetupFailed, Text: err.Error()}
 	if e, ok := err.(*setupError); ok {
@@ -89,8 +89,8 @@ func exit(r Report) {
 	select {} // the other goroutine that reports is about to exit
 }
 
-// awaitPlan does everything that needs no plan, and then waits for the plan. Runners start
-// boxes ahead, so that commands do not have to wait for that.
+// awaitPlan does the setup that needs no plan, and then waits for the plan. Runners start boxes in advance, so that
+// commands need not wait for this setup.
 func awaitPlan() (*Plan, error) {
 	if err := closeOnExec(controlFD); err != nil {
 		return nil, &setupError{"closing descriptors", err}
@@ -108,7 +108,7 @@ func awaitPlan() (*Plan, error) {
 	return receivePlan()
 }
 
-// planBuffer is used again for every plan.
+// planBuffer is the receive buffer that is reused for every plan.
 var planBuffer [len(PlanMessage) + InlineBytes + 1]byte
 
 // receivePlan waits for the runner's next plan. If the runner does not need this box any
@@ -166,8 +166,9 @@ func readAll(fd int) ([]byte, error) {
 	return b, nil
 }
 
-// enter builds the room around this process.
-func enter(p *Plan) error {
+// buildRoom sets up the part of the sandbox that all its commands share: root file system, host name, loopback interface,
+// signals and resource limits.
+func buildRoom(p *Plan) error {
 	// This comes after joining the cgroup, so that the command sees its own cgroup as the
 	// root. The threads of a kept box need directories and umasks of their own.
 	if err := unix.Unshare(unix.CLONE_NEWCGROUP | unix.CLONE_FS); err != nil {

@@ -8,24 +8,24 @@ import (
 	"gavel/sandbox/internal/treecopy"
 )
 
-// showInputs puts the tmpfs that is mounted on Options over the inputs, or copies them to
-// it, and shows the result at Target. The tmpfs and the sources of other mounts in it stay
-// mounted, but nobody can reach them under the result. Unmounting them would take a
-// millisecond, because the kernel would wait for other readers.
+// showInputs mounts the writable input tree at s.Target. The tmpfs at s.Options becomes an overlay's upper layer, or
+// receives a copy of the inputs. The tmpfs and the mount sources in it stay mounted, but are hidden by the result.
+// Unmounting them would take a millisecond, because the kernel would wait for other readers.
 func (s Step) showInputs(p *Plan) error {
 	below := s.Options
 	upper := below + "/upper"
-	if err := p.asUser(func() error { return s.fill(upper, p) }); err != nil {
+	if err := p.asUser(func() error { return s.makeUpper(upper, p) }); err != nil {
 		return err
 	}
 	if s.Target == below {
 		return s.mountInputs(upper, below)
 	}
-	return s.showDeeper(p, upper)
+	return s.mountNested(p, upper)
 }
 
-// fill makes the directory to which the command writes, with what it has from the start.
-func (s Step) fill(upper string, p *Plan) error {
+// makeUpper creates the directory to which the command writes. It copies the inputs there for a Copy step, and otherwise
+// only the paths in p.Standing.
+func (s Step) makeUpper(upper string, p *Plan) error {
 	if err := unix.Mkdir(upper, 0o755); err != nil {
 		return err
 	}
@@ -52,9 +52,9 @@ func (s Step) mountInputs(upper, at string) error {
 	return unix.Mount("overlay", at, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options)
 }
 
-// showDeeper shows the inputs below a second, read-only tmpfs that covers the first. So the
-// directories above Target are as read-only as the root.
-func (s Step) showDeeper(p *Plan, upper string) error {
+// mountNested mounts the inputs at a Target below the work root. A second, read-only tmpfs covers the first, so that the
+// directories above Target are read-only like the root.
+func (s Step) mountNested(p *Plan, upper string) error {
 	made := s.Options + "/shown"
 	if err := unix.Mkdir(made, 0o755); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (s Step) showDeeper(p *Plan, upper string) error {
 		return err
 	}
 	defer unix.Close(tree)
-	if err := unix.Mount("tmpfs", s.Options, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755,size=4k,nr_inodes=256"+p.rootsOwn()); err != nil {
+	if err := unix.Mount("tmpfs", s.Options, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755,size=4k,nr_inodes=256"+p.rootOwnerOptions()); err != nil {
 		return err
 	}
 	if err := p.makeDirectory(s.Target, 0o755); err != nil {
@@ -79,10 +79,10 @@ func (s Step) showDeeper(p *Plan, upper string) error {
 	return unix.MountSetattr(unix.AT_FDCWD, s.Options, 0, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY})
 }
 
-// copyInputs copies Source to upper, an empty directory of a tmpfs. It replaces the overlay
-// on kernels before Linux 6.6, whose tmpfs cannot store the attributes that an overlay
-// needs, and for commands whose user or order of directory entries differs from the
-// source's. Files outside the standing paths stay empty, and the runner fills them.
+// copyInputs copies Source to upper, an empty directory in a tmpfs. A copy is needed instead of an overlay before Linux
+// 6.6, whose tmpfs cannot store an overlay's attributes. It is also needed if the command's user or the order of
+// directory entries is varied. Only the files in the standing paths get their content here; the runner fills in the
+// others.
 func (s Step) copyInputs(upper string, standing []string) error {
 	newestFirst, err := listsNewestFirst(s.Options + "/order")
 	if err != nil {

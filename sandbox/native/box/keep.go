@@ -17,26 +17,26 @@ import (
 // removes their directories. As the command is another user than this process, it can
 // neither send signals to it nor change its limits.
 
-// KeptThreads is how many more threads a kept box has than others: the mounter, the
-// listener and two spare ones. They are made before the first command, because a later one
-// would take a number that every other command gets, or fail at the command's limit.
+// KeptThreads is how many extra threads a reusable box has: the mounter, the seccomp listener and two spare threads.
+// They are created before the first command. A later thread would change the PIDs that a command gets, or fail at the
+// command's process limit.
 const KeptThreads = 4
 
-// collectAfter is after how many bytes of plans the memory of this process is collected, which
-// counts against the commands' limit. It is done between two of them, because it may take new
-// threads, and a command may have used up the limit.
+// collectAfter is the total size of plans after which the box runs the garbage collector, because its memory counts
+// against the commands' limit. The collection runs between two commands, because it may need new threads and a command
+// may have used up the process limit.
 const collectAfter = 1 << 20
 
-// keep runs commands as long as the runner sends plans. It returns only an error from
-// before the first command.
-func keep(first *Plan) error {
+// runReusableBox runs one command after another, as long as the runner sends plans. It returns only if the setup before the first
+// command fails.
+func runReusableBox(first *Plan) error {
 	plans, ends := make(chan *Plan), make(chan Report)
-	settle(KeptThreads)
-	go mount(first, plans, ends)
-	if err := dropPrivileges(launching); err != nil {
+	startSpareThreads(KeptThreads)
+	go runMounter(first, plans, ends)
+	if err := dropPrivileges(launchCapabilities); err != nil {
 		return err
 	}
-	if err := watch(); err != nil {
+	if err := watchIPC(); err != nil {
 		return err
 	}
 	for p := range plans {
@@ -52,16 +52,16 @@ func keep(first *Plan) error {
 	return nil // the mounter never closes the channel
 }
 
-// mount is the mounter. It passes each plan on when its directories are made, and reports
-// the command's end.
-func mount(p *Plan, plans chan<- *Plan, ends <-chan Report) {
+// runMounter runs on the thread that mounts and unmounts each command's files. It sends a plan to plans when its mounts are
+// ready, and reports the command's end to the runner.
+func runMounter(p *Plan, plans chan<- *Plan, ends <-chan Report) {
 	runtime.LockOSThread() // it has its own directory, umask and file system user
 	if err := unix.Chdir("/"); err != nil {
 		exit(failure(&setupError{"entering the root", err}))
 	}
 	room := p
 	var before traces
-	if err := before.look(); err != nil {
+	if err := before.snapshot(); err != nil {
 		exit(failure(err))
 	}
 	for read := 0; ; {
@@ -70,7 +70,7 @@ func mount(p *Plan, plans chan<- *Plan, ends <-chan Report) {
 		}
 		plans <- p
 		r := <-ends
-		r.Kept = r.Kind != SetupFailed && numbers.known() && !lasting.Load() && !before.left()
+		r.Kept = r.Kind != SetupFailed && numbers.known() && !madeIPCObject.Load() && !before.changed()
 		if !r.Kept {
 			exit(r)
 		}
@@ -88,7 +88,7 @@ func mount(p *Plan, plans chan<- *Plan, ends <-chan Report) {
 		if err != nil {
 			exit(failure(err))
 		}
-		next.enter(room)
+		next.inheritRoom(room)
 		p = next
 	}
 }
@@ -110,8 +110,7 @@ func endAll() error {
 	}
 }
 
-// clear unmounts what the plan's steps mounted. The runner may still read the command's
-// files.
+// clear unmounts the mounts of the plan's command. The runner can still read the command's files.
 func (p *Plan) clear() error {
 	for i := len(p.Own) - 1; i >= 0; i-- {
 		switch s := p.Own[i]; s.Op {
@@ -124,20 +123,19 @@ func (p *Plan) clear() error {
 	return nil
 }
 
-// lasting is set when a command has made a System V object or a message queue. These outlive it,
-// and their numbers go on even after they were removed.
-var lasting atomic.Bool
+// madeIPCObject is set when a command has created a System V object or a message queue. The box cannot be reused then,
+// because these objects outlive the command, and their ids keep counting up even after they are removed.
+var madeIPCObject atomic.Bool
 
-// watch installs the filter for this thread and its commands, and has lasting set. If an
-// outer sandbox has a listener already, the kernel refuses another. The box is then for one
-// command.
-func watch() error {
+// watchIPC installs the seccomp filter for this thread and its commands, with a listener that sets madeIPCObject. If an
+// outer sandbox already has a listener, the kernel refuses another. The box is then used for only one command.
+func watchIPC() error {
 	listener, errno := install(seccomp.WatchedProgram(), unix.SECCOMP_FILTER_FLAG_NEW_LISTENER|unix.SECCOMP_FILTER_FLAG_WAIT_KILLABLE_RECV)
 	if errno == unix.EINVAL { // before Linux 5.19
 		listener, errno = install(seccomp.WatchedProgram(), unix.SECCOMP_FILTER_FLAG_NEW_LISTENER)
 	}
 	if errno == unix.EBUSY {
-		lasting.Store(true)
+		madeIPCObject.Store(true)
 		_, errno = install(seccomp.Program(), 0)
 	} else if errno == 0 {
 		go listen(listener)
@@ -165,15 +163,14 @@ type (
 	}
 )
 
-// listen lets every reported call continue. The command cannot use what the call makes
-// before lasting is set.
+// listen sets madeIPCObject for each system call that the filter reports, and only then lets the call continue.
 func listen(fd int) {
 	for {
 		var n notification
 		_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&n)))
 		switch errno {
 		case 0:
-			lasting.Store(true)
+			madeIPCObject.Store(true)
 			a := answer{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
 			// This fails if the process was killed meanwhile.
 			_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SECCOMP_IOCTL_NOTIF_SEND, uintptr(unsafe.Pointer(&a)))

@@ -19,7 +19,7 @@ const addrNoRandomize = 0x0040000
 
 // prepare sets up the files and mounts of one command, and returns when the command may start.
 func (p *Plan) prepare() error {
-	if err := p.take(p.Own); err != nil {
+	if err := p.applySteps(p.Own); err != nil {
 		return err
 	}
 	if err := p.asUser(p.find); err != nil {
@@ -44,7 +44,7 @@ func (p *Plan) prepare() error {
 		p.filled = max(writtenBytes(p.WorkRoot), hollow) - hollow
 	}
 	if !p.Kept { // a kept box has them already
-		settle(spareThreads)
+		startSpareThreads(spareThreads)
 	}
 	numbers.restart()
 	return nil
@@ -72,8 +72,8 @@ func (p *Plan) asUser(f func() error) error {
 		return f()
 	}
 	if p.Kept { // this is the mounter
-		become(p.User)
-		defer become(0)
+		setFileSystemID(p.User)
+		defer setFileSystemID(0)
 		return f()
 	}
 	// A thread that changes its user is no longer killed when the spawner dies, so the first
@@ -81,15 +81,14 @@ func (p *Plan) asUser(f func() error) error {
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread() // without an end, so that the thread ends with the goroutine
-		become(p.User)
+		setFileSystemID(p.User)
 		done <- f()
 	}()
 	return <-done
 }
 
-// become sets the user and group with which this thread reaches files. The kernel ignores
-// ids that the thread may not take.
-func become(id int) {
+// setFileSystemID sets this thread's file system UID and GID. The kernel ignores ids that the thread may not assume.
+func setFileSystemID(id int) {
 	_ = unix.Setfsgid(id)
 	_ = unix.Setfsuid(id)
 }
@@ -140,7 +139,8 @@ func (p *Plan) run() Report {
 	return r
 }
 
-// niceness returns this thread's nice value, which it may not lower. The system call returns 20 less that value.
+// niceness returns this thread's nice value, which the thread may not lower. The system call returns 20 minus the nice
+// value.
 func niceness() int32 {
 	n, _ := unix.Getpriority(unix.PRIO_PROCESS, 0) // never fails for the caller
 	return int32(20 - n)
@@ -206,7 +206,7 @@ func reap(command int) (st syscall.WaitStatus, err error) {
 	}
 }
 
-// endOf reports how the command ended.
+// endOf returns the Report that says how the command ended.
 func endOf(st syscall.WaitStatus, err error, begun time.Time) Report {
 	if err != nil {
 		return Report{Kind: SetupFailed, Text: "waiting for the command: " + err.Error()}

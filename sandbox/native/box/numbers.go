@@ -6,19 +6,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// beforeCommand is the number of the last process before each command, so that the command
-// has the next one. It is above those of this process's threads.
+// beforeCommand is the last used PID that is set before each command, so that the command gets the next PID. It is
+// higher than the ids of this process's threads.
 const beforeCommand = 99
 
-// numbers sets the numbers of new processes, so that a command has the same in every box,
-// whatever ran there before.
+// numbers controls the next PID, so that a command gets the same PIDs in every box, whatever ran there before.
 var numbers = lastNumber(-1)
 
-// lastNumber is the descriptor of the kernel's file with the number of the last process of
-// the namespace, or -1 if the kernel was built without it.
+// lastNumber is the descriptor of the kernel file that contains the namespace's last used PID. It is -1 if the kernel
+// was built without that file.
 type lastNumber int
 
-// open opens the file before it is protected. proc is a process file system.
+// open opens the file with the last used PID. Call it before /proc is made read-only. proc is a mount of procfs.
 func (l *lastNumber) open(proc string) {
 	if fd, err := unix.Open(proc+"/sys/kernel/ns_last_pid", unix.O_WRONLY|unix.O_CLOEXEC, 0); err == nil {
 		*l = lastNumber(fd)
@@ -27,7 +26,7 @@ func (l *lastNumber) open(proc string) {
 
 func (l *lastNumber) known() bool { return *l >= 0 }
 
-// restart gives the next process the same number as in every box.
+// restart resets the PID counter, so that the next process gets the same PID as in every other box.
 func (l *lastNumber) restart() {
 	if !l.known() {
 		return

@@ -52,27 +52,26 @@ type Limit struct {
 	Soft, Hard uint64
 }
 
-// Plan is everything that a box does for one command. The first fields are the room, which a box
-// builds once, for all commands that run in it. A box that has a room ignores them.
+// Plan describes everything that a box does for one command. The first fields describe the room, which is the part of
+// the sandbox that all commands in the box share. A box builds its room once, and ignores these fields in later plans.
 type Plan struct {
 	Steps    []Step
 	Hostname string
 	Loopback bool // bring up lo; false with the machine's network
-	// Epoch is the modification time of what is made, in seconds since 1970.
+	// Epoch is the modification time of the files that the box creates, in seconds since 1970.
 	Epoch int64
-	// Rooted means that the sandbox has a user root, who owns everything that is made
-	// except the inputs.
+	// Rooted says that the sandbox has a root user, who owns all files that the box creates, except the inputs.
 	Rooted bool
 	Limits []Limit
 
-	// Own are steps that are carried out over the room, and undone after the command.
+	// Own lists the steps for this command alone. They are applied on top of Steps, and undone after the command.
 	Own      []Step
 	WorkRoot string   // absolute path; the box sends its directory to the runner
 	Dir      string   // absolute path where the command starts
 	Argv     []string // if empty, build everything and run nothing
 	Env      []string
 	Umask    uint32
-	// User is the command's user and group, or -1 if the box has the same.
+	// User is the command's UID and GID, or -1 if the command runs as the same user as the box.
 	User int
 	// CPUs are the numbers of the CPUs that the command may use. None means all.
 	CPUs []int
@@ -82,21 +81,21 @@ type Plan struct {
 	NoGroups bool
 	// Idle runs the command under SCHED_IDLE. The box must not be Kept.
 	Idle bool
-	// Clock gives the command its own time of day, as Time says.
+	// Clock gives the command a simulated time of day, which Time configures.
 	Clock bool
 	Time  clock.Setting
-	// Standing are paths below WorkRoot that are copied from an Overlay's inputs to its
-	// writable layer. A Copy has their content from the start.
+	// Standing lists the declared outputs below WorkRoot that already exist among the inputs. An Overlay step copies them
+	// to its writable layer. A Copy step copies their content at once.
 	Standing []string
 	// Waits means that the box waits for GoMessage before it starts the command.
 	Waits bool
-	// Apart means that the command has a pipe for each of its streams, and not one for both.
+	// Apart says that the command has separate pipes for stdout and stderr.
 	Apart bool
 	// PollBytes is the memory limit of all processes together. If they exceed it, the box
 	// ends itself. 0 means no limit.
 	PollBytes uint64
-	// Kept means that the box waits for another plan after the command, unless that left
-	// something that cannot be cleared. It needs User.
+	// Kept says that the box waits for another plan after the command, unless the command left state that cannot be
+	// cleared. User must be set.
 	Kept bool
 
 	size    int    // of its encoding
@@ -111,7 +110,7 @@ type Plan struct {
 // ErrEncoding is wrapped by errors about malformed messages.
 var ErrEncoding = errors.New("malformed message between the worker and its sandbox process")
 
-// A box may be Kept or Idle and never both, so one number encodes them.
+// These values encode Plan.Kept and Plan.Idle in one number, because a box is never both.
 const (
 	endsKept = 1
 	endsIdle = 2
@@ -127,22 +126,23 @@ func (p *Plan) afterwards() uint64 {
 	return 0
 }
 
-// Room returns the encoded room. Plans with the same encoding can be carried out in the same box.
-// Integers take 8 bytes, little-endian. Lists and strings follow their length.
+// Room returns the encoding of the plan's room, which is the part of the sandbox that commands share. Plans with equal
+// encodings can run in the same box. Integers take 8 bytes, little-endian. Lists and strings are preceded by their
+// length.
 func (p *Plan) Room() []byte {
 	e := encoder{}
 	e.room(p)
 	return e.b
 }
 
-// InRoom returns the plan for a box that has the room already.
+// InRoom returns the plan without its room fields, for a box that has already built the shared part of the sandbox.
 func (p Plan) InRoom() Plan {
 	p.Steps, p.Hostname, p.Loopback, p.Epoch, p.Rooted, p.Limits = nil, "", false, 0, false, nil
 	return p
 }
 
-// enter gives a plan for a box that has a room the rest of that room.
-func (p *Plan) enter(room *Plan) { p.Epoch, p.Rooted = room.Epoch, room.Rooted }
+// inheritRoom copies Epoch and Rooted from the plan that built the box's room, because later plans omit them.
+func (p *Plan) inheritRoom(room *Plan) { p.Epoch, p.Rooted = room.Epoch, room.Rooted }
 
 func (e *encoder) room(p *Plan) {
 	e.steps(p.Steps)

@@ -8,13 +8,12 @@ import (
 	"gavel/sandbox/seccomp"
 )
 
-// launching are the capabilities that the first process keeps for starting a command as
-// another user and for ending what it leaves. The command loses them with the change of
-// users.
-const launching = 1<<unix.CAP_SETUID | 1<<unix.CAP_SETGID | 1<<unix.CAP_KILL
+// launchCapabilities are the capabilities that the first process keeps, to start a command as another user and to kill its
+// leftover processes. The command loses them when its user changes.
+const launchCapabilities = 1<<unix.CAP_SETUID | 1<<unix.CAP_SETGID | 1<<unix.CAP_KILL
 
-// dropPrivileges drops the privileges of this thread, and so of the commands that it forks:
-// all capabilities but kept, and every way to gain some.
+// dropPrivileges drops all capabilities of this thread except those in kept, and blocks every way to gain new ones.
+// Commands that the thread forks inherit this.
 func dropPrivileges(kept uint32) error {
 	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil {
 		return &setupError{"clearing ambient capabilities", err}

@@ -61,9 +61,9 @@ func DecodeReport(b []byte) (Report, error) {
 	return r, nil
 }
 
-// PlanMessage begins the runner's first message to a box, and one for each later command. An
-// encoded Plan of at most InlineBytes follows; a longer one is in a file, whose descriptor
-// comes first. The next descriptors are the one or two logs, and the trees of the steps in their order.
+// PlanMessage begins the message that the runner sends to a box for each command. An encoded Plan of at most
+// InlineBytes follows it. A longer Plan is in a file, whose descriptor is the message's first. The next descriptors are
+// the one or two log pipes, and then the trees of the steps in order.
 const PlanMessage = "plan"
 
 // InlineBytes is the longest Plan that fits its message.
@@ -81,14 +81,13 @@ const GraceMessage = "grace"
 // of the cgroup.procs files to join.
 type Request struct {
 	Network bool // keep the machine's network
-	// UID is the user and group of the first process inside.
+	// UID is the user and group of the first process inside the sandbox.
 	UID int
-	// Ranged maps all users inside to those of the machine from HostBase on. That takes a
-	// privileged spawner. Otherwise the only user inside is the first process's, and it is
-	// the spawner's own outside.
+	// Ranged maps the sandbox's users to the range of host users that begins at HostBase, which needs a privileged spawner.
+	// Without Ranged, the sandbox has only one user, who is mapped to the spawner's own user.
 	Ranged bool
-	// Single makes the only user inside HostSingle outside, in place of the spawner's own. That
-	// takes a privileged spawner too, and excludes Ranged.
+	// Single maps the sandbox's only user to the host user HostSingle, instead of to the spawner's own user. It needs a
+	// privileged spawner, and cannot be combined with Ranged.
 	Single bool
 	// Clock means that the command will have its own time of day. The first process then answers
 	// its calls, so its threads must wake on time.

@@ -11,11 +11,11 @@ import (
 	"gavel/sandbox/internal/treecopy"
 )
 
-// newRoot is the directory in this process's own mount namespace in which the new root is
-// built. Directories below it that the plan shows were opened before.
+// newRoot is the directory in which the new root is built, in this process's own mount namespace. Any host directories
+// below it that the plan mounts are opened beforehand.
 const newRoot = "/tmp"
 
-// buildRoot carries out the room's steps and makes the result the root directory.
+// buildRoot executes the plan's shared Steps, and makes the result the root directory.
 func buildRoot(p *Plan) error {
 	// Mounts must not spread from here to the machine, or from the machine to here.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
@@ -24,20 +24,20 @@ func buildRoot(p *Plan) error {
 	if err := p.openTrees(); err != nil {
 		return err
 	}
-	if err := unix.Mount("tmpfs", newRoot, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755,size=4m,nr_inodes=4096"+p.rootsOwn()); err != nil {
+	if err := unix.Mount("tmpfs", newRoot, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, "mode=0755,size=4m,nr_inodes=4096"+p.rootOwnerOptions()); err != nil {
 		return &setupError{"mounting the new root", err}
 	}
 	if err := unix.Chdir(newRoot); err != nil {
 		return &setupError{"entering the new root", err}
 	}
-	if err := p.take(p.Steps); err != nil {
+	if err := p.applySteps(p.Steps); err != nil {
 		return err
 	}
 	return pivot()
 }
 
-// take carries out steps. The current directory is the root of the sandbox.
-func (p *Plan) take(steps []Step) error {
+// applySteps executes file system steps. The current directory must be the root of the sandbox.
+func (p *Plan) applySteps(steps []Step) error {
 	unix.Umask(0)
 	for _, s := range steps {
 		if err := s.take(p); err != nil {
@@ -58,8 +58,8 @@ func (s Step) String() string {
 	return verb + " /" + s.Target
 }
 
-// openTrees opens the sources of Tree steps that the runner has not sent, as long as the machine's
-// files can be reached.
+// openTrees opens the source directories of the Tree steps for which the runner sent no descriptor. Call it while the
+// host's files are still reachable.
 func (p *Plan) openTrees() error {
 	for _, steps := range [][]Step{p.Steps, p.Own} {
 		for i := range steps {
@@ -137,7 +137,7 @@ func (s Step) take(p *Plan) error {
 	case Queues:
 		return unlessUnknown(unix.Mount("mqueue", s.Target, "mqueue", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""))
 	case Still:
-		return s.still(p)
+		return s.freezeFile(p)
 	case Alike:
 		return s.copyAttributes()
 	case Layers:
@@ -146,7 +146,8 @@ func (s Step) take(p *Plan) error {
 	return unix.EINVAL
 }
 
-// unlessUnknown ignores the error if the kernel was built without this file system.
+// unlessUnknown returns nil if the error means that the kernel was built without a file system, and otherwise returns
+// the error.
 func unlessUnknown(err error) error {
 	if err == unix.ENODEV {
 		return nil
@@ -198,9 +199,9 @@ func (p *Plan) giveToRoot(path string) error {
 	return unix.Lchown(path, 0, 0)
 }
 
-// rootsOwn returns the mount options for a tmpfs that belongs to root, if the sandbox has a
-// root.
-func (p *Plan) rootsOwn() string {
+// rootOwnerOptions returns the mount options that make root the owner of a tmpfs. It returns "" if the sandbox has no root
+// user.
+func (p *Plan) rootOwnerOptions() string {
 	if !p.Rooted {
 		return ""
 	}
@@ -213,9 +214,8 @@ func setAttributes(target string, flags uint64) error {
 	return unix.MountSetattr(unix.AT_FDCWD, target, unix.AT_RECURSIVE, &unix.MountAttr{Attr_set: flags, Propagation: unix.MS_PRIVATE})
 }
 
-// cover carries out Mask and Protect. It hides a file behind /dev/null and a directory
-// behind an empty one, or makes either read-only. If the file does not exist on this
-// kernel, it does nothing.
+// cover executes a Mask or Protect step. Mask hides a file behind /dev/null, and a directory behind an empty one.
+// Protect makes the target read-only. A target that does not exist on this kernel is skipped.
 func (s Step) cover() error {
 	var st unix.Stat_t
 	err := unix.Lstat(s.Target, &st)
@@ -237,9 +237,9 @@ func (s Step) cover() error {
 	return unix.Mount("dev/null", s.Target, "", unix.MS_BIND, "")
 }
 
-// still covers a file with a copy of what it says now. The copy lies where every command's own files
-// cover it.
-func (s Step) still(p *Plan) error {
+// freezeFile mounts a read-only snapshot of a file over the file. The snapshot is stored in a directory that each command's
+// own mounts hide.
+func (s Step) freezeFile(p *Plan) error {
 	text, err := os.ReadFile(s.Target)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

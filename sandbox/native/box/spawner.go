@@ -12,16 +12,15 @@ import (
 	"gavel/sandbox/slack"
 )
 
-// HostBase is the machine's id of a sandbox's root, if the worker can choose users. The
-// sandbox's other users follow it, so none of them is the machine's root. It is above the
-// ranges that systemd gives to containers and below 2^31, because file systems and programs
-// treat higher ids differently.
+// HostBase is the host UID of a sandbox's root, if the worker can choose users. The sandbox's other users follow it, so
+// none of them is the machine's root. It is above the ranges that systemd gives to containers. It is below 2^31,
+// because file systems and programs treat higher ids differently.
 const HostBase = 0x7a7a0000
 
-// Users is the number of users inside. It covers all users of images and the build's own.
+// Users is the number of user ids inside a sandbox. It covers all users of images, and the build's own user.
 const Users = 1 << 16
 
-// HostSingle is the machine's id of a sandbox's only user, if the worker can choose users. The inputs belong to it.
+// HostSingle is the host UID of a sandbox's only user, if the worker can choose users. This user owns the inputs.
 const HostSingle = HostBase + 65534
 
 // boxCapabilities are the capabilities that the first process needs in its own user

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mostTasks is the most processes and threads that a poll has seen at once. Nothing counts what RLIMIT_NPROC
-// refuses, so only this shows that a command has reached that limit. It misses a peak between two polls.
+// mostTasks is the largest number of processes and threads that a poll has seen. It is the only sign that a command has
+// reached RLIMIT_NPROC, because the kernel does not count those refusals. It misses a peak between two polls.
 var mostTasks atomic.Int64
 
 // tasks counts the threads of these processes and of this one. Processes that are not reaped yet count too.

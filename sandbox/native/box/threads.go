@@ -8,15 +8,15 @@ import (
 	"gavel/sandbox/clock"
 )
 
-// spareThreads is how many threads a box that is not kept makes before its command starts. On a busy
-// machine the Go runtime would otherwise make one while the command runs, and that takes a number which
-// one of the command's processes has on other machines.
+// spareThreads is how many idle threads a single-use box creates before its command starts. On a busy machine the Go
+// runtime would otherwise create one while the command runs. The command's processes would then get other PIDs than on
+// other machines.
 const spareThreads = 3
 
-// settle makes n spare threads, and returns when every thread exists that the runtime has decided to
-// make. A goroutine that is locked to its thread has another thread make new ones, so they may come a
-// little later. It waits no longer than a moment, because a box without them works, too.
-func settle(n int) {
+// startSpareThreads creates n idle threads, and waits until all threads that the Go runtime has decided to create exist. They may
+// appear late, because a goroutine that is locked to its thread lets another thread create them. The wait is short,
+// because a box also works without these threads.
+func startSpareThreads(n int) {
 	clock.Settle(n)
 	before := 0
 	for range 200 {

@@ -6,20 +6,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// touchable are what a command can change in the room, or can be seen to have read: its queues,
-// terminals and devices. A change costs a new box.
+// touchable lists the shared paths whose metadata a command can change, even by reading: message queues, terminals and
+// devices. After a change, the box is not reused.
 var touchable = []string{"/dev/mqueue", "/dev/pts", "/dev/pts/ptmx", "/dev"}
 
-// counters are files about the network namespace. Each packet, and each attempt to send one, changes
-// one of them. Local sockets that were sent to each other stay for a while after their processes,
-// with the memory in them.
+// counters lists files with statistics of the network namespace. Each packet, and each attempt to send one, changes one
+// of them. They also reveal local sockets that were sent to each other, which outlive their processes for a while and
+// keep their memory.
 var counters = []string{"/proc/self/net/unix", "/proc/self/net/dev", "/proc/self/net/snmp", "/proc/self/net/snmp6"}
 
-// ownThreads is a directory whose number of links grows with this process's threads. A new one has
-// taken a number that the command would have had in another box.
+// ownThreads is a directory whose link count grows with the number of this process's threads. A new thread uses up a
+// PID, so a later command would get other PIDs than in another box.
 var ownThreads = threadsDir(-1)
 
-// threadsDir is the descriptor of the directory, which is hidden later.
+// threadsDir is an open descriptor of the /proc directory that lists this process's threads. The directory is hidden
+// later.
 type threadsDir int
 
 func (d *threadsDir) open(proc string) {
@@ -36,7 +37,8 @@ func (d *threadsDir) count() uint64 {
 	return uint64(st.Nlink)
 }
 
-// traces is the state of a room before its first command.
+// traces is a snapshot of the sandbox's shared state before its first command. It is used to detect whether a command
+// has left something behind.
 type traces struct {
 	seen    []unix.Stat_t // of touchable
 	threads uint64
@@ -45,8 +47,8 @@ type traces struct {
 	buffer  []byte
 }
 
-// look records the state of the room.
-func (t *traces) look() error {
+// snapshot records the current state of the sandbox's shared parts.
+func (t *traces) snapshot() error {
 	t.buffer = make([]byte, 16<<10)
 	for _, path := range touchable {
 		t.seen = append(t.seen, stat(path))
@@ -74,8 +76,8 @@ func (t *traces) read(fd int) []byte {
 	return t.buffer[:n]
 }
 
-// left returns whether a command has left something in the room. All its processes are dead.
-func (t *traces) left() bool {
+// changed reports whether the sandbox's shared state differs from the snapshot. All processes of the command must be dead.
+func (t *traces) changed() bool {
 	if ownThreads.count() != t.threads {
 		return true
 	}

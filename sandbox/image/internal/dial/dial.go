@@ -28,15 +28,15 @@ func Registry(source string, via http.RoundTripper) (name.Reference, *remote.Pul
 	if via == nil {
 		via = webproxy.Named(remote.DefaultTransport.(*http.Transport).Clone())
 	}
-	puller, err := remote.NewPuller(remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithUserAgent("gavel"), remote.WithTransport(patient{via}),
+	puller, err := remote.NewPuller(remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithUserAgent("gavel"), remote.WithTransport(retryTransport{via}),
 		remote.WithRetryStatusCodes(), remote.WithRetryBackoff(remote.Backoff{Steps: 1})) // the library repeats nothing itself
 	return ref, puller, err
 }
 
-// patient repeats the requests of a pull, also those for tokens and after redirects.
-type patient struct{ via http.RoundTripper }
+// retryTransport retries the HTTP requests of a pull, including token requests and redirected requests.
+type retryTransport struct{ via http.RoundTripper }
 
-func (p patient) RoundTrip(q *http.Request) (*http.Response, error) {
+func (p retryTransport) RoundTrip(q *http.Request) (*http.Response, error) {
 	first := q
 	for first.Response != nil {
 		first = first.Response.Request
@@ -44,7 +44,7 @@ func (p patient) RoundTrip(q *http.Request) (*http.Response, error) {
 	return (&httpretry.Transport{Base: p.via, Verified: strings.Contains(first.URL.Path, "/blobs/sha")}).RoundTrip(q)
 }
 
-// Busy reports whether a registry has refused all tries of a request for the moment.
+// Busy reports whether err means that a registry answered every try with a temporary HTTP error.
 func Busy(err error) bool {
 	answer, ok := errors.AsType[*transport.Error](err)
 	return ok && httpretry.Passing(answer.StatusCode)
