@@ -23,13 +23,14 @@ import (
 func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
 	w.log.Error("giving up the assignment", "build", full(l.build), "lease", short(l.id), "why", why)
 	w.giveReason(ctx, l, why)
-	return w.insist(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
+	return w.sendOrLog(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
-// reasonTimeout is how long a reason may delay the next worker.
+// reasonTimeout limits the call that tells the farm why an assignment is abandoned, because the next worker waits for
+// that call.
 const reasonTimeout = 3 * time.Second
 
-// reasonTaker is a Farm that tells a requester why a worker gave up.
+// reasonTaker is a Farm that can pass on to the requester why a worker abandoned an assignment.
 type reasonTaker interface {
 	GiveReason(ctx context.Context, in *gavelv1.GiveReasonRequest) error
 }
@@ -40,8 +41,8 @@ func (f farmClient) GiveReason(ctx context.Context, in *gavelv1.GiveReasonReques
 	return err
 }
 
-// giveReason tells the farm why the worker gives an assignment up. It must come before the command that does so, because
-// that command may end the build. A failure loses only the reason.
+// giveReason tells the farm why the worker abandons an assignment. Call it before sending the command that abandons it,
+// because that command may end the build. If the call fails, only the reason is lost.
 func (w *workshop) giveReason(ctx context.Context, l assignment, why error) {
 	to, ok := w.cluster.(reasonTaker)
 	if !ok {
@@ -61,7 +62,7 @@ var (
 	lookupPattern  = regexp.MustCompile(`\blookup [\w.-]+`)
 	// pathPattern matches an absolute path, with the character before it.
 	pathPattern = regexp.MustCompile(`(^|[^\w.-])/[^\s"']*[^\s"':,;)]`)
-	// commonPath matches the paths that say nothing about a machine's owner.
+	// commonPath matches the paths that reveal nothing about a machine's owner.
 	commonPath   = regexp.MustCompile(`^(/proc(/sys|/self)[\w/.-]*|/proc|/sys|/sys/fs/cgroup|/dev(/[a-z-]+)?|(/usr)?/s?bin/[\w.+-]+|/tmp|/build)$`)
 	secretName   = regexp.MustCompile(`(?i)token|secret|passw|key|credential|proxy|auth`)
 	secretSyntax = regexp.MustCompile(`(?i)\b(bearer |(?:token|secret|password)=)\S+`)

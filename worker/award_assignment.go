@@ -100,7 +100,7 @@ type workshop struct {
 	cluster    Farm
 	disk       *diskprobe.Probe
 	freeRoom   func(ctx context.Context, failures int) // see worker.freeForBuild
-	trials     *trials
+	trials     *selfTest
 	slash      *slashStop
 	stateDB    records
 	executor   Executor
@@ -225,7 +225,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 	if l.runs > 1 || slotted.IsZero() || p.Action != nil && p.Action.Rows() > 0 {
 		return nil // do not learn from this duration: the job may have run several times, began outside a regular slot, or was a shift
 	}
-	if err := w.estimates.learn(l.action.Sum(), l.platform, (time.Since(slotted) - p.Varying - p.Fetching - p.Lost).Milliseconds()); err != nil {
+	if err := w.estimates.recordDuration(l.action.Sum(), l.platform, (time.Since(slotted) - p.Varying - p.Fetching - p.Lost).Milliseconds()); err != nil {
 		w.log.Warn("the build's duration could not be saved", "why", err)
 	}
 	return nil
@@ -268,7 +268,7 @@ func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, 
 	}
 	var last *Product
 	for n := uint32(1); ; n++ {
-		p, err := w.try(ctx, j)
+		p, err := w.executeWithRetries(ctx, j)
 		if err != nil && last != nil && ctx.Err() == nil {
 			return last, nil // a rerun failed on this machine, so keep the previous run's result
 		}
@@ -282,9 +282,9 @@ func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, 
 	}
 }
 
-// try executes j. After an error that may be temporary it retries, up to runTries tries in all. If the sandbox
-// has failed, the worker's own trial shows whether another try can help.
-func (w *workshop) try(ctx context.Context, j *Job) (*Product, error) {
+// executeWithRetries executes j, and retries after an error that may be temporary, up to runTries tries in all. If the sandbox has
+// failed, a self-test of the sandbox decides whether another try can help.
+func (w *workshop) executeWithRetries(ctx context.Context, j *Job) (*Product, error) {
 	wait := retryFirst
 	for n := 1; ; n++ {
 		p, err := w.executor.Execute(ctx, j)
@@ -326,7 +326,7 @@ func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Co
 	}
 	return s, func(ctx context.Context, built bool) {
 		if !built && ctx.Err() != nil && !errors.Is(context.Cause(ctx), errNotAsked) {
-			s.leave() // the worker is shutting down, and will continue the assignment after its restart
+			s.suspend() // the worker is shutting down, and will continue the assignment after its restart
 			return
 		}
 		s.finish()
@@ -335,16 +335,17 @@ func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Co
 
 // sendStart tells the farm that the command has started. It is safe to call more than once.
 func (w *workshop) sendStart(ctx context.Context, l assignment) error {
-	return w.insist(ctx, build.TypeStart, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
+	return w.sendOrLog(ctx, build.TypeStart, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
-// insist is like w.send, but logs a refusal instead of returning it. So it fails only when ctx ends.
-func (w *workshop) insist(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
-	return w.passRefusal(w.send(ctx, kind, m, l), kind, l)
+// sendOrLog is like send, but logs a refusal instead of returning it. So it fails only when ctx ends.
+func (w *workshop) sendOrLog(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
+	return w.ignoreRefusal(w.send(ctx, kind, m, l), kind, l)
 }
 
-// passRefusal logs err and returns nil if err is a refusal by the farm, which the worker cannot act on. It returns any other err.
-func (w *workshop) passRefusal(err error, kind build.Type, l assignment) error {
+// ignoreRefusal logs err and returns nil if err is a refusal by the farm, which the worker cannot act on. It returns any
+// other err.
+func (w *workshop) ignoreRefusal(err error, kind build.Type, l assignment) error {
 	if !refused(err) {
 		return err
 	}

@@ -125,7 +125,7 @@ func TestAskTakesWhatAnEpochHolds(t *testing.T) {
 	} {
 		b := newBench(t, func(k *Config) { k.Slots = c.slots })
 		for _, millis := range c.learned {
-			if err := b.w.bidder.estimates.learn(id("action"), "host", millis); err != nil {
+			if err := b.w.bidder.estimates.recordDuration(id("action"), "host", millis); err != nil {
 				t.Fatal(err)
 			}
 		}

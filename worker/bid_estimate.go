@@ -105,8 +105,8 @@ func (e *estimator) medianMillis(platforms []string) (int64, error) {
 	return slowest, nil
 }
 
-// learn remembers how long a build took. It writes nothing, because the commitment waits for it.
-func (e *estimator) learn(action build.ID, platform string, millis int64) error {
+// recordDuration records in memory how long a build took. It does not write to disk, because that would delay the commitment.
+func (e *estimator) recordDuration(action build.ID, platform string, millis int64) error {
 	for _, key := range []build.ID{action, platformKey(platform)} {
 		past, err := e.durations(key)
 		if err != nil {
@@ -122,9 +122,9 @@ func (e *estimator) learn(action build.ID, platform string, millis int64) error 
 	return nil
 }
 
-// forget limits the number of duration records to estimateActions, by deleting the last ones. Records are
-// sorted by digest, so the deleted ones are effectively random.
-func (e *estimator) forget() error {
+// prune limits the number of duration records to estimateActions, by deleting the last ones. Records are sorted by
+// digest, so the deleted ones are effectively random.
+func (e *estimator) prune() error {
 	var keys []build.ID
 	err := e.rs.Each(bucketDurations, func(key build.ID, _ []byte) error {
 		keys = append(keys, key)

@@ -8,7 +8,7 @@ func TestMedianAndMemoryAreBounded(t *testing.T) {
 	b := newBench(t, nil)
 	e := newEstimator(b.stateDB)
 	for i := range int64(40) {
-		if err := e.learn(id("x"), "host", i); err != nil {
+		if err := e.recordDuration(id("x"), "host", i); err != nil {
 			t.Fatal(err)
 		}
 	}

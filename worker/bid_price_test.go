@@ -14,7 +14,7 @@ import (
 // A worker once bid 0.043 credits for a build of 20 s, because its last build had been short.
 func TestPricePerSecondFollowsTheTerms(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.Price, c.PricePerSecond = nil, new(Amount(10_000)) })
-	if err := b.w.bidder.estimates.learn(id("action"), "host", 40); err != nil {
+	if err := b.w.bidder.estimates.recordDuration(id("action"), "host", 40); err != nil {
 		t.Fatal(err)
 	}
 	check := func(name, account string, declared int64, price escrow.Credits, finish int64) {

@@ -139,7 +139,7 @@ func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord
 	if !found {
 		return fmt.Errorf("%w: the worker's bid offered a cached result, but that result has been deleted", errUnfit)
 	}
-	was, err := w.kept.readParcel(f.From)
+	was, err := w.kept.readResult(f.From)
 	if err != nil {
 		return fmt.Errorf("%w: the worker's bid offered a cached result, but that result cannot be read: %w", errUnfit, err)
 	}

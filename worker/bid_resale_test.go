@@ -75,7 +75,7 @@ func (b *bench) tidyAt(at time.Time, busy ...build.ID) {
 func (b *bench) keeps(assignment build.ID) bool {
 	b.t.Helper()
 	found, err := b.stateDB.Get(bucketAttempts, assignment, &attemptRecord{})
-	_, gone := b.w.kept.readParcel(assignment)
+	_, gone := b.w.kept.readResult(assignment)
 	if err != nil || found != (gone == nil) {
 		b.t.Fatalf("record and files disagree: %v, %v, %v", found, err, gone)
 	}
@@ -118,11 +118,11 @@ func TestFinishedResultIsBidAndHandedOver(t *testing.T) {
 	if o.Commitment(b.cluster, b.signer.ID, l.build) != made.Commitment {
 		t.Error("the opening does not match")
 	}
-	was, err := b.w.kept.readParcel(first.id)
+	was, err := b.w.kept.readResult(first.id)
 	if err != nil {
 		t.Fatal(err)
 	}
-	is, err := b.w.kept.readParcel(l.id)
+	is, err := b.w.kept.readResult(l.id)
 	if err != nil || is.manifest.Summarise() != was.manifest.Summarise() {
 		t.Fatalf("the result handed over is another: %v", err)
 	}

@@ -8,20 +8,20 @@ import (
 
 // These are the worker's limits on sizes, counts and waits.
 const (
-	// diskSpareBytes is the free space below which a worker takes no work. diskHungLimit is how long a small
-	// write without a sync may take before the worker is sick. healthLookEvery is how often the worker
-	// looks at its health.
+	// diskSpareBytes is the free disk space below which a worker takes no work. diskHungLimit is how long a small unsynced
+	// write may take before the worker counts as sick. healthLookEvery is the interval between health checks.
 	diskSpareBytes  = diskprobe.WorkerSpare
 	diskHungLimit   = 3 * time.Second
 	healthLookEvery = 250 * time.Millisecond
-	// freeDiskEvery is how often a worker whose disk stays full removes what has become unused.
+	// freeDiskEvery is how often a worker deletes unused caches and images while its disk stays full.
 	freeDiskEvery = 5 * time.Second
 
-	// The engine is asked every pingEvery, and has pingTimeout to answer. So the farm hears of a hung engine within 10 s.
+	// The container engine is pinged every pingEvery, and must answer within pingTimeout. So the farm learns of a hung
+	// engine within 10 s.
 	pingEvery   = 2 * time.Second
 	pingTimeout = 7 * time.Second
-	// trialTimeout is how long the trial of a sandbox may take, also on a busy machine. trialPauseMost is the
-	// longest pause between the trials of a sandbox that does not start.
+	// trialTimeout limits the sandbox's self-test, and is long enough for a busy machine. trialPauseMost is the longest
+	// pause between self-tests while the sandbox does not start.
 	trialTimeout   = 30 * time.Second
 	trialPauseMost = 16 * time.Second
 
@@ -34,7 +34,8 @@ const (
 	// uploadsAtOnce is how many uploads run at the same time, so that a large upload does not make
 	// another upload miss its deadline.
 	uploadsAtOnce = 2
-	// inlineListBytes bounds the manifest and the annex in a delivery's call. With earlyFileBytes they fit into one message.
+	// inlineListBytes limits the size of the manifest and the list of side outputs that are sent inside a Deliver call.
+	// Together with earlyFileBytes, they fit into one message.
 	inlineListBytes = 2 << 20
 
 	// logAssignmentBytes limits the total log output of all tries of one assignment. It is above the limit for
@@ -130,11 +131,11 @@ const (
 	keptAfterSettled = 10 * time.Minute
 	// inlineOutputBytes is how many bytes of one command's outputs stay in memory until the result is kept.
 	inlineOutputBytes = 64 << 10
-	// packedBytes is the most that is copied from a result's files into its pack. Each file counts with
-	// packedFileBytes more, for the time to remove it. A larger result keeps its directory.
+	// packedBytes is the largest total size of a result's files that are copied into a single pack file. A larger result
+	// stays a directory. Each file counts packedFileBytes extra, for the time that removing it takes.
 	packedBytes     = 4 << 20
 	packedFileBytes = 4 << 10
-	// ownBytes is the part of a store size that is left to the worker's two log files and its state database.
+	// ownBytes is the part of Config.StoreSize that is reserved for the worker's two log files and its state database.
 	ownBytes = 2*maxLogFileBytes + 16<<20
 	// keptBuilds is the maximum number of kept results.
 	keptBuilds = 4096
@@ -146,9 +147,9 @@ const (
 	// promiseMargin is the minimum time for which the worker keeps a finished result after offering it in a
 	// bid. The auction, the reveals, auctioneer failures and grace periods take only a minute or two.
 	promiseMargin = time.Hour
-	// promiseStints is how many full build times may pass between a bid and its award. A
-	// winner may wait for one build time and run for another before it fails, and then the
-	// next bidder gets the award. Several such failures in a row are not covered.
+	// promiseStints is how many full build durations may pass between a bid and its award. A winner may wait for one build
+	// duration and run for another before it fails, and only then does the next bidder get the award. Several such failures
+	// in a row are not covered.
 	promiseStints = 2
 	// promiseMillisPerMB is how much each MB of input adds to a build's time. The value matches a
 	// farm's default.

@@ -88,7 +88,7 @@ func TestUnfinishedLogsWaitForTheirAssignments(t *testing.T) {
 	if _, err := s.Write([]byte("half of it\n")); err != nil {
 		t.Fatal(err)
 	}
-	s.leave()
+	s.suspend()
 	b.restart()
 	logs := b.w.workshop.logs
 	if err := logs.resume(); err != nil {
@@ -118,7 +118,7 @@ func TestUnfinishedLogsWaitForTheirAssignments(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			again.leave()
+			again.suspend()
 			logs.close()
 		}
 	}

@@ -61,7 +61,7 @@ func (t logTaker) Write(p []byte) (int, error) {
 	if !l.refused {
 		l.pending = append(l.pending, p...)
 		for len(l.pending) >= logChunkBytes {
-			l.keep(logChunkBytes)
+			l.writeChunk(logChunkBytes)
 		}
 	}
 	l.mu.Unlock()
@@ -69,9 +69,9 @@ func (t logTaker) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// keep writes the first n pending bytes as a chunk. If the disk write fails, a note in
-// the log later says how many bytes are missing. The caller holds l.mu.
-func (l *logStream) keep(n int) {
+// writeChunk writes the first n pending bytes to the spool as one chunk. If the disk write fails, a note in the log later
+// says how many bytes are missing. The caller holds l.mu.
+func (l *logStream) writeChunk(n int) {
 	if n == 0 {
 		return
 	}
@@ -90,7 +90,7 @@ func (l *logStream) signal() { retry.Wake(l.ready) }
 func (l *logStream) finish() {
 	l.End()
 	l.mu.Lock()
-	l.keep(len(l.pending))
+	l.writeChunk(len(l.pending))
 	if l.lost == 0 && l.spool.add(nil) != nil {
 		l.lost++ // without the end mark, readers are told that the log is incomplete
 	}
@@ -99,12 +99,11 @@ func (l *logStream) finish() {
 	l.signal()
 }
 
-// leave writes the pending text to disk and stops sending, so that the next process can continue
-// the log.
-func (l *logStream) leave() {
+// suspend writes the pending text to disk and stops sending, so that the next process can continue the log.
+func (l *logStream) suspend() {
 	l.End()
 	l.mu.Lock()
-	l.keep(len(l.pending))
+	l.writeChunk(len(l.pending))
 	l.mu.Unlock()
 	l.stop()
 	<-l.ended
@@ -137,7 +136,7 @@ func (l *logStream) run(ctx context.Context) {
 			continue
 		}
 		if err == nil {
-			next, known, err = l.offer(ctx, next, after, known, batch)
+			next, known, err = l.sendChunks(ctx, next, after, known, batch)
 		}
 		switch {
 		case err == nil:
@@ -180,7 +179,7 @@ func (l *logStream) gather(ctx context.Context, sent int64) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.keep(len(l.pending))
+	l.writeChunk(len(l.pending))
 }
 
 // read returns the next chunks, unencrypted, and the position after them. If `known`
@@ -201,10 +200,10 @@ func (l *logStream) read(from position, known bool) (batch [][]byte, after posit
 	return batch, from, nil
 }
 
-// offer encrypts a batch of chunks and tries once to send it. `known` is false while the worker does not know
-// how many chunks the farm has. The batch is then only the empty first chunk, which is sent to find that out.
-// The farm ignores a chunk that it already has, and answers with the number of chunks that it holds.
-func (l *logStream) offer(ctx context.Context, next, after position, known bool, batch [][]byte) (position, bool, error) {
+// sendChunks encrypts a batch of chunks and tries once to send it. The farm ignores chunks that it already has, and answers
+// with the number of chunks that it stores. `known` is false until the worker knows that number. The batch is then only
+// the empty first chunk, which is sent to find it out.
+func (l *logStream) sendChunks(ctx context.Context, next, after position, known bool, batch [][]byte) (position, bool, error) {
 	first := uint64(0)
 	if known {
 		first = l.spool.head.Second + next.index - 1
@@ -223,7 +222,7 @@ func (l *logStream) offer(ctx context.Context, next, after position, known bool,
 	case err != nil:
 		return next, known, err
 	case !known:
-		after, err = l.goOn(held, after)
+		after, err = l.resumePosition(held, after)
 		return after, err == nil, err
 	case held < first+uint64(len(batch)):
 		return next, false, errors.New("the farm has fewer log chunks than this worker sent")
@@ -231,9 +230,9 @@ func (l *logStream) offer(ctx context.Context, next, after position, known bool,
 	return after, true, nil
 }
 
-// goOn returns the position of the first chunk that the farm does not hold. `second` is the
-// position of the spool's second chunk.
-func (l *logStream) goOn(held uint64, second position) (position, error) {
+// resumePosition returns the position of the first chunk that the farm does not have. `second` is the position of the spool's
+// second chunk.
+func (l *logStream) resumePosition(held uint64, second position) (position, error) {
 	if l.spool.head.Second == 0 {
 		if err := l.spool.setSecond(max(held, 1)); err != nil {
 			return second, err

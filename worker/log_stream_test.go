@@ -191,7 +191,7 @@ func TestLogResumes(t *testing.T) {
 			fmt.Fprintln(l, "one", away)
 			time.Sleep(time.Second)
 			fmt.Fprintln(l, "two", away)
-			l.leave()
+			l.suspend()
 		}
 		p.farm.setLog(nil)
 		l := p.open()
@@ -213,7 +213,7 @@ func TestLogGoesOnWithoutItsFile(t *testing.T) {
 			l := p.open()
 			fmt.Fprintln(l, "line", i)
 			time.Sleep(time.Second)
-			l.leave()
+			l.suspend()
 			if i == 1 {
 				continue // and this one goes on with the file of the second
 			}
@@ -225,7 +225,7 @@ func TestLogGoesOnWithoutItsFile(t *testing.T) {
 			t.Errorf("got %q", p.farm.text())
 		}
 		l := p.open()
-		l.leave()
+		l.suspend()
 		raw, err := os.ReadFile(p.path)
 		if err != nil {
 			t.Fatal(err)
@@ -364,7 +364,7 @@ func TestLogOfManyTriesIsBounded(t *testing.T) {
 			}
 			fmt.Fprintln(l, "error", i)
 			if i < 2 {
-				l.leave()
+				l.suspend()
 			} else {
 				l.finish()
 				<-l.ended

@@ -54,12 +54,12 @@ func (w *worker) askedAttendance(ds []duty, a *gavelv1.Assignments) []duty {
 		default:
 		}
 	}
-	switch told, _ := w.hasTold(); {
+	switch told, _ := w.offerNumbers(); {
 	case now == nil: // the farm's rules are too old to track when workers start and stop
 	case now.Expired:
 		end(errExpired)
 	case before != nil && !a.Registered && a.FarmMillis > before.FarmMillis:
-		end(w.orLostByRecovery(errExpired))
+		end(w.addRecoveryHint(errExpired))
 	case told == 0 || !a.Registered:
 	case before == nil:
 		ds = append(ds, duty{key: dutyKey{kind: dutyArrive}, run: func(ctx context.Context) error {
@@ -94,7 +94,7 @@ func (w *worker) attend(ctx context.Context) (why error) {
 	case <-w.config.Host.Leave:
 	case why = <-w.attendance.ends:
 	}
-	if told, _ := w.hasTold(); told == 0 || w.latest.Load().GetAttendance() == nil {
+	if told, _ := w.offerNumbers(); told == 0 || w.latest.Load().GetAttendance() == nil {
 		return why
 	}
 	last := build.LeaveDisplaced

@@ -9,7 +9,8 @@ import (
 	"gavel/worker/load"
 )
 
-// measureRoom updates what the worker has for one build. After a change the worker registers again.
+// measureRoom updates the largest inputs, image and memory limit that the worker can accept for one build. After a
+// change, the worker registers again.
 func (w *worker) measureRoom() {
 	c := &w.config
 	memory := c.MemoryBytes
@@ -46,11 +47,13 @@ func (w *worker) measureRoom() {
 	w.nudge()
 }
 
-// room returns the zero Room before the first measurement.
+// room returns the largest build sizes that the worker accepts, as last measured. It returns the zero Room before the
+// first measurement.
 func (w *worker) room() build.Room { return *cmp.Or(w.measured.Load(), &build.Room{}) }
 
-// roomWithin returns the cache's limit, or a power of two below it if the disk has less. It raises the last value only
-// with a fifth to spare, because each change costs an entry of the farm's log.
+// roomWithin returns the size to announce for a cache. That is the cache's limit, or the available disk space rounded
+// down to a power of two if that is less. The result exceeds `last` only if a fifth of the space is left over, because
+// each change adds an entry to the farm's log.
 func roomWithin(limit, disk int64, last uint64) uint64 {
 	within := func(disk int64) uint64 {
 		if disk >= limit {

@@ -18,7 +18,7 @@ import (
 // while the farm has that class on record. If the tools have changed since, the worker declares the
 // old class, commits, and then declares the current class again.
 
-// classes tells a workshop which class to record for each build.
+// classes provides the class (the fingerprint of the machine and its tools) that is recorded with each build.
 type classes interface {
 	// beginBuild is called before a build. Call the returned function after the
 	// build to get the result's class.
@@ -34,13 +34,13 @@ func (w *worker) rules() build.Rules { return build.Rules(w.latest.Load().GetRul
 // class returns the class for the tools that the worker saw most recently.
 func (w *worker) class() string { return w.toolbox.last.Load().class(w.rules()) }
 
-// beginBuild implements classes. If the tools change during a build, the build may have used both
-// old and new ones. The result's class then gets a random stamp that no machine has, so that no
-// cache serves the result. It names the new tools, so that the farm does not judge it as one of the old.
+// beginBuild implements classes. If the tools change during a build, the build may have used both old and new ones. The
+// result's class then gets a random stamp that no machine has, so that no cache serves the result. The class has the
+// new tools' fingerprint, so that the farm does not judge the result as one of the old tools.
 func (w *worker) beginBuild() func() string {
-	t := w.toolbox.look()
+	t := w.toolbox.current()
 	return func() string {
-		if now := w.toolbox.look(); now != t {
+		if now := w.toolbox.current(); now != t {
 			t.fingerprint = now.fingerprint
 			var stamp [8]byte
 			_, _ = rand.Read(stamp[:]) // never fails
@@ -56,7 +56,7 @@ func (w *worker) asClass(ctx context.Context, class string, commit func() error)
 		class = w.toolbox.last.Load().fingerprint
 	}
 	w.declaring.RLock()
-	if declared, _ := w.hasDeclared(); declared == class {
+	if declared, _ := w.declaredClass(); declared == class {
 		defer w.declaring.RUnlock()
 		return commit()
 	}
@@ -64,7 +64,7 @@ func (w *worker) asClass(ctx context.Context, class string, commit func() error)
 	w.declaring.Lock()
 	defer w.declaring.Unlock()
 	defer w.nudge()
-	if declared, _ := w.hasDeclared(); declared != class {
+	if declared, _ := w.declaredClass(); declared != class {
 		if err := w.declare(ctx, class); refused(err) {
 			return fmt.Errorf("%w: %w", errUnfit, err)
 		} else if err != nil {
@@ -74,9 +74,9 @@ func (w *worker) asClass(ctx context.Context, class string, commit func() error)
 	return commit()
 }
 
-// hasDeclared returns the class that the farm has on record, or "" if that is unknown. It also
-// returns how many times this process has declared a class.
-func (w *worker) hasDeclared() (class string, times uint64) {
+// declaredClass returns the class that the farm has on record, or "" if that is unknown. It also returns how many times
+// this process has declared a class.
+func (w *worker) declaredClass() (class string, times uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.declared, w.declarations
@@ -98,7 +98,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	}
 	_, err := w.cluster.Do(ctx, build.TypeRegister, m)
 	if shortOfFunds(err) {
-		err = w.registerWithout(ctx, m)
+		err = w.registerWithoutStake(ctx, m)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,7 +111,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 		w.declared = "" // the farm may have applied the command despite the error, so the class on record is unknown
 	}
 	if r, ok := errors.AsType[*api.RefusedError](err); ok && r.Code == build.CodeNotAllowed && !w.latest.Load().GetRegistered() {
-		err = w.orLostByRecovery(err)
+		err = w.addRecoveryHint(err)
 	}
 	return fmt.Errorf("registering in pool %q as worker %q (operator %q, stake %s credits): %w", c.Pool, c.Name, c.Operator, escrow.Credits(c.Stake), err)
 }
@@ -130,11 +130,12 @@ func (w *worker) declarePresent(ctx context.Context) error {
 	return err
 }
 
-// redeclare tells the farm that the class has changed, or states the profiles after a switch of rules.
+// redeclare registers the worker again if its class has changed, or if the farm needs its current sandbox profiles and
+// size limits.
 func (w *worker) redeclare(ctx context.Context) error {
 	w.declaring.Lock()
 	defer w.declaring.Unlock()
-	if declared, _ := w.hasDeclared(); declared == w.class() && !w.mustState() {
+	if declared, _ := w.declaredClass(); declared == w.class() && !w.mustReportSandbox() {
 		return nil // asClass has declared the class meanwhile
 	}
 	if err := w.declarePresent(ctx); err != nil {

@@ -28,7 +28,7 @@ func stampedBench(t *testing.T, change func(*Config)) *bench {
 
 func (b *bench) restartStamped() {
 	b.restart()
-	b.w.hear(&gavelv1.Assignments{Registered: true, Rules: uint32(build.NewestRules)})
+	b.w.storeDuties(&gavelv1.Assignments{Registered: true, Rules: uint32(build.NewestRules)})
 }
 
 // classes returns the class that the farm has now, and those under which it has recorded commitments.
@@ -56,7 +56,7 @@ func (b *bench) recordedClass(l assignment) string {
 	b.t.Helper()
 	_, committed := b.farm.classes()
 	class, o := committed[len(committed)-1], b.opening(b.commits()[len(committed)-1])
-	kept, err := b.w.kept.readParcel(l.id)
+	kept, err := b.w.kept.readResult(l.id)
 	m := kept.manifest
 	if err != nil {
 		b.t.Fatal(err)

@@ -154,9 +154,9 @@ func (w *worker) recovered() bool {
 	return true
 }
 
-// orLostByRecovery adds the likelier cause to an error that says that the farm does not know this worker, if the farm was
-// recovered. The worker's records do not say whether it has joined before the backup.
-func (w *worker) orLostByRecovery(unknown error) error {
+// addRecoveryHint adds a likely cause to an "unknown worker" error if the farm was restored from a backup: the worker
+// may have joined after the backup. The worker cannot tell that from its own records.
+func (w *worker) addRecoveryHint(unknown error) error {
 	farm, ok := w.cluster.(rosterSource)
 	if !ok || farm.Rosters().LastRecovery() == nil {
 		return unknown

@@ -31,7 +31,7 @@ type restoredFarm struct {
 // After a restore a worker that had joined since the backup was told that its operator was not admitted, or that the admin had removed it.
 func TestAWorkerThatARestoreHasLostIsToldSo(t *testing.T) {
 	b := newBench(t, nil)
-	if err := b.w.orLostByRecovery(errExpired); err != errExpired {
+	if err := b.w.addRecoveryHint(errExpired); err != errExpired {
 		t.Errorf("without a recovery: %v", err)
 	}
 	b.w.cluster = &restoredFarm{Farm: b.w.cluster, lateRosters: lateRosters{known: build.Rosters{{Recovery: &build.Recovery{}}}}}

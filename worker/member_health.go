@@ -21,7 +21,7 @@ import (
 // and trials decide it, and never a customer's command. A sick worker takes no new work, is not ready, and tells the
 // farm. It keeps the assignments that it has, and comes back by itself.
 
-// health says why a worker cannot work. The zero value is a healthy worker's.
+// health says whether a worker is unable to work, and why. The zero value means healthy.
 type health struct {
 	sickness build.Sickness
 	why      error // for the worker's owner; it may name paths of this machine
@@ -74,12 +74,12 @@ func (w *worker) showReady() {
 	defer w.showing.Unlock()
 	if why := w.health().why; why != nil {
 		w.progress.Set(daemon.Waiting, "it takes no work: "+why.Error())
-	} else if told, _ := w.hasTold(); told != 0 && !w.attendance.leaving.Load() {
+	} else if told, _ := w.offerNumbers(); told != 0 && !w.attendance.leaving.Load() {
 		w.progress.Set(daemon.Ready, takesBuilds)
 	}
 }
 
-// askedHealth adds the duty to tell the farm the worker's health, if the farm has another on record.
+// askedHealth adds the duty to report the worker's health, if it differs from the farm's record.
 func (w *worker) askedHealth(ds []duty, a *gavelv1.Assignments) []duty {
 	now := w.health().sickness
 	if !a.Registered || !build.Rules(a.Rules).Has(build.RuleHealth) || a.Attendance.GetSick() == now.String() {
@@ -131,8 +131,8 @@ func (w *worker) freeFullDisk(ctx context.Context) {
 	}
 }
 
-// freeForBuild frees bytes and inodes for a build that has found no room so many times. A disk that is not full can
-// still be too full for a large build.
+// freeForBuild frees disk space and inodes after a build has failed for lack of space. It empties the caches, and from
+// the second failure on also removes unused images. A disk that is not full can still be too full for a large build.
 func (w *worker) freeForBuild(ctx context.Context, failures int) {
 	w.emptyCaches(ctx)
 	if failures > 1 {

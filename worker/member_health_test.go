@@ -25,7 +25,7 @@ type fakeEngine struct {
 	starts               atomic.Int32
 }
 
-func (e *fakeEngine) trials() *trials { return &trials{ping: e.ping, start: e.start} }
+func (e *fakeEngine) trials() *selfTest { return &selfTest{ping: e.ping, start: e.start} }
 
 func (e *fakeEngine) ping(ctx context.Context) error {
 	if e.hangs.Load() {

@@ -44,9 +44,9 @@ func (w *worker) register(ctx context.Context) error {
 	return nil
 }
 
-// hasTold returns the number of the last offer sent to the farm, and the number
-// of the current offer.
-func (w *worker) hasTold() (told, offer uint64) {
+// offerNumbers returns the sequence number of the last platform offer that was sent to the farm, and that of the current
+// offer.
+func (w *worker) offerNumbers() (told, offer uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.told, w.offer
@@ -103,7 +103,8 @@ func (w *worker) readRoots(ctx context.Context) error {
 	return nil
 }
 
-// updateOffer offers the sandbox's platforms. Under rules that know no sickness, a sick worker offers none.
+// updateOffer updates the list of platforms that the worker offers. If the farm's rules have no health reports, a sick
+// worker offers no platform.
 func (w *worker) updateOffer() {
 	withdraws := !w.rules().Has(build.RuleHealth) && w.health().sickness != build.Healthy
 	w.mu.Lock()
@@ -134,8 +135,9 @@ func (w *worker) watchRoots(ctx context.Context) {
 // A worker states its sandbox profiles in its registration, which each process sends before its first commitment.
 // So the farm never judges a result by what an earlier program has stated.
 
-// mustState reports whether the farm's rules ask for a statement that this process has not made.
-func (w *worker) mustState() bool {
+// mustReportSandbox reports whether the farm's rules require the worker's sandbox profiles and size limits, and this process
+// has not sent the current ones.
+func (w *worker) mustReportSandbox() bool {
 	asked := w.rules().Has(build.RuleOneProfile)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -143,8 +145,8 @@ func (w *worker) mustState() bool {
 	return asked && (!w.stated || w.statedRoom != w.room())
 }
 
-// logLeftOut warns once of each reason why the farm leaves this worker out. It waits until the farm has this
-// process's statement, because the reasons before that are an earlier program's.
+// logLeftOut logs a warning for each new reason why the farm gives this worker no work. It logs nothing until the farm
+// has this process's sandbox profiles, because earlier reasons may be about a previous process.
 func (w *worker) logLeftOut(a *gavelv1.Assignments) {
 	if !slices.Equal(a.Sandbox.GetProfiles(), profiles.Show(w.sandbox).GetProfiles()) {
 		return
@@ -157,7 +159,8 @@ func (w *worker) logLeftOut(a *gavelv1.Assignments) {
 	w.leftOut = a.LeftOut
 }
 
-// resultKey names the results of an action under a profile, so that a worker sells none under another profile.
+// resultKey returns the key under which the results of an action are stored. It includes the sandbox profile, so that a
+// result is never sold for another profile.
 func resultKey(action build.ID, p build.Profile) build.ID {
 	if p.Number == 0 {
 		return action

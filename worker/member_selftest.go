@@ -13,9 +13,9 @@ import (
 	"gavel/sandbox"
 )
 
-// trials finds out whether the engine answers and the sandbox starts. It asks the engine regularly. It starts a sandbox
-// of its own only when there is a doubt, because that costs as much as a short build. It is safe for concurrent use.
-type trials struct {
+// selfTest checks whether the container engine answers and the sandbox starts. It pings the engine regularly. It starts a
+// test sandbox only when there is a doubt, because that costs as much as a short build. It is safe for concurrent use.
+type selfTest struct {
 	ping  func(context.Context) error // asks the engine; nil if the sandbox has none
 	start func(context.Context) error // runs the worker's own command in a sandbox; nil if there is no such trial
 
@@ -26,14 +26,14 @@ type trials struct {
 	begun time.Time // when the last trial that has ended began
 }
 
-func (t *trials) health() health {
+func (t *selfTest) health() health {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.found
 }
 
-// watch asks the engine until ctx ends. After a fault it repeats the whole trial until that passes.
-func (t *trials) watch(ctx context.Context) {
+// watch pings the container engine until ctx ends. After a failure, it repeats the full self-test until that passes.
+func (t *selfTest) watch(ctx context.Context) {
 	if t.ping == nil && t.start == nil {
 		return
 	}
@@ -43,7 +43,7 @@ func (t *trials) watch(ctx context.Context) {
 		case build.Healthy:
 			pause.Reset()
 			if found := t.askEngine(ctx); found.why != nil {
-				t.note(ctx, found, time.Now())
+				t.record(ctx, found, time.Now())
 			}
 		case build.SickSandbox:
 			pause.Pause(ctx)
@@ -54,8 +54,9 @@ func (t *trials) watch(ctx context.Context) {
 	}
 }
 
-// try makes a trial, and returns the health that it has found. Callers that wait for another trial share the next one.
-func (t *trials) try(ctx context.Context) health {
+// try runs the full self-test, and returns the resulting health. Callers that arrive during a test all share the next
+// test.
+func (t *selfTest) try(ctx context.Context) health {
 	asked := time.Now()
 	t.trying.Lock()
 	defer t.trying.Unlock()
@@ -69,12 +70,13 @@ func (t *trials) try(ctx context.Context) health {
 	if found = t.askEngine(ctx); found.why == nil {
 		found = t.startSandbox(ctx)
 	}
-	t.note(ctx, found, begun)
+	t.record(ctx, found, begun)
 	return t.health()
 }
 
-// note records a finding, unless the end of ctx may have caused it.
-func (t *trials) note(ctx context.Context, found health, begun time.Time) {
+// record stores the result of a self-test. It ignores the result if ctx has ended, because that may have caused a
+// failure.
+func (t *selfTest) record(ctx context.Context, found health, begun time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if ctx.Err() == nil {
@@ -82,7 +84,7 @@ func (t *trials) note(ctx context.Context, found health, begun time.Time) {
 	}
 }
 
-func (t *trials) askEngine(ctx context.Context) health {
+func (t *selfTest) askEngine(ctx context.Context) health {
 	if t.ping == nil {
 		return health{}
 	}
@@ -98,7 +100,7 @@ func (t *trials) askEngine(ctx context.Context) health {
 	return health{}
 }
 
-func (t *trials) startSandbox(ctx context.Context) health {
+func (t *selfTest) startSandbox(ctx context.Context) health {
 	if t.start == nil {
 		return health{}
 	}
@@ -110,8 +112,9 @@ func (t *trials) startSandbox(ctx context.Context) health {
 	return health{}
 }
 
-// use makes the trials ask a runner, as far as it can answer. It must be called before all other methods.
-func (t *trials) use(runner sandbox.Runner) {
+// setRunner selects the runner to test. Only the checks that the runner supports (Ping and Try) are used. It must be called
+// before all other methods.
+func (t *selfTest) setRunner(runner sandbox.Runner) {
 	if engine, ok := runner.(interface{ Ping(context.Context) error }); ok {
 		t.ping = engine.Ping
 	}

@@ -20,7 +20,7 @@ import (
 // restart.
 type owedRecord struct{ Request [16]byte }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the record in its canonical form.
 func (r *owedRecord) Code(c *wire.Coder) { c.Bytes16(&r.Request) }
 
 const (
@@ -41,9 +41,9 @@ func (w *worker) owedKey() build.ID {
 	return wire.NewHasher("owed stake").Fixed(w.farm).Fixed(w.account).Sum()
 }
 
-// registerWithout registers a worker whose account cannot cover the stake. A new worker's account
-// is created by registration, so it cannot receive credits before then.
-func (w *worker) registerWithout(ctx context.Context, m *build.Register) error {
+// registerWithoutStake registers a worker whose account cannot cover the stake. A new worker's account is created by
+// registration, so it cannot receive credits before then.
+func (w *worker) registerWithoutStake(ctx context.Context, m *build.Register) error {
 	stake := m.Stake
 	m.Stake = 0
 	if _, err := w.cluster.Do(ctx, build.TypeRegister, m); err != nil {
@@ -85,7 +85,7 @@ func (w *worker) deposit(ctx context.Context) error {
 		return context.Cause(ctx)
 	}
 	stake := escrow.Credits(w.config.Stake)
-	err := w.repeat(ctx, owed.Request, build.TypeStake, &build.Stake{Amount: stake})
+	err := w.sendIdempotent(ctx, owed.Request, build.TypeStake, &build.Stake{Amount: stake})
 	if shortOfFunds(err) {
 		err = fmt.Errorf("%w for credits: %w", errWaits, err)
 	}
@@ -105,8 +105,8 @@ func (w *worker) untilDeposit() time.Duration {
 	return wait
 }
 
-// repeat sends a command with a fixed request id, so that the farm applies it only once.
-func (w *worker) repeat(ctx context.Context, request [16]byte, kind build.Type, m wire.Record) error {
+// sendIdempotent sends a command with a fixed request id, so that the farm applies it only once.
+func (w *worker) sendIdempotent(ctx context.Context, request [16]byte, kind build.Type, m wire.Record) error {
 	if c, ok := w.cluster.(interface {
 		DoAs(ctx context.Context, request [16]byte, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error)
 	}); ok {

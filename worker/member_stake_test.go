@@ -63,7 +63,7 @@ func TestMaxStakeIsTold(t *testing.T) {
 	}
 	b.loop()
 	b.farm.feed <- &gavelv1.Assignments{}
-	b.farm.await(t, "that the worker goes on", func() bool { told, _ := b.w.hasTold(); return told > 0 })
+	b.farm.await(t, "that the worker goes on", func() bool { told, _ := b.w.offerNumbers(); return told > 0 })
 	if told.Load() != 5 {
 		t.Errorf("told a limit of %v", told.Load())
 	}

@@ -46,8 +46,8 @@ type toolbox struct {
 	last atomic.Pointer[tools]
 }
 
-// look returns the current tools. It is cheap unless they have changed.
-func (b *toolbox) look() tools {
+// current returns the machine's current tools. It is cheap unless they have changed.
+func (b *toolbox) current() tools {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	t := *b.last.Load()
@@ -74,7 +74,7 @@ func (b *toolbox) watch(ctx context.Context) {
 			pauses.Reset()
 		}
 		if pauses.Pause(ctx) {
-			b.look()
+			b.current()
 		}
 	}
 }
@@ -106,10 +106,10 @@ func (w *worker) openToolbox(ctx context.Context, runner sandbox.Runner) (closeI
 	return closeIt, err
 }
 
-// toolsRecord holds toolstamp's times. There is only one such record, under the zero key.
+// toolsRecord stores the toolstamp.Times between runs. There is only one such record, under the zero key.
 type toolsRecord toolstamp.Times
 
-// Code is the canonical encoding.
+// Code encodes or decodes the record in its canonical form.
 func (r *toolsRecord) Code(c *wire.Coder) {
 	c.I64(&r.Since)
 	c.I64(&r.Newest)

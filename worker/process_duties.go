@@ -108,7 +108,7 @@ func (d *duties) follow(ctx context.Context, asked []duty) time.Duration {
 			}
 			continue
 		}
-		d.begin(ctx, a, t)
+		d.startTask(ctx, a, t)
 	}
 	for key, t := range d.tasks {
 		switch {
@@ -123,8 +123,8 @@ func (d *duties) follow(ctx context.Context, asked []duty) time.Duration {
 	return next
 }
 
-// begin starts a duty in the background. The caller holds d.mu.
-func (d *duties) begin(ctx context.Context, a duty, t *task) {
+// startTask starts a duty in the background. The caller holds d.mu.
+func (d *duties) startTask(ctx context.Context, a duty, t *task) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	t.running, t.done, t.cancel = true, false, cancel
 	d.group.Go(func() {
@@ -155,8 +155,8 @@ func (d *duties) end(key dutyKey, t *task, err error, cancelled bool) {
 	}
 }
 
-// hurry makes the tasks that wait for a condition due at once.
-func (d *duties) hurry() {
+// retryWaitingNow makes all tasks that wait for a condition (see errWaits) due at once.
+func (d *duties) retryWaitingNow() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, t := range d.tasks {
@@ -182,8 +182,8 @@ func (d *duties) busy(kind dutyKind) int {
 // wait blocks until all running tasks have ended.
 func (d *duties) wait() { d.group.Wait() }
 
-// did reports whether a duty has succeeded since it was first asked for.
-func (d *duties) did(key dutyKey) bool {
+// hasSucceeded reports whether a duty has succeeded since the farm first asked for it.
+func (d *duties) hasSucceeded(key dutyKey) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	t := d.tasks[key]

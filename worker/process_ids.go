@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// full formats a build id for the log, in the form that all commands print.
+// full formats a build id for the log, in the form that all gavel commands print.
 func full(id build.ID) string { return hex.EncodeToString(id[:]) }
 
 // short formats the id of an assignment or an auction for the log.

@@ -46,7 +46,7 @@ type worker struct {
 	progress *daemon.Progress
 	metrics  metrics
 	disk     diskprobe.Probe
-	trials   trials
+	trials   selfTest
 	showing  sync.Mutex // held by showReady, so that an older health cannot replace a newer one
 
 	deferred   deferrals // used only by loop
@@ -138,10 +138,10 @@ func (w *worker) follow(ctx context.Context) {
 			}
 			w.connected.Store(true)
 			w.showReady()
-			w.hearStanding(a.Standing, a.Draining)
-			w.hearSlashes(a)
+			w.updateStake(a.Standing, a.Draining)
+			w.handleSlashes(a)
 			w.pushed.Add(a.Inputs...)
-			w.hear(a)
+			w.storeDuties(a)
 		}
 		w.connected.Store(false)
 		if ctx.Err() == nil {
@@ -151,9 +151,9 @@ func (w *worker) follow(ctx context.Context) {
 	}
 }
 
-// hear stores a new list of duties. It ignores a list that is older than the current one,
-// because a lagging coordinator may not know of recent assignments yet.
-func (w *worker) hear(a *gavelv1.Assignments) {
+// storeDuties stores a new list of duties from the farm. It ignores a list that is older than the current one, because a
+// lagging coordinator may not know of recent assignments yet.
+func (w *worker) storeDuties(a *gavelv1.Assignments) {
 	if have := w.latest.Load(); !w.recovered() && have != nil && a.FarmMillis < have.FarmMillis {
 		w.log.Info("old assignments passed over", "farm_ms", a.FarmMillis, "have_ms", have.FarmMillis)
 		return
@@ -169,9 +169,9 @@ func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 	w.updateOffer() // it depends on the farm's rules
 	// The worker registers once in each process, because its class, slots or fee may have changed since the
 	// last start.
-	if told, offer := w.hasTold(); !a.Registered || told == 0 {
+	if told, offer := w.offerNumbers(); !a.Registered || told == 0 {
 		ds = append(ds, duty{key: dutyKey{kind: dutyRegister}, run: w.register})
-	} else if declared, times := w.hasDeclared(); w.mustState() || declared != w.class() {
+	} else if declared, times := w.declaredClass(); w.mustReportSandbox() || declared != w.class() {
 		key := dutyKey{kind: dutyClass} // each change is a new duty, which need not wait for repeatAfter
 		binary.BigEndian.PutUint64(key.id[:], times)
 		ds = append(ds, duty{key: key, run: w.redeclare})
@@ -241,7 +241,7 @@ func (w *worker) askedBids(ds []duty, a *gavelv1.Assignments) []duty {
 	return ds
 }
 
-// declines returns why the worker bids in no auction now, or "".
+// declines returns the reason why the worker currently bids in no auction, or "" if it may bid.
 func (w *worker) declines() string {
 	switch {
 	case w.attendance.leaving.Load():
@@ -270,10 +270,10 @@ func (w *worker) askedUploads(ds []duty, a *gavelv1.Assignments) []duty {
 			continue
 		}
 		ds = append(ds, d)
-		delivering = delivering || !w.duties.did(d.key)
+		delivering = delivering || !w.duties.hasSucceeded(d.key)
 	}
 	if delivering {
-		evidence = slices.DeleteFunc(evidence, func(d duty) bool { return !w.duties.did(d.key) })
+		evidence = slices.DeleteFunc(evidence, func(d duty) bool { return !w.duties.hasSucceeded(d.key) })
 	}
 	return append(ds, evidence...)
 }

@@ -9,7 +9,7 @@ import (
 	"gavel/worker/engine"
 )
 
-// Surroundings holds what a simulation gives a worker in place of this machine's network and sandbox. Any field may be nil.
+// Surroundings lets a simulation replace the network and the sandbox that a worker uses. Any field may be nil.
 type Surroundings struct {
 	// Dial connects to a coordinator.
 	Dial func(ctx context.Context, address string) (net.Conn, error)

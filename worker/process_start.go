@@ -145,7 +145,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	*closers, rs.synced = append(*closers, rs.Close), in.Synced
 	ran := uptime.Open(filepath.Join(c.Dir, uptime.File), log)
 	*closers = append(*closers, ran.Start())
-	if err := errors.Join(forgetPromises(rs, time.Now().Add(-ran.Doubt(bidAge))), newEstimator(rs).forget()); err != nil {
+	if err := errors.Join(forgetPromises(rs, time.Now().Add(-ran.Doubt(bidAge))), newEstimator(rs).prune()); err != nil {
 		return nil, err
 	}
 	layout := inputs.Options{UID: runner.Describe().InputUID, GID: runner.Describe().InputGID}
@@ -184,7 +184,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		sandbox: stated, progress: progress, metrics: counts, attendance: attendance{ends: make(chan error, 1)},
 	}
 	_, _ = rand.Read(w.attendance.process[:]) // never fails
-	w.trials.use(runner)
+	w.trials.setRunner(runner)
 	w.trials.try(ctx)
 	closeToolbox, err := w.openToolbox(ctx, runner)
 	*closers = append(*closers, closeToolbox)
@@ -300,7 +300,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		answers:  joint.NewSender(p.Farm, w.rules),
 		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimates, price: price, offers: w.offers, room: w.room, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
-		class:   func() string { return w.toolbox.look().class(w.rules()) },
+		class:   func() string { return w.toolbox.current().class(w.rules()) },
 	}
 	w.workshop = &workshop{
 		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, freeRoom: w.freeForBuild, trials: &w.trials, slash: &w.slash, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
@@ -311,7 +311,8 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	return nil
 }
 
-// checkPool also keeps the sandbox process to the farms that were made for it, whose coordinators serve only their owner.
+// checkPool returns an error if the farm does not have the configured pool. It also refuses the weak sandbox "process",
+// unless the farm is local and was created for that sandbox. The coordinators of such a farm serve only their owner.
 func checkPool(info *gavelv1.InfoResponse, c *Config) error {
 	var names []string
 	name, remote := c.Pool, slices.ContainsFunc(c.Endpoints, func(address string) bool { return !secure.Loopback(address) })

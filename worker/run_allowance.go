@@ -63,8 +63,8 @@ func (a allowance) limits(of *action.Action) sandbox.Limits {
 	return a.narrow(engine.Spec(of, "", "").Limits)
 }
 
-// sizedRunner is the sandbox runner of one job. It keeps each command within the job's allowance, and
-// records each command's run time. In a rate pool that time, also in the Result, is without waiting for a processor.
+// sizedRunner is the sandbox runner of one job. It keeps each command within the job's allowance, and records each
+// command's run time. In a rate pool, the recorded time and the time in the Result exclude waiting for a processor.
 type sizedRunner struct {
 	sandbox.Runner
 	allowance allowance
@@ -109,7 +109,7 @@ func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, 
 	return res, err
 }
 
-// delays is heldUp, or 0 for a job that is no shift.
+// delays returns r.heldUp(), or 0 if the job is not a shift.
 func (r *sizedRunner) delays() time.Duration {
 	if r.heldUp == nil {
 		return 0
@@ -117,8 +117,8 @@ func (r *sizedRunner) delays() time.Duration {
 	return r.heldUp()
 }
 
-// discountWaiting sets the time limit of a command in a rate pool, so that waiting for a processor does not count. The
-// farm's bound does not grow by waiting, so the job still ends lostMost after its allowance.
+// discountWaiting adjusts the time limit of a command in a rate pool, so that waiting for a processor does not count.
+// The farm's deadline is not extended for waiting, so the job must still end at most lostMost after its allowed time.
 func (r *sizedRunner) discountWaiting(s *sandbox.Spec) *load.Stopwatch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -183,8 +183,8 @@ func (t rowTimes) encode() []byte {
 	return wire.Encode(&r)
 }
 
-// decodeRowTimes returns nil if the times are lost. A recheck then reports the
-// run time only of the rows that it runs again.
+// decodeRowTimes decodes the stored run times of a shift's rows. It returns nil if they cannot be decoded. A recheck
+// then reports the run time only of the rows that it runs again.
 func decodeRowTimes(raw []byte) rowTimes {
 	var r rowTimesRecord
 	if wire.Decode(raw, &r) != nil {

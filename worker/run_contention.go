@@ -46,7 +46,7 @@ func newNeighbours(slots, extraSlots int) *neighbourTracker {
 	return &neighbourTracker{slots: slots, extraSlots: extraSlots, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
 }
 
-// A turn is the record of one running command.
+// A turn is the neighbourTracker's record of one running command.
 type turn struct {
 	n     *neighbourTracker
 	spare time.Duration // the longest delay that extra slots are allowed to cause to this command
@@ -141,8 +141,8 @@ func (n *neighbourTracker) total() time.Duration {
 	return n.lost
 }
 
-// close sets whether new extra slots are refused.
-func (n *neighbourTracker) close(closed bool) {
+// refuseExtraSlots sets whether new extra slots are refused.
+func (n *neighbourTracker) refuseExtraSlots(closed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = closed

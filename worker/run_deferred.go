@@ -78,7 +78,7 @@ func (w *workshop) renew(ctx context.Context, l assignment) (stop func()) {
 // continues and moves to its slot, like a build in an extra slot. If the job did not run in idle time, or must
 // run again, inIdleTime waits until the assignment is due and returns nil, nil. The caller must then run the
 // build.
-func (w *workshop) inIdleTime(ctx context.Context, l assignment, j *Job, place *place) (p *Product, err error) {
+func (w *workshop) inIdleTime(ctx context.Context, l assignment, j *Job, place *slotRequest) (p *Product, err error) {
 	if j.idle != nil {
 		w.log.Info("builds in idle time", "build", full(l.build), "lease", short(l.id))
 		p, err = w.runWithoutSlot(ctx, j, place, l.start, j.idle.end, 0)

@@ -151,7 +151,7 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 			err = errors.New("the coordinator did not ask for the outputs")
 		}
 		if err == nil {
-			err = p.parcel(j).upload(ctx, from)
+			err = p.localResult(j).upload(ctx, from)
 		}
 		if err != nil {
 			return errors.Join(err, os.RemoveAll(j.Dir))
@@ -186,7 +186,7 @@ func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job
 		return nil, nil, err
 	}
 	j.class = class()
-	m, result := p.Manifest, p.parcel(j)
+	m, result := p.Manifest, p.localResult(j)
 	said := &gavelv1.DirectAnswer{Manifest: m.Bytes(), Annex: result.encodedAnnex(), Log: log.text, RunMicros: p.Finished.Sub(p.Started).Microseconds()}
 	switch {
 	case m.Status != build.StatusExited || m.ExitCode != 0:

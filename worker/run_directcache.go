@@ -73,9 +73,9 @@ func newAnswers(limit int64) *answers {
 func (k *answers) keep(j *Job, p *Product, log []byte) {
 	a := &answer{
 		EndedRow: engine.EndedRow{Result: p.Manifest, Log: action.RowLog{Took: p.Finished.Sub(p.Started), Text: log}},
-		dir:      j.Dir, class: j.class + j.profile.String(), started: p.Started, finished: p.Finished, ran: p.ran, small: p.parcel(j).small,
+		dir:      j.Dir, class: j.class + j.profile.String(), started: p.Started, finished: p.Finished, ran: p.ran, small: p.localResult(j).small,
 	}
-	inMemory := len(p.Manifest.Bytes()) + len(log) + len(p.parcel(j).encodedAnnex())
+	inMemory := len(p.Manifest.Bytes()) + len(log) + len(p.localResult(j).encodedAnnex())
 	for _, raw := range a.small {
 		inMemory += len(raw)
 	}
@@ -123,9 +123,9 @@ func (k *answers) tidy(now time.Time) {
 	}
 }
 
-// cover reports whether each of the rows has its own kept answer for this account, built while the worker had
-// the given class.
-func (k *answers) cover(account, class string, rows []*action.Action) bool {
+// coverAll reports whether every row of a shift has its own stored direct answer for this account, built while the worker
+// had the given class.
+func (k *answers) coverAll(account, class string, rows []*action.Action) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	seen := map[cas.Digest]bool{}
@@ -205,7 +205,7 @@ func (w *workshop) slotsFor(ctx context.Context, l assignment) *slots {
 	if err == nil {
 		rows, err = a.ReadRows(func(d cas.Digest) ([]byte, error) { return w.blobs.Read(ctx, d) })
 	}
-	if err != nil || !w.answers.cover(l.account, w.classes.beginBuild()()+l.profile.String(), rows) {
+	if err != nil || !w.answers.coverAll(l.account, w.classes.beginBuild()()+l.profile.String(), rows) {
 		return w.slots // the build reports any error once it has a slot
 	}
 	return newSlots(1)

@@ -90,7 +90,7 @@ func (b *answering) build(name string, answered bool) (assignment, []*build.Mani
 	ctx, cancel := context.WithTimeout(b.t.Context(), 20*time.Second)
 	defer cancel()
 	b.put(b.w.workshop.serve(ctx, l))
-	kept, err := b.w.kept.readParcel(l.id)
+	kept, err := b.w.kept.readResult(l.id)
 	b.put(err)
 	b.put(kept.upload(ctx, b.w.workshop.blobs)) // which compares each file with its digest
 	rows, err := action.Split(kept.manifest, len(b.rows), func(d cas.Digest) ([]byte, error) { return b.w.workshop.blobs.Read(ctx, d) })

@@ -130,7 +130,8 @@ type sandboxExecutor struct {
 	memory      *memory
 	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
 	otherBuilds int // how many other builds may run at the same time, including extra slots
-	// inlines lets small outputs stay in memory. It is false if the worker has a custom Executor, which may expect all outputs on disk.
+	// inlines lets small outputs stay in memory. It is false if the worker has a custom Executor, which may expect all
+	// outputs on disk.
 	inlines bool
 	copies  bool // see sandbox.Description.CopiesInputs
 }
@@ -275,11 +276,11 @@ func (s *sandboxExecutor) checkDependencies(ctx context.Context, a *action.Actio
 	return nil
 }
 
-// contents are small blobs in memory.
+// contents maps the digests of small blobs to their content in memory.
 type contents map[cas.Digest][]byte
 
-// inliningRunner is the sandbox runner of one job. It takes small outputs in memory, so that they cost no
-// files and directories.
+// inliningRunner wraps the sandbox runner of one job. It receives small outputs in memory, so that no files or
+// directories are created for them.
 type inliningRunner struct {
 	sandbox.Runner
 

@@ -23,7 +23,7 @@ var errNotQuick = errors.New("the build exceeded the time limit for extra build 
 
 // runInExtraSlot runs a validation in an extra slot, if one becomes free before a normal slot does. It
 // returns nil, nil if the caller must build in a normal slot.
-func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, place *place) (*Product, error) {
+func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, place *slotRequest) (*Product, error) {
 	if l.builder || place.ready() {
 		return nil, nil
 	}
@@ -59,7 +59,7 @@ func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 // runWithoutSlot runs a build without a normal slot: in an extra slot with the time limit `most`, or in idle
 // time if `most` is 0. If a normal slot becomes free meanwhile, the build moves there and loses the time limit,
 // and `leave` is called to free the extra slot or idle turn.
-func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *place, start, leave func(), most time.Duration) (*Product, error) {
+func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *slotRequest, start, leave func(), most time.Duration) (*Product, error) {
 	run, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	j.Begin = beginWith(func() {})
@@ -69,7 +69,7 @@ func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *place, sta
 	}
 	ended := make(chan end, 1)
 	go func() {
-		p, err := w.try(run, j)
+		p, err := w.executeWithRetries(run, j)
 		ended <- end{p, err}
 	}()
 	var over <-chan time.Time

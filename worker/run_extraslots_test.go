@@ -53,7 +53,7 @@ func TestExtraSlotsBesideASlot(t *testing.T) {
 		"varied":          {first: long, second: time.Second, vary: build.VaryPath, runs: 2, done: long + time.Second, all: long + time.Second},
 		"none wanted":     {first: long, second: time.Second, change: func(n *neighbourTracker) { n.extraSlots = 0 }, runs: 2, done: long + time.Second, all: long + time.Second},
 		"no memory":       {first: long, second: time.Second, change: func(n *neighbourTracker) { n.machine = &fakeMachine{free: 1 << 30} }, runs: 2, done: long + time.Second, all: long + time.Second},
-		"paid by time":    {first: long, second: time.Second, change: func(n *neighbourTracker) { n.close(true) }, runs: 2, done: long + time.Second, all: long + time.Second},
+		"paid by time":    {first: long, second: time.Second, change: func(n *neighbourTracker) { n.refuseExtraSlots(true) }, runs: 2, done: long + time.Second, all: long + time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, nil)
@@ -140,7 +140,7 @@ func TestSeatsOfAnyLengthRunBesideASlot(t *testing.T) {
 				w.slots, w.neighbours = newSlots(1), newNeighbours(1, defaultExtraSlots)
 				w.neighbours.machine = &fakeMachine{free: c.free}
 				w.neighbours.share(true)
-				w.neighbours.close(true) // a metered pool no longer keeps seats out
+				w.neighbours.refuseExtraSlots(true) // a metered pool no longer keeps seats out
 				var takes sync.Map
 				w.executor = executorFunc(func(ctx context.Context, j *Job) (*Product, error) {
 					d, first := takes.LoadAndDelete(j.Lease)

@@ -65,7 +65,7 @@ func (i *idleTime) enter(ctx, due context.Context) *idleTurn {
 	case <-patient.Done():
 	}
 	for patient.Err() == nil {
-		look := i.look(since)
+		look := i.measureIdle(since)
 		select {
 		case before := <-i.handover:
 			t.seen = before.seen
@@ -98,9 +98,9 @@ func untilLook() time.Duration {
 	return time.Until(time.Now().Add(idleLook / 2).Truncate(idleLook).Add(idleLook))
 }
 
-// look starts an idle measurement for a rebuild that has waited since the given time. The returned function ends
-// the measurement and reports whether the machine had enough idle processors.
-func (i *idleTime) look(since time.Time) func() bool {
+// measureIdle starts an idle measurement for a rebuild that has waited since the given time. The returned function ends the
+// measurement and reports whether the machine had enough idle processors.
+func (i *idleTime) measureIdle(since time.Time) func() bool {
 	begun, taken := time.Now(), i.slots.taken.Load()
 	before, unknown := i.machine.Idle()
 	return func() bool {
@@ -140,7 +140,7 @@ func (t *idleTurn) pause() {
 		return
 	}
 	for since := time.Now(); ; {
-		if look := t.time.look(since); !retry.Pause(t.patient, untilLook()) || t.recordIfIdle(look) {
+		if look := t.time.measureIdle(since); !retry.Pause(t.patient, untilLook()) || t.recordIfIdle(look) {
 			return
 		}
 	}

@@ -42,7 +42,8 @@ func farmImages(c *api.Client) func(context.Context, string) (*gavelv1.Image, er
 	}
 }
 
-// room returns how many more bytes of images fit on the disk of the sandbox's engine, or the largest room if that is unknown.
+// room returns how many more bytes of images fit on the disk of the container engine. It returns build.MaxRoomBytes if
+// that is unknown.
 func (f *imageFetcher) room() int64 {
 	if f == nil {
 		return build.MaxRoomBytes
@@ -106,7 +107,8 @@ func (f *imageFetcher) ensure(ctx context.Context, root string) error {
 	return nil
 }
 
-// provide is ensure, and also lets the sandbox prepare the image for a profile. The time of a command then includes neither.
+// provide fetches an image if necessary, and lets the sandbox prepare it for a profile. Calling it first keeps both
+// steps out of the command's time.
 func (f *imageFetcher) provide(ctx context.Context, root string, p sandbox.Profile) error {
 	if f == nil || root == sandbox.HostRoot {
 		return nil
@@ -127,8 +129,8 @@ func (f *imageFetcher) provide(ctx context.Context, root string, p sandbox.Profi
 	return nil
 }
 
-// refetchingRunner fetches an image again that has left the sandbox since the worker looked for it. A sandbox refuses such
-// a run before its command starts, so it is safe to repeat.
+// refetchingRunner is a runner that fetches an image again if the sandbox has removed it since the worker checked. A
+// sandbox refuses such a run before its command starts, so repeating the run is safe.
 type refetchingRunner struct {
 	sandbox.Runner
 	images *imageFetcher

@@ -20,7 +20,8 @@ type memory struct {
 	sem   *semaphore.Weighted
 	total int64
 	slots int64
-	// mostCopy is the largest copy of inputs that a command may get. No cgroup limits such a copy.
+	// mostCopy is the size limit for a command's copy of its inputs. The worker enforces it because no cgroup limits such a
+	// copy.
 	mostCopy int64
 
 	mu       sync.Mutex
@@ -45,7 +46,7 @@ func newMemory(total int64, slots int) (*memory, error) {
 	return &memory{sem: semaphore.NewWeighted(total), total: total, slots: int64(slots), mostCopy: mostCopy, rebuilds: map[*idleTurn]bool{}}, nil
 }
 
-// usualCopyBytes is the room for a copy of the inputs that each slot has in a default budget.
+// usualCopyBytes is the memory that the default budget adds per slot for a copy of the inputs.
 const usualCopyBytes = 512 << 20
 
 // allowCopies raises a default budget, so that builds with the default limit and usual inputs never wait. Call it before the first use.

@@ -28,7 +28,7 @@ func rowsAtOnce(slots int) int {
 	return min(processors+1, action.MaxRowsAtOnce)
 }
 
-// shift executes the job of a shift.
+// shift executes a job that is a shift: one build that contains many short actions.
 func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, runner *sizedRunner, small contents) (*Product, error) {
 	rows, err := a.ReadRows(func(d cas.Digest) ([]byte, error) { return s.blobs.Read(ctx, d) })
 	if errors.Is(err, action.ErrMalformed) {
@@ -186,16 +186,16 @@ type shiftRows struct {
 }
 
 // split returns the result of each row of a shift.
-func (p parcel) split(rows int) ([]*build.Manifest, error) {
-	return action.Split(p.manifest, rows, func(d cas.Digest) ([]byte, error) { return p.read(parcelBlob{action.EndsFile, d}) })
+func (p localResult) split(rows int) ([]*build.Manifest, error) {
+	return action.Split(p.manifest, rows, func(d cas.Digest) ([]byte, error) { return p.read(resultBlob{action.EndsFile, d}) })
 }
 
-// describe adds a product's row digests and annex to its opening. It returns the rows that this worker chose to
-// leave out. A shift that ended without row results has no digests and leaves nothing out.
-func describe(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build.RowPlan, err error) {
+// addRowsAndAnnex adds a product's row digests and the summary of its side outputs to its opening. It returns the rows that
+// this worker chose to leave out. A shift that ended without row results has no digests and leaves nothing out.
+func addRowsAndAnnex(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build.RowPlan, err error) {
 	var results []*build.Manifest
 	if p.shift != nil && j.Rules.Has(build.RuleRowsCompared) && p.Manifest.Status == build.StatusExited && p.Manifest.ExitCode == 0 {
-		if results, err = p.parcel(j).split(len(p.shift.actions)); err != nil {
+		if results, err = p.localResult(j).split(len(p.shift.actions)); err != nil {
 			return "", fmt.Errorf("reading the shift's row results: %w", err)
 		}
 		o.Rows = action.RowDigests(p.shift.actions, results)
@@ -210,7 +210,7 @@ func describe(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build
 // firstRows reads the stored result of an earlier assignment of a shift, for reuse in a recheck. For each row
 // it returns the result, the annex.Run and the run time. It returns nil if the stored result cannot be read.
 func (k *keptResults) firstRows(assignment build.ID, rows int) (out []engine.EndedRow, _ rowTimes) {
-	p, err := k.readParcel(assignment)
+	p, err := k.readResult(assignment)
 	var results []*build.Manifest
 	if err == nil {
 		results, err = p.split(rows)

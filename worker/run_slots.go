@@ -43,8 +43,8 @@ func (s *slots) release() {
 	s.sem.Release(1)
 }
 
-// place is a place in the queue for a slot, and later the slot itself.
-type place struct {
+// slotRequest is one build's place in the queue for a slot. Once granted, it represents the slot.
+type slotRequest struct {
 	joined  chan struct{} // closed once the build is in the queue or has a slot
 	granted chan struct{} // closed once the slot is granted or waiting has failed
 	err     error         // why waiting failed; read after granted is closed
@@ -52,13 +52,13 @@ type place struct {
 	slots   *slots
 }
 
-// queue takes a place in the queue. The caller must release the place with leave.
-func (s *slots) queue(ctx context.Context) *place { return s.queueWhen(ctx, nil) }
+// queue joins the queue for a slot. The caller must release the request with leave.
+func (s *slots) queue(ctx context.Context) *slotRequest { return s.queueWhen(ctx, nil) }
 
 // queueWhen is like queue, but a deferred assignment joins the queue only when it is due.
-func (s *slots) queueWhen(ctx, due context.Context) *place {
+func (s *slots) queueWhen(ctx, due context.Context) *slotRequest {
 	ctx, cancel := context.WithCancel(ctx)
-	p := &place{joined: make(chan struct{}), granted: make(chan struct{}), cancel: cancel, slots: s}
+	p := &slotRequest{joined: make(chan struct{}), granted: make(chan struct{}), cancel: cancel, slots: s}
 	if due == nil {
 		p.join(ctx)
 		return p
@@ -71,7 +71,7 @@ func (s *slots) queueWhen(ctx, due context.Context) *place {
 }
 
 // join takes a free slot, or begins to wait for one.
-func (p *place) join(ctx context.Context) {
+func (p *slotRequest) join(ctx context.Context) {
 	defer close(p.joined)
 	if ctx.Err() == nil && p.slots.sem.TryAcquire(1) {
 		p.slots.note()
@@ -85,7 +85,7 @@ func (p *place) join(ctx context.Context) {
 }
 
 // ready reports whether the slot has been granted.
-func (p *place) ready() bool {
+func (p *slotRequest) ready() bool {
 	select {
 	case <-p.granted:
 		return p.err == nil
@@ -95,13 +95,13 @@ func (p *place) ready() bool {
 }
 
 // wait waits for the slot.
-func (p *place) wait() error {
+func (p *slotRequest) wait() error {
 	<-p.granted
 	return p.err
 }
 
 // leave gives the slot back, or leaves the queue.
-func (p *place) leave() {
+func (p *slotRequest) leave() {
 	p.cancel()
 	if p.wait() == nil {
 		p.slots.release()

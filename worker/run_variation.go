@@ -250,7 +250,7 @@ func (s *search) find(f *build.Findings) error {
 		f.Finding = build.FindSame
 		return nil
 	}
-	if dated, err := s.dated(); err != nil {
+	if dated, err := s.dependsOnDate(); err != nil {
 		return err
 	} else if dated {
 		f.Finding, f.Broke = build.FindDepends, build.VaryClock
@@ -303,10 +303,10 @@ func (s *search) find(f *build.Findings) error {
 	return nil
 }
 
-// dated reports whether the date changes the result, if only the clock is tried. It never stops the clock, because some
-// programs, such as Bazel, wait until the clock has moved. A traced build at today's time must give the fixed result,
-// and a second build with the clock ahead must differ again.
-func (s *search) dated() (bool, error) {
+// dependsOnDate reports whether the date changes the result. It applies only if the clock is the only dimension that is varied.
+// The answer is true if a build with a simulated clock at today's time gives the standard result, and a build with the
+// clock ahead does not. It never stops the clock, because some programs, such as Bazel, wait until the clock has moved.
+func (s *search) dependsOnDate() (bool, error) {
 	if s.tried != build.VaryClock {
 		return false, nil
 	}

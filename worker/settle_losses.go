@@ -14,18 +14,20 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// lossRecord is what the worker has logged of its standing. It survives a restart, so that each loss is logged once.
+// lossRecord records which losses of stake the worker has already logged. It survives a restart, so that each loss is
+// logged once.
 type lossRecord struct {
 	Index uint64         // losses up to this entry are logged
 	Stake escrow.Credits // after that entry
-	// Lacks is what fines have taken of the stake and nobody has put back. It is 0 after a slash or a withdrawal.
+	// Lacks is the part of the stake that was lost to fines and has not been refilled. It is 0 after a slash or a
+	// withdrawal.
 	Lacks escrow.Credits
 	// Slashed says that the owner has added no stake since a slash. Fines then add nothing to Lacks.
 	Slashed     bool
 	SuspendedBy build.ID
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the record in its canonical form.
 func (r *lossRecord) Code(c *wire.Coder) {
 	c.U64(&r.Index)
 	c.I64((*int64)(&r.Stake))
@@ -34,7 +36,7 @@ func (r *lossRecord) Code(c *wire.Coder) {
 	c.Bytes32(&r.SuspendedBy)
 }
 
-// stakeState is what the worker knows of its stake. Only follow writes it.
+// stakeState is the worker's view of its stake. Only worker.follow writes it.
 type stakeState struct {
 	key         build.ID // of record; it differs for each farm, account and recovery
 	record      lossRecord
@@ -42,9 +44,10 @@ type stakeState struct {
 	refill      escrow.Credits // what the worker may add to its stake now
 }
 
-// hearStanding logs what is new in a standing, and works out the refill. It must see every message of a stream, because
-// each has only the new losses. A crash between a line and the record repeats the line.
-func (w *worker) hearStanding(s *gavelv1.Standing, draining bool) {
+// updateStake logs the new losses in the farm's report on the worker's stake, and computes how much to refill. It must
+// be called for every message of the stream, because each has only the new losses. A crash between logging a loss and
+// saving the record logs that loss again.
+func (w *worker) updateStake(s *gavelv1.Standing, draining bool) {
 	if s == nil {
 		return
 	}
@@ -112,7 +115,7 @@ func (w *worker) logLosses(r *lossRecord, s *gavelv1.Standing, first bool) {
 	case first: // the owner may have made up for old fines long ago
 		r.Lacks = 0
 	case more > 0:
-		w.duties.hurry() // asks and bids may wait for stake
+		w.duties.retryWaitingNow() // asks and bids may wait for stake
 		w.log.Info("its stake has risen, from its earnings or by its owner", "credits", more, "stake", r.Stake)
 		r.Lacks, r.Slashed = max(0, r.Lacks-more), false
 	case more < 0 && s.Withdrawing:
@@ -142,13 +145,13 @@ func (w *worker) logSuspension(r *lossRecord, raw []byte) {
 		"see", w.command("diff", full(by)[:12]), "admin_ends_it_with", "gavel worker reinstate "+w.config.Name)
 }
 
-// command returns a gavel command for the worker's owner.
+// command formats a gavel command line that a log message suggests to the worker's owner.
 func (w *worker) command(words ...string) string {
 	return "gavel " + shellquote.Join(append(words, "--farm", w.config.Dir)...)
 }
 
-// askedRefill adds the duty to put earnings back into the stake. The request's id follows from the record, which changes
-// with the stake. So the farm applies one refill once, also if the worker restarts or a coordinator lags.
+// askedRefill adds the duty to put earnings back into the stake. The request id is derived from the lossRecord, which
+// changes with the stake. So the farm applies each refill only once, even if the worker restarts or a coordinator lags.
 func (w *worker) askedRefill(ds []duty) []duty {
 	w.mu.Lock()
 	s := w.stakeState
@@ -158,7 +161,7 @@ func (w *worker) askedRefill(ds []duty) []duty {
 	}
 	id := wire.NewHasher("refill").Fixed(s.key).U64(s.record.Index).Sum()
 	return append(ds, duty{key: dutyKey{dutyStake, id}, once: true, run: func(ctx context.Context) error {
-		if err := w.repeat(ctx, [16]byte(id[:16]), build.TypeStake, &build.Stake{Amount: s.refill}); err != nil {
+		if err := w.sendIdempotent(ctx, [16]byte(id[:16]), build.TypeStake, &build.Stake{Amount: s.refill}); err != nil {
 			return fmt.Errorf("refilling the stake with %s credits: %w", s.refill, err)
 		}
 		return nil

@@ -17,11 +17,11 @@ func TestEachLossIsLoggedOnce(t *testing.T) {
 	b := newBench(t, nil)
 	first, second := lossOf(5, 250_000, "fine"), lossOf(9, 3_000_000, "slash")
 	suspended := &gavelv1.Standing{Index: 9, Stake: 1, StakeNeeded: 2, Losses: []*gavelv1.Loss{first, second}, SuspendedBy: []byte{0xef}}
-	b.w.hearStanding(&gavelv1.Standing{Index: 6, Stake: 3_000_001, Losses: []*gavelv1.Loss{first}}, false)
+	b.w.updateStake(&gavelv1.Standing{Index: 6, Stake: 3_000_001, Losses: []*gavelv1.Loss{first}}, false)
 	b.restart()
-	b.w.hearStanding(suspended, false)
-	b.w.hearStanding(&gavelv1.Standing{Index: 6, Stake: 3_000_001, Losses: []*gavelv1.Loss{first}}, false) // from a coordinator that lags
-	b.w.hearStanding(suspended, false)
+	b.w.updateStake(suspended, false)
+	b.w.updateStake(&gavelv1.Standing{Index: 6, Stake: 3_000_001, Losses: []*gavelv1.Loss{first}}, false) // from a coordinator that lags
+	b.w.updateStake(suspended, false)
 	for text, want := range map[string]int{
 		`msg="lost stake" credits=0.25 kind=fine why="it overslept" build=abcd see="gavel status abcd --farm `: 1,
 		`msg="lost stake" credits=3 kind=slash why="it overslept" build=abcd see="gavel diff abcd --farm `:     1,
@@ -49,15 +49,15 @@ func TestRefill(t *testing.T) {
 		"a debt too":                               {{-5, 500, fine(105), 105}},
 	} {
 		b := newBench(t, nil)
-		b.w.hearStanding(&gavelv1.Standing{Index: 1, Stake: 100}, false)
+		b.w.updateStake(&gavelv1.Standing{Index: 1, Stake: 100}, false)
 		for i, s := range steps {
 			m := &gavelv1.Standing{Index: uint64(i + 2), Stake: s.stake, Earnings: s.earnings}
 			if s.loss != nil {
 				s.loss.Index, m.Losses = m.Index, []*gavelv1.Loss{s.loss}
 			}
-			b.w.hearStanding(m, false)
+			b.w.updateStake(m, false)
 			b.restart()
-			b.w.hearStanding(m, false)
+			b.w.updateStake(m, false)
 			if b.w.stakeState.refill != s.refill {
 				t.Errorf("%s, step %d: it refills %d, want %d", name, i+1, b.w.stakeState.refill, s.refill)
 			}
@@ -78,14 +78,14 @@ func TestRefillIsSentUnlessItIsOff(t *testing.T) {
 	}
 	sent := b.w.askedRefill(nil)[0].key
 	b.restart()
-	b.w.hearStanding(&gavelv1.Standing{Index: 3, Stake: 90, Earnings: 60}, false) // from a coordinator that has not seen the refill
+	b.w.updateStake(&gavelv1.Standing{Index: 3, Stake: 90, Earnings: 60}, false) // from a coordinator that has not seen the refill
 	if again := b.w.askedRefill(nil)[0].key; again != sent {
 		t.Error("a repeated refill has another request id")
 	}
 
 	off := newBench(t, func(c *Config) { c.RefillStake = new(false) })
-	off.w.hearStanding(full, false)
-	off.w.hearStanding(fined, false)
+	off.w.updateStake(full, false)
+	off.w.updateStake(fined, false)
 	if len(off.w.askedRefill(nil)) > 0 {
 		t.Error("it refills although refill_stake is false")
 	}

@@ -17,23 +17,25 @@ import (
 
 var errSlashed = fmt.Errorf("%w: this worker was slashed, and commits to no result until its owner lets it go on", errUnfit)
 
-// slashRecord survives a restart, so that a worker drains once for each slash, also for one that came while it was stopped.
+// slashRecord records which slashes (penalties that take the stake) the worker has reacted to. It survives a restart,
+// so that the worker drains once for each slash, even for one that happened while it was stopped.
 type slashRecord struct {
 	Index uint64 // slashes up to this entry are handled
-	// Stopped says that the owner has not let the worker go on since its last slash.
+	// Stopped says that the worker stopped after a slash, and that its owner has not resumed it yet.
 	Stopped bool
-	// DrainedAt is an entry after which the farm had the worker as draining, or 0 if the worker has not seen one yet.
+	// DrainedAt is the index of a log entry at which the farm listed the worker as draining. It is 0 until the worker has
+	// seen that.
 	DrainedAt uint64
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the record in its canonical form.
 func (r *slashRecord) Code(c *wire.Coder) {
 	c.U64(&r.Index)
 	c.Bool(&r.Stopped)
 	c.U64(&r.DrainedAt)
 }
 
-// slashStop holds the record. Only follow writes it.
+// slashStop guards the worker's slashRecord. Only worker.follow writes the record.
 type slashStop struct {
 	updating sync.Mutex // held while an offer is sent
 
@@ -48,7 +50,8 @@ func (s *slashStop) now() slashRecord {
 	return s.record
 }
 
-// stoppedFor returns errSlashed if the worker gives an assignment up. It still does a recheck, which can only clear it.
+// stoppedFor returns errSlashed if the worker must abandon an assignment because it stopped after a slash. A recheck is
+// still run, because it can only exonerate the worker.
 func (w *workshop) stoppedFor(l assignment) error {
 	if w.slash.now().Stopped && !l.again {
 		return errSlashed
@@ -56,11 +59,12 @@ func (w *workshop) stoppedFor(l assignment) error {
 	return nil
 }
 
-// mustDrain reports whether the farm has yet to hear that the worker drains.
+// mustDrain reports whether the worker has stopped after a slash, and the farm does not list it as draining yet.
 func (r slashRecord) mustDrain() bool { return r.Stopped && r.DrainedAt == 0 }
 
-// hearSlashes must see every message of a stream, as hearStanding must.
-func (w *worker) hearSlashes(a *gavelv1.Assignments) {
+// handleSlashes stops the worker after a new slash, and resumes it when its owner ends the drain. It must be called for
+// every message of the stream, because each has only the new losses.
+func (w *worker) handleSlashes(a *gavelv1.Assignments) {
 	s := a.Standing
 	if s == nil || !*w.config.DrainAfterSlash {
 		return
@@ -112,7 +116,8 @@ func (w *worker) askedDrain(ds []duty, a *gavelv1.Assignments) []duty {
 	}})
 }
 
-// update sends the worker's offer, and keeps a drain. Offers go one at a time, so that an older one cannot undo the drain.
+// update sends the worker's platform offer to the farm, and preserves the draining state. Offers are sent one at a
+// time, so that an older offer cannot undo a drain.
 func (w *worker) update(ctx context.Context, platforms []string) error {
 	w.slash.updating.Lock()
 	defer w.slash.updating.Unlock()

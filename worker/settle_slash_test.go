@@ -34,7 +34,7 @@ func TestAWorkerDrainsOnceForEachSlash(t *testing.T) {
 		{"the next slash", standingAt(30, false, old, slash, next), true, true},
 	} {
 		for range 2 {
-			b.w.hearSlashes(c.heard)
+			b.w.handleSlashes(c.heard)
 			if stopped, drains := b.w.slash.now().Stopped, len(b.w.askedDrain(nil, c.heard)) > 0; stopped != c.stopped || drains != c.drains {
 				t.Errorf("%s: stopped is %v, and drains %v", c.what, stopped, drains)
 			}
@@ -48,8 +48,8 @@ func TestAWorkerDrainsOnceForEachSlash(t *testing.T) {
 	}
 
 	off := newBench(t, func(c *Config) { c.DrainAfterSlash = new(false) })
-	off.w.hearSlashes(standingAt(1, false))
-	off.w.hearSlashes(standingAt(10, false, slash))
+	off.w.handleSlashes(standingAt(1, false))
+	off.w.handleSlashes(standingAt(10, false, slash))
 	if off.w.slash.now().Stopped {
 		t.Error("it stops although drain_after_slash is false")
 	}
@@ -64,7 +64,7 @@ func TestTheFarmHearsOfTheDrain(t *testing.T) {
 		sent := b.farm.of(build.TypeUpdate)
 		return len(sent) > 0 && sent[len(sent)-1].(*build.Update).Draining
 	})
-	b.w.hearSlashes(standingAt(3, true))
+	b.w.handleSlashes(standingAt(3, true))
 	if err := b.w.hello(t.Context()); err != nil { // its newest list of duties is older than the drain
 		t.Fatal(err)
 	}
@@ -76,9 +76,9 @@ func TestTheFarmHearsOfTheDrain(t *testing.T) {
 // A build that runs beside the one with the slash would cost the same again. A recheck can only clear the worker.
 func TestASlashedWorkerCommitsOnlyToRechecks(t *testing.T) {
 	b := newBench(t, nil)
-	b.w.hearSlashes(standingAt(1, false))
+	b.w.handleSlashes(standingAt(1, false))
 	b.runner.run = func(context.Context, sandbox.Spec) (sandbox.Result, error) {
-		b.w.hearSlashes(standingAt(2, false, lossOf(2, 9, "slash")))
+		b.w.handleSlashes(standingAt(2, false, lossOf(2, 9, "slash")))
 		return sandbox.Result{Status: sandbox.Exited, ExitCode: 1}, nil
 	}
 	recheck := b.assignment("recheck", false)

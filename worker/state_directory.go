@@ -53,16 +53,17 @@ func writePID(f *os.File) error {
 	return err
 }
 
-// ownerName is the file that keeps the mark of a worker's containers and images. It has the mark, a space,
-// and the path of the worker's directory.
+// ownerName is the name of the file that stores the owner label of a worker's containers and images. The file contains
+// the label, a space, and the path of the worker's directory.
 const ownerName = "sandbox-owner"
 
-// ownerBytes is how much of a key's hash a mark has.
+// ownerBytes is how many bytes of the key's hash form the owner label of containers and images.
 const ownerBytes = 16
 
-// sandboxOwner returns the mark of all that this worker leaves on the machine. The first start takes it from the key. It stays when the key
-// is replaced, so that the worker still finds and removes what it has left. The account cannot be the mark, because the
-// sandbox starts before the farm answers. A copy of the directory may become another worker, so it takes its own key.
+// sandboxOwner returns the label that marks this worker's containers and images. The label is derived from the key at
+// the first start, and is saved in dir. It stays when the key is replaced, so that the worker still finds and removes
+// its leftovers. A copy of the directory derives a new label, because it may become another worker. The account cannot
+// be the label, because the sandbox starts before the farm answers.
 func sandboxOwner(dir string, key build.ID, log *slog.Logger) string {
 	owner := hex.EncodeToString(key[:ownerBytes])
 	dir, err := filepath.Abs(dir)

@@ -15,8 +15,9 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// parcel is a result on this worker.
-type parcel struct {
+// localResult is a build's result as this worker stores it: its manifest, its side outputs, and the location of their
+// contents.
+type localResult struct {
 	manifest *build.Manifest
 	annex    *annex.Annex // nil if there is none
 	times    rowTimes     // nil unless the action is a shift
@@ -24,9 +25,9 @@ type parcel struct {
 	dir      string // has the outputs and the spool for what small lacks; empty if it lacks nothing
 }
 
-// parcel returns the result of a job.
-func (p *Product) parcel(j *Job) parcel {
-	out := parcel{manifest: p.Manifest, annex: p.Annex, dir: j.Dir}
+// localResult returns the result of a job.
+func (p *Product) localResult(j *Job) localResult {
+	out := localResult{manifest: p.Manifest, annex: p.Annex, dir: j.Dir}
 	if p.small != nil {
 		out.small = *p.small
 	}
@@ -36,26 +37,26 @@ func (p *Product) parcel(j *Job) parcel {
 	return out
 }
 
-// encodedAnnex returns the encoded annex, or nil if there is none.
-func (p parcel) encodedAnnex() []byte {
+// encodedAnnex returns the encoded list of side outputs, or nil if there is none.
+func (p localResult) encodedAnnex() []byte {
 	if p.annex == nil {
 		return nil
 	}
 	return wire.Encode(p.annex)
 }
 
-// parcelBlob is a content of a result. Its path is that of an output, or empty for a blob of the annex.
-type parcelBlob struct {
+// resultBlob is one blob of a result. Its path is that of an output, or empty for a side output.
+type resultBlob struct {
 	path   string
 	digest cas.Digest
 }
 
-// blobs lists each content that the manifest and the annex name, except the empty one.
-func (p parcel) blobs() (out []parcelBlob) {
+// blobs lists the distinct non-empty blobs that the manifest and the side outputs refer to.
+func (p localResult) blobs() (out []resultBlob) {
 	seen := map[cas.Digest]bool{}
 	add := func(path string, d cas.Digest) {
 		if d.Size > 0 && !seen[d] {
-			out, seen[d] = append(out, parcelBlob{path, d}), true
+			out, seen[d] = append(out, resultBlob{path, d}), true
 		}
 	}
 	for i := range p.manifest.Outputs {
@@ -70,8 +71,8 @@ func (p parcel) blobs() (out []parcelBlob) {
 	return out
 }
 
-// open opens a content. It implements salted.Source.
-func (p parcel) open(path string, d cas.Digest) (io.ReadCloser, error) {
+// open opens one of the result's blobs. It implements salted.Source.
+func (p localResult) open(path string, d cas.Digest) (io.ReadCloser, error) {
 	switch raw, has := p.small[d]; {
 	case has:
 		return io.NopCloser(bytes.NewReader(raw)), nil
@@ -83,8 +84,8 @@ func (p parcel) open(path string, d cas.Digest) (io.ReadCloser, error) {
 	return salted.InDir(filepath.Join(p.dir, outputsName))(path, d)
 }
 
-// read returns a content.
-func (p parcel) read(b parcelBlob) ([]byte, error) {
+// read returns the content of one of the result's blobs.
+func (p localResult) read(b resultBlob) ([]byte, error) {
 	f, err := p.open(b.path, b.digest)
 	if err != nil {
 		return nil, fmt.Errorf("reading a result: %w", err)
@@ -95,7 +96,7 @@ func (p parcel) read(b parcelBlob) ([]byte, error) {
 }
 
 // upload uploads the blobs that the manifest and the annex name.
-func (p parcel) upload(ctx context.Context, to cas.Uploader) error {
+func (p localResult) upload(ctx context.Context, to cas.Uploader) error {
 	var all []cas.Digest
 	paths := map[cas.Digest]string{}
 	for _, b := range p.blobs() {
@@ -115,8 +116,9 @@ func (p parcel) upload(ctx context.Context, to cas.Uploader) error {
 	return nil
 }
 
-// smallBlobs returns as many contents as fit into one RPC (earlyFileBytes). It also reports whether any did not fit.
-func (p parcel) smallBlobs() (files [][]byte, more bool, err error) {
+// smallBlobs returns as many of the result's blobs as fit into one RPC (earlyFileBytes). It also reports whether any
+// did not fit.
+func (p localResult) smallBlobs() (files [][]byte, more bool, err error) {
 	room := int64(earlyFileBytes)
 	for _, b := range p.blobs() {
 		if b.digest.Size > room {

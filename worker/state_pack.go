@@ -13,8 +13,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// pack is the file of a kept result. A small result is only this file. A large result is a directory with its
-// pack, and with the contents that the pack lacks.
+// pack is the file format of a stored result. A small result is stored as a single pack file. A large result is a
+// directory with a pack file and the blobs that are not in the pack.
 type pack struct {
 	Manifest, Annex, Times []byte // encoded; the last two may be empty
 	Contents               [][]byte
@@ -28,10 +28,11 @@ func (r *pack) Code(c *wire.Coder) {
 	wire.List(c, &r.Contents, 2*build.MaxOutputs, part)
 }
 
-// store moves a large result to place, and packs a small one into a file there. It syncs nothing. The caller removes what is left in p.dir.
-func (p parcel) store(place string) error {
+// store saves the result at the path `place`. A small result is packed into one file, and a large result's directory is
+// moved there. Nothing is synced. The caller removes the files that remain in p.dir.
+func (p localResult) store(place string) error {
 	r := pack{Manifest: p.manifest.Bytes(), Annex: p.encodedAnnex(), Times: p.times.encode()}
-	var onDisk []parcelBlob
+	var onDisk []resultBlob
 	var cost int64
 	for _, b := range p.blobs() {
 		if raw, has := p.small[b.digest]; has {
@@ -52,8 +53,8 @@ func (p parcel) store(place string) error {
 	return os.WriteFile(place, wire.Encode(&r), 0o600)
 }
 
-// add copies contents of a result into the pack.
-func (r *pack) add(from parcel, blobs []parcelBlob) error {
+// add copies blobs of a result into the pack.
+func (r *pack) add(from localResult, blobs []resultBlob) error {
 	for _, b := range blobs {
 		raw, err := from.read(b)
 		if err != nil {
@@ -64,8 +65,8 @@ func (r *pack) add(from parcel, blobs []parcelBlob) error {
 	return nil
 }
 
-// readParcel reads an assignment's kept result.
-func (k *keptResults) readParcel(assignment build.ID) (parcel, error) {
+// readResult reads an assignment's kept result.
+func (k *keptResults) readResult(assignment build.ID) (localResult, error) {
 	var r pack
 	file, dir := k.path(assignment), ""
 	if info, err := os.Stat(file); err == nil && info.IsDir() {
@@ -78,9 +79,9 @@ func (k *keptResults) readParcel(assignment build.ID) (parcel, error) {
 		err = r.readParts(dir)
 	}
 	if err != nil {
-		return parcel{}, fmt.Errorf("reading the kept result: %w", err)
+		return localResult{}, fmt.Errorf("reading the kept result: %w", err)
 	}
-	return r.parcel(dir)
+	return r.localResult(dir)
 }
 
 // readParts reads a result of data format 11 or older, which has a file for each part.
@@ -92,8 +93,8 @@ func (r *pack) readParts(dir string) (err error) {
 	return err
 }
 
-func (r *pack) parcel(dir string) (p parcel, err error) {
-	p = parcel{manifest: new(build.Manifest), times: decodeRowTimes(r.Times), small: contents{}, dir: dir}
+func (r *pack) localResult(dir string) (p localResult, err error) {
+	p = localResult{manifest: new(build.Manifest), times: decodeRowTimes(r.Times), small: contents{}, dir: dir}
 	for _, raw := range r.Contents {
 		p.small[cas.Of(raw)] = raw
 	}

@@ -91,7 +91,8 @@ func openKept(dir string, limit int64, rs records, log *slog.Logger) (*keptResul
 	return k, nil
 }
 
-// measure notes the disk that a result takes with its record. The pages of the state database are at least half full.
+// measure sets r.DiskBytes to the disk space of a stored result and its record. The record counts twice, because the
+// state database's pages may be only half full.
 func (k *keptResults) measure(assignment build.ID, r *attemptRecord) {
 	r.DiskBytes = du.Bytes(k.path(assignment)) + 2*int64(len(wire.Encode(r)))
 }
@@ -105,8 +106,8 @@ func (k *keptResults) path(assignment build.ID) string {
 	return filepath.Join(k.dir, "kept", hex.EncodeToString(assignment[:]))
 }
 
-// keep stores a job's result, and then its record.
-func (k *keptResults) keep(assignment build.ID, p parcel, r *attemptRecord) error {
+// save stores a job's result on disk, and then its record in the state database.
+func (k *keptResults) save(assignment build.ID, p localResult, r *attemptRecord) error {
 	if err := p.store(k.path(assignment)); err != nil {
 		return fmt.Errorf("storing the outputs: %w", err)
 	}

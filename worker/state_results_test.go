@@ -80,7 +80,7 @@ func TestAShiftOfShortActionsLeavesOneFile(t *testing.T) {
 			if c.files == 1 && (info.IsDir() || counted > 1000*int64(len(b.rows))) || counted < taken || b.workDirs() > 0 {
 				t.Errorf("the result has the mode %v, takes %d bytes and counts as %d; %d work directories are left", info.Mode(), taken, counted, b.workDirs())
 			}
-			kept, err := b.w.kept.readParcel(l.id)
+			kept, err := b.w.kept.readResult(l.id)
 			b.put(err)
 			if len(kept.manifest.Outputs) != 1+len(b.rows) || (kept.dir == "") != (c.files == 1) {
 				t.Fatalf("%d outputs, in the directory %q", len(kept.manifest.Outputs), kept.dir)
@@ -106,7 +106,7 @@ func TestAResultOfTheLastReleaseIsDelivered(t *testing.T) {
 	}
 	b.put(b.stateDB.Put(bucketAttempts, l.id, &attemptRecord{Build: l.build, Opening: build.Opening{Summary: m.Summarise()}, LeaseMillis: 60_000}))
 	b.deliverKept(l, m)
-	kept, err := b.w.kept.readParcel(l.id)
+	kept, err := b.w.kept.readResult(l.id)
 	if err != nil || kept.times[0] != 7 || string(b.store.blobs[printed.Plain.Digest()]) != "printed" || b.w.kept.used.Load() < du.Bytes(dir) {
 		t.Errorf("the times are %v, and the result counts as %d bytes: %v", kept.times, b.w.kept.used.Load(), err)
 	}
@@ -146,7 +146,7 @@ func TestAResultNewerThanTheListsStays(t *testing.T) {
 	l, read := b.parsed(b.assignment("l", false)), time.Now().Add(-time.Millisecond)
 	b.put(b.w.workshop.serve(t.Context(), l))
 	b.put(b.w.kept.tidy(read, nil, nil))
-	if _, err := b.w.kept.readParcel(l.id); err != nil {
+	if _, err := b.w.kept.readResult(l.id); err != nil {
 		t.Error(err)
 	}
 }
@@ -157,7 +157,7 @@ func TestADamagedPackDeliversNoWrongContent(t *testing.T) {
 	b.put(b.w.workshop.serve(t.Context(), l))
 	raw, err := os.ReadFile(b.w.kept.path(l.id))
 	b.put(errors.Join(err, os.WriteFile(b.w.kept.path(l.id), bytes.Replace(raw, []byte("honest"), []byte("rotten"), 1), 0o600)))
-	kept, err := b.w.kept.readParcel(l.id)
+	kept, err := b.w.kept.readResult(l.id)
 	b.put(err)
 	if _, _, err := kept.smallBlobs(); err == nil || kept.upload(t.Context(), b.w.workshop.blobs) == nil {
 		t.Error("the damage was not noticed")
@@ -174,7 +174,7 @@ func FuzzPack(f *testing.F) {
 		if !bytes.Equal(wire.Encode(&r), raw) {
 			t.Error("the pack has two encodings")
 		}
-		if p, err := r.parcel(""); err == nil {
+		if p, err := r.localResult(""); err == nil {
 			_, _, _ = p.smallBlobs() // it may fail, but not panic
 		}
 	})

@@ -24,7 +24,7 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 	if l.salts {
 		o.Work.Salted = p.Salted
 	}
-	leftOut, err := describe(l, j, p, &o)
+	leftOut, err := addRowsAndAnnex(l, j, p, &o)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 	if leftOut != "" || l.rows.plan != "" || p.Annex != nil || p.Warm {
 		r.Action = build.ID{} // never sell this result again: it may lack rows, have one requester's side outputs, or come from a warm build
 	}
-	return w.kept.keep(j.Lease, p.parcel(j), r)
+	return w.kept.save(j.Lease, p.localResult(j), r)
 }
 
 // commit sends the commitment until the farm accepts or refuses it. It does not wait for the reply to the Start command, so the farm may refuse the
@@ -53,12 +53,12 @@ func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) e
 	err := w.classes.asClass(ctx, r.Class, func() error {
 		err := w.send(ctx, build.TypeCommit, m, l)
 		if no := (*api.RefusedError)(nil); !errors.As(err, &no) || no.Code != build.CodeWrongState {
-			return w.passRefusal(err, build.TypeCommit, l)
+			return w.ignoreRefusal(err, build.TypeCommit, l)
 		}
 		if err := w.sendStart(ctx, l); err != nil {
 			return err
 		}
-		return w.insist(ctx, build.TypeCommit, m, l)
+		return w.sendOrLog(ctx, build.TypeCommit, m, l)
 	})
 	if err != nil {
 		return err
@@ -108,7 +108,7 @@ func lodgerFor(ctx context.Context, cluster build.ID, founders []build.Coordinat
 
 // salted returns the salted digest of a result. It fails if a file does not match the manifest,
 // because the farm fines a wrong digest.
-func (p parcel) salted(ctx context.Context, salt build.ID) (build.ID, error) {
+func (p localResult) salted(ctx context.Context, salt build.ID) (build.ID, error) {
 	sums, err := salted.Sums(ctx, p.manifest, p.open, salt)
 	if err != nil {
 		return build.ID{}, err
@@ -120,7 +120,7 @@ func (p parcel) salted(ctx context.Context, salt build.ID) (build.ID, error) {
 // set it.
 func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (err error) {
 	if l.salts && p.Salted == (build.ID{}) {
-		p.Salted, err = p.parcel(j).salted(ctx, build.Salt(w.farm, l.build, w.id))
+		p.Salted, err = p.localResult(j).salted(ctx, build.Salt(w.farm, l.build, w.id))
 	}
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("%w: %w", errUnfit, err)
@@ -130,7 +130,7 @@ func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (
 
 // saltedDigest returns the salted digest of an assignment's stored result.
 func (k *keptResults) saltedDigest(assignment, salt build.ID) (build.ID, error) {
-	p, err := k.readParcel(assignment)
+	p, err := k.readResult(assignment)
 	if err != nil {
 		return build.ID{}, err
 	}

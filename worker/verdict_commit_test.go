@@ -35,7 +35,7 @@ func TestCommitOpensAndIsSigned(t *testing.T) {
 			if o.Commitment(b.cluster, b.signer.ID, l.build) != commits[0].Commitment {
 				t.Error("the opening does not match the commitment")
 			}
-			kept, err := b.w.kept.readParcel(l.id)
+			kept, err := b.w.kept.readResult(l.id)
 			m := kept.manifest
 			if err != nil {
 				t.Fatal(err)

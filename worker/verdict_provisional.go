@@ -87,7 +87,7 @@ func (w *workshop) deliverEarly(ctx context.Context, l assignment, r *attemptRec
 }
 
 func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l assignment, r *attemptRecord) error {
-	p, err := w.kept.readParcel(l.id)
+	p, err := w.kept.readResult(l.id)
 	if err != nil {
 		return err
 	}

@@ -68,7 +68,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 		return err
 	}
 	defer release()
-	p, err := d.kept.readParcel(u.assignment)
+	p, err := d.kept.readResult(u.assignment)
 	if err != nil {
 		d.log.Error("the farm asks for outputs that this worker no longer has", "build", full(u.build), "lease", short(u.assignment), "why", err)
 		return nil
@@ -87,7 +87,7 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 
 // deliver first sends the result with its small blobs in one call (sendInline), and then uploads any outputs that did not fit. If that call fails, as
 // it always does with an older coordinator, deliver uploads everything separately.
-func (d *deliverer) deliver(ctx context.Context, u upload, p parcel) error {
+func (d *deliverer) deliver(ctx context.Context, u upload, p localResult) error {
 	stored, err := d.sendInline(ctx, u, p)
 	switch {
 	case stored:
@@ -122,7 +122,7 @@ func (f farmClient) DeliverInline(ctx context.Context, in *gavelv1.DeliverReques
 }
 
 // sendInline delivers a result's manifest, its annex (the list of side outputs) and its small blobs in one call.
-func (d *deliverer) sendInline(ctx context.Context, u upload, p parcel) (stored bool, err error) {
+func (d *deliverer) sendInline(ctx context.Context, u upload, p localResult) (stored bool, err error) {
 	in := &gavelv1.DeliverRequest{Build: u.build[:], Lease: u.assignment[:], Manifest: p.manifest.Bytes(), Annex: p.encodedAnnex()}
 	to, ok := d.cluster.(inlineTaker)
 	if !ok || len(in.Manifest)+len(in.Annex) > inlineListBytes {
@@ -135,7 +135,7 @@ func (d *deliverer) sendInline(ctx context.Context, u upload, p parcel) (stored 
 }
 
 // send uploads a result. The manifest and the list of side outputs go first, because the farm's store accepts only blobs that they list.
-func (d *deliverer) send(ctx context.Context, p parcel) error {
+func (d *deliverer) send(ctx context.Context, p localResult) error {
 	var lists []cas.Blob
 	for _, raw := range [][]byte{p.manifest.Bytes(), p.encodedAnnex()} {
 		if raw != nil {

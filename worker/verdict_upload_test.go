@@ -140,7 +140,7 @@ func TestKeptOutputsAreTidied(t *testing.T) {
 	}
 	kept := func() (names string) {
 		for i, l := range assignments {
-			_, err := b.w.kept.readParcel(l.id)
+			_, err := b.w.kept.readResult(l.id)
 			found, jerr := b.stateDB.Get(bucketAttempts, l.id, &attemptRecord{})
 			if jerr != nil || found != (err == nil) {
 				t.Fatalf("record and files disagree: %v, %v, %v", found, err, jerr)

@@ -198,7 +198,7 @@ func TestUploadsAtOnceWait(t *testing.T) {
 
 func TestTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns, ended := newTurns(1, 2), make(chan error, 2)
+		turns, ended := newUploadLimiter(1, 2), make(chan error, 2)
 		wait := func(ctx context.Context, account byte) {
 			release, err := turns.acquire(ctx, [32]byte{account})
 			if err == nil {

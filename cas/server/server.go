@@ -59,7 +59,7 @@ type Server struct {
 
 // New returns a server; Close it when its gRPC server has stopped.
 func New(c Config) *Server {
-	return &Server{config: c, uploads: newUploads(), writing: newTurns(maxUploadsPerAccount, maxUploads), unpacking: newTurns(maxUnpackedPerAccount, maxUnpacked)}
+	return &Server{config: c, uploads: newUploads(), writing: newUploadLimiter(maxUploadsPerAccount, maxUploads), unpacking: newUploadLimiter(maxUnpackedPerAccount, maxUnpacked)}
 }
 
 // Register adds the ContentAddressableStorage, ByteStream and Capabilities services to a gRPC server.

@@ -143,7 +143,7 @@ func TestTimesOfFilesByFiles(t *testing.T) {
 // Invalid times and times outside of the run stay. All others become the clock's, in the
 // same order.
 func TestOfFile(t *testing.T) {
-	f := newFace(Setting{start2040, 0})
+	f := newSimulatedClock(Setting{start2040, 0})
 	f.start.Store(int64(time.Second))
 	began := f.made.Add(time.Second)
 	now := began.Add(time.Hour)
@@ -186,7 +186,7 @@ var statBuffer unix.Stat_t
 // runs at each call, in programs without garbage collection.
 func TestShowTimesByRegisters(t *testing.T) {
 	part.Slow(t)
-	tree := Tree{face: newFace(Setting{start2040, 60})}
+	tree := Tree{face: newSimulatedClock(Setting{start2040, 60})}
 	tree.reach = ownReach(t)
 	tree.registers.have = wideRegisterBytes
 	buffer := &statBuffer
@@ -237,7 +237,7 @@ func TestShowTimesByRegisters(t *testing.T) {
 // Only times within the run are replaced in a buffer, whatever else it contains, in both
 // forms.
 func TestShowInChangesOnlyTimesOfTheRun(t *testing.T) {
-	f := newFace(Setting{start2040, 60})
+	f := newSimulatedClock(Setting{start2040, 60})
 	now := f.made.Add(time.Hour)
 	le := binary.LittleEndian
 	rapid.Check(t, func(t *rapid.T) {

@@ -31,7 +31,9 @@ type simulatedClock struct {
 	start   atomic.Int64 // nanoseconds after made at which the command started
 }
 
-func newFace(s Setting) *simulatedClock { return &simulatedClock{setting: s, made: time.Now()} }
+func newSimulatedClock(s Setting) *simulatedClock {
+	return &simulatedClock{setting: s, made: time.Now()}
+}
 
 // begin records that the command starts now.
 func (f *simulatedClock) begin() { f.start.Store(int64(time.Since(f.made))) }

@@ -94,7 +94,7 @@ func Start(s Setting, c Command) (*Tree, error) {
 	if err != nil {
 		return nil, &SetupError{"starting " + program + " as launcher", err}
 	}
-	t := &Tree{command: pid, face: newFace(s), waits: map[int]savedArgument{}}
+	t := &Tree{command: pid, face: newSimulatedClock(s), waits: map[int]savedArgument{}}
 	if err := t.launch(pair[0], launchRequest{c.Program, c.Argv, c.Env, c.Filter}); err != nil {
 		return nil, err
 	}

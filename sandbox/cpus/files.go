@@ -24,9 +24,9 @@ var kept = []string{
 	"Features", "CPU implementer", "CPU architecture", "CPU variant", "CPU part", "CPU revision",
 }
 
-// counted are the lines whose values are computed. cpu is the CPU's number, and n the
-// number of CPUs.
-var counted = map[string]func(cpu, n int) string{
+// computedLines maps the lines of /proc/cpuinfo that are not copied from the machine to functions that compute their values.
+// cpu is the CPU's number, and n is the number of CPUs.
+var computedLines = map[string]func(cpu, n int) string{
 	"processor":      func(cpu, _ int) string { return strconv.Itoa(cpu) },
 	"physical id":    func(int, int) string { return "0" },
 	"siblings":       func(_, n int) string { return strconv.Itoa(n) },
@@ -39,16 +39,16 @@ var counted = map[string]func(cpu, n int) string{
 	"BogoMIPS":       func(int, int) string { return "2000.00" },
 }
 
-// info returns /proc/cpuinfo of a machine with n CPUs like this machine's first. Lines that
-// are neither kept nor counted (microcode, bugs and their mitigations) are left out.
-func info(n int, machine string) string {
+// cpuInfo returns the content of /proc/cpuinfo for n CPUs that resemble this machine's first CPU. It omits the lines that
+// are not in kept or computedLines, such as microcode, bugs and their mitigations.
+func cpuInfo(n int, machine string) string {
 	first, _, _ := strings.Cut(machine, "\n\n")
 	var b strings.Builder
 	for cpu := range n {
 		for line := range strings.Lines(first) {
 			name, _, _ := strings.Cut(line, ":")
 			title := strings.TrimSpace(name)
-			if value, ok := counted[title]; ok {
+			if value, ok := computedLines[title]; ok {
 				fmt.Fprintf(&b, "%s: %s\n", name, value(cpu, n))
 			} else if slices.Contains(kept, title) {
 				b.WriteString(strings.TrimSuffix(line, "\n") + "\n")
@@ -105,7 +105,7 @@ func writeFiles(dir string, n int, machine string) error {
 	}
 	const system = SysDir + "/devices/system/cpu"
 	files := map[string]string{
-		InfoFile: info(n, machine), StatFile: stat(n),
+		InfoFile: cpuInfo(n, machine), StatFile: stat(n),
 		system + "/online": numbers, system + "/possible": numbers, system + "/present": numbers,
 		system + "/offline": "\n", system + "/kernel_max": strconv.Itoa(n-1) + "\n",
 	}

@@ -25,7 +25,8 @@ import (
 // These suffixes end the names of modified copies of an image.
 const (
 	oneUserSuffix = "-one-user"
-	// Only an image that a person or an earlier release has loaded can have volumes. Its copy has the same layers.
+	// noVolumesSuffix marks a copy of an image with the same layers but without volumes. Only an image that a person or an
+	// earlier release has loaded can have volumes.
 	noVolumesSuffix = "-no-volumes"
 )
 
@@ -38,7 +39,8 @@ func originalOf(name string) string {
 type copyKind struct {
 	suffix  string
 	purpose string // for messages
-	// provide calls load with the copy of the engine's image id. It may leave files in copyDir.
+	// provide creates the modified copy of the engine's image with the given id, and passes it to load. It may leave files
+	// in copyDir.
 	provide func(ctx context.Context, id string, load func(sandbox.Image) error) error
 }
 
@@ -54,7 +56,8 @@ func (r *Runner) PrepareImage(ctx context.Context, root string, p sandbox.Profil
 	return err
 }
 
-// imageFor returns the image in which commands of a root and profile run. The caller must use root.
+// imageFor returns the image in which commands with this root and profile run, which may be a modified copy. The caller
+// must have marked root as in use with Runner.use.
 func (r *Runner) imageFor(ctx context.Context, root string, p sandbox.Profile) (imageFacts, error) {
 	original, err := r.image(ctx, root)
 	switch {
@@ -93,8 +96,9 @@ func (r *Runner) copyOf(ctx context.Context, root, id string, kind copyKind) (im
 // errCopyTooLarge means that an image's copy does not fit, even if all other images are removed.
 var errCopyTooLarge = container.Refuse("the image's copy exceeds this worker's limit for images")
 
-// copyIfItFits is copyImage for the image root, which has the engine's id. It first assumes that the copy is as large as
-// the original. If the copy turns out larger and does not fit, the original's facts keep its size for the next call.
+// copyIfItFits calls copyImage if the copy fits within Config.ImageBytes. root is the original's name, and id is its id
+// in the engine. The copy is first assumed to be as large as the original. If it turns out too large, its size is
+// cached so that the next call fails early.
 func (r *Runner) copyIfItFits(ctx context.Context, root, id string, kind copyKind, load func(sandbox.Image) error) error {
 	all, err := r.list(ctx)
 	if err != nil {
@@ -133,7 +137,8 @@ func (r *Runner) copyIfItFits(ctx context.Context, root, id string, kind copyKin
 // copyDir has the temporary files of the one copy that is being made.
 func (r *Runner) copyDir() string { return filepath.Join(r.config.ScratchDir, "copying") }
 
-// copyImage calls load with the copy of the engine's image id.
+// copyImage creates a modified copy of the engine's image with the given id, and passes it to load. It then removes the
+// temporary files.
 func (r *Runner) copyImage(ctx context.Context, id string, kind copyKind, load func(sandbox.Image) error) error {
 	err := kind.provide(ctx, id, load)
 	err = errors.Join(err, rootfs.Remove(r.copyDir()))
@@ -143,7 +148,8 @@ func (r *Runner) copyImage(ctx context.Context, id string, kind copyKind, load f
 	return container.Unavailable(err)
 }
 
-// withSaved calls use with the engine's image id, which it keeps in copyDir meanwhile.
+// withSaved exports the engine's image with the given id to copyDir, and calls use with it. It removes the export
+// afterwards.
 func (r *Runner) withSaved(ctx context.Context, id string, use func(sandbox.Image) error) error {
 	if err := os.MkdirAll(r.copyDir(), 0o700); err != nil {
 		return err

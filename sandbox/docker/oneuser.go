@@ -26,7 +26,7 @@ func imageName(root string, p sandbox.Profile) string {
 	return root
 }
 
-// withCopyForOneUser calls load with the copy of the engine's image id.
+// withCopyForOneUser creates a copy of the engine's image in which one user owns all files, and passes it to load.
 func (r *Runner) withCopyForOneUser(ctx context.Context, id string, load func(sandbox.Image) error) error {
 	layer, err := r.writeCopy(ctx, id)
 	if err != nil {
@@ -35,7 +35,7 @@ func (r *Runner) withCopyForOneUser(ctx context.Context, id string, load func(sa
 	return load(imageOf(layer))
 }
 
-// writeCopy writes the files of the engine's image id as one layer, in copyDir.
+// writeCopy flattens the engine's image with the given id into one layer in copyDir, in which one user owns all files.
 func (r *Runner) writeCopy(ctx context.Context, id string) (sandbox.Layer, error) {
 	tree, path := filepath.Join(r.copyDir(), "tree"), filepath.Join(r.copyDir(), "layer.tar")
 	unpack := func(img sandbox.Image) error { return rootfs.Unpack(ctx, img, tree, rootfs.Options{}) }

@@ -160,7 +160,7 @@ func (r *Runner) expireIdleBoxes() {
 		time.AfterFunc(time.Until(r.kept[0].idle.Add(keptFor)), r.expireIdleBoxes)
 	}
 	r.mu.Unlock()
-	_ = discardAll(over) // see keep
+	_ = discardAll(over) // see keepBox
 }
 
 // dropKept ends all idle boxes.

@@ -60,8 +60,8 @@ type step struct {
 	kill      bool       // the numbers belong to another architecture
 }
 
-// steps returns the decisions on all numbers, in order. It allocates little memory, because
-// every command waits for it.
+// steps returns the decisions for all system call numbers, as sorted ranges. It allocates little memory, because it
+// delays the start of every command.
 func steps(k kind) []step {
 	var decided [callNumbers]Decision // Absent, if no list has the number
 	var reported [callNumbers]bool

@@ -19,11 +19,11 @@ type Reader = stored.Reader
 // itself is at fault.
 func FetchAction(ctx context.Context, from Reader, digest cas.Digest) (*action.Action, error) {
 	a, err := stored.Action(ctx, from, digest)
-	return a, unfit(err)
+	return a, markUnfit(err)
 }
 
-// unfit has an error about what is stored wrap ErrUnfit.
-func unfit(err error) error {
+// markUnfit wraps err in ErrUnfit if it says that a stored action was refused. It returns other errors unchanged.
+func markUnfit(err error) error {
 	if errors.Is(err, stored.ErrRefused) {
 		return fmt.Errorf("%w: %w", ErrUnfit, err)
 	}

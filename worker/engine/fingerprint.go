@@ -130,7 +130,7 @@ var toolchain = [][]string{
 	{"ldd", "--version"}, {"cc", "--version"}, {"ld", "--version"}, {"make", "--version"}, {"go", "version"}, {"python3", "--version"},
 }
 
-// hostRoot describes the machine's own root. Missing tools are part of the description.
+// hostRoot describes the machine's own root file system, including which tools are missing.
 func hostRoot(ctx context.Context) (string, error) {
 	var b strings.Builder
 	release, err := os.ReadFile("/etc/os-release")

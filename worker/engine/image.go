@@ -12,5 +12,5 @@ import (
 // store. It reads only the config. The sandbox checks the layers against it.
 func StoredImage(ctx context.Context, from cas.Store, config cas.Digest, layers []cas.Digest) (sandbox.Image, error) {
 	img, err := stored.Image(ctx, from, config, layers)
-	return img, unfit(err)
+	return img, markUnfit(err)
 }

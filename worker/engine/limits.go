@@ -2,5 +2,5 @@ package engine
 
 import "time"
 
-// toolPatience bounds asking one tool of the machine for its version.
+// toolPatience is the timeout for asking one of the machine's tools for its version.
 const toolPatience = 10 * time.Second

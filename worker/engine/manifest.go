@@ -24,10 +24,10 @@ var Statuses = map[sandbox.Status]build.Status{
 	sandbox.OOM: build.StatusOOM, sandbox.MissingOutput: build.StatusMissingOutput,
 }
 
-// Manifest describes a result in full: how the command ended, and its inline files and everything in dir below
-// the declared outputs. A tree cannot store some outputs, such as too many files or a name
-// that is not UTF-8. They then count as missing, and note says why. The command causes
-// this, so it is the same on every machine. The error is about reading dir.
+// Manifest returns the full description of a result: how the command ended, its inline files, and all files in dir
+// below the declared outputs. Some outputs cannot be stored in a tree, for example too many files or a name that is not
+// UTF-8. They count as missing, and note says why. That outcome depends only on the command, so it is the same on every
+// machine. An error means that dir could not be read.
 func Manifest(ctx context.Context, res sandbox.Result, dir string, declared []string) (m *build.Manifest, note string, err error) {
 	status, ok := Statuses[res.Status]
 	if !ok {
@@ -61,21 +61,21 @@ func Files(ctx context.Context, dir string, declared []string) (files []build.Ou
 	return filesWith(ctx, dir, declared, nil)
 }
 
-// filesWith is Files for outputs of which some are inline.
+// filesWith is like Files, but also lists the outputs that were returned in memory.
 func filesWith(ctx context.Context, dir string, declared []string, inline []sandbox.InlineFile) (files []build.Output, note string, err error) {
 	entries, err := listOutputs(ctx, dir, declared, inline)
 	if err != nil {
 		return nil, "", fmt.Errorf("reading the outputs: %w", err)
 	}
 	m := &build.Manifest{Status: build.StatusExited}
-	if err := carry(m, entries); err != nil {
+	if err := addOutputs(m, entries); err != nil {
 		return nil, fmt.Sprintf(notStored, err), nil
 	}
 	return m.Outputs, "", nil
 }
 
-// carry adds entries to m, or fails if a tree or a manifest cannot hold them.
-func carry(m *build.Manifest, entries []tree.Entry) error {
+// addOutputs adds entries to m's outputs. It fails if they exceed the limits of a tree or of a manifest.
+func addOutputs(m *build.Manifest, entries []tree.Entry) error {
 	if err := tree.CheckCollected(entries, tree.Limits{Entries: build.MaxOutputs}); err != nil {
 		return err
 	}
@@ -196,7 +196,8 @@ func (l *lister) below(p string) error {
 	return nil
 }
 
-// digest hashes a file of a known size. Most outputs are small, and a large buffer costs more than they.
+// digest hashes a file whose size is known. It avoids a large buffer, which would cost more than hashing a typical
+// small output.
 func (l *lister) digest(p string, size int64) (cas.Digest, error) {
 	f, err := l.root.Open(p)
 	if err != nil {

@@ -22,7 +22,8 @@ const (
 	OCI    = "oci"
 )
 
-// Kinds lists the full sandboxes. There is also trial.Sandbox, which no other user's builds may reach.
+// Kinds lists the kinds of sandbox that fully isolate a build. It omits trial.Sandbox, which is too weak for other
+// users' builds.
 var Kinds = []string{Native, Docker, OCI}
 
 // ShowsTools reports whether a kind of sandbox runs builds with the machine's own tools.
@@ -44,12 +45,12 @@ type RunnerConfig struct {
 	// Owner is 32 hex digits that mark what this runner leaves on the machine, so that it
 	// touches nothing of other runners.
 	Owner string
-	// DropImages makes the kind docker delete the images that it loaded when it is closed.
-	// Its engine keeps them outside Dir.
+	// DropImages makes a Docker runner delete the images that it loaded when it is closed. Docker stores them outside Dir.
 	DropImages bool
-	// SpareContainer makes the kind docker keep one started container for the next build.
+	// SpareContainer makes a Docker runner keep one started container for the next build.
 	SpareContainer bool
-	// DockerImages has the ids of the engine's own images in which the kind docker may run commands, separated by spaces.
+	// DockerImages lists the ids of images in the Docker engine in which a Docker runner may run commands, separated by
+	// spaces.
 	DockerImages string
 }
 

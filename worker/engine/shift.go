@@ -22,32 +22,34 @@ import (
 // rowLogBytes is how much of a row's output is kept.
 const rowLogBytes = 1 << 20
 
-// Shift runs the rows of a shift. They begin in their order, and neither the result nor the order of
-// the log depends on how many run at once.
+// Shift runs a shift: one build that contains many short actions, called rows. The rows start in order. Neither the
+// result nor the order of the log depends on how many run at once.
 type Shift struct {
 	Runner sandbox.Runner
 	Rows   []*action.Action
-	// Ended are rows that need no run, by their numbers. Their outputs lie in OutputDir already.
+	// Ended maps row numbers to the results of rows that need not run. Their outputs are already in OutputDir.
 	Ended map[int]EndedRow
-	// Inputs returns the materialised inputs of a row. They stay until release is called. It is called for
-	// one row after the other, but for none that has Ended.
+	// Inputs returns a directory with a row's inputs, which stays valid until release is called. It is called for one row
+	// after the other, except for the rows in Ended.
 	Inputs func(ctx context.Context, row int) (dir string, release func(), err error)
-	// OutputDir is an existing directory with nothing else in it.
+	// OutputDir is an existing directory. It contains nothing but the outputs of the rows in Ended.
 	OutputDir string
-	// Account says whose shift it is. Rows of one account may share a sandbox.
+	// Account identifies the shift's requester. Rows of one account may share a sandbox.
 	Account string
-	// Log takes what the rows print; nil discards it.
+	// Log receives the output of the rows. If it is nil, the output is discarded.
 	Log io.Writer
-	// AtOnce is how many rows may run at the same time; 0 is 1.
+	// AtOnce is how many rows may run at the same time. 0 means 1.
 	AtOnce int
-	// Limit bounds the time that all rows take together, so it does not depend on AtOnce; 0 is none.
+	// Limit is the limit on the sum of all rows' run times, so it does not depend on AtOnce. 0 means no limit.
 	Limit time.Duration
-	// Lost, unless nil, is how long commands have been held up so far by others. That time does not count.
+	// Lost, unless nil, returns how long other load has delayed the commands so far. That time does not count towards
+	// Limit.
 	Lost func() time.Duration
-	// LeaveOut lets the shift go on without a row that hits a limit. No row begins once those that have results
-	// took half of Limit, so that a machine of half the speed can still run them in time.
+	// LeaveOut lets the shift continue without a row that hits a limit. It also stops starting rows once the rows with
+	// results have used half of Limit. A machine of half the speed can then still repeat them in time.
 	LeaveOut bool
-	// Spool, unless empty, takes the blobs of the shift's annex. It has those of the rows that have Ended.
+	// Spool, unless empty, is the directory for the blobs of the shift's side outputs. It already contains those of the
+	// rows in Ended.
 	Spool annex.Spool
 }
 
@@ -68,14 +70,14 @@ type rowEnd struct {
 	unrun  bool // it is left out because the shift's time was over, and so it is not in the log
 }
 
-// Run returns the result of the shift. If a row hits a limit of time or memory and is not left out, that is
-// how the shift ends, and it has no outputs: the cause may be this machine.
+// Run runs the rows, and returns the shift's result. If a row hits a time or memory limit and is not left out, the
+// whole shift ends with that status and has no outputs. The cause may be this machine.
 func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
 	m, _, err := s.RunAnnexed(ctx)
 	return m, err
 }
 
-// RunAnnexed is Run that also returns the annex, or nil if there is no Spool.
+// RunAnnexed is like Run, but also returns the side outputs (the annex). They are nil if there is no Spool.
 func (s *Shift) RunAnnexed(ctx context.Context) (*build.Manifest, *annex.Annex, error) {
 	r := &shiftRun{Shift: s, ends: make([]*rowEnd, len(s.Rows))}
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(s.OutputDir, action.RowOutputs(0))), 0o755); err != nil {
@@ -95,7 +97,8 @@ func (s *Shift) RunAnnexed(ctx context.Context) (*build.Manifest, *annex.Annex, 
 	return m, x, nil
 }
 
-// join returns the result of a shift whose rows have ended, and puts their runs into x.
+// join combines the results of all rows into the shift's result, and stores the rows' side outputs in x. The rows must
+// have ended.
 func (r *shiftRun) join(x *annex.Annex) (*build.Manifest, error) {
 	results := make([]*build.Manifest, len(r.Rows))
 	for i, e := range r.ends { // all have ended, up to the first that ends the shift
@@ -115,14 +118,15 @@ func (r *shiftRun) join(x *annex.Annex) (*build.Manifest, error) {
 	}
 	if err != nil { // every machine finds the same
 		text := []byte("gavel: " + err.Error() + "\n")
-		r.say(text)
+		r.writeLog(text)
 		x.Runs[0].Remarks, err = r.remark(text)
 		return failed(x, build.StatusMissingOutput), err
 	}
 	return m, os.WriteFile(filepath.Join(r.OutputDir, action.EndsFile), ends, 0o644)
 }
 
-// failed returns the result of a shift that fails as a whole. Its annex lists no files, as the result has no outputs.
+// failed returns the result of a shift that fails as a whole. It removes the files from the side outputs x, because
+// such a result has no outputs.
 func failed(x *annex.Annex, status build.Status) *build.Manifest {
 	for i := range x.Runs {
 		x.Runs[i].Files = nil
@@ -130,7 +134,7 @@ func failed(x *annex.Annex, status build.Status) *build.Manifest {
 	return &build.Manifest{Status: status}
 }
 
-// remark returns a text as the remarks of a run.
+// remark stores text in the Spool, as gavel's remarks about a run. It does nothing if there is no Spool.
 func (s *Shift) remark(text []byte) (annex.Stream, error) {
 	if s.Spool == "" {
 		return annex.Stream{}, nil
@@ -138,7 +142,7 @@ func (s *Shift) remark(text []byte) (annex.Stream, error) {
 	return s.Spool.Put(text)
 }
 
-// shiftRun is a shift that runs.
+// shiftRun is the state of a Shift while it runs.
 type shiftRun struct {
 	*Shift
 	over atomic.Bool // a row has ended the shift
@@ -149,13 +153,13 @@ type shiftRun struct {
 	mu     sync.Mutex // guards what follows
 	ends   []*rowEnd  // nil until a row has ended
 	logged int        // rows that are in the log
-	// spent is the time of all rows that have run, and useful that of those with a result.
+	// spent is the total run time of all rows so far. useful counts only the rows that produced a result.
 	spent, useful time.Duration
 }
 
 // work runs rows until none is left.
 func (r *shiftRun) work(ctx context.Context) {
-	var unused string // see Shift.row
+	var unused string // see Shift.runRow
 	for {
 		r.beginning.Lock()
 		i := r.next
@@ -169,7 +173,7 @@ func (r *shiftRun) work(ctx context.Context) {
 			r.end(i, &rowEnd{result: e.Result, log: e.Log, run: e.Run})
 			continue
 		}
-		left := r.left()
+		left := r.nextRowLimit()
 		if left == 0 {
 			r.beginning.Unlock()
 			log := action.RowLog{Text: []byte("gavel: the time of the shift was over before this action began\n")}
@@ -185,7 +189,7 @@ func (r *shiftRun) work(ctx context.Context) {
 		e := &rowEnd{err: err}
 		if err == nil {
 			lost := r.lost()
-			e.err = r.row(ctx, i, dir, left, e, &unused)
+			e.err = r.runRow(ctx, i, dir, left, e, &unused)
 			release()
 			r.spend(e, max(0, e.log.Took-(r.lost()-lost)))
 		}
@@ -194,8 +198,8 @@ func (r *shiftRun) work(ctx context.Context) {
 	}
 }
 
-// left returns the time limit of the next row. Once it is 0 it stays 0, and no row begins any more.
-func (r *shiftRun) left() time.Duration {
+// nextRowLimit returns the time limit for the next row. Once it is 0, it stays 0 and no more rows start.
+func (r *shiftRun) nextRowLimit() time.Duration {
 	const most = action.RowMillis * time.Millisecond
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -225,8 +229,8 @@ func (s *Shift) lost() time.Duration {
 	return s.Lost()
 }
 
-// end notes the end of a row, and logs the rows whose turn has come. A row that ends the shift is the
-// last in the log, because clients find it that way.
+// end records that a row has ended, and writes the logs of finished rows in row order. A row that ends the whole shift
+// is the last one in the log, because clients identify it that way.
 func (r *shiftRun) end(i int, e *rowEnd) {
 	if e.last {
 		r.over.Store(true)
@@ -237,7 +241,7 @@ func (r *shiftRun) end(i int, e *rowEnd) {
 	for r.logged < len(r.ends) && r.ends[r.logged] != nil {
 		next := r.ends[r.logged]
 		if next.err == nil && !next.unrun {
-			r.say(next.log.Append(nil, r.logged))
+			r.writeLog(next.log.Append(nil, r.logged))
 			next.log.Text = nil
 		}
 		r.logged++
@@ -247,9 +251,10 @@ func (r *shiftRun) end(i int, e *rowEnd) {
 	}
 }
 
-// row runs one row with the inputs in dir, for at most the given time, and notes in e what it left. If all
-// outputs of a row are inline, its empty directory is left in unused for the next row, because renaming is cheaper than making one.
-func (s *Shift) row(ctx context.Context, i int, dir string, most time.Duration, e *rowEnd, unused *string) error {
+// runRow runs one row with the inputs in dir, for at most the given time, and stores its result in e. If all the row's
+// outputs are inline, it puts the path of the empty output directory into *unused. The next row reuses that directory,
+// because renaming is cheaper than creating one.
+func (s *Shift) runRow(ctx context.Context, i int, dir string, most time.Duration, e *rowEnd, unused *string) error {
 	out := filepath.Join(s.OutputDir, action.RowOutputs(i))
 	if *unused == "" || os.Rename(*unused, out) != nil {
 		if err := os.Mkdir(out, 0o755); err != nil {
@@ -277,8 +282,8 @@ func (s *Shift) row(ctx context.Context, i int, dir string, most time.Duration, 
 	return nil
 }
 
-// say writes to the log. A log that takes no more does not end the shift.
-func (s *Shift) say(text []byte) {
+// writeLog writes to the shift's log. A write error does not end the shift.
+func (s *Shift) writeLog(text []byte) {
 	if s.Log != nil {
 		_, _ = s.Log.Write(text)
 	}

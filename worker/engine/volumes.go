@@ -7,8 +7,8 @@ import (
 	"gavel/sandbox"
 )
 
-// Volumes returns inputs.Config.Volumes for a runner: nil if it cannot take volumes on any machine. say gets a
-// sentence if it cannot on this one.
+// Volumes returns the value of inputs.Config.Volumes for a runner. It returns nil if this kind of runner never supports
+// inputs on a volume. If volumes fail only on this machine, say is called with the reason.
 func Volumes(ctx context.Context, r sandbox.Runner, say func(string)) inputs.VolumeUser {
 	trier, ok := r.(sandbox.InputsTrier)
 	if !ok {

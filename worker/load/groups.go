@@ -17,10 +17,9 @@ var (
 	version2 = version{"memory.max", "memory.current", "inactive_file"}
 )
 
-// leftOf returns how much memory the limits of a process's control group and of all groups
-// above it still allow. groups is the content of /proc/PID/cgroup. In a container, the path
-// there may not exist below root.
-func leftOf(root, groups string) int64 {
+// cgroupMemoryLeft returns how much more memory a process's cgroup and all its parents allow. groups is the content of
+// /proc/PID/cgroup. In a container, the path in that file may not exist below root.
+func cgroupMemoryLeft(root, groups string) int64 {
 	left := int64(math.MaxInt64)
 	for line := range strings.Lines(groups) {
 		f := strings.SplitN(strings.TrimSpace(line), ":", 3)

@@ -33,7 +33,7 @@ func TestGroupsBoundTheMemory(t *testing.T) {
 		"0::/not/shown/here\n":                   math.MaxInt64,
 		"5:hugetlb,memory:/../../etc\n0::/a/b\n": 400,
 	} {
-		if got := leftOf(root, groups); got != want {
+		if got := cgroupMemoryLeft(root, groups); got != want {
 			t.Errorf("%q leaves %d, want %d", groups, got, want)
 		}
 	}

@@ -1,6 +1,5 @@
-// Package load reads how busy this machine is. It owns the parsing of what the kernel
-// reports about memory and processors. It never judges whether that is enough. A value of
-// the machine that it cannot read is an error and never a guess.
+// Package load reads how busy this machine is, from the kernel's reports on memory and processors. It does not decide
+// whether there is enough of either. If it cannot read a value, it returns an error and never a guess.
 package load
 
 import (
@@ -36,7 +35,7 @@ func (Machine) FreeBytes() (int64, error) {
 	if err != nil {
 		return free, nil // a kernel without groups
 	}
-	return min(free, leftOf("/sys/fs/cgroup", string(groups))), nil
+	return min(free, cgroupMemoryLeft("/sys/fs/cgroup", string(groups))), nil
 }
 
 // TotalBytes returns the memory that the machine has.
@@ -77,8 +76,8 @@ func bytesOf(meminfo []byte, name string) (int64, error) {
 	return 0, errors.New("/proc/meminfo has no " + name)
 }
 
-// idle adds the fourth and fifth number of the first line: time idle, and time idle while
-// waiting for a disk.
+// idle returns the total idle time in the content of /proc/stat. That is the sum of the idle and iowait fields of the
+// first line.
 func idle(stat []byte) (time.Duration, error) {
 	line, _, _ := bytes.Cut(stat, []byte("\n"))
 	f := bytes.Fields(line)

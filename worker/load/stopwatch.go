@@ -9,19 +9,21 @@ import (
 	"time"
 )
 
-// A Stopwatch looks at a command after an eighth of its age, within these bounds. A look reads some 20 small files.
+// These constants bound the interval at which a Stopwatch samples a command. Within the bounds, the interval is an
+// eighth of the command's age. A sample reads about 20 small files.
 const (
 	lookLeast = 25 * time.Millisecond
 	lookMost  = 250 * time.Millisecond
 )
 
-// Stopwatch measures how long a command has waited for processors that others held. It looks now and then how many
-// of the command's threads are ready to run. While some are, the command needs only its processor time, divided among
-// those threads as far as its cores reach. The rest of that time is waiting. If no thread is ready, the command sleeps.
+// Stopwatch measures how long a command has waited for processors that other processes were using. It periodically
+// samples how many of the command's threads are runnable. While some are, the command would need only its processor
+// time, divided among those threads up to its number of cores. The rest of that period counts as waiting. If no thread
+// is runnable, the command is sleeping and not waiting.
 //
 // It reads /proc/PID/stat and /proc/PID/task/TID/children, which need no privilege and no cgroup. If they are missing,
-// no time counts as waiting. cpu.pressure would need cgroups of version 2, and the delay in /proc/PID/schedstat ends with
-// its thread, while a parent inherits its children's processor time.
+// no time counts as waiting. cpu.pressure is not used because it needs cgroups v2. /proc/PID/schedstat is not used
+// because its delay is lost when a thread ends, while a parent inherits its children's processor time.
 type Stopwatch struct {
 	Cores float64 // that the command may use; above 0
 
@@ -50,7 +52,7 @@ func (w *Stopwatch) Start(first int) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if !w.stopped {
-			w.look(strconv.Itoa(first))
+			w.sample(strconv.Itoa(first))
 			w.timer.Reset(min(max(time.Since(w.begun)/8, lookLeast), lookMost))
 		}
 	})
@@ -63,8 +65,9 @@ func (w *Stopwatch) Waited() time.Duration {
 	return w.waited()
 }
 
-// Stop takes how long the command ran and the processor time that its sandbox reports, 0 if none. It returns the time
-// without waiting, which is at least the processor time divided by the cores.
+// Stop ends the measurement, and returns the command's run time without waiting. ran is the wall-clock run time, and
+// used is the processor time that the sandbox reports, or 0. The result is at least the processor time divided by the
+// number of cores.
 func (w *Stopwatch) Stop(ran, used time.Duration) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -73,7 +76,7 @@ func (w *Stopwatch) Stop(ran, used time.Duration) time.Duration {
 		w.timer.Stop()
 	}
 	if w.last != w.begun && used > 0 { // or else the processor time since the last look is unknown
-		w.count(w.begun.Add(ran), w.ready)
+		w.endInterval(w.begun.Add(ran), w.ready)
 	}
 	w.used = max(w.used, used)
 	return max(ran-w.waited(), time.Duration(float64(w.used)/w.Cores))
@@ -86,8 +89,8 @@ func (w *Stopwatch) waited() time.Duration {
 	return time.Duration(float64(w.busy) * max(0, 1-float64(w.used)/w.offered))
 }
 
-// count ends an interval.
-func (w *Stopwatch) count(now time.Time, ready int) {
+// endInterval adds the time since the last sample to the totals. ready is the current number of runnable threads.
+func (w *Stopwatch) endInterval(now time.Time, ready int) {
 	if d := now.Sub(w.last); d > 0 && min(ready, w.ready) > 0 {
 		w.busy += d
 		w.offered += float64(d) * min(float64(ready+w.ready)/2, w.Cores)
@@ -95,8 +98,9 @@ func (w *Stopwatch) count(now time.Time, ready int) {
 	w.last, w.ready = now, ready
 }
 
-// look walks the processes, parents first. So it may miss the time of a child that ends meanwhile, but never counts it twice.
-func (w *Stopwatch) look(first string) {
+// sample reads the processor time and the runnable threads of the command's processes. It visits parents first, so it may
+// miss the time of a child that ends meanwhile, but never counts it twice.
+func (w *Stopwatch) sample(first string) {
 	now, ready, all, found := time.Now(), 0, time.Duration(0), false
 	for queue := []string{first}; len(queue) > 0; queue = queue[1:] {
 		pid := queue[0]
@@ -124,7 +128,7 @@ func (w *Stopwatch) look(first string) {
 	}
 	w.used = max(w.used, all, w.seen)
 	if found { // or else the command has ended, or has yet to start
-		w.count(now, ready)
+		w.endInterval(now, ready)
 	}
 }
 
@@ -136,14 +140,14 @@ func namesIn(dir string) (names []string) {
 	return names
 }
 
-// stat is what the kernel says about a process or a thread (proc_pid_stat(5)).
+// stat contains the fields of /proc/PID/stat that are needed for a process or thread.
 type stat struct {
 	ready         bool
 	threads       int64
 	own, children time.Duration // processor time, of the children that it has waited for
 }
 
-// statOf returns zeros for a process that has ended.
+// statOf reads the stat file in a /proc directory. It returns zeros for a process that has ended.
 func statOf(dir string) stat {
 	raw, _ := os.ReadFile(dir + "/stat")
 	f := bytes.Fields(raw[bytes.LastIndexByte(raw, ')')+1:]) // the name before it may hold anything

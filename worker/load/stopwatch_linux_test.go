@@ -76,7 +76,7 @@ func TestStopwatchArithmetic(t *testing.T) {
 		begun := time.Now()
 		w := &Stopwatch{Cores: c.cores, begun: begun, last: begun, ready: c.ready[0]}
 		for i, ready := range c.ready[1:] {
-			w.count(begun.Add(time.Duration(i+1)*s), ready)
+			w.endInterval(begun.Add(time.Duration(i+1)*s), ready)
 		}
 		if got := w.Stop(4*s, c.used); got != c.want {
 			t.Errorf("%s: %v count, want %v", name, got, c.want)

@@ -21,7 +21,8 @@ type Options struct {
 	Runner sandbox.Runner
 	// Image is the image that the build runs in; nil for the machine's own root.
 	Image *sandbox.Image
-	// Profile is the sandbox profile that the build had. If Runner does not give it, the build runs under the nearest one.
+	// Profile is the sandbox profile of the original build. If Runner does not support it, the build runs under the closest
+	// profile.
 	Profile sandbox.Profile
 	// Dir is a directory for the inputs. Nothing else may use it during the call.
 	Dir string
@@ -29,7 +30,7 @@ type Options struct {
 	OutputDir string
 	// AllowChanged allows inputs or an image that differ from those in the statement.
 	AllowChanged bool
-	// Log takes what the command prints.
+	// Log receives the command's output.
 	Log io.Writer
 	// Progress, if set, gets a sentence before each step that takes time.
 	Progress func(string)
@@ -44,7 +45,8 @@ type Built struct {
 	Root      string
 	// Notes are sentences about how the build ended, for the user.
 	Notes []string
-	// OtherProfile, unless empty, says that the build ran under another profile than it had. Show it if the result differs.
+	// OtherProfile, unless empty, is a message that the build ran under a different sandbox profile than the original. Show
+	// it if the result differs.
 	OtherProfile string
 	// SetupNanos is the time until the command started, and RunNanos the time that it took.
 	SetupNanos, RunNanos int64
@@ -61,7 +63,7 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 	if err != nil {
 		return nil, err
 	}
-	root, err := p.root(ctx, &o)
+	root, err := p.loadImage(ctx, &o)
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +101,8 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 	return b, nil
 }
 
-// shift runs the actions of a shift, whose inputs are materialised in dir. It leaves out those that hit a limit, as
-// the builder of a private pool does.
+// shift runs the actions of a shift (a build of many short actions), whose inputs are in dir. It leaves out actions
+// that hit a limit, as the builder in a private pool does.
 func (b *Built) shift(ctx context.Context, a *action.Action, dir string, from cas.Fetcher, o Options) error {
 	of := *a
 	of.InputRoot = b.InputRoot
@@ -131,7 +133,7 @@ func (b *Built) shift(ctx context.Context, a *action.Action, dir string, from ca
 func (p *Plan) source(allowChanged bool) (source, error) {
 	switch {
 	case len(p.Changed) == 0:
-		return p.stated(), nil
+		return p.statedInputs(), nil
 	case !allowChanged:
 		var all []error
 		for i, c := range p.Changed {
@@ -143,11 +145,12 @@ func (p *Plan) source(allowChanged bool) (source, error) {
 		}
 		return source{}, fmt.Errorf("%w: %w", ErrInputs, errors.Join(all...))
 	}
-	return p.found()
+	return p.actualInputs()
 }
 
-// root unpacks the image in the sandbox and returns its name.
-func (p *Plan) root(ctx context.Context, o *Options) (string, error) {
+// loadImage adds the build's image to the sandbox and returns its name. It returns sandbox.HostRoot for a build without an
+// image.
+func (p *Plan) loadImage(ctx context.Context, o *Options) (string, error) {
 	want := p.Action.Root
 	if want == sandbox.HostRoot {
 		return want, nil

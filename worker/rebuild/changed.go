@@ -19,14 +19,14 @@ type source struct {
 	from cas.Fetcher
 }
 
-// stated returns the input tree in the statement.
-func (p *Plan) stated() source {
+// statedInputs returns the input tree that the provenance statement names.
+func (p *Plan) statedInputs() source {
 	return source{p.tree.Root, cas.InProcess{Store: p.inputs}}
 }
 
-// found returns the input tree with the files that are really there in place of those in
-// the statement. It has another root digest. It fails if a file is missing.
-func (p *Plan) found() (source, error) {
+// actualInputs returns the input tree with the files that are really present, in place of those that the statement names. The
+// tree has a different root digest. It fails if a file is missing.
+func (p *Plan) actualInputs() (source, error) {
 	var entries []tree.Entry
 	err := p.tree.Walk(func(e tree.Entry) error {
 		if f, bad := p.bad[e.Digest]; bad && e.Type == tree.File {
@@ -53,7 +53,7 @@ func (p *Plan) found() (source, error) {
 	return source{root, cas.InProcess{Store: s}}, nil
 }
 
-// patched serves the files that Check found, under their real digests.
+// patched is a store that serves the changed input files under their actual digests.
 type patched struct {
 	*layout.Dir
 	lists map[cas.Digest][]byte

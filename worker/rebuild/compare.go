@@ -71,7 +71,7 @@ func (p *Plan) manifest(ctx context.Context) (*build.Manifest, error) {
 	return m, nil
 }
 
-// compareFiles compares with what a statement lists: how the command ended, and the regular
+// compareFiles compares a rebuilt result with the facts that a statement lists: how the command ended, and the regular
 // files.
 func compareFiles(r *attest.Recipe, got *build.Manifest) []result.Difference {
 	var out []result.Difference

@@ -1,7 +1,7 @@
 package rebuild
 
 const (
-	// maxTreeBytes is the largest size of the inputs, and the most that a tree may have.
+	// maxTreeBytes limits the total size of the inputs. It is the largest size that a tree may have.
 	maxTreeBytes = 80 << 30
 	// maxNamed is how many changed inputs an error names.
 	maxNamed = 10

@@ -24,7 +24,7 @@ type Plan struct {
 	// Recipe is the statement's content; nil if there is no statement to compare with.
 	Recipe *attest.Recipe
 	Action *action.Action
-	// Files and Bytes size the input tree.
+	// Files and Bytes are the number of files and the total size of the input tree.
 	Files, Bytes int64
 	// Changed lists the input files that are missing or have the wrong digest, by path.
 	Changed []Changed

@@ -19,8 +19,8 @@ func (r profiled) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, erro
 	return r.Runner.Run(ctx, s)
 }
 
-// nearest returns a runner with the build's profile, or else with the nearest one that it gives. In that case, lack
-// names the two.
+// nearest returns a runner that uses the original build's sandbox profile, or else the closest profile that r supports.
+// In the second case, lack is a message that names both profiles.
 func nearest(r sandbox.Runner, root string, had sandbox.Profile) (_ profiled, lack string) {
 	all := r.Describe().Profiles
 	for _, p := range []sandbox.Profile{had, {Number: had.Number, OneUser: !had.OneUser}, {}} {

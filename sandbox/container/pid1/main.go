@@ -74,7 +74,7 @@ func Main() {
 	// that starts it. Afterwards this thread is unlocked, because otherwise the runtime
 	// would need more threads than settleThreads made.
 	runtime.LockOSThread()
-	if err := surround(order); err != nil {
+	if err := setProcessAttributes(order); err != nil {
 		fail(err)
 	}
 	wait, err := start(order, streams)
@@ -134,9 +134,9 @@ func settleThreads() {
 	clock.Settle(spareThreads)
 }
 
-// surround sets the umask, CPUs and other attributes on this thread. The command inherits
-// them, because this thread starts it.
-func surround(o Order) error {
+// setProcessAttributes applies the Order's umask, CPU affinity and other attributes to this thread. The command inherits them,
+// because this thread starts it.
+func setProcessAttributes(o Order) error {
 	unix.Umask(int(o.Umask))
 	if len(o.CPUs) > 0 {
 		numbers := make([]int, 0, len(o.CPUs))
@@ -269,8 +269,8 @@ func reap(pid int) (syscall.WaitStatus, error) {
 // inGrace is set once the worker has sent Terminate.
 var inGrace atomic.Bool
 
-// followWorker carries out Terminate, and ends the sandbox when standard input ends. The engine closes standard input
-// when the worker's connection closes, for any reason.
+// followWorker reads the worker's messages on standard input. It sends SIGTERM to all processes on Terminate, and exits
+// when standard input ends. The engine closes standard input when the worker's connection closes, for any reason.
 func followWorker() {
 	for b := make([]byte, 1); ; {
 		if _, err := os.Stdin.Read(b); err != nil {
@@ -283,8 +283,8 @@ func followWorker() {
 	}
 }
 
-// killedAbove returns whether the kernel killed because of memory that processes outside
-// this container use.
+// killedAbove reports whether the kernel killed a process because of a memory limit above this container's cgroup,
+// which other processes share.
 func killedAbove() bool {
 	for _, dir := range []string{"/sys/fs/cgroup", "/sys/fs/cgroup/memory"} {
 		if kills, err := oom.In(dir); err == nil {

@@ -25,8 +25,9 @@ var idCalls = append([]idCall{
 	{unix.SYS_SETGID, []uint32{0}}, {unix.SYS_SETREGID, []uint32{0, 1}}, {unix.SYS_SETRESGID, []uint32{0, 1, 2}},
 }, nativeIDCalls...)
 
-// oneUserFilter returns a filter under which getgroups finds no group, and all ids but own fail with EINVAL. The
-// container's own filter has already checked the architecture.
+// oneUserFilter returns a seccomp filter that simulates a system with one user. getgroups returns no groups, and calls
+// with a user or group id other than `own` fail with EINVAL. It relies on the container's filter to check the
+// architecture.
 func oneUserFilter(own uint32) []unix.SockFilter {
 	const (
 		numberAt, argumentsAt = 0, 16          // in struct seccomp_data; an id is the low half of its argument, which comes first

@@ -25,7 +25,8 @@ type relay struct {
 	done   chan error
 }
 
-// startRelay makes the pipes. PID 1 keeps the command's ends open, so they never end.
+// startRelay creates the pipes for the command's stdout and stderr, and starts forwarding them. PID 1 keeps the write
+// ends open, so the pipes never reach EOF.
 func startRelay() (*relay, error) {
 	r := &relay{done: make(chan error, 1)}
 	for i := range r.ends {

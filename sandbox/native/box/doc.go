@@ -1,9 +1,10 @@
-// Package box is the inside of a native sandbox: the spawner that starts it, and the first
-// process, which builds it, runs one command or several and reaps. It carries out Plans and decides
-// nothing; the runner decides what a sandbox shows. It imports only the standard library,
-// x/sys and small packages of sandbox, so that it fits in a small static binary that starts
-// in a millisecond. A command never runs before every step of its Plan has succeeded and
-// its privileges are dropped. No process outlives the first one.
+// Package box is the inside of a native sandbox. It implements the spawner, which starts sandboxes, and the box,
+// which is a sandbox's first process. The box builds the sandbox, runs one or more commands, and reaps processes.
+// It only executes Plans; the runner decides what a sandbox contains. A command never runs before every step of its
+// Plan has succeeded and its privileges are dropped. No process outlives the first one.
+//
+// The package imports only the standard library, x/sys and small packages of sandbox, so that it fits in a small
+// static binary that starts in a millisecond.
 //
 // There are two roles. A process recognises its role by argv[0]:
 //

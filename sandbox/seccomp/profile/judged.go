@@ -10,12 +10,11 @@ import (
 	"gavel/sandbox/seccomp"
 )
 
-// judged returns the rules for a judgement: some that allow the call and some that make it
-// fail with EPERM. No two of them apply at the same time, because libseccomp does not keep
-// the order of rules with different actions for one call. The rules do not use libseccomp's
-// comparison for inequality, because that reads the high half of the argument, which the
-// kernel ignores.
-func judged(j seccomp.Judgement) []specs.LinuxSyscall {
+// rulesFor converts a Judgement to OCI seccomp rules, of which some allow the call and the others make it fail with
+// EPERM. The rules never overlap, because libseccomp does not keep the order of rules with different actions for one
+// call. They avoid libseccomp's not-equal comparison, because it reads the high half of the argument, which the kernel
+// ignores.
+func rulesFor(j seccomp.Judgement) []specs.LinuxSyscall {
 	allowed, denied := j.Cases, complement(j.Cases)
 	if j.Deny {
 		allowed, denied = denied, allowed
@@ -58,15 +57,15 @@ func complement(cases [][]seccomp.Condition) (rest [][]seccomp.Condition) {
 			rest = append(rest, known)
 			return
 		}
-		ask(learn(known, arg, bit, 0))
-		ask(learn(known, arg, bit, bit))
+		ask(withKnownBit(known, arg, bit, 0))
+		ask(withKnownBit(known, arg, bit, bit))
 	}
 	ask(nil)
 	return rest
 }
 
-// undecided returns the first bit on which a case still depends, or 0 if the case applies.
-// open is false if the case cannot apply any more.
+// undecided returns the first unknown argument bit on which a case's conditions depend. bit is 0 if the known bits
+// already satisfy the case. open is false if they contradict it.
 func undecided(conditions, known []seccomp.Condition) (arg, bit uint32, open bool) {
 	for _, c := range conditions {
 		var k seccomp.Condition
@@ -83,8 +82,8 @@ func undecided(conditions, known []seccomp.Condition) (arg, bit uint32, open boo
 	return arg, bit, true
 }
 
-// learn returns known with the value of one more bit.
-func learn(known []seccomp.Condition, arg, bit, value uint32) []seccomp.Condition {
+// withKnownBit returns a copy of known in which one more bit of an argument has a known value.
+func withKnownBit(known []seccomp.Condition, arg, bit, value uint32) []seccomp.Condition {
 	known = slices.Clone(known)
 	i := slices.IndexFunc(known, func(k seccomp.Condition) bool { return k.Arg == arg })
 	if i < 0 {

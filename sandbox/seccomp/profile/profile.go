@@ -36,7 +36,7 @@ func OCI(supervisor bool) *specs.LinuxSeccomp {
 		},
 	}
 	for _, j := range seccomp.Judgements() {
-		p.Syscalls = append(p.Syscalls, judged(j)...)
+		p.Syscalls = append(p.Syscalls, rulesFor(j)...)
 	}
 	return p
 }

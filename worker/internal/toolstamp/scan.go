@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// changes are the events that make another quick scan. Reading a file is none of them.
+// changes is the set of inotify events that trigger another quick scan. It does not include reads.
 const changes = unix.IN_MODIFY | unix.IN_CLOSE_WRITE | unix.IN_ATTRIB | unix.IN_CREATE | unix.IN_DELETE | unix.IN_MOVE | unix.IN_DELETE_SELF | unix.IN_MOVE_SELF
 
 // change is the newest change time of some files, and the file that has it.
@@ -21,14 +21,15 @@ type change struct {
 	path  string
 }
 
-// add takes in a file. A time in the future is left out, because it would hide all changes until then.
+// add updates c if the file's change time is newer. It ignores a time in the future, which would hide all changes until
+// then.
 func (c *change) add(path string, st *unix.Stat_t) {
 	if t := st.Ctim.Nano(); t > c.nanos && t <= time.Now().UnixNano() {
 		*c = change{t, path}
 	}
 }
 
-// scan makes the quick scan, and has the kernel watch all that it reads. w.mu is held.
+// scan runs the quick scan, and sets inotify watches on everything that it reads. w.mu must be held.
 func (w *Watcher) scan() {
 	w.blind, w.scanned = false, time.Now()
 	digest := sha256.New()
@@ -62,10 +63,10 @@ func (w *Watcher) scan() {
 		r.root(path, w.config.Quick[path])
 	}
 	digest.Sum(w.quick[:0])
-	w.note(newest)
+	w.recordChange(newest)
 }
 
-// watch has the kernel report changes of a file, or of a directory's entries. w.mu is held.
+// watch sets an inotify watch on a file or a directory. w.mu must be held.
 func (w *Watcher) watch(path string) {
 	_, err := unix.InotifyAddWatch(w.events, path, changes)
 	w.blind = w.blind || w.events < 0 || err == unix.ENOSPC || err == unix.ENOMEM
@@ -78,7 +79,7 @@ func (w *Watcher) walk(pause func() bool) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		before := w.times
-		w.note(newest)
+		w.recordChange(newest)
 		if w.times != before {
 			w.saveOrWarn()
 			w.signal()
@@ -111,8 +112,8 @@ type reader struct {
 	seen   map[fileID]int                          // how many levels of a root were read
 }
 
-// root visits a file, or a directory with some levels below it. It follows a link, and reads a
-// directory with several names, such as /bin and /usr/bin, once.
+// root visits a file, or a directory down to the given depth. It follows a symlink at path. A directory with several
+// names, such as /bin and /usr/bin, is read only once.
 func (r *reader) root(path string, levels int) {
 	r.enter(path)
 	var st unix.Stat_t
@@ -129,7 +130,7 @@ func (r *reader) root(path string, levels int) {
 	}
 }
 
-// entries visits what is in a directory. It returns false if the reading has ended.
+// entries visits the entries of a directory. It returns false if the visit was stopped.
 func (r *reader) entries(dir string, levels int) bool {
 	f, err := os.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY, 0)
 	if err != nil {
@@ -142,7 +143,7 @@ func (r *reader) entries(dir string, levels int) bool {
 	var st unix.Stat_t
 	for _, name := range names {
 		path := filepath.Join(dir, name)
-		if unix.Fstatat(fd, name, &st, unix.AT_SYMLINK_NOFOLLOW) != nil || !r.counts(fd, name, &st) || slices.Contains(r.config.Skip, path) {
+		if unix.Fstatat(fd, name, &st, unix.AT_SYMLINK_NOFOLLOW) != nil || !r.canBeTool(fd, name, &st) || slices.Contains(r.config.Skip, path) {
 			continue
 		}
 		descend := is(&st, unix.S_IFDIR) && levels > 1 && r.seen[fileID{st.Dev, st.Ino}] < levels-1
@@ -159,8 +160,8 @@ func (r *reader) entries(dir string, levels int) bool {
 	return true
 }
 
-// counts reports whether an entry of a directory can be part of a tool.
-func (r *reader) counts(dir int, name string, st *unix.Stat_t) bool {
+// canBeTool reports whether a directory entry can be part of a tool that builds use.
+func (r *reader) canBeTool(dir int, name string, st *unix.Stat_t) bool {
 	if !is(st, unix.S_IFDIR) {
 		return is(st, unix.S_IFREG) || is(st, unix.S_IFLNK)
 	}

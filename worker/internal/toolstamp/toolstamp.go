@@ -25,24 +25,24 @@ import (
 
 // Config says where a machine has its tools. Paths are absolute, and need not exist.
 type Config struct {
-	// Trees are all directories that builds see. The slow walk reads them whole.
+	// Trees lists all directories that builds can see. The slow walk reads them completely.
 	Trees []string
-	// Path are the directories of programs. The quick scan reads them and follows their links.
+	// Path lists the directories that contain programs. The quick scan reads them and follows their symlinks.
 	Path []string
-	// Quick are further files and directories of the quick scan, with the levels to read below them.
+	// Quick lists further files and directories for the quick scan, each with the depth to read.
 	Quick map[string]int
-	// Fixed describes whatever else builds see, and cannot change while the Watcher lives.
+	// Fixed describes anything else that builds see and that cannot change during the Watcher's lifetime.
 	Fixed string
-	// Marks are names of files. A directory with such a file holds data and no tools, and is left out.
+	// Marks lists the names of marker files. A directory that contains such a file has data and no tools, and is skipped.
 	Marks []string
-	// Skip are single files that are left out.
+	// Skip lists individual files to ignore.
 	Skip []string
 	// Save stores the times for the next Open.
 	Save func(Times) error
 	Log  *slog.Logger
 }
 
-// Times is what a Watcher needs from earlier ones on the machine, in nanoseconds since 1970.
+// Times is the state that a Watcher saves for the next Watcher on the machine. Its times are in nanoseconds since 1970.
 type Times struct {
 	Since  int64 // when the machine was first watched; 0 if it never was
 	Newest int64 // the newest change after Since; 0 if there was none
@@ -63,7 +63,7 @@ type Watcher struct {
 	blind   bool // the kernel does not watch all that the last quick scan read
 }
 
-// Open makes the first quick scan. times are those that Save stored last.
+// Open returns a Watcher, after running the first quick scan. times is the value that Config.Save last stored.
 func Open(c Config, times Times) (*Watcher, error) {
 	w := &Watcher{config: c, wake: make(chan struct{}, 1), times: times, saved: times}
 	var err error
@@ -90,7 +90,7 @@ func Open(c Config, times Times) (*Watcher, error) {
 	return w, nil
 }
 
-// Close ends the kernel's watching.
+// Close removes the Watcher's inotify watches.
 func (w *Watcher) Close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -150,8 +150,8 @@ func (w *Watcher) Walk(ctx context.Context) {
 	}
 }
 
-// note takes in the change time of a file. w.mu is held.
-func (w *Watcher) note(c change) {
+// recordChange records a file's change time, if it is the newest so far. w.mu must be held.
+func (w *Watcher) recordChange(c change) {
 	if now := time.Now().UnixNano(); now < max(w.times.Since, w.times.Newest) {
 		// The clock was set back, so later changes would look older than those that are known.
 		w.times = Times{Since: now, Newest: now}
@@ -174,7 +174,7 @@ func (w *Watcher) save() error {
 	return nil
 }
 
-// saveOrWarn is save where an error must not stop the stamp from changing. The next scan tries again.
+// saveOrWarn calls save, and only logs an error, so that the stamp still changes. The next scan tries to save again.
 func (w *Watcher) saveOrWarn() {
 	if err := w.save(); err != nil {
 		w.config.Log.Warn("the time of the tools' last change is not stored", "why", err)

@@ -17,17 +17,17 @@ import (
 // All inputs of all builds have the same date, so a tool that goes by dates cannot see an edit. It would take its old
 // work for new sources, on every worker alike. This file prevents that.
 
-// longAgo is the date of all that a cache has, in seconds since 1970: the last day of 1979, before any input.
-// Cargo, make and ninja then do again what depends on a source.
+// longAgo is the modification time that all files in a cache get, in seconds since 1970. It is the last day of 1979,
+// before any input. Cargo, make and ninja then rebuild everything that depends on a source file.
 const longAgo = 315_446_400
 
-// byDate are the beginnings of the entries in Go's cache whose keys have only the dates and sizes of files: the index
-// of a package, and the list of what a test has read.
+// byDate lists the prefixes of the entries in Go's build cache that are keyed only by file times and sizes. These are a
+// package's index, and the list of files that a test has read.
 var byDate = [][]byte{[]byte("go index "), []byte("# test log\n")}
 
-// age dates all below dir back, and removes the entries of Go's cache that an edit would not outdate. It follows no
-// link, and nobody changes dir meanwhile.
-func age(ctx context.Context, dir string) error {
+// backdate sets the modification time of everything below dir to longAgo. It also removes the entries of Go's build cache
+// that an edited source would not invalidate. It follows no symlinks. Nothing else may change dir during the call.
+func backdate(ctx context.Context, dir string) error {
 	var changed []string
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil {

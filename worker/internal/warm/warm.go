@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package warm keeps the warm directories of one worker: the caches of tools, from one build to the next. Nothing in it
-// is ever sent anywhere. Each cache is a file system in a file of its own, which one build has at a time, so a
-// build can neither reach another cache nor fill the disk.
+// Package warm stores a worker's warm directories: tool caches that are kept from one build to the next. Their content
+// is never sent anywhere. Each cache is a file system in its own image file, used by one build at a time. So a build
+// can neither reach another cache nor fill the disk.
 package warm
 
 import (
@@ -29,9 +29,11 @@ import (
 )
 
 const (
-	// inUse begins the name of a cache that a build has. A cache with such a name after a restart may be damaged.
+	// inUse is the name prefix of a cache that a build is using. A cache that still has this prefix after a restart may be
+	// damaged.
 	inUse = "used-"
-	// The kernel may need a moment to unmount a cache after its last build. Take looks so often, and waits between.
+	// The kernel may need a moment to unmount a cache after its last build. These constants set how often Take checks for
+	// that, and the pause between checks.
 	unmountLooks = 100
 	unmountPause = 20 * time.Millisecond
 )
@@ -41,7 +43,7 @@ type Key struct {
 	Owner string // an account, or the rule of CI jobs
 	Image string
 	Dirs  []string // relative to /tmp
-	// Bytes is how much may stay after a build, and how much the next one can write besides.
+	// Bytes is the most that the cache may contain after a build. The next build can write the same amount in addition.
 	Bytes int64
 }
 
@@ -81,7 +83,7 @@ func Open(dir string, bytes int64, user int) (*Store, error) {
 	return s, nil
 }
 
-// Cache is a cache that one build has. The build ends its use with Keep or Drop.
+// Cache is a cache that one build is using. The build ends its use with Keep or Drop.
 type Cache struct {
 	sandbox.Warm
 	store *Store
@@ -89,7 +91,7 @@ type Cache struct {
 	path  string
 }
 
-// Take returns the cache of a key. It is an empty one if there is none, or if another build has it.
+// Take returns the cache for a key. It returns a new, empty cache if none exists or another build is using it.
 func (s *Store) Take(ctx context.Context, k Key) (*Cache, error) {
 	if s.bytes == 0 {
 		return nil, errors.New("this worker keeps no caches, because its warm_bytes setting is 0")
@@ -143,7 +145,7 @@ func (c *Cache) dir(i int) string { return volume.Path(c.Mount) + "/" + strconv.
 
 // Keep stores the cache for the next build. Its command must be dead. After an error the cache is gone.
 func (c *Cache) Keep(ctx context.Context) error {
-	if err := c.settle(ctx); err != nil {
+	if err := c.prepareForReuse(ctx); err != nil {
 		return errors.Join(err, c.Drop())
 	}
 	// A crash before the new name is on disk leaves a cache that Open removes.
@@ -156,8 +158,8 @@ func (c *Cache) Keep(ctx context.Context) error {
 	return errors.Join(c.Mount.Close(), s.evict(s.bytes))
 }
 
-// settle makes the cache fit for the next build, and writes it to disk.
-func (c *Cache) settle(ctx context.Context) error {
+// prepareForReuse checks the cache's size, backdates its files, and syncs it to disk.
+func (c *Cache) prepareForReuse(ctx context.Context) error {
 	root, err := os.Open(volume.Path(c.Mount))
 	if err != nil {
 		return err
@@ -174,7 +176,7 @@ func (c *Cache) settle(ctx context.Context) error {
 		return fmt.Errorf("the cache has %d MiB, but this worker keeps at most %d MiB of caches (warm_bytes)", used>>20, c.store.bytes>>20)
 	}
 	for i := range c.Dirs {
-		if err := age(ctx, c.dir(i)); err != nil {
+		if err := backdate(ctx, c.dir(i)); err != nil {
 			return err
 		}
 	}
@@ -189,14 +191,14 @@ func (c *Cache) Drop() error {
 	return os.Remove(c.path)
 }
 
-// Remove removes the cache of a key, unless a build has it.
+// Remove removes the cache for a key, unless a build is using it.
 func (s *Store) Remove(k Key) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return remove(filepath.Join(s.dir, k.name()))
 }
 
-// Empty removes all caches that no build has.
+// Empty removes all caches that no build is using.
 func (s *Store) Empty() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -211,7 +213,7 @@ func remove(path string) error {
 	return nil
 }
 
-// evict removes the caches that were not used for the longest time, until the others fit into so many bytes.
+// evict removes the least recently used caches until the remaining ones fit into the given number of bytes.
 func (s *Store) evict(bytes int64) error {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {

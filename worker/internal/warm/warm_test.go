@@ -16,7 +16,7 @@ func TestNothingInACacheIsTrustedByItsDate(t *testing.T) {
 	for name, text := range map[string]string{"1-d": "go index v2\n", "2-d": "# test log\n", "3-d": "!<arch>\n"} {
 		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
-	if err := errors.Join(err, age(t.Context(), dir)); err != nil {
+	if err := errors.Join(err, backdate(t.Context(), dir)); err != nil {
 		t.Fatal(err)
 	}
 	if left, _ := filepath.Glob(dir + "/*-d"); len(left) != 1 {

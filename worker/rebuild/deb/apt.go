@@ -26,7 +26,7 @@ func Open(ctx context.Context, dir string, progress func(string)) (*Apt, error) 
 	return open(ctx, "/", dir, progress)
 }
 
-// open is Open for a machine whose files are below root.
+// open is like Open, but reads the machine's apt configuration below root.
 func open(ctx context.Context, root, dir string, progress func(string)) (*Apt, error) {
 	for _, tool := range []string{"apt-get", "apt-cache"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -58,7 +58,7 @@ func open(ctx context.Context, root, dir string, progress func(string)) (*Apt, e
 	return a, nil
 }
 
-// options make apt use its separate state and accept only signed archives.
+// options returns the arguments that make apt use its separate state and accept only signed archives.
 func (a *Apt) options() []string {
 	var out []string
 	for _, o := range []string{
@@ -79,24 +79,24 @@ func (a *Apt) run(ctx context.Context, dir, tool string, args ...string) (string
 	c.Cancel = func() error { return c.Process.Signal(syscall.SIGTERM) }
 	c.WaitDelay = stopGrace
 	var out, failed bytes.Buffer
-	c.Stdout, c.Stderr = &bounded{w: &out, left: maxIndexBytes}, &bounded{w: &failed, left: maxIndexBytes}
+	c.Stdout, c.Stderr = &limitedWriter{w: &out, left: maxIndexBytes}, &limitedWriter{w: &failed, left: maxIndexBytes}
 	err := c.Run()
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s %s: %w: %s", tool, strings.Join(args, " "), err, complaint(failed.String()+out.String()))
+		return "", fmt.Errorf("%s %s: %w: %s", tool, strings.Join(args, " "), err, failureReason(failed.String()+out.String()))
 	}
 	return out.String(), nil
 }
 
-// bounded passes on a limited number of bytes and then fails.
-type bounded struct {
+// limitedWriter forwards a limited number of bytes to a writer, and then fails.
+type limitedWriter struct {
 	w    io.Writer
 	left int
 }
 
-func (b *bounded) Write(p []byte) (int, error) {
+func (b *limitedWriter) Write(p []byte) (int, error) {
 	if b.left -= len(p); b.left < 0 {
 		return 0, errors.New("the program's output exceeds the size limit")
 	}

@@ -17,14 +17,15 @@ import (
 	"strings"
 )
 
-// binNMUForm is the end of a version that the archive built again from an unchanged source.
+// binNMUForm matches the version suffix of a binary-only rebuild (binNMU), which the archive built again from an
+// unchanged source.
 var binNMUForm = regexp.MustCompile(`\+b[0-9]+$`)
 
 // changelogForm matches the changelog files of a package. The entry of a rebuild is in a
 // file of its own, named after the architecture (dh_installchangelogs).
 var changelogForm = regexp.MustCompile(`^usr/share/doc/[^/]+/changelog[^/]*\.gz$`)
 
-// entryFile is the changelog entry of a rebuild, beside the source.
+// entryFile is the name of the file, next to the source, that contains the changelog entry of a binary-only rebuild.
 const entryFile = "binary-only-changelog"
 
 // binNMU returns the suffix, such as +b1, of a version that the archive built again from an
@@ -48,7 +49,7 @@ func (a *Apt) fetchEntry(ctx context.Context, p *Package, dir string) error {
 	}
 	c := exec.CommandContext(ctx, "dpkg-deb", "--fsys-tarfile", filepath.Join(published, p.File))
 	var failed bytes.Buffer
-	c.Stderr = &bounded{w: &failed, left: maxIndexBytes}
+	c.Stderr = &limitedWriter{w: &failed, left: maxIndexBytes}
 	content, err := c.StdoutPipe()
 	if err == nil {
 		err = c.Start()

@@ -98,10 +98,10 @@ func TestLackingNamesWhatIsThere(t *testing.T) {
  hello | 2.10-2 | http://archive.example/old bookworm/main amd64 Packages
  hello | 2.10-4 | http://archive.example/debian bookworm/main Sources
 `
-	if said := lacking(madison, "hello", "9.9"); !strings.Contains(said, "no hello 9.9, only 2.10-3, 2.10-2; ") {
+	if said := explainNoRecord(madison, "hello", "9.9"); !strings.Contains(said, "no hello 9.9, only 2.10-3, 2.10-2; ") {
 		t.Error(said)
 	}
-	if said := lacking("", "awk", ""); !strings.Contains(said, "awk is not a package, only a name") {
+	if said := explainNoRecord("", "awk", ""); !strings.Contains(said, "awk is not a package, only a name") {
 		t.Error(said)
 	}
 }

@@ -37,8 +37,8 @@ func (a *Apt) FindMirror(ctx context.Context, p *Package) error {
 	return nil
 }
 
-// mirrorlist reads the list of mirrors at the part of a source's URI after "mirror":
-// +SCHEME:PLACE, or ://HOST/PATH for http.
+// mirrorlist reads or downloads a list of mirrors. `at` is the part of a source's URI after "mirror": +SCHEME:PLACE, or
+// ://HOST/PATH for http.
 func (a *Apt) mirrorlist(ctx context.Context, at string) (string, error) {
 	scheme, place, _ := strings.Cut(strings.TrimPrefix(at, "+"), ":")
 	path := "/" + strings.TrimLeft(place, "/")
@@ -77,7 +77,7 @@ func pickMirror(list, architecture string) string {
 			continue
 		}
 		scheme, place, _ := strings.Cut(fields[0], ":")
-		priority, whole := limits(fields[1:], architecture)
+		priority, whole := parseMirrorMetadata(fields[1:], architecture)
 		if whole && place != "" && slices.Contains([]string{"http", "https", "file"}, scheme) && (best == "" || priority < first) {
 			best, first = fields[0], priority
 		}
@@ -85,9 +85,9 @@ func pickMirror(list, architecture string) string {
 	return best
 }
 
-// limits reads a mirror's metadata. It returns the priority, where the lowest number comes
-// first, and whether the mirror has the whole archive for an architecture.
-func limits(metadata []string, architecture string) (priority int, whole bool) {
+// parseMirrorMetadata parses the metadata of an entry in a mirror list. It returns the mirror's priority, of which the lowest number
+// is tried first, and whether the mirror has the whole archive for an architecture.
+func parseMirrorMetadata(metadata []string, architecture string) (priority int, whole bool) {
 	priority, whole = math.MaxInt, true
 	limited, has := false, false
 	for _, item := range metadata {

@@ -54,7 +54,7 @@ func TestComplaintIsOneLine(t *testing.T) {
 		"W: odd\nlast words\n\n": "last words",
 		"":                       "it printed no reason",
 	} {
-		if got := complaint(said); got != want {
+		if got := failureReason(said); got != want {
 			t.Errorf("of %q: %q, want %q", said, got, want)
 		}
 	}
@@ -67,7 +67,7 @@ func TestDepartedSource(t *testing.T) {
  foo-ng | 1.0-1 | http://archive.example/debian bookworm/main Sources
 `
 	has := versions(madison, "foo", "Sources")
-	err := departed(&Package{Source: "foo", SourceVersion: "1.0-1"}, has)
+	err := sourceGoneError(&Package{Source: "foo", SourceVersion: "1.0-1"}, has)
 	if len(has) != 1 || !strings.Contains(err.Error(), "no source foo 1.0-1, only 1.0-2; rebuild") || !strings.Contains(err.Error(), "keeps old source packages") || strings.Contains(err.Error(), "\n") {
 		t.Errorf("%q: %v", has, err)
 	}

@@ -63,7 +63,7 @@ func (a *Apt) Find(ctx context.Context, name, version string) (*Package, error) 
 		return nil, err
 	}
 	if strings.TrimSpace(out) == "" {
-		return nil, fmt.Errorf("%w: %s", ErrPackage, lacking(known, name, version))
+		return nil, fmt.Errorf("%w: %s", ErrPackage, explainNoRecord(known, name, version))
 	}
 	p, err := parsePackage(out)
 	if err != nil {
@@ -98,8 +98,8 @@ func (a *Apt) baseSuite(ctx context.Context, p *Package) error {
 	return fmt.Errorf("%w: %s is in suite %s, which needs suite %s, but that suite is missing from this machine's apt sources", ErrPackage, p.Name, p.Suite, suite)
 }
 
-// additions are the endings of suites that only add to another. A longer ending comes
-// before a shorter one that it ends in.
+// additions lists the suffixes of suites that only add packages to another suite. If one suffix ends with another, the
+// longer one comes first.
 var additions = []string{"-proposed-updates", "-backports-sloppy", "-security", "-updates", "-backports", "-proposed", "/updates"}
 
 // baseOf returns the suite that a suite adds to, or the suite itself.
@@ -156,10 +156,9 @@ func parsePackage(stanza string) (*Package, error) {
 	return p, nil
 }
 
-// lacking explains why apt has no record for a name that it knows. Either the archive has
-// other versions (madison is the output of apt-cache madison), or other packages only
-// provide the name.
-func lacking(madison, name, version string) string {
+// explainNoRecord explains why apt has no record for a package name that it knows. Either the archive has only other versions,
+// or the name is virtual. madison is the output of apt-cache madison.
+func explainNoRecord(madison, name, version string) string {
 	known := versions(madison, name, "Packages")
 	if len(known) == 0 {
 		return fmt.Sprintf("%s is not a package, only a name that other packages provide or mention; choose one that provides it (apt-cache showpkg %s lists them)", name, name)
@@ -167,7 +166,7 @@ func lacking(madison, name, version string) string {
 	return fmt.Sprintf("there is no %s %s, only %s; choose one of these, or add an archive that has %s to the machine's apt sources", name, version, strings.Join(known, ", "), version)
 }
 
-// origin reads from apt-cache madison where a version comes from.
+// origin returns the mirror and suite of a version, from the output of apt-cache madison.
 func origin(madison, version string) (mirror, suite string, err error) {
 	for line := range strings.Lines(madison) {
 		columns := strings.Split(line, "|")
@@ -198,7 +197,7 @@ func (a *Apt) Fetch(ctx context.Context, p *Package, dir string) error {
 		return fmt.Errorf("looking for the source package: %w", err)
 	}
 	if has := versions(known, p.Source, "Sources"); !slices.Contains(has, p.SourceVersion) {
-		return departed(p, has)
+		return sourceGoneError(p, has)
 	}
 	a.progress(fmt.Sprintf("fetching the source %s %s", p.Source, p.SourceVersion))
 	if _, err := a.run(ctx, to, "apt-get", "source", "--download-only", "--only-source", p.Source+"="+p.SourceVersion); err != nil {

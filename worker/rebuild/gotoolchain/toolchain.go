@@ -128,8 +128,8 @@ func lastLines(text string) string {
 // treeDir is the directory in the input tree to which a toolchain is unpacked.
 const treeDir = "go"
 
-// program reports whether a file of the module is made by the build.
-func program(name string) bool {
+// isProgram reports whether a file of the toolchain module is a program that the build produces.
+func isProgram(name string) bool {
 	return strings.HasPrefix(name, "bin/") || strings.HasPrefix(name, "pkg/tool/")
 }
 
@@ -159,7 +159,7 @@ func (t *Toolchain) Unpack(ctx context.Context, dir string) ([]build.Expected, e
 			return nil, errors.Join(ctx.Err(), fmt.Errorf("%w: the toolchain module has a file with the invalid name %q", ErrToolchain, f.Name))
 		}
 		t.Files++
-		if program(name) {
+		if isProgram(name) {
 			e := build.Expected{Path: path.Join(treeDir, name)}
 			if e.Digest, err = t.digest(f); err != nil {
 				return nil, err
@@ -167,7 +167,7 @@ func (t *Toolchain) Unpack(ctx context.Context, dir string) ([]build.Expected, e
 			published = append(published, e)
 			continue
 		}
-		if err := t.unpack(root, f, path.Join(treeDir, source(name))); err != nil {
+		if err := t.unpack(root, f, path.Join(treeDir, sourceName(name))); err != nil {
 			return nil, err
 		}
 	}
@@ -178,9 +178,9 @@ func (t *Toolchain) Unpack(ctx context.Context, dir string) ([]build.Expected, e
 	return published, nil
 }
 
-// source returns a file's name in the source tree. A module cannot contain the go.mod of
-// another, so toolchain modules store it as _go.mod.
-func source(name string) string {
+// sourceName converts a file's name in the module to its name in the source tree. A module cannot contain another module's
+// go.mod, so toolchain modules store it as _go.mod.
+func sourceName(name string) string {
 	if dir, base := path.Split(name); base == "_go.mod" {
 		return dir + "go.mod"
 	}

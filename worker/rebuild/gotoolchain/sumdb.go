@@ -23,7 +23,7 @@ func isGoDatabase(word string) bool {
 	return len(parts) == 1 || len(parts) == 3 && parts[2] == goDatabaseKey
 }
 
-// settings are those of the go command that decide whether it asks the database.
+// settings contains the go command's settings that decide whether it consults the checksum database.
 type settings struct{ GOPROXY, GOSUMDB, GONOSUMDB string }
 
 func readSettings(ctx context.Context, dir string) (s settings, err error) {
@@ -43,8 +43,8 @@ func (s settings) filesOnly() bool {
 	return strings.HasPrefix(s.GOPROXY, "file://") && !strings.ContainsAny(s.GOPROXY, ",|")
 }
 
-// unvouched returns why a toolchain fetched under these settings was not checked against
-// the Go project's database, or "" if it was.
+// unvouched returns why a toolchain that is fetched with these settings is not checked against the Go project's
+// checksum database. It returns "" if it is checked.
 func (s settings) unvouched() string {
 	database, _, _ := strings.Cut(strings.TrimSpace(s.GOSUMDB), " ")
 	switch {
@@ -58,8 +58,8 @@ func (s settings) unvouched() string {
 	return ""
 }
 
-// forced returns variables that make the go command ask the database whenever it can,
-// because earlier releases let more settings exempt a toolchain.
+// forced returns environment variables that make the go command consult the checksum database whenever it can. They are
+// needed because earlier Go releases let more settings exempt a toolchain.
 func (s settings) forced() []string {
 	if s.filesOnly() {
 		return nil

@@ -10,9 +10,9 @@ import (
 // ErrSource is wrapped if the archive has a package but no longer its source.
 var ErrSource = errors.New("the archive no longer has the package's source")
 
-// complaint returns in one line why apt failed. That is apt's first error, since later ones
-// follow from it, or else the last line that it printed.
-func complaint(text string) string {
+// failureReason extracts from apt's output one line that says why it failed. That is apt's first error, because later
+// errors follow from it, or else the last line.
+func failureReason(text string) string {
 	last := "it printed no reason"
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
@@ -39,9 +39,9 @@ func versions(madison, name, kind string) []string {
 	return slices.Compact(out)
 }
 
-// departed returns the error that the archive does not have p's source. has lists the
-// versions that it has.
-func departed(p *Package, has []string) error {
+// sourceGoneError returns the error for a package whose source is no longer in the archive. has lists the versions that the
+// archive has.
+func sourceGoneError(p *Package, has []string) error {
 	others := "nor any other version of it"
 	if len(has) > 0 {
 		others = "only " + strings.Join(has, ", ")

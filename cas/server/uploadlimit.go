@@ -25,7 +25,7 @@ type accountSlots struct {
 	users int // that have a turn or wait for one; guarded by turns.mu
 }
 
-func newTurns(each, all int) *uploadLimiter {
+func newUploadLimiter(each, all int) *uploadLimiter {
 	return &uploadLimiter{each: each, all: make(chan struct{}, all), by: map[[32]byte]*accountSlots{}}
 }
 
