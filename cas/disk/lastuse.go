@@ -49,7 +49,7 @@ func (s *Store) recordUse(d cas.Digest, last, at time.Time) (there bool) {
 		return false
 	}
 	// Any other failure only makes the recorded time inexact. A sweep may have moved the file away
-	// while advance had it open, so check that it is still there.
+	// while advanceModTime had it open, so check that it is still there.
 	_, err := os.Lstat(s.path(d))
 	return !errors.Is(err, fs.ErrNotExist)
 }

@@ -22,7 +22,7 @@ type uploadLimiter struct {
 // accountSlots counts the upload slots that one account uses.
 type accountSlots struct {
 	taken chan struct{}
-	users int // that have a turn or wait for one; guarded by turns.mu
+	users int // that have a turn or wait for one; guarded by uploadLimiter.mu
 }
 
 func newUploadLimiter(each, all int) *uploadLimiter {

@@ -30,7 +30,7 @@ type process struct {
 	oomKills  int64 // oom.MachineKills before the command was sent
 
 	stream  *types.HijackedResponse // nil if not attached
-	drained chan error              // receives the error with which the stream ended, once; nil before command
+	drained chan error              // receives the error with which the stream ended, once; nil before sendOrder
 
 	pid, pidfd int // of a spare's first process; otherwise 0 and -1
 	exited     <-chan engine.WaitResponse
