@@ -82,8 +82,9 @@ func (b *Bundle) unusable(err error) {
 	b.Failures = append(b.Failures, b.Below.Failures...)
 }
 
-// checkGraph checks the steps that led to the file. The text `from` tells the reader where the graph came from. If there is
-// a policy, only its pinned inputs apply to these steps. An input of unknown origin is a failure only with --strict.
+// checkGraph checks the steps that led to the file. The text `from` tells the reader where the graph came from. If
+// there is a policy, only its pinned inputs apply to these steps. An input of unknown origin is a failure only with
+// --strict or --validators.
 func (b *Bundle) checkGraph(graph *lineage.Proof, from string, o Options) {
 	p := *graph
 	if p.File != b.file() {

@@ -66,7 +66,7 @@ type Early struct {
 	Result lineage.Sum    // the SHA-256 of its manifest
 	Files  []build.Output // nil if they are not known
 	Worker build.ID       // that gave it; zero if it is not known
-	// Slashed is true if the worker lost stake for this result.
+	// Slashed is true if the farm convicted the worker for this result.
 	Slashed bool
 	// Held is true if the remote execution front end found no proof that the result is wrong. If Step has a different
 	// result all the same, the action is not reproducible.
@@ -101,7 +101,8 @@ const (
 	Outdated
 	// Uploaded is an upload that no verified build has confirmed.
 	Uploaded
-	// Flaky marks a test whose runs differ. At least one other machine got the status that the client received.
+	// Flaky marks a test whose runs differ. If the client was told that the test passed, at least one other machine got
+	// that pass too.
 	Flaky
 	// Once marks a test that ran only once, because the user asked for that.
 	Once

@@ -37,7 +37,7 @@ func headerListOf(s *walk.Step) *build.Output {
 	return &s.Result.Outputs[at]
 }
 
-// readHeaders fetches the compilers' lists of included files for the derivations in unread. Each possibly outdated
+// readHeaders fetches the compilers' lists of included files for the derivations in g.unread. Each possibly outdated
 // input that a command really used must then match the current workspace.
 func (g *graphWalk) readHeaders(ctx context.Context) {
 	waiting := g.unread

@@ -2,8 +2,8 @@ package gate
 
 import "slices"
 
-// Repair lists the actions by which another run of Bazel can fix a failed gate. Its paths are relative to the execution
-// root.
+// Repair says what to delete or change, so that another run of Bazel can fix a failed gate. Its paths are relative to
+// the execution root.
 type Repair struct {
 	// Ask lists the outputs that Bazel has kept from an earlier run or a cache. Once they are deleted, Bazel asks the farm
 	// for them.

@@ -165,7 +165,8 @@ func (s *Shipment) addArtifact(real string) (found bool, _ error) {
 	}
 }
 
-// add adds an artifact that is on disk to the shipment. If the path lies inside the artifact, it adds only that file.
+// add adds an artifact that is on disk to the shipment. name is the artifact's path, or a path inside the artifact. In
+// the second case, add adds only that part of the artifact.
 func (s *Shipment) add(a *artifact, name string) error {
 	if s.added[name] {
 		return nil
@@ -290,8 +291,8 @@ func (s *Shipment) actionOf(outputs []string) *action {
 	return s.graph.actionOf(outputs)
 }
 
-// excuses reports whether the user has accepted this kind of flaw in a target's own outputs. A refuted result is never
-// accepted. s may be nil.
+// excuses reports whether the user has accepted this kind of flaw in a target's own outputs. It is always false for the
+// kinds Refuted, Flaky and Once. s may be nil.
 func (s *Shipment) excuses(target string, flaw Kind) bool {
 	return s != nil && flaw != Refuted && flaw != Flaky && flaw != Once && slices.Contains(s.accepted, target)
 }

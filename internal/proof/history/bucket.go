@@ -53,8 +53,9 @@ func (d *Dir) download(ctx context.Context, b *bundle, offset, n int64) ([]byte,
 // Upload copies the bundle of range n to the bucket, and reads it back to verify the copy. It returns a function drop
 // that removes the bundle's blocks from this machine.
 //
-// Upload does nothing and returns a nil drop unless the bundle is on this machine, covers its whole range, and was
-// written before the given time. Upload may run concurrently with Pack, but drop must not.
+// Upload does nothing and returns a nil drop if d has no bucket. It also does so unless the bundle's blocks are on this
+// machine, cover the whole range, and were written before the given time. Upload may run concurrently with Pack, but
+// drop must not.
 func (d *Dir) Upload(ctx context.Context, n uint64, before time.Time) (drop func() error, err error) {
 	b, err := d.open(n, false)
 	if err != nil {

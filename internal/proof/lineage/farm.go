@@ -12,7 +12,8 @@ type Producer struct {
 	File      Sum
 	Path      string // among the step's outputs
 	Assurance assurance.Assurance
-	// Refuted is true if the file comes from a result that the farm later found to be wrong.
+	// Refuted is true if the file comes from a result that the farm did not uphold. Such a result need not be forged: it
+	// may differ only because the action is not reproducible.
 	Refuted bool
 	// Own is true if the caller's account or team ordered the step or received its result.
 	Own bool

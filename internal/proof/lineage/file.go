@@ -221,7 +221,7 @@ func sums(blobs [][]byte) []Sum {
 	return out
 }
 
-// validate checks that p is within the size limits, and that all its lists except Blobs are sorted.
+// validate checks that p is well formed and within the size limits, and that all its lists except Blobs are sorted.
 func (p *Proof) validate() error {
 	if n := len(p.Commit); n != 0 && n != 40 && n != 64 || strings.Trim(p.Commit, "0123456789abcdef") != "" {
 		return fmt.Errorf("its commit %.80q is not 40 or 64 lower-case hex digits", p.Commit)

@@ -187,8 +187,8 @@ func (f *Facts) Action() ([]byte, error) {
 	return s.bytes()
 }
 
-// File returns the provenance of a file that the step made. by is the CI job that had the file, and may be nil. The
-// provenance identifies the inputs only by the digest of their root directory.
+// File returns the provenance of a file that the step made. The parameter `by` is the CI job that built the file or got
+// it from a cache, and may be nil. The provenance identifies the inputs only by the digest of their root directory.
 func (f *Facts) File(file lineage.Sum, by *Job) ([]byte, error) {
 	s, err := f.statement(FileType)
 	if err != nil {

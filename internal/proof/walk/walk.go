@@ -93,7 +93,7 @@ type walker struct {
 	validators int
 }
 
-// stepKey identifies a step. For a refuted result it also includes a file's digest, because one row can have several
+// stepKey identifies a step. For a refuted result it also includes a file's digest, because one step can have several
 // refuted results that differ in their files.
 type stepKey struct {
 	lineage.Step
