@@ -10,8 +10,8 @@ import (
 
 const sectionKind = "ELF section"
 
-// readELF lists an ELF file's sections, or its segments if it has no sections. For a Go program, the build information
-// is listed first, because it contains the settings that people choose.
+// readELF lists an ELF file's sections and segments. A segment's content is compared only if the file has no sections.
+// For a Go program, the build information is listed first, because it contains the settings that people choose.
 func readELF(s *session, b Blob) (*archive, error) {
 	metered := &meter{Blob: b, s: s, left: maxDirectoryBytes}
 	f, err := elf.NewFile(metered)

@@ -64,8 +64,8 @@ func unixRemark(a, b string) string {
 	return show(a) + " / " + show(b)
 }
 
-// zoneRemark returns a remark if two times differ by a multiple of 15 minutes, as the same moment does in two time
-// zones.
+// zoneRemark returns a remark if two times differ by a multiple of 15 minutes, up to 14 hours, as the same moment does
+// in two time zones. Otherwise it returns "".
 func zoneRemark(a, b string) string {
 	for _, layout := range []string{"2006-01-02 15:04:05", "2006-01-02T15:04:05", "Jan _2 2006 15:04:05", "Mon Jan _2 15:04:05 2006"} {
 		x, errA := time.Parse(layout, a)
@@ -101,8 +101,8 @@ var (
 )
 
 // otherPath returns BuildPath if two different paths look like build paths, and "" otherwise. They do if both end in
-// the same name, or if both are in typical build directories. Other paths may differ for many reasons, such as one
-// forged byte.
+// the same name, or if both are in typical build directories. Paths in system directories never do, and neither do two
+// files in the same directory. Other paths may differ for many reasons, such as one forged byte.
 func otherPath(a, b string) Cause {
 	a, b = path.Clean(strings.ReplaceAll(a, `\`, "/")), path.Clean(strings.ReplaceAll(b, `\`, "/"))
 	switch {

@@ -157,8 +157,8 @@ func closeBlob(b Blob) {
 	}
 }
 
-// unreadable handles a member whose content cannot be read on at least one side. The member still counts as different
-// if its stored bytes differ.
+// unreadable returns the Difference for a member whose content cannot be read on at least one side. If both members
+// have stored bytes, the caller must already have found that these bytes differ.
 func (s *session) unreadable(x, y *member, kind string, errA, errB error) (*Difference, error) {
 	d := &Difference{Name: x.name, Kind: kind, SizeA: -1, SizeB: -1}
 	var spans *spans

@@ -39,8 +39,9 @@ func (r *root) corresponds(a, b string) bool {
 	return okA && okB && restA == restB && (restA == "" || restA[0] == '/')
 }
 
-// add records a pair of build directories. It rejects a pair that contradicts a known pair: a directory cannot
-// correspond to two different directories, or contain another build directory.
+// add records a pair of build directories, and reports whether it did. It records at most maxRoots pairs. It rejects a
+// pair that contradicts a known pair: a directory cannot correspond to two different directories, or contain another
+// build directory.
 func (r *roots) add(p root) bool {
 	if len(*r) >= maxRoots {
 		return false

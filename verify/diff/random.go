@@ -69,7 +69,8 @@ func causeIfRandom(a, b string) Cause {
 	return Random
 }
 
-// mixed reports whether a text contains both digits and letters. A long decimal number does not count as random.
+// mixed reports whether a text contains both digits and the hexadecimal letters a to f, in either case. A long decimal
+// number does not count as random.
 func mixed(s string) bool {
 	return strings.ContainsAny(s, "0123456789") && strings.ContainsAny(strings.ToLower(s), "abcdef")
 }

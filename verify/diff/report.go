@@ -42,7 +42,8 @@ type Difference struct {
 	Kind string `json:"kind"`
 	// Format is the format in which the content was compared, such as "tar", "gzip", "text" or "bytes".
 	Format string `json:"format,omitempty"`
-	// SizeA and SizeB are the sizes in bytes on each side. A size is -1 if that side lacks the content.
+	// SizeA and SizeB are the sizes in bytes on each side. A size is -1 if that side lacks the content, or if no size
+	// applies, as when only a header differs.
 	SizeA int64 `json:"size_a"`
 	SizeB int64 `json:"size_b"`
 	// Range is where the bytes differ, if it was compared as bytes or lines.
@@ -69,8 +70,8 @@ type Range struct {
 	Offset  int64 `json:"offset"`   // the first byte that differs
 	LengthA int64 `json:"length_a"` // length up to the last byte that differs
 	LengthB int64 `json:"length_b"`
-	// Differing is the number of bytes that differ, if both sides have the same length. Otherwise it is the length of the
-	// longer side.
+	// Differing is the number of bytes that differ, if both files have the same length. Otherwise it is the larger of
+	// LengthA and LengthB.
 	Differing int64 `json:"differing"`
 }
 

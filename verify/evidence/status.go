@@ -73,8 +73,8 @@ func SignedStatus(list, note []byte) ([]byte, error) {
 const MaxStatusBytes = 64 << 20
 
 // OpenStatus reads a served status list and checks its signatures. The list may be signed with t's log key or with any
-// key in others. others may be long, because its keys may come from an unverified list. The result's Times contains the
-// times of the signatures.
+// key in others. A long slice of keys, such as those from an unverified list, costs little: only the keys that a
+// signature names are tried. The result's Times contains the times of the signatures.
 func OpenStatus(raw []byte, t tlog.Trust, others ...[]byte) (*Status, *tlog.Opened, error) {
 	s, opened, err := openStatus(raw, t, others)
 	if err != nil {

@@ -96,7 +96,7 @@ type File struct {
 func (l *Log) PutFile(p string, content []byte) error { return l.PutFiles([]File{{p, content}}) }
 
 // PutFiles writes files that accompany the log: genesis, trusted_root.json, status.json, and files in transcript/,
-// epoch/, manifest/ and vsa/. All files are durable when it returns. After an earlier crash, each file is either
+// epoch/, manifest/ and vsa/. All files are durable when it returns. After a crash during the call, each file is either
 // complete or missing. Writing many files together costs little more than writing one.
 //
 // If a file exists with different content, PutFiles returns ErrExists, except for the two JSON files, which may change.

@@ -101,7 +101,8 @@ func explainOpenError(root *os.Root, path string, err error) error {
 
 func readBounded(r io.Reader, limit int64) ([]byte, error) { return readSized(r, 0, limit) }
 
-// readSized reads all of r, up to a limit. If r has the expected size, it needs only one allocation and two reads.
+// readSized reads all of r. The error wraps ErrTooLarge if r has more than limit bytes. If r has the expected size,
+// readSized needs only one allocation and two reads.
 func readSized(r io.Reader, expected, limit int64) ([]byte, error) {
 	content := bytes.NewBuffer(make([]byte, 0, min(expected, limit)+bytes.MinRead))
 	n, err := content.ReadFrom(io.LimitReader(r, limit+1))

@@ -120,8 +120,9 @@ func (w *Witness) Latest(origin string) (Checkpoint, error) {
 // Update cosigns a signed checkpoint, and returns the signature line. path must prove that the checkpoint extends the
 // latest cosigned one, whose size is old (see VerifyConsistency). Update saves the checkpoint before it signs.
 //
-// The error is a *ConflictError if old is not the latest size. Otherwise it wraps ErrMalformed, ErrUnknownLog,
-// ErrProof, or ErrSignature if the log's signature is missing.
+// The error wraps a *ConflictError if old is not the latest size, or if the checkpoint has that size but a different
+// root. Any other refusal wraps ErrMalformed, ErrUnknownLog, ErrProof, or ErrSignature if the log's signature is
+// missing. A failure to save or sign is returned too.
 func (w *Witness) Update(old uint64, path [][32]byte, signed []byte) (line []byte, err error) {
 	n, err := readNote(signed)
 	if err != nil {

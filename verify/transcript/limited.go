@@ -15,8 +15,9 @@ func (a indexedAttempt) gone() bool {
 	return a.State == build.AttemptSilent || a.State == build.AttemptLimited
 }
 
-// splitLimited splits the first round's attempts (builder first) into the attempts that hit a resource limit and the other
-// attempts. one is true if every attempt has revealed its result, and the other attempts exist and all agree.
+// splitLimited splits the first round's attempts (builder first) into the attempts that hit a resource limit and the
+// other attempts. The result `one` is true if two conditions hold. Every attempt has revealed its result or hit a
+// limit. There is at least one attempt within the limits, and all such attempts agree.
 func splitLimited(holders []indexedAttempt) (limited, others []indexedAttempt, one bool) {
 	one = true
 	for _, a := range holders {
