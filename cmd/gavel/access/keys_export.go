@@ -53,7 +53,7 @@ If the line gets lost, gavel keys revoke takes the key out of use.`,
 	return c
 }
 
-// clusterOf returns the id of --cluster, or of the farm that a user means.
+// clusterOf returns the cluster id that --cluster gives. Without that flag it returns the id of the selected farm.
 func clusterOf(farm, cluster string) (id [32]byte, err error) {
 	if cluster != "" {
 		if id, err = access.ParseCluster(cluster); err != nil {

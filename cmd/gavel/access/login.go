@@ -96,7 +96,7 @@ which only you can read. gavel logout forgets them.` + webHelp,
 	return c
 }
 
-// maxLineBytes is far above a key's line, or the path of a file.
+// maxLineBytes limits the line that askKey reads. An exported key or a file path is far shorter.
 const maxLineBytes = 4096
 
 // askKey reads the key from the terminal, without showing it, or from standard input.
@@ -121,7 +121,8 @@ func askKey(c *cobra.Command, given string) (string, error) {
 	return given, nil
 }
 
-// login remembers a farm that answers.
+// login connects to a farm and, if it answers, saves its addresses, its cluster id and the user's key for later
+// commands.
 func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) error {
 	own, err := access.LoadKey(ctx, key)
 	if err != nil {
@@ -155,19 +156,20 @@ func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) e
 	return nil
 }
 
-// withCoordinators adds the addresses at which another machine reaches the farm's coordinators.
+// withCoordinators appends to addresses each coordinator address that is usable from another machine and is not listed
+// yet.
 func withCoordinators(addresses []string, coordinators []*gavelv1.Coordinator) []string {
 	for _, m := range coordinators {
-		if elsewhere(m.Address) && !slices.Contains(addresses, m.Address) {
+		if usableRemotely(m.Address) && !slices.Contains(addresses, m.Address) {
 			addresses = append(addresses, m.Address)
 		}
 	}
 	return addresses
 }
 
-// elsewhere reports whether an address that a coordinator has for itself can be used from another
-// machine.
-func elsewhere(address string) bool {
+// usableRemotely reports whether a coordinator's address can be used from another machine. Loopback and unspecified
+// addresses cannot.
+func usableRemotely(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	ip := net.ParseIP(host)
 	return err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback() && !ip.IsUnspecified())

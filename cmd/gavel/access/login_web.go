@@ -30,7 +30,8 @@ gives your log key to one coordinator, which can then read all your logs.
 --no-logs withholds that key. Your signing key is never sent, and the pages can
 neither submit nor spend.`
 
-// loginWeb prints a one-time link, and says what the coordinator was given for it.
+// loginWeb prints a one-time login link for a browser. It also tells the user whether the coordinator received the
+// user's log key.
 func loginWeb(ctx context.Context, t *cli.Terminal, farm, key string, logs bool) error {
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -69,7 +70,8 @@ func linkAs(ctx context.Context, at *access.Place, key string, logs bool) (*gave
 	return f.WindowLink(ctx, logs)
 }
 
-// addLocal adds the account local to a link, if the farm's directory has its key.
+// addLocal extends a login link so that it also logs in the account named "local". It does nothing unless the farm's
+// directory has that account's key.
 func addLocal(ctx context.Context, at *access.Place, l *gavelv1.WindowLoginResponse, logs bool) error {
 	key := at.Dir.Key(farmdir.KeyLocal)
 	if _, err := os.Stat(key); at.Dir == "" || errors.Is(err, fs.ErrNotExist) {

@@ -101,7 +101,7 @@ Any other status is Bazel's own.`,
 	return c
 }
 
-// checkFlags returns the order of the flags, or a usage error.
+// checkFlags validates the flags and returns the build settings that they describe, or a usage error.
 func (f *runFlags) checkFlags() (tokens.Order, error) {
 	if f.validators == 0 {
 		return tokens.Order{}, cli.Usage("--validators 0 confirms nothing: give 1 or more")
@@ -158,7 +158,8 @@ func (f *runFlags) run(ctx context.Context, c *cobra.Command, line bazelcall.Lin
 	return err
 }
 
-// explainLateFlags names each of gavel's flags among the arguments that Bazel has refused.
+// explainLateFlags prints a hint for each gavel flag in args, which are the arguments that Bazel has refused. Such a
+// flag must come before the word build or test.
 func explainLateFlags(term *cli.Terminal, c *cobra.Command, args []string) {
 	for _, arg := range args {
 		flag, _, _ := strings.Cut(arg, "=")
@@ -178,7 +179,7 @@ func (f *runFlags) startProxy(ctx context.Context, term *cli.Terminal, farm *cli
 	ready, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
 		defer listener.Close()
-		ended <- f.serve(serving, term, farm, order, listener, again(f.farm, f.key), func(string, time.Time) { close(ready) })
+		ended <- f.serve(serving, term, farm, order, listener, connectionFlags(f.farm, f.key), func(string, time.Time) { close(ready) })
 	}()
 	stop = func() {
 		cancel()
@@ -198,7 +199,8 @@ func (f *runFlags) startProxy(ctx context.Context, term *cli.Terminal, farm *cli
 	}
 }
 
-// withStatus gives an error an exit status that Bazel does not use.
+// withStatus wraps err with the given exit status, which is one that Bazel does not use. If ctx has ended, it returns
+// an "interrupted" error instead.
 func withStatus(ctx context.Context, status int, err error) error {
 	if ctx.Err() != nil {
 		return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("interrupted, so nothing is confirmed")}

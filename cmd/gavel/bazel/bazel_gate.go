@@ -17,13 +17,16 @@ import (
 )
 
 const (
-	// maxRepairs limits how often Bazel runs again for the gate. A repair can uncover an older file below the repaired one.
+	// maxRepairs limits how often Bazel is run again to replace outputs that the gate (the check after the build) did not
+	// accept. One repair may not suffice, because it can reveal an older input of the repaired file.
 	maxRepairs = 6
-	// maxRebuilds limits how often one weak step is built again. A forger may be drawn several times before it is suspended.
+	// maxRebuilds limits how often a step with too few validators is built again. A forger may be drawn several times
+	// before it is suspended.
 	maxRebuilds = 3
 )
 
-// gatedRun is one call of gavel bazel, once its proxy serves.
+// gatedRun is the state of one call of gavel bazel after its proxy has started. It runs Bazel and then the gate, which
+// checks Bazel's results.
 type gatedRun struct {
 	bazel *bazelcall.Bazel
 	farm  *client.Farm
@@ -32,11 +35,13 @@ type gatedRun struct {
 
 	events *bazelcall.Events // of Bazel's last run
 	status int               // of that run
-	// asked and rebuilt count how often each output was deleted, for a run with the farm's cache and for one without.
+	// asked and rebuilt count, for each output, how often it was deleted so that Bazel makes it again. asked counts the
+	// runs that use the farm's cache, and rebuilt the runs that skip it.
 	asked, rebuilt map[string]int
 }
 
-// built reports whether Bazel has built all targets. A script may ship them also if there was no test, so the gate runs then too.
+// built reports whether Bazel has built all targets. The exit status "no tests found" counts as success, because a
+// script may still ship the targets, so they must be checked.
 func (r *gatedRun) built() bool { return r.status == 0 || r.status == bazelcall.ExitNoTests }
 
 func (r *gatedRun) run(ctx context.Context) (err error) {
@@ -67,7 +72,8 @@ func (r *gatedRun) run(ctx context.Context) (err error) {
 	return r.report(found)
 }
 
-// check runs the gate, and has Bazel repair what it can. It returns nil if Bazel fails in a repair, or has built no target.
+// check runs the gate, which checks Bazel's results, and runs Bazel again for outputs that can be repaired. It returns
+// nil findings if Bazel fails during a repair, or has built no target.
 func (r *gatedRun) check(ctx context.Context) (*client.Confirmed, error) {
 	r.asked = map[string]int{}
 	r.rebuilt = map[string]int{}
@@ -104,8 +110,9 @@ func (r *gatedRun) check(ctx context.Context) (*client.Confirmed, error) {
 	}
 }
 
-// nextRepair chooses the outputs that Bazel must make again. An output first gets its chance with the farm's cache. The cache may answer
-// with an upload, so such an output gets another one without the cache, as weak steps do.
+// nextRepair chooses the outputs that Bazel must make again. An output that Bazel got elsewhere is first requested from
+// the farm's cache. The cache may answer with an unverified upload, so the output is then built once more without the
+// cache. Steps with too few validators are also built without the cache.
 func (r *gatedRun) nextRepair(s *client.Shipped) bazelcall.Again {
 	if ask := triedFewerThan(s.Ask, r.asked, 1); len(ask) > 0 {
 		r.term.Say("Bazel runs again, to ask the farm for %s that it has kept from elsewhere, such as %s", words.Count(len(ask), "output"), cli.Visible(ask[0]))
@@ -118,7 +125,8 @@ func (r *gatedRun) nextRepair(s *client.Shipped) bazelcall.Again {
 	return bazelcall.Again{Delete: rebuild, SkipCache: true}
 }
 
-// triedFewerThan returns the outputs that were chosen fewer than limit times, and counts this choice.
+// triedFewerThan returns the outputs whose count in times is below limit, and increments the count of each output that
+// it returns.
 func triedFewerThan(outputs []string, times map[string]int, limit int) (chosen []string) {
 	for _, name := range outputs {
 		if times[name] < limit {
@@ -137,7 +145,8 @@ func (r *gatedRun) repeat(ctx context.Context, again bazelcall.Again) (err error
 	return err
 }
 
-// report prints what the gate has found, and returns the command's exit status. found is nil if Bazel has built no target.
+// report prints the findings of the gate, and returns an error with the command's exit status. found is nil if Bazel
+// has built no target.
 func (r *gatedRun) report(found *client.Confirmed) error {
 	if found == nil {
 		r.term.Print("nothing to confirm: Bazel has built no target")

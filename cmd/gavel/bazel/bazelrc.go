@@ -25,8 +25,8 @@ import (
 	"gavel/internal/reapi/tokens"
 )
 
-// Bounds of Bazel's --jobs. A shift builds many short actions in one slot, so even a small farm wants
-// many at once. Each job is a thread of Bazel.
+// Bounds of Bazel's --jobs. The minimum is high because one worker slot builds many short actions as a single build (a
+// shift), so even a small farm needs many actions at once. Each job costs Bazel a thread.
 const (
 	minJobs, maxJobs = 64, 1000
 	jobsPerSlot      = 4
@@ -101,7 +101,7 @@ func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, call *connect
 	return err
 }
 
-// slotsOf counts the slots of the farm's workers that take work.
+// slotsOf returns the total number of slots of the farm's workers, without the workers that are absent or draining.
 func slotsOf(ctx context.Context, farm *client.Farm) (slots int, _ error) {
 	workers, err := farm.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
 	if err != nil {
@@ -115,10 +115,10 @@ func slotsOf(ctx context.Context, farm *client.Farm) (slots int, _ error) {
 	return slots, nil
 }
 
-// jobsFor returns Bazel's --jobs for a farm with so many slots.
+// jobsFor returns the value of Bazel's --jobs for a farm with the given number of worker slots.
 func jobsFor(slots int) int { return min(max(minJobs, jobsPerSlot*slots), maxJobs) }
 
-// forToken sets the address and the certificate with which Bazel reaches the farm itself.
+// forToken sets the address and the certificate in rc for a Bazel that connects directly to the farm with a token.
 func (f *bazelrcFlags) forToken(ctx context.Context, farm *client.Farm, rc *bazelrc, term *cli.Terminal) error {
 	if _, err := tokens.Supported(ctx, farm); err != nil {
 		return err
@@ -128,7 +128,7 @@ func (f *bazelrcFlags) forToken(ctx context.Context, farm *client.Farm, rc *baze
 		return refusal.Plain(err)
 	}
 	rc.address = cmp.Or(f.address, at.Address)
-	if err := f.trust(rc, at.Certificates, term); err != nil {
+	if err := f.configureTLS(rc, at.Certificates, term); err != nil {
 		return cli.Refused(err)
 	}
 	if f.helper && strings.HasPrefix(rc.address, "[") {
@@ -137,8 +137,9 @@ func (f *bazelrcFlags) forToken(ctx context.Context, farm *client.Farm, rc *baze
 	return nil
 }
 
-// trust sets the address and the certificate with which Bazel accepts the coordinator's chain.
-func (f *bazelrcFlags) trust(rc *bazelrc, chain [][]byte, term *cli.Terminal) error {
+// configureTLS adjusts the address and the trusted certificate in rc, so that Bazel accepts the coordinator's certificate
+// chain. It writes a self-signed certificate to the file that --certificate names.
+func (f *bazelrcFlags) configureTLS(rc *bazelrc, chain [][]byte, term *cli.Terminal) error {
 	if secure.Loopback(rc.address) { // Bazel speaks plain text there
 		return nil
 	}
@@ -177,7 +178,7 @@ func (f *bazelrcFlags) trust(rc *bazelrc, chain [][]byte, term *cli.Terminal) er
 	return nil
 }
 
-// bazelrc is what the lines of a .bazelrc say.
+// bazelrc holds the settings that gavel bazelrc prints as lines of a .bazelrc.
 type bazelrc struct {
 	address, certificate, pages string
 	slots                       int // of the farm's workers

@@ -23,7 +23,7 @@ import (
 	"gavel/internal/proof/gate"
 )
 
-// confirmFlags are the flags of confirm.
+// confirmFlags are the flags of gavel confirm.
 type confirmFlags struct {
 	farm, key      string
 	since          time.Duration
@@ -32,11 +32,11 @@ type confirmFlags struct {
 	accept         []string
 	strict, asJSON bool
 	recoveries     [][32]byte
-	// demanded is --validators if the user gave it, and else 0.
+	// demanded is the value of --validators, or 0 if the user did not give that flag.
 	demanded int
-	// ofRun says that the report is that of gavel bazel.
+	// ofRun is true if the report is printed for gavel bazel, and false for gavel confirm.
 	ofRun bool
-	// These are for a FILE.
+	// The following flags apply to gavel confirm FILE.
 	orderFlags
 	source string
 }
@@ -162,7 +162,8 @@ the log names this job, as gavel verify --release demands.`,
 	return c
 }
 
-// checkForm refuses flags and files that belong to different forms of the command.
+// checkForm returns a usage error if the flags and files are invalid, or mix different forms of the command, such as
+// --accept without --graph.
 func (f *confirmFlags) checkForm(c *cobra.Command, files []string) error {
 	changed := c.Flags().Changed
 	fileFlag := slices.IndexFunc(forFiles, changed)
@@ -189,10 +190,10 @@ func (f *confirmFlags) checkForm(c *cobra.Command, files []string) error {
 	return nil
 }
 
-// question asks the farm about the results of one account.
-type question func(context.Context, *client.Farm) (*client.Confirmed, error)
+// confirmQuery asks the farm whether the results that one account received are confirmed.
+type confirmQuery func(context.Context, *client.Farm) (*client.Confirmed, error)
 
-func (f *confirmFlags) question(c *cobra.Command, files []string) (question, error) {
+func (f *confirmFlags) question(c *cobra.Command, files []string) (confirmQuery, error) {
 	if len(f.invocations) == 0 {
 		return func(ctx context.Context, farm *client.Farm) (*client.Confirmed, error) {
 			return farm.ConfirmCount(ctx, f.since, f.demanded)
@@ -208,7 +209,8 @@ func (f *confirmFlags) question(c *cobra.Command, files []string) (question, err
 	}, err
 }
 
-// readGraph returns the text of the graph. It reads one byte past the limit, so that the gate refuses a longer text.
+// readGraph returns Bazel's action graph from the file that --graph names, or from the reader if that name is "-". It
+// reads one byte past the size limit, so that the gate can detect and refuse a larger graph.
 func (f *confirmFlags) readGraph(from io.Reader) ([]byte, error) {
 	if f.graph == "" {
 		return nil, nil
@@ -247,7 +249,7 @@ func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []st
 	}
 	failed := found.Failed(f.strict)
 	term := cli.NewTerminal(c)
-	if err := f.overlooked(found); err != nil && !failed {
+	if err := f.incompleteError(found); err != nil && !failed {
 		for _, also := range found.AlsoUnfollowed {
 			term.Say("not checked: %s", cli.Visible(also))
 		}
@@ -270,8 +272,8 @@ func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []st
 	return nil
 }
 
-// overlooked returns an error if results that the user probably means were not looked at.
-func (f *confirmFlags) overlooked(found *client.Confirmed) error {
+// incompleteError returns an error if the check did not cover results that the user probably wanted to check.
+func (f *confirmFlags) incompleteError(found *client.Confirmed) error {
 	switch {
 	case found.Keyless && (f.key == "" || found.Nothing):
 		return errors.New("results that Bazel got without a proxy were not checked and may be wrong: give --key FARM/keys/local. To check the results of your proxy, give the proxy's key with --key")
@@ -297,7 +299,7 @@ func unfollowed(found *client.Confirmed) string {
 	return "not all steps of the results were checked, and some may have been withdrawn: " + cli.Visible(found.Unfollowed)
 }
 
-// keys returns the keys of the accounts to look at; "" is the one that every command takes.
+// keys returns the keys of the accounts whose results are checked. The empty string stands for the default key.
 func (f *confirmFlags) keys(at *access.Place) []string {
 	if f.key != "" || at.Dir == "" {
 		return []string{f.key}
@@ -310,8 +312,9 @@ func (f *confirmFlags) keys(at *access.Place) []string {
 	return []string{"", local} // if it cannot be read, that is an error later
 }
 
-// confirmAs adds the findings about a key's account, unless it has seen that account.
-func confirmAs(ctx context.Context, at *access.Place, key string, ask question, seen map[[32]byte]bool, found *client.Confirmed) error {
+// confirmAs checks the results of the account that owns key, and adds the findings to found. It skips an account that
+// is already in seen.
+func confirmAs(ctx context.Context, at *access.Place, key string, ask confirmQuery, seen map[[32]byte]bool, found *client.Confirmed) error {
 	farm, err := client.ConnectAt(ctx, at, key)
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// advise says how to repair each kind of cause that was found, and then how to build again.
+// advise prints how to fix each kind of problem that the check found, and then how to build again.
 func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	adviseOnFlags(term, found.Shipped)
 	if !found.Failed(true) {
@@ -76,14 +76,16 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	f.adviseToAccept(term, acceptable)
 }
 
-// adviseOnFlags names the flags that send Bazel's local actions to the farm. A library's rule may keep an action local without any tag.
+// adviseOnFlags prints the Bazel flags that make locally run actions run on the farm. Flags are needed because a
+// library's rule may keep an action local without any tag.
 func adviseOnFlags(term *cli.Terminal, shipped *client.Shipped) {
 	if shipped != nil && len(shipped.Flags) > 0 {
 		term.Say("let the farm run these actions: give Bazel %s, and turn off --remote_local_fallback and dynamic execution", cli.Visible(shellquote.Join(shipped.Flags...)))
 	}
 }
 
-// adviseOnRun gives the advice of gavel bazel, which has tried each repair that needs no person.
+// adviseOnRun prints the advice for a failed check of gavel bazel. That command has already tried every automatic
+// repair.
 func (f *confirmFlags) adviseOnRun(term *cli.Terminal, found *client.Confirmed, counts map[string]int) {
 	if len(found.Fallen) > 0 {
 		term.Say("run this command again: it replaces the wrong files")
@@ -108,7 +110,7 @@ func adviseOnWorkers(term *cli.Terminal, fallen []client.Fallen) {
 	}
 }
 
-// onlyNewAnswers says how to keep the answers of this build out of the next check.
+// onlyNewAnswers returns advice on how to keep the results of this build out of the next check.
 func (f *confirmFlags) onlyNewAnswers() string {
 	if len(f.invocations) > 0 {
 		return "build with a new id, or this list comes again"
@@ -116,7 +118,8 @@ func (f *confirmFlags) onlyNewAnswers() string {
 	return "build again, and give --since the time since that build began, or this list comes again"
 }
 
-// adviseToAccept names the flags that pass the targets whose results cannot be confirmed.
+// adviseToAccept prints the --accept flags with which the check would pass, given the targets whose results cannot be
+// confirmed.
 func (f *confirmFlags) adviseToAccept(term *cli.Terminal, targets []string) {
 	targets = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(targets))), func(t string) bool { return t == "" })
 	if len(targets) == 0 || len(targets) > words.ShownPaths || !f.strict {

@@ -38,15 +38,16 @@ type fileReport struct {
 	Validators int               `json:"validators"`
 	Steps      int               `json:"steps"`
 	Repeated   []confirm.Outcome `json:"repeated"`
-	// Count says who vouches for the weakest step, after the new runs.
+	// Count describes the machines that vouch for the file's weakest build step, including the new runs.
 	Count *assurance.Count `json:"count,omitempty"`
-	// Unexplained lists the runfiles that no step made and that equal no source.
+	// Unexplained lists the runfiles that are neither the output of a build step nor equal to a source file.
 	Unexplained []check.Leaf `json:"unexplained,omitempty"`
-	// Failures are those of gavel verify FILE. If there is any, nothing was submitted.
+	// Failures lists the failures that gavel verify FILE reports. If there are any, no build was submitted.
 	Failures []string `json:"failures"`
 }
 
-// confirmFile has the weak steps below a file built again.
+// confirmFile implements gavel confirm FILE. It finds the file's build steps that are not sufficiently verified, and
+// submits them to the farm again.
 func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file string) error {
 	if c.Flags().Changed("since") {
 		return cli.Usage("--since cannot be used with FILE: all build steps of a file are checked, whatever their age")
@@ -105,9 +106,11 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 	return err
 }
 
-// withLast adds the file's last step to the weak ones if the caller is the CI job that had the file. The log names a
-// job only for builds that it ordered, and gavel verify --release accepts only the log. The new run gets as many
-// validators as the old one, so that a proof takes it.
+// withLast adds the file's last build step to weak, the steps to repeat, if the caller is the CI job that received the
+// file.
+//
+// The transparency log names a CI job only for builds that the job submitted, and gavel verify --release accepts only
+// the log as evidence. The new run gets at least as many validators as the old one, so that proofs use it.
 func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]check.Step, error) {
 	account, err := farm.Account(ctx)
 	if err != nil {
@@ -122,12 +125,13 @@ func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *provi
 	return append(weak, g.Report.Steps[at]), nil
 }
 
-// repeat submits weak steps under one order, and waits for all of them.
+// repeat submits the insufficiently verified steps again, all with the same build settings, and waits for their
+// outcomes.
 func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]confirm.Outcome, error) {
 	ordered := uint32(confirm.Demand{Validators: int(f.validators), Counted: f.demanded > 0}.Ordered(weak))
 	each := client.Order{Pool: cmp.Or(f.pool, weak[len(weak)-1].Assurance.Pool), Validators: ordered, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
 	log := slog.New(slog.NewTextHandler(term.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	parts, err := f.parts(ctx, farm, tokens.Order{Each: each}, time.Time{}, log)
+	parts, err := f.pipelineConfig(ctx, farm, tokens.Order{Each: each}, time.Time{}, log)
 	if err != nil {
 		return nil, err
 	}

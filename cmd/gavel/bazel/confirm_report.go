@@ -13,10 +13,11 @@ import (
 	"gavel/verify/dossier"
 )
 
-// show prints the causes, counts what was built from them, and then says what to do.
+// show prints the result of the check: the causes of a failure, the number of results built from those causes, and
+// advice.
 func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	unconfirmed := len(found.NotRebuilt) + len(found.NotReproducible) + len(found.Uploads)
-	checked := f.checked(found)
+	checked := f.describeScope(found)
 	switch {
 	case len(found.Fallen) > 0:
 		term.Print("NOT confirmed: %s did not hold (%s)", words.Count(len(found.Fallen), "result"), checked)
@@ -49,7 +50,8 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	f.advise(term, found)
 }
 
-// gravestCaveat returns the end of a passed check's first words.
+// gravestCaveat returns the most serious reservation about a check that passed, as a clause that follows "all results
+// held". It returns "" if there is none.
 func gravestCaveat(found *client.Confirmed) string {
 	excused := func(a client.AcceptedTarget) bool { return a.Unconfirmed > 0 }
 	switch {
@@ -84,8 +86,8 @@ func showOutvoted(term *cli.Terminal, workers []client.OutvotedWorker) {
 	}
 }
 
-// checked says what was looked at.
-func (f *confirmFlags) checked(found *client.Confirmed) string {
+// describeScope returns a phrase that counts the checked items, such as files, tests or builds.
+func (f *confirmFlags) describeScope(found *client.Confirmed) string {
 	answers := fmt.Sprintf("%s in %s", words.Count(found.Answers, "answer"), words.Count(len(found.Invocations), "invocation"))
 	switch s := found.Shipped; {
 	case s != nil && f.ofRun:
@@ -100,7 +102,7 @@ func (f *confirmFlags) checked(found *client.Confirmed) string {
 	return fmt.Sprintf("%s in the last %v", words.Count(found.Builds, "build"), f.since)
 }
 
-// showUnfollowed gives each reason why something was not checked.
+// showUnfollowed prints each reason why some build steps were not checked.
 func showUnfollowed(term *cli.Terminal, found *client.Confirmed) {
 	if found.Unfollowed == "" {
 		return
@@ -111,7 +113,7 @@ func showUnfollowed(term *cli.Terminal, found *client.Confirmed) {
 	}
 }
 
-// showTrusted names what has passed without a confirmation.
+// showTrusted prints the files, commands and targets that passed the check without being confirmed.
 func showTrusted(term *cli.Terminal, shipped *client.Shipped) {
 	if shipped == nil {
 		return
@@ -152,10 +154,12 @@ func showTests(term *cli.Terminal, found *client.Confirmed) {
 	}
 }
 
-// maxShown is how many unconfirmed results of one kind are listed for a person. A farm that samples has thousands.
+// maxShown limits how many unconfirmed results of one kind the text report lists. A farm that verifies only a sample of
+// its builds has thousands of them.
 const maxShown = 20
 
-// causes collects the lines of a red gate. A result that is unconfirmed only because of an input is no cause, and is only counted.
+// causes collects the report lines that explain why a check failed. A result that is unconfirmed only because of one of
+// its inputs gets no line, and is only counted.
 type causes struct {
 	kinds   [][]string      // the lines of each kind of cause
 	outputs map[string]bool // of the causes
@@ -163,7 +167,7 @@ type causes struct {
 	inputs  []spoiledInput  // in the order in which they were met
 }
 
-// spoiledInput is a file from which other results were built.
+// spoiledInput is a wrong or unconfirmed file from which other results were built.
 type spoiledInput struct {
 	path, why string
 	results   int

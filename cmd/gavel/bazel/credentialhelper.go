@@ -27,7 +27,8 @@ import (
 const (
 	// tokenVariable is the environment variable with a CI job's token.
 	tokenVariable = "GAVEL_TOKEN"
-	// maxHelperInputBytes is far above a request of Bazel, which is one URI, and above a token.
+	// maxHelperInputBytes limits the input of the credential helper. That input is a token or Bazel's request for one URI,
+	// and both are far shorter.
 	maxHelperInputBytes = 64 << 10
 )
 
@@ -86,7 +87,8 @@ expires or gavel keys token revoke ends it.
 	return c
 }
 
-// changeStored makes c set the stored token of a farm's addresses. An empty token removes it.
+// changeStored sets up c as a command that stores the token returned by the function token for each address of the
+// selected farm. An empty token removes the stored one.
 func changeStored(c *cobra.Command, token func(*cobra.Command) (string, error)) *cobra.Command {
 	var farm string
 	cli.FarmFlag(c, &farm)
@@ -130,7 +132,7 @@ func changeStored(c *cobra.Command, token func(*cobra.Command) (string, error)) 
 	return c
 }
 
-// readStored returns the file of stored tokens, and its tokens by HOST:PORT.
+// readStored returns the path of the file with the stored tokens, and the tokens by HOST:PORT.
 func readStored() (path string, stored map[string]string, err error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -150,7 +152,7 @@ func readStored() (path string, stored map[string]string, err error) {
 	return path, stored, nil
 }
 
-// addressesOf returns the addresses of the farm that a user means, in lower case. It asks no farm.
+// addressesOf returns the addresses of the selected farm, in lower case. It does not contact the farm.
 func addressesOf(farm string) (addresses []string, err error) {
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -198,7 +200,8 @@ func answerBazel(c *cobra.Command) error {
 
 var errNoToken = errors.New("no token is stored")
 
-// tokenFor returns the token of $GAVEL_TOKEN if an address is its farm's, and else the stored one.
+// tokenFor returns the token for an address. That is $GAVEL_TOKEN if the variable is set and the address belongs to the
+// default farm, and otherwise the token stored for the address.
 func tokenFor(address string) (tokens.Token, error) {
 	missing := fmt.Errorf("%w for %s. If that is your farm: gavel keys token | gavel credential-helper store --farm %[2]s", errNoToken, address)
 	if text := os.Getenv(tokenVariable); text != "" {

@@ -48,12 +48,12 @@ func flaky(ctx context.Context, farm *client.Farm, call *connect.Call) error {
 			return err
 		}
 	} else {
-		show(call.Term, found, again(call.Farm, call.Key))
+		show(call.Term, found, connectionFlags(call.Farm, call.Key))
 	}
 	local := filepath.Join(string(farm.Dir), "keys", "local")
 	if len(found) == 0 && call.Key == "" && !call.JSON {
 		if _, err := os.Stat(local); err == nil {
-			call.Term.Say("what Bazel built on this machine belongs to another account: gavel flaky%s", again(call.Farm, local))
+			call.Term.Say("what Bazel built on this machine belongs to another account: gavel flaky%s", connectionFlags(call.Farm, local))
 		}
 	}
 	if len(found) > 0 {
@@ -90,7 +90,7 @@ func show(term *cli.Terminal, found []*client.Flaky, flags string) {
 	}
 }
 
-// describeFlaky names an entry, and says why its results differ.
+// describeFlaky returns a display name for a flaky build or action, and the reason why its results differ.
 func describeFlaky(x *client.Flaky) (name, why string) {
 	switch {
 	case x.Target != "":

@@ -42,8 +42,8 @@ farms send. A property that is not in the table is refused.
 	return c
 }
 
-// asAdmin gives c the flags --farm and --key, and runs it with the admin's connection to a farm that has platform
-// settings. check looks at the arguments before that.
+// asAdmin sets up c as an admin command with the flags --farm and --key. The command validates its arguments with
+// check, connects to the farm, and calls run. It fails if the farm's rules are too old for platform settings.
 func asAdmin(c *cobra.Command, check func(args []string) error, run func(context.Context, *client.Farm, *gavelv1.InfoResponse, *cli.Terminal) error) *cobra.Command {
 	return connect.Command(c, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		if err := check(call.Args); err != nil {
@@ -106,7 +106,7 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 		row.Means, row.To, row.Unit, row.Why = build.Meaning(means), to, unit, why
 		return platform.Check(&row)
 	}, func(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse, term *cli.Terminal) error {
-		if err := change(ctx, f, build.TypePlatformRow, &build.ChangePlatformRow{Row: row}); err != nil {
+		if err := changeSettings(ctx, f, build.TypePlatformRow, &build.ChangePlatformRow{Row: row}); err != nil {
 			return err
 		}
 		term.Say("%s: %s", propertyOf(&row), cli.Visible(meaningOf(&row)))
@@ -137,7 +137,7 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 		row.Means = build.MeansIgnore
 		return row.Validate()
 	}, func(ctx context.Context, f *client.Farm, _ *gavelv1.InfoResponse, term *cli.Terminal) error {
-		if err := change(ctx, f, build.TypePlatformRow, &build.ChangePlatformRow{Remove: true, Row: row}); err != nil {
+		if err := changeSettings(ctx, f, build.TypePlatformRow, &build.ChangePlatformRow{Remove: true, Row: row}); err != nil {
 			return err
 		}
 		term.Say("the row %s is removed", propertyOf(&row))
@@ -145,8 +145,9 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 	})
 }
 
-// change sends a command, and returns when no front end uses the settings from before it.
-func change(ctx context.Context, f *client.Farm, kind build.Type, payload wire.Record) error {
+// changeSettings sends a command that changes the platform settings. It then waits until the front ends' cached copies of the
+// old settings have expired.
+func changeSettings(ctx context.Context, f *client.Farm, kind build.Type, payload wire.Record) error {
 	if _, err := f.Do(ctx, kind, payload); err != nil {
 		return cli.NotDone("nothing was changed", err)
 	}
@@ -154,7 +155,8 @@ func change(ctx context.Context, f *client.Farm, kind build.Type, payload wire.R
 	return nil
 }
 
-// propertyOf and meaningOf return the arguments that set a row.
+// propertyOf returns the property of a platform table row, in the form that gavel platform set takes as its first
+// argument.
 func propertyOf(r *build.PlatformRow) string { return strings.TrimSuffix(r.Name+"="+r.Value, "=*") }
 func meaningOf(r *build.PlatformRow) string {
 	text := strings.TrimSuffix(string(r.Means)+"="+r.To, "=")
@@ -175,7 +177,7 @@ type listedRow struct {
 	Default bool   `json:"default"`
 }
 
-// listedPlatforms is all that gavel platform list --json prints.
+// listedPlatforms is the output of gavel platform list --json.
 type listedPlatforms struct {
 	TimeoutMillis    int64       `json:"timeout_millis"`
 	MaxTimeoutMillis int64       `json:"max_timeout_millis"`
@@ -295,7 +297,7 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 			return cli.Refused(err)
 		}
 		if l != s.Limits {
-			if err := change(ctx, farm, build.TypePlatformLimits, &l); err != nil {
+			if err := changeSettings(ctx, farm, build.TypePlatformLimits, &l); err != nil {
 				return err
 			}
 		}
@@ -307,8 +309,8 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 	})
 }
 
-// shortOfMemory names the pools in which some worker has less than a default memory. It returns an error if all
-// workers have less.
+// shortOfMemory returns a warning for each pool in which some worker has less memory than the proposed default. It
+// returns an error if every worker has less.
 func shortOfMemory(info *gavelv1.InfoResponse, memory uint64) (warnings []string, err error) {
 	var most uint64
 	for _, p := range info.Pools {
@@ -332,5 +334,5 @@ func limitsText(l build.PlatformLimits) string {
 		words.LastingMillis(l.TimeoutMillis), words.LastingMillis(l.MaxTimeoutMillis), gibibytes(l.MemoryBytes), most)
 }
 
-// gibibytes writes a size as the flags take it.
+// gibibytes formats a number of bytes in GiB, in a form that the size flags accept.
 func gibibytes(n int64) string { return fmt.Sprintf("%.5g GiB", float64(n)/(1<<30)) }

@@ -35,7 +35,7 @@ import (
 // proxyAddress is where a proxy listens by default.
 const proxyAddress = "127.0.0.1:8980"
 
-// proxyFlags are the flags of proxy.
+// proxyFlags are the flags of gavel proxy.
 type proxyFlags struct {
 	orderFlags
 	listen string
@@ -92,8 +92,9 @@ gavel up prints.`,
 	return c
 }
 
-// feasible returns an error if no action at all can be built under the order.
-func (f *orderFlags) feasible(info *gavelv1.InfoResponse, terms func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)) error {
+// checkFeasible returns an error if the flags allow no action to be built at all, for example because --total is below the
+// possible cost of one action.
+func (f *orderFlags) checkFeasible(info *gavelv1.InfoResponse, terms func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)) error {
 	if f.testsOnce && !build.Rules(info.Rules).Has(build.RuleTestsOnce) {
 		return cli.Refused(fmt.Errorf("--tests once needs rules version %d, but the farm uses version %d: leave the flag out, or ask the admin to switch with `gavel cluster rules newest`", build.RuleTestsOnce.Since(), max(1, info.Rules)))
 	}
@@ -107,9 +108,9 @@ func (f *orderFlags) feasible(info *gavelv1.InfoResponse, terms func(*gavelv1.In
 	return nil
 }
 
-// again returns the flags that another command needs for the same farm and key, with a space before
-// each.
-func again(farm, key string) (flags string) {
+// connectionFlags returns the --farm and --key flags with which another command uses the same farm and key. Each flag is preceded
+// by a space.
+func connectionFlags(farm, key string) (flags string) {
 	if farm != "" {
 		flags += " --farm " + shellquote.Join(farm)
 	}
@@ -142,11 +143,11 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 	}
 	defer listener.Close()
 	ready := func(pages string, until time.Time) { f.announce(call.Term, listener.Addr().String(), pages, until) }
-	return f.serve(ctx, call.Term, farm, order, listener, again(call.Farm, call.Key), ready)
+	return f.serve(ctx, call.Term, farm, order, listener, connectionFlags(call.Farm, call.Key), ready)
 }
 
-// serve serves Bazel until ctx or the order ends. farmFlags name the farm and the key for other commands. It calls ready once Bazel can
-// connect.
+// serve runs the proxy for Bazel until ctx ends or the proxy may build no more, for example because its time is over.
+// farmFlags are the --farm and --key flags for commands that it suggests. It calls ready once Bazel can connect.
 func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client.Farm, order tokens.Order, listener net.Listener, farmFlags string, ready func(pages string, until time.Time)) error {
 	info, err := farm.Info(ctx)
 	if err != nil {
@@ -217,7 +218,8 @@ func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client
 	return nil
 }
 
-// announce says that the proxy is ready, and what its user must know.
+// announce prints that the proxy is ready, after any warning, its expiry time and the Bazel flags for links to each
+// run.
 func (f *proxyFlags) announce(term *cli.Terminal, address, pages string, until time.Time) {
 	f.warnIfOpen(term, address)
 	if !f.renews {
@@ -229,16 +231,17 @@ func (f *proxyFlags) announce(term *cli.Terminal, address, pages string, until t
 	term.Print("ready %s", address)
 }
 
-// warnIfOpen says so if other machines can use a proxy at this address.
+// warnIfOpen prints a warning if other machines can use a proxy that listens at address.
 func (f *proxyFlags) warnIfOpen(term *cli.Terminal, address string) {
 	if !secure.Loopback(address) && !f.onlyMe {
 		term.Say("whoever reaches %s builds with your key, and can read what it has built", address)
 	}
 }
 
-// server starts the pipeline of an order in this process. It calls end when the total is spent.
+// server starts an in-process pipeline that submits Bazel's actions with the settings in order, and returns its front
+// end. It calls end when the credits of --total are spent.
 func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, session frontend.Session, end func(error), log *slog.Logger) (*frontend.Server, error) {
-	parts, err := f.parts(ctx, farm, order, until, log)
+	parts, err := f.pipelineConfig(ctx, farm, order, until, log)
 	if err != nil {
 		return nil, err
 	}
@@ -248,8 +251,8 @@ func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens
 	return remote.Serve(ctx, farm.Client, parts, session, userOf)
 }
 
-// parts returns what the pipeline of an order needs.
-func (f *orderFlags) parts(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, log *slog.Logger) (none pipeline.Config, _ error) {
+// pipelineConfig returns the configuration of a pipeline that submits actions with the settings in order.
+func (f *orderFlags) pipelineConfig(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, log *slog.Logger) (none pipeline.Config, _ error) {
 	logKey, err := farm.LogKey()
 	if err != nil {
 		return none, err
@@ -268,17 +271,18 @@ func (f *orderFlags) parts(ctx context.Context, farm *client.Farm, order tokens.
 		t, _, err := o.Terms(info, public)
 		return t, err
 	}
-	if err := f.feasible(info, terms); err != nil {
+	if err := f.checkFeasible(info, terms); err != nil {
 		return none, err
 	}
 	caps := sizing.Caps{Price: each.MaxPrice, Budget: each.Budget}
 	return remote.Parts(farm.Client, pipeline.Order{Terms: terms, Caps: caps, Total: f.total.Value, Until: until, LogKey: logKey, TestsOnce: f.testsOnce}, log)
 }
 
-// revokeTimeout bounds how long a proxy that stops waits for the farm.
+// revokeTimeout limits how long a stopping proxy waits for the farm to revoke its token.
 const revokeTimeout = 3 * time.Second
 
-// revoke ends the standing order of a proxy that stops.
+// revoke revokes the token of a stopping proxy, which ends its permission to submit builds. A failure only prints a
+// message.
 func revoke(term *cli.Terminal, token *tokens.Holder) {
 	ctx, cancel := context.WithTimeout(context.Background(), revokeTimeout)
 	defer cancel()

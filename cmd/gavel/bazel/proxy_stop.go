@@ -19,23 +19,25 @@ import (
 )
 
 const (
-	// askEvery is how often a proxy asks the farm whether its key and its token still count.
+	// askEvery is how often a proxy asks the farm whether its key and its token are still valid.
 	askEvery = 5 * time.Second
-	// lookEvery is how often it reads the wall clock. A timer would stand still while the machine sleeps.
+	// lookEvery is how often a proxy reads the wall clock to see whether its time is over. A timer would stand still while
+	// the machine sleeps.
 	lookEvery = 200 * time.Millisecond
-	// lingerFor lets Bazel begin to download its last results, or print why it got none. stopWithin bounds the
-	// calls that are still open after that.
+	// lingerFor is how long a stopping proxy still accepts calls, so that Bazel can begin to download its last results or
+	// print why it got none. stopWithin is how long the proxy then waits for open calls.
 	lingerFor, stopWithin = 2 * time.Second, 30 * time.Second
 )
 
-// Reasons why a proxy's order is over.
+// Reasons why a proxy may build no more and stops.
 var (
 	errTimeOver   = errors.New("the time of --for has passed")
 	errKeyRefused = errors.New("the farm refuses its key")
 	errJobEnded   = errors.New("its CI job has ended")
 )
 
-// awaitTime returns errTimeOver when the wall clock has passed until.
+// awaitTime blocks until the wall clock passes until, and then returns errTimeOver. It returns the context's error if
+// ctx ends first.
 func awaitTime(ctx context.Context, until time.Time) error {
 	for time.Now().Before(until.Round(0)) {
 		if !retry.Pause(ctx, lookEvery) {
@@ -45,13 +47,14 @@ func awaitTime(ctx context.Context, until time.Time) error {
 	return errTimeOver
 }
 
-// keyWatch finds out whether a key can still build.
+// keyWatch asks the farm whether a key may still submit builds.
 type keyWatch struct {
 	farm       gavelv1.FarmClient
 	hadAccount bool
 }
 
-// check returns why the key will never build again, or nil. A farm that does not answer is no such reason.
+// check returns an error if the farm refuses the key permanently, and otherwise nil. It also returns nil if the farm
+// does not answer.
 func (w *keyWatch) check(ctx context.Context) error {
 	self, err := w.farm.Self(ctx, &gavelv1.SelfRequest{})
 	if status.Code(err) == codes.Unauthenticated {
@@ -75,7 +78,8 @@ func (w *keyWatch) check(ctx context.Context) error {
 	return nil
 }
 
-// awaitRefusal renews the token, if there is one, until the farm refuses the key or the token for good.
+// awaitRefusal blocks until the farm permanently refuses the key or the token, and returns the reason. Meanwhile it
+// renews the token, if there is one.
 func awaitRefusal(ctx context.Context, farm gavelv1.FarmClient, token *tokens.Holder) error {
 	for key := (keyWatch{farm: farm}); ; {
 		revoked := token != nil && errors.Is(token.Keep(ctx), tokens.ErrRevoked)
@@ -91,7 +95,7 @@ func awaitRefusal(ctx context.Context, farm gavelv1.FarmClient, token *tokens.Ho
 	}
 }
 
-// executions counts the calls that wait for an action.
+// executions counts the open gRPC calls that wait for an action's result.
 type executions struct{ open atomic.Int64 }
 
 func (e *executions) count(server any, s grpc.ServerStream, call *grpc.StreamServerInfo, next grpc.StreamHandler) error {
@@ -102,7 +106,8 @@ func (e *executions) count(server any, s grpc.ServerStream, call *grpc.StreamSer
 	return next(server, s)
 }
 
-// drain stops the server of an order that is over. With deliver, the actions that are paid for reach Bazel first.
+// drain stops the gRPC server of a proxy that may build no more. If deliver is true, it first waits until Bazel has the
+// results of the actions that are already paid for.
 func (e *executions) drain(ctx context.Context, g *grpc.Server, deliver bool) {
 	for deliver && e.open.Load() > 0 && retry.Pause(ctx, lookEvery) {
 	}

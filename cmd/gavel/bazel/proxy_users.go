@@ -12,8 +12,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// userOf returns who makes a call. Each user of this machine has their own operations, because an operation names the
-// digests by which its sources are read. Root and the user of this process have the zero id.
+// userOf returns an id for the local user who made a call. Root and the user of this process get the zero id.
+//
+// The id keeps the operations of different users apart, because an operation contains the digests with which its
+// sources can be read.
 func userOf(ctx context.Context) build.ID {
 	if who, owner := localuser.Describe(ctx); !owner {
 		return sha256.Sum256([]byte(who))
@@ -21,7 +23,8 @@ func userOf(ctx context.Context) build.ID {
 	return build.ID{}
 }
 
-// tellUsersApart returns the options of a server whose calls userOf can read. With onlyOwner, all other users are refused.
+// tellUsersApart returns gRPC server options that identify the local user of each call, as userOf requires. With
+// onlyOwner, the server refuses all users but root and the user of this process.
 func tellUsersApart(find func(net.Conn) (uint32, error), onlyOwner bool) []grpc.ServerOption {
 	options := []grpc.ServerOption{grpc.Creds(localuser.Credentials(insecure.NewCredentials(), find))}
 	if !onlyOwner {

@@ -52,7 +52,8 @@ later push under the same URL replaces it.`,
 	return c
 }
 
-// pushAs pushes with a key. Without one it also pushes for Bazel on a private farm's machine, which has an account of its own.
+// pushAs pushes a file as the account of the call's key. If no key was given and this is a private farm's machine, it
+// also pushes the file as the account "local", which Bazel uses there.
 func pushAs(ctx context.Context, call *connect.Call, path string, q *rapb.PushBlobRequest) (d cas.Digest, _ error) {
 	farm, err := call.Connect(ctx)
 	if err != nil {
@@ -69,7 +70,7 @@ func pushAs(ctx context.Context, call *connect.Call, path string, q *rapb.PushBl
 	return pushAs(ctx, call, path, q)
 }
 
-// push uploads a file, and sends q for it.
+// push uploads a file, and then sends the Remote Asset request q with the file's digest.
 func push(ctx context.Context, farm grpc.ClientConnInterface, path string, q *rapb.PushBlobRequest) (d cas.Digest, _ error) {
 	file, err := os.Open(path)
 	if err != nil {

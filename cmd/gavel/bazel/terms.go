@@ -10,7 +10,8 @@ import (
 	"gavel/internal/reapi/tokens"
 )
 
-// orderFlags say how Bazel's actions are built and what they may cost, for a proxy and for a token.
+// orderFlags are the flags that set how Bazel's actions are built and how much they may cost. Proxies and tokens both
+// use them.
 type orderFlags struct {
 	pool, verify            string
 	validators              uint32
@@ -20,7 +21,8 @@ type orderFlags struct {
 	early                   bool
 }
 
-// add adds the flags to a command. lasts is the default of --for, and noTotal says what holds without --total.
+// add adds the flags to a command. lasts is the default of --for. noTotal is the help text for the case that --total is
+// not given.
 func (f *orderFlags) add(c *cobra.Command, lasts time.Duration, noTotal string) {
 	flags := c.Flags()
 	f.addPool(c)
@@ -50,7 +52,7 @@ func (f *orderFlags) addAmounts(c *cobra.Command, noTotal string) {
 	flags.Var(&f.total, "total", "the most that all actions cost together, in credits ("+noTotal+")")
 }
 
-// order returns the order that the flags describe.
+// order returns the build settings and spending limits that the flags describe.
 func (f *orderFlags) order() (o tokens.Order, err error) {
 	o = tokens.Order{
 		Each:  client.Order{Pool: f.pool, Validators: f.validators, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()},

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// tokenLife is the default of --for. A laptop then needs a new token once a month.
+// tokenLife is the default lifetime of a token (--for). A laptop then needs a new token once a month.
 const tokenLife = 30 * 24 * time.Hour
 
 // TokenCommand makes gavel keys token.

@@ -74,7 +74,7 @@ func TestBazelrcForAnotherMachine(t *testing.T) {
 	c.SetErr(new(strings.Builder))
 	flags := bazelrcFlags{certificate: "my farm.crt"}
 	rc := bazelrc{address: "192.0.2.1:7300", pages: "https://farm.example:7501", slots: 50, helper: true, bes: true}
-	if err := flags.trust(&rc, own.Certificate, cli.NewTerminal(c)); err != nil {
+	if err := flags.configureTLS(&rc, own.Certificate, cli.NewTerminal(c)); err != nil {
 		t.Fatal(err)
 	}
 	const want = `build --remote_executor=grpcs://farm.example:7300
@@ -101,11 +101,11 @@ build --credential_helper=farm.example=gavel
 		t.Error(err)
 	}
 	flags.address, rc.address = "other.example:7300", "other.example:7300"
-	if err := flags.trust(&rc, own.Certificate, cli.NewTerminal(c)); err == nil || !strings.Contains(err.Error(), "--address") {
+	if err := flags.configureTLS(&rc, own.Certificate, cli.NewTerminal(c)); err == nil || !strings.Contains(err.Error(), "--address") {
 		t.Errorf("an address that the certificate lacks: %v", err)
 	}
 	rc = bazelrc{address: "127.0.0.1:7300"}
-	if err := flags.trust(&rc, own.Certificate, cli.NewTerminal(c)); err != nil || !strings.HasPrefix(rc.String(), "build --remote_executor=grpc://127.0.0.1:7300\nbuild --jobs") {
+	if err := flags.configureTLS(&rc, own.Certificate, cli.NewTerminal(c)); err != nil || !strings.HasPrefix(rc.String(), "build --remote_executor=grpc://127.0.0.1:7300\nbuild --jobs") {
 		t.Errorf("on the coordinator's machine: %v\n%s", err, rc)
 	}
 }

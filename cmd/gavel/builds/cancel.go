@@ -65,11 +65,11 @@ worker has finished is no error.`,
 		c := canceller{farm: f, term: call.Term, asJSON: call.JSON}
 		switch {
 		case all:
-			return c.all(ctx)
+			return c.cancelAll(ctx)
 		case stopped:
-			return c.stopped(ctx)
+			return c.cancelStopped(ctx)
 		}
-		return cancelEach(ctx, call.Args, c.named)
+		return cancelEach(ctx, call.Args, c.cancelNamed)
 	}))
 	c.Flags().BoolVar(&all, "all", false, "cancel every build of your account that waits or runs")
 	c.Flags().BoolVar(&stopped, "stopped", false, "cancel the builds that stopped runs have left in this checkout")
@@ -83,8 +83,9 @@ type canceller struct {
 	asJSON bool
 }
 
-// all cancels the account's builds. The newest go first, so that a freed worker does not start one that still waits.
-func (c canceller) all(ctx context.Context) error {
+// cancelAll cancels the account's unfinished builds. It begins with the newest, so that a freed worker does not start a build
+// that is still queued.
+func (c canceller) cancelAll(ctx context.Context) error {
 	ids, err := c.farm.UnderWay(ctx)
 	if err != nil {
 		return err
@@ -96,11 +97,12 @@ func (c canceller) all(ctx context.Context) error {
 	for _, id := range ids {
 		names = append(names, hex.EncodeToString(id[:]))
 	}
-	return cancelEach(ctx, names, c.unlessFinished)
+	return cancelEach(ctx, names, c.cancelUnlessFinished)
 }
 
-// stopped cancels the builds that stopped runs have noted. The notes stay, so the next run still finds the finished builds.
-func (c canceller) stopped(ctx context.Context) error {
+// cancelStopped cancels the builds left behind by interrupted calls of gavel run in this checkout. It keeps the notes in
+// which those runs recorded their builds, so that the next run still finds the finished ones.
+func (c canceller) cancelStopped(ctx context.Context) error {
 	account, err := c.farm.Account(ctx)
 	if err != nil {
 		return err
@@ -126,11 +128,11 @@ func (c canceller) stopped(ctx context.Context) error {
 	if len(names) == 0 {
 		c.term.Say("no stopped run of this checkout has a build of your account that waits or runs")
 	}
-	return cancelEach(ctx, names, c.unlessFinished)
+	return cancelEach(ctx, names, c.cancelUnlessFinished)
 }
 
-// named cancels the builds that an argument names.
-func (c canceller) named(ctx context.Context, name string) error {
+// cancelNamed cancels the builds that name selects. It is a build id or the name of a job.
+func (c canceller) cancelNamed(ctx context.Context, name string) error {
 	all, err := jobnames.All(ctx, c.farm, name)
 	if err != nil {
 		return err
@@ -156,11 +158,12 @@ func (c canceller) named(ctx context.Context, name string) error {
 			ids = append(ids, found.ID())
 		}
 	}
-	return cancelEach(ctx, ids, c.unlessFinished)
+	return cancelEach(ctx, ids, c.cancelUnlessFinished)
 }
 
-// unlessFinished cancels a build by its id. A build whose builder has finished is no error, because it ends by itself.
-func (c canceller) unlessFinished(ctx context.Context, digits string) error {
+// cancelUnlessFinished cancels the build with the given hex id. It returns no error if the builder has already finished,
+// because such a build ends by itself.
+func (c canceller) cancelUnlessFinished(ctx context.Context, digits string) error {
 	id, err := c.farm.Build(ctx, digits)
 	if err != nil {
 		return err
@@ -185,8 +188,8 @@ func (c canceller) cancel(ctx context.Context, id [32]byte) error {
 	return printBuild(ctx, c.farm, c.term, id, true)
 }
 
-// cancelEach calls cancel for each name, and returns all errors with the worst exit status. Only an interrupt or a farm
-// that does not answer stops it.
+// cancelEach calls cancel for each name, and returns the joined errors with the worst exit status. It stops early only
+// after an interrupt, or if the farm does not answer.
 func cancelEach(ctx context.Context, names []string, cancel func(ctx context.Context, name string) error) error {
 	if len(names) == 1 {
 		return cancel(ctx, names[0])
@@ -214,7 +217,7 @@ func cancelEach(ctx context.Context, names []string, cancel func(ctx context.Con
 	return &cli.Exit{Code: code, Err: errors.Join(failures...)}
 }
 
-// shortName shortens a whole id. It leaves a job's name as it is.
+// shortName abbreviates name if it is a full build id. It returns any other name, such as a job's, unchanged.
 func shortName(name string) string {
 	if raw, err := hex.DecodeString(name); err == nil && len(raw) == len(build.ID{}) {
 		return client.ShortID(name)

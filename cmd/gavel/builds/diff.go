@@ -19,7 +19,7 @@ import (
 	"gavel/verify/diff"
 )
 
-// DiffFlags are the flags for builds and for files.
+// DiffFlags are the flags of gavel diff, which compares builds or files.
 type DiffFlags struct {
 	farm, key, html string
 	json            bool
@@ -121,8 +121,8 @@ func diffBuilds(ctx context.Context, term *cli.Terminal, f *DiffFlags, a, b stri
 	return d.Exit()
 }
 
-// Options returns names of this machine that could be in a file: its host name and the user's
-// name.
+// Options returns the comparison options. They include this machine's host name and the user's name, which a compared
+// file could contain.
 func (f *DiffFlags) Options() diff.Options {
 	o := diff.Options{Diffoscope: f.diffoscope, DiffoscopeForRest: f.rest}
 	if host, err := os.Hostname(); err == nil {
@@ -134,8 +134,8 @@ func (f *DiffFlags) Options() diff.Options {
 	return o
 }
 
-// uncomparable gives an error exit status 2 if the files could not be compared. Exit status 1
-// would say that they differ.
+// uncomparable changes the exit status of a comparison's error from 1 to 2, because status 1 means that the files
+// differ. It returns errors with other statuses unchanged.
 func uncomparable(err error) error {
 	if cli.StatusOf(err) != client.ExitFailed {
 		return err
@@ -143,7 +143,7 @@ func uncomparable(err error) error {
 	return cli.Refused(fmt.Errorf("the comparison failed: %w", err))
 }
 
-// shownDiff prints an answer as text or as JSON.
+// shownDiff prints the result of a comparison as text or as JSON.
 type shownDiff struct{ *client.DiffAnswer }
 
 func (a shownDiff) show(term *cli.Terminal, f *DiffFlags) error {
@@ -219,7 +219,7 @@ func diffPaths(ctx context.Context, a, b string, o diff.Options) (*client.DiffAn
 	return &client.DiffAnswer{Same: r.Same(), Comparisons: []*diff.Report{r}}, nil
 }
 
-// DiffDirectories compares two directories, which are called by names.
+// DiffDirectories compares the directories a and b. The report calls them nameA and nameB.
 func DiffDirectories(ctx context.Context, nameA, nameB, a, b string, o diff.Options) (*diff.Report, error) {
 	x, err := diff.OpenDir(a)
 	if err != nil {

@@ -98,7 +98,7 @@ file has their commands and environment, so only you can read it.`,
 				return errors.Join(kept, err)
 			}
 			report.NotWritten = unwritten
-			return errors.Join(kept, page{report}.print(call.Term, true))
+			return errors.Join(kept, reportPrinter{report}.print(call.Term, true))
 		})
 	})
 	c.Flags().StringVarP(&to, "output", "o", "", "write the outputs to `DIR`")
@@ -116,7 +116,7 @@ func withStage(use func(stage string) error) error {
 	return use(stage)
 }
 
-// occupiedDir is the target of a download that has other files.
+// occupiedDir is a download's target directory that already contains files.
 type occupiedDir struct {
 	path     string
 	declared []string // the build's outputs
@@ -131,8 +131,8 @@ func readOccupied(ctx context.Context, f *client.Farm, id [32]byte, dir string) 
 	return &occupiedDir{path: dir, declared: declared, baseline: placing.DownloadBaseline(dir, declared)}, nil
 }
 
-// download is Farm.Download for a directory that has other files. It writes nothing unless the command has
-// succeeded, and the whole result has arrived and still stands. It returns the results that it has not written.
+// download is like Farm.Download, but for a directory that already contains files. It writes nothing unless the build's
+// command succeeded, and the whole result has arrived and is still valid. It returns the outputs that it did not write.
 func (d *occupiedDir) download(ctx context.Context, f *client.Farm, id [32]byte) (unwritten []client.Unwritten, err error) {
 	report, err := f.Report(ctx, id)
 	if err != nil {
@@ -170,7 +170,8 @@ func (d *occupiedDir) download(ctx context.Context, f *client.Farm, id [32]byte)
 	return unwritten, err
 }
 
-// declaredBy returns an order's paths as the result spells them. The order's outputs are clean already.
+// declaredBy returns the output and report paths of an order, in the clean form that a build's result uses. Only the
+// report paths need cleaning.
 func declaredBy(order *client.Order) placing.Declared {
 	var reports []string
 	for _, p := range order.Reports {
@@ -179,8 +180,8 @@ func declaredBy(order *client.Order) placing.Declared {
 	return placing.Declared{Outputs: order.Action.Outputs, Reports: reports}
 }
 
-// placeResult writes a build's reports into the directory that was uploaded, and its outputs if the build has passed.
-// It returns the results that it has not written.
+// placeResult writes a build's reports into the directory that was uploaded. If passed is true, it writes the outputs
+// there too. It returns the files that it did not write.
 func (f *SubmitFlags) placeResult(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, report *client.Report, passed bool) ([]client.Unwritten, error) {
 	declared, fetch := declaredBy(order), placing.FetchCommand(farm, report)
 	var result placing.Result

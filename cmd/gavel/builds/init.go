@@ -33,7 +33,7 @@ import (
 	"gavel/sandbox"
 )
 
-// InitFlags are the flags of init.
+// InitFlags are the flags of gavel init.
 type InitFlags struct {
 	farm, key string
 	image     string
@@ -42,7 +42,7 @@ type InitFlags struct {
 	write     bool
 }
 
-// InitReport is what init found, as --json prints it.
+// InitReport is the output of gavel init --json: the detected project and the command that builds it.
 type InitReport struct {
 	*project.Project
 	Submit      []string `json:"submit"`       // the whole command
@@ -122,13 +122,13 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 		p.Tools = p.Release.Tools
 	}
 	r := &InitReport{Project: p}
-	has, err := f.ask(ctx)
+	has, err := f.fetchOffer(ctx)
 	if err != nil {
 		term.Say("the farm's images are unknown: %v", err)
 	}
 	r.Image = f.image
 	if f.image == "" {
-		f.choose(ctx, term, r, has)
+		f.chooseImage(ctx, term, r, has)
 	} else if f.image != sandbox.HostRoot && has.image(f.image) == nil {
 		return cli.Refused(fmt.Errorf("--image %q: no farm with that image was found. `gavel image list` shows a farm's images", f.image))
 	}
@@ -138,7 +138,7 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 	for _, note := range p.Notes {
 		term.Say("%s", note)
 	}
-	r.Submit = append([]string{called(), "submit"}, f.farmAndKeyArgs()...)
+	r.Submit = append([]string{programName(), "submit"}, f.farmAndKeyArgs()...)
 	r.Submit = append(r.Submit, p.Submit(dir, r.Image)...)
 	if f.write {
 		if err := f.writeJobs(term, dir, r, has); err != nil {
@@ -156,7 +156,7 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 }
 
 // writeJobs writes the project's gavel.toml.
-func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has offer) error {
+func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has farmOffer) error {
 	image, pinned := r.Image, has.image(r.Image)
 	if pinned != nil {
 		image = pinned.Digest
@@ -198,19 +198,20 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	if released && loose {
 		term.Say("a release page has no directories or links, so a release names each file by its path, with - for /. To publish the tree, let the job pack it into an archive, or remove flat and names from [release]")
 	}
-	next := append([]string{called(), "run"}, f.farmAndKeyArgs()...)
+	next := append([]string{programName(), "run"}, f.farmAndKeyArgs()...)
 	if name != jobfile.Name {
 		next = append(next, "--file", name)
 	}
 	term.Say("wrote %s with %s. Next: `%s`", name, words.Count(len(jobs), "job"), project.Line(next))
 	if released {
-		term.Say("for a release: commit it, tag the commit, and run `%s`", project.Line(slices.Concat([]string{called(), "release"}, f.farmAndKeyArgs())))
+		term.Say("for a release: commit it, tag the commit, and run `%s`", project.Line(slices.Concat([]string{programName(), "release"}, f.farmAndKeyArgs())))
 	}
 	return nil
 }
 
-// aboutRebuilds says whether a stranger can rebuild a release of the written jobs.
-func (f *InitFlags) aboutRebuilds(r *InitReport, has offer) string {
+// aboutRebuilds returns a message that explains whether other people could rebuild a release made with the jobs in the
+// new gavel.toml.
+func (f *InitFlags) aboutRebuilds(r *InitReport, has farmOffer) string {
 	const again = "remove " + jobfile.Name + ", and run gavel init --write again"
 	pinned := has.image(r.Image)
 	switch addresses := drafting.Addresses(pinned); {
@@ -237,9 +238,9 @@ func (f *InitFlags) farmAndKeyArgs() (args []string) {
 	return args
 }
 
-// called returns how this program is started: by its name, if a shell then finds it, or by the path
-// that the user typed.
-func called() string {
+// programName returns the name with which suggested commands start this program. It is "gavel", unless PATH does not lead to
+// this program and the user typed a path to it.
+func programName() string {
 	self, err := os.Executable()
 	if found, missing := exec.LookPath("gavel"); err == nil && missing == nil {
 		if real, err := filepath.EvalSymlinks(found); err == nil && real == self {
@@ -252,8 +253,8 @@ func called() string {
 	return "gavel"
 }
 
-// offer is what a farm has for builds.
-type offer struct {
+// farmOffer describes the images and the sandbox that a farm provides for builds.
+type farmOffer struct {
 	images []project.Image
 	here   bool // it runs on this machine, and shows builds the machine's tools
 
@@ -262,8 +263,8 @@ type offer struct {
 	release *jobfile.Release // with the farm and the account; nil if no farm was reached
 }
 
-// image returns the record of the image with a name or a digest, or nil.
-func (o offer) image(name string) *gavelv1.Image {
+// image returns the farm's image with the given name or digest, or nil if there is none.
+func (o farmOffer) image(name string) *gavelv1.Image {
 	for _, i := range o.records {
 		if i.Digest == name || slices.Contains(i.Names, name) {
 			return i
@@ -272,32 +273,33 @@ func (o offer) image(name string) *gavelv1.Image {
 	return nil
 }
 
-// choose finds the image for a project, and says why.
-func (f *InitFlags) choose(ctx context.Context, term *cli.Terminal, r *InitReport, has offer) {
+// chooseImage selects the image for a project, stores it in r, and prints the reason for the choice.
+func (f *InitFlags) chooseImage(ctx context.Context, term *cli.Terminal, r *InitReport, has farmOffer) {
 	if r.Image = r.ImageFor(has.images); r.Image != "" && len(r.Tools) > 0 {
-		term.Say("image %s has %s", r.Image, listed(r.Tools))
+		term.Say("image %s has %s", r.Image, listTools(r.Tools))
 		return
 	}
 	r.Image = ""
 	lacking := r.OnMachine(ctx)
 	if has.here && len(lacking) == 0 {
 		if len(r.Tools) > 0 {
-			term.Say("this machine has %s, so the build needs no image", listed(r.Tools))
+			term.Say("this machine has %s, so the build needs no image", listTools(r.Tools))
 		}
 		return
 	}
-	why := "the farm has no image that is known to have " + cmp.Or(listed(r.Tools), "a shell")
+	why := "the farm has no image that is known to have " + cmp.Or(listTools(r.Tools), "a shell")
 	if has.here {
-		why = lacks(lacking[0])
+		why = describeLack(lacking[0])
 	}
 	r.Image, r.ImageSource = r.Proposal(has.images)
 	term.Say("%s. First add image %s", why, f.imageAdvice(r.Project, has))
 }
 
-// imageAdvice names an image with a project's tools, and the command that adds it.
-func (f *InitFlags) imageAdvice(p *project.Project, has offer) string {
+// imageAdvice returns a text that suggests an image with a project's tools, and the command that adds the image to the
+// farm.
+func (f *InitFlags) imageAdvice(p *project.Project, has farmOffer) string {
 	add := func(name, source string) string {
-		return project.Line(slices.Concat([]string{called(), "image", "add"}, f.farmAndKeyArgs(), []string{name, source}))
+		return project.Line(slices.Concat([]string{programName(), "image", "add"}, f.farmAndKeyArgs(), []string{name, source}))
 	}
 	name, source := p.Proposal(has.images)
 	ownName, ownSource := p.DebianProposal(has.images)
@@ -307,8 +309,8 @@ func (f *InitFlags) imageAdvice(p *project.Project, has offer) string {
 	return fmt.Sprintf("%s: `%s`. Without a registry, run as root `%s`", name, add(name, source), add(ownName, ownSource))
 }
 
-// listed names tools with their lowest versions.
-func listed(tools []project.Tool) string {
+// listTools formats tools as a comma-separated list, each with its minimum version.
+func listTools(tools []project.Tool) string {
 	var names []string
 	for _, t := range tools {
 		name := t.Program
@@ -320,8 +322,9 @@ func listed(tools []project.Tool) string {
 	return strings.Join(names, ", ")
 }
 
-// lacks says what is wrong with a tool of this machine.
-func lacks(l project.Lacks) string {
+// describeLack returns a message that explains why a tool is unusable on this machine: it is missing, too old, or hidden from
+// builds.
+func describeLack(l project.Lacks) string {
 	switch {
 	case l.Has != "":
 		return fmt.Sprintf("the project needs %s %s or newer, and this machine has %s", l.Program, l.Version, l.Has)
@@ -331,9 +334,10 @@ func lacks(l project.Lacks) string {
 	return "this machine has no " + l.Program
 }
 
-// ask returns what the farm offers. Without a farm, it is what a farm on this machine would offer.
-func (f *InitFlags) ask(ctx context.Context) (offer, error) {
-	alone := offer{here: runtime.GOOS == "linux"}
+// fetchOffer asks the farm for its images and its sandbox. If no farm is configured, it returns the offer of a new farm on
+// this machine.
+func (f *InitFlags) fetchOffer(ctx context.Context) (farmOffer, error) {
+	alone := farmOffer{here: runtime.GOOS == "linux"}
 	if _, err := access.Locate(f.farm); err != nil {
 		return alone, nil
 	}
@@ -354,7 +358,7 @@ func (f *InitFlags) ask(ctx context.Context) (offer, error) {
 	if err != nil {
 		return alone, refusal.Plain(err)
 	}
-	o := offer{here: alone.here && near(farm.File.Endpoints), weak: trial.Farm(info), records: list.Images, release: &jobfile.Release{Farm: farm.Cluster(), Account: account}}
+	o := farmOffer{here: alone.here && allLocal(farm.File.Endpoints), weak: trial.Farm(info), records: list.Images, release: &jobfile.Release{Farm: farm.Cluster(), Account: account}}
 	o.release.Describe(info.LogUrl, farm.Rosters().RecoveryID(farm.Cluster()))
 	if len(info.Pools) > 0 && !slices.Contains(info.Pools[0].Platforms, sandbox.HostRoot) {
 		o.here = false
@@ -367,8 +371,8 @@ func (f *InitFlags) ask(ctx context.Context) (offer, error) {
 	return o, nil
 }
 
-// near reports whether all addresses are this machine's.
-func near(endpoints []string) bool {
+// allLocal reports whether all endpoints are addresses of this machine.
+func allLocal(endpoints []string) bool {
 	own, _ := net.InterfaceAddrs() // without them only loopback counts
 	return !slices.ContainsFunc(endpoints, func(e string) bool {
 		host, _, _ := net.SplitHostPort(e)

@@ -61,7 +61,7 @@ cut off.`,
 	return c
 }
 
-// PrintLog decrypts a build's log to term's output.
+// PrintLog decrypts a build's log and prints it to term's output.
 func PrintLog(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, followIt bool) error {
 	return console.NewLog(term).Print(ctx, f, id, followIt, -1)
 }

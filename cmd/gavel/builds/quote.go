@@ -55,7 +55,7 @@ func (f *SubmitFlags) quote(ctx context.Context, term *cli.Terminal, farm *clien
 	return nil
 }
 
-// quoteLines writes a quote for a person.
+// quoteLines formats a cost estimate as lines of text.
 func quoteLines(q *client.Quote) []string {
 	if q.Lane == build.LaneHouse.String() {
 		return []string{fmt.Sprintf("expected  0 credits: pool %s is private and has no prices", q.Pool)}

@@ -33,7 +33,7 @@ func TestReportForPeople(t *testing.T) {
 	r := client.NewReport(samples.Judged())
 	r.Outputs = []client.Output{{Path: "bin/app", Digest: client.SHA256(samples.ID(7)), Size: 42}}
 	r.Attestations = []string{"/farm/attestations/b/worker-3.sigstore.json"}
-	if err := (page{r}).write(&cli.Terminal{Out: &out}); err != nil {
+	if err := (reportPrinter{r}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
 	}
 	files.Golden(t, "report.txt", out.Bytes())
@@ -70,7 +70,7 @@ func TestNarrator(t *testing.T) {
 // Nothing that is printed about a house pool's build mentions a price.
 func TestHouseKnowsNoMoney(t *testing.T) {
 	var out bytes.Buffer
-	if err := (page{client.NewReport(samples.House())}).write(&cli.Terminal{Out: &out}); err != nil {
+	if err := (reportPrinter{client.NewReport(samples.House())}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
 	}
 	text := out.String() + strings.Join(newNarrator().newEvents(samples.House()), "\n")
@@ -94,8 +94,8 @@ func TestLanesSayWhoBuildsAndWhy(t *testing.T) {
 		told := strings.Join(newNarrator().newEvents(b), "\n")
 		price := int64(1_000_000)
 		r := &client.Report{State: "settled", Lane: lane, Slot: 5, Price: &price, Payment: &payment}
-		if !strings.Contains(told, c.told) || strings.Contains(told, "sealed bids") || !strings.Contains(page{r}.wages(), c.wages) {
-			t.Errorf("%s: told %q, wages %q", lane, told, page{r}.wages())
+		if !strings.Contains(told, c.told) || strings.Contains(told, "sealed bids") || !strings.Contains(reportPrinter{r}.wages(), c.wages) {
+			t.Errorf("%s: told %q, wages %q", lane, told, reportPrinter{r}.wages())
 		}
 	}
 }
@@ -105,7 +105,7 @@ func TestLanesSayWhoBuildsAndWhy(t *testing.T) {
 func TestAllottedBuildSaysSo(t *testing.T) {
 	b := &gavelv1.Build{Id: samples.ID(0xcd), State: "queued", Pool: "burst", Lane: "batch", Epoch: 2}
 	var out bytes.Buffer
-	if err := (page{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil {
+	if err := (reportPrinter{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
 	}
 	if want := "  got a worker in epoch 2 of pool burst, and waits for it\n"; !strings.Contains(out.String(), want) {
@@ -116,7 +116,7 @@ func TestAllottedBuildSaysSo(t *testing.T) {
 	}
 	out.Reset()
 	b.State, b.Winner = "running", "worker-3"
-	if err := (page{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil || strings.Contains(out.String(), "and waits for it") {
+	if err := (reportPrinter{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil || strings.Contains(out.String(), "and waits for it") {
 		t.Errorf("once it runs: %v, %s", err, &out)
 	}
 }
@@ -124,7 +124,7 @@ func TestAllottedBuildSaysSo(t *testing.T) {
 // The successor of a silent winner was promised the next price, and paid less.
 func TestSuccessorIsPromisedNoPrice(t *testing.T) {
 	b := &gavelv1.Build{Winner: "worker-2", Defaulted: []string{"worker-1"}, Price: 1_100_000, MaximumPrice: 10_000_000, Reference: 8_800_000}
-	if got, want := won(b), "worker-2 takes over: it asked for 1.1 and will be paid at most 1.2"; got != want {
+	if got, want := describeWin(b), "worker-2 takes over: it asked for 1.1 and will be paid at most 1.2"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -134,7 +134,7 @@ func TestOutvotedBuilderHasNotTheSameResult(t *testing.T) {
 	r := client.NewReport(samples.Judged())
 	r.Fined = []client.Fine{{Worker: r.Winner}}
 	var out bytes.Buffer
-	if err := (page{r}).write(&cli.Terminal{Out: &out}); err != nil || strings.Contains(out.String(), "the same result") || !strings.Contains(out.String(), "the delivered result") {
+	if err := (reportPrinter{r}).write(&cli.Terminal{Out: &out}); err != nil || strings.Contains(out.String(), "the same result") || !strings.Contains(out.String(), "the delivered result") {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }
@@ -151,7 +151,7 @@ func TestAwardNamesWhatSetsThePrice(t *testing.T) {
 		"w won, out of 1 sealed bid" + asked + "at most what its finish is worth, because no other operator competed with a score above 0": {Bids: 1, Scoring: &gavelv1.Scoring{Falls: true}},
 	} {
 		b.Winner, b.Price, b.MaximumPrice = "w", 1_000_000, 10_000_000
-		if got := won(b); got != want {
+		if got := describeWin(b); got != want {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
@@ -173,7 +173,7 @@ func TestCrowdedAuctionIsExplained(t *testing.T) {
 		}
 	}
 	var out bytes.Buffer
-	if err := (page{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil {
+	if err := (reportPrinter{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
 	}
 	const want = `  built by b, which asked for 2 and was paid 2.4
@@ -199,7 +199,7 @@ func sold() *gavelv1.Build {
 func reportText(t *testing.T, b *gavelv1.Build) string {
 	t.Helper()
 	var out bytes.Buffer
-	if err := (page{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil {
+	if err := (reportPrinter{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
@@ -237,7 +237,7 @@ func TestNoOutcomeWithoutASettledAuction(t *testing.T) {
 	} {
 		r := client.NewReport(sold())
 		change(r)
-		if (page{r}).auctioned() {
+		if (reportPrinter{r}).auctioned() {
 			t.Errorf("%s: the report tells of an auction", name)
 		}
 	}
@@ -250,11 +250,11 @@ func TestAnOpenPriceNamesTheCommandThatShowsIt(t *testing.T) {
 	if got := reportText(t, b); !strings.Contains(got, "when epoch 3 of pool burst ends: "+want+"\n") {
 		t.Errorf("the report is\n%s", got)
 	}
-	if got, _ := (page{client.NewReport(b)}).auctionRows(); got != want {
+	if got, _ := (reportPrinter{client.NewReport(b)}).auctionRows(); got != want {
 		t.Errorf("the ending has %q", got)
 	}
 	b.State = build.Settled.String()
-	if got, _ := (page{client.NewReport(b)}).auctionRows(); got != "" {
+	if got, _ := (reportPrinter{client.NewReport(b)}).auctionRows(); got != "" {
 		t.Errorf("after the epoch the ending has %q", got)
 	}
 }
@@ -262,7 +262,7 @@ func TestAnOpenPriceNamesTheCommandThatShowsIt(t *testing.T) {
 func TestScoresAreListedBestFirst(t *testing.T) {
 	b := sold()
 	var out bytes.Buffer
-	page{client.NewReport(b)}.writeScores(&cli.Terminal{Out: &out})
+	reportPrinter{client.NewReport(b)}.writeScores(&cli.Terminal{Out: &out})
 	if out.Len() > 0 {
 		t.Errorf("an auction without scores has the table\n%s", &out)
 	}
@@ -271,7 +271,7 @@ func TestScoresAreListedBestFirst(t *testing.T) {
 	for i, x := range []struct{ millis, score int64 }{{11_000, 6_500_000}, {1_000, 6_700_000}, {9_000, 6_700_000}} {
 		b.Opened[i].FinishMillis, b.Opened[i].Score = x.millis, &x.score
 	}
-	r := page{client.NewReport(b)}
+	r := reportPrinter{client.NewReport(b)}
 	r.writeScores(&cli.Terminal{Out: &out})
 	const want = "worker bid finish score b 1.2 1.0 s 6.7 won c 1.3 9.0 s 6.7 a 1.1 11.0 s 6.5 " +
 		"b finished in 0.5 s, which is worth 9.9 that worth less the next score, 6.7, is 3.2"

@@ -84,7 +84,7 @@ func openPage(ctx context.Context, call *connect.Call) error {
 	return err
 }
 
-// mostListed is how many builds a list has.
+// mostListed is the maximum number of builds that gavel status lists.
 const mostListed = 20
 
 // listBuilds prints the newest builds of an account.
@@ -121,7 +121,7 @@ func listBuilds(ctx context.Context, call *connect.Call) error {
 		case r.ExitCode != nil && *r.ExitCode != 0:
 			how = fmt.Sprintf("%s, exit status %d", how, *r.ExitCode)
 		}
-		call.Term.Print("%s  %s  %s  %s", client.ShortID(r.Build), how, quotedTitle(r.Overview), glance(r.Overview))
+		call.Term.Print("%s  %s  %s  %s", client.ShortID(r.Build), how, quotedTitle(r.Overview), summaryLine(r.Overview))
 	}
 	return nil
 }
@@ -134,8 +134,8 @@ func quotedTitle(o *overview.Overview) string {
 	return words.First([]string{o.Title()})
 }
 
-// glance returns the outcome, the trust, the date and the command of a build.
-func glance(o *overview.Overview) string {
+// summaryLine returns one line with a build's outcome, trust badge, date and command.
+func summaryLine(o *overview.Overview) string {
 	fields := []string{string(o.Outcome), o.Badge(), "", o.Line()}
 	if !o.Date.IsZero() {
 		fields[2] = o.Date.Local().Format("2006-01-02 15:04")
@@ -149,11 +149,11 @@ func printBuild(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]
 	if err != nil {
 		return err
 	}
-	if err := (page{r}).print(term, asJSON); err != nil || asJSON {
+	if err := (reportPrinter{r}).print(term, asJSON); err != nil || asJSON {
 		return err
 	}
 	table.Name(ctx, f, []table.Build{{Overview: r.Overview, ID: r.Build}})
-	line := glance(r.Overview)
+	line := summaryLine(r.Overview)
 	if r.Overview.Title() != r.Overview.Name { // the report has listed the outputs
 		line = quotedTitle(r.Overview) + "  " + line
 	}

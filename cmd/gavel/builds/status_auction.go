@@ -14,15 +14,17 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// auctioned reports whether an auction chose the builder, and its payment is final. A reused result had no auction this time.
-func (r page) auctioned() bool {
+// auctioned reports whether an auction chose the builder and the builder's payment is final. It is false for a reused
+// result, for which no new auction took place.
+func (r reportPrinter) auctioned() bool {
 	won := slices.ContainsFunc(r.Bids, func(b client.Bid) bool { return b.Worker == r.Winner })
 	hasAuctions := r.Lane == build.LaneSpot.String() || r.Lane == build.LaneLease.String()
 	return won && hasAuctions && r.Payment != nil && r.State == build.Settled.String() && !r.Reused
 }
 
-// auctionRows returns the rows of a build's ending about its auction: the outcome, and the command that lists the bids.
-func (r page) auctionRows() (outcome, bids string) {
+// auctionRows returns the two auction rows of a build's closing summary: the auction's outcome, and the command that
+// lists the bids.
+func (r reportPrinter) auctionRows() (outcome, bids string) {
 	switch {
 	case r.auctioned():
 		return r.award(), "gavel status " + client.ShortID(r.Build)
@@ -35,8 +37,8 @@ func (r page) auctionRows() (outcome, bids string) {
 // outcomeCommand returns the command that waits for the end of a batch pool's epoch, and shows its prices.
 func outcomeCommand(pool string) string { return "gavel pool show " + pool + " --wait" }
 
-// award says in one row who won the auction, with which bid, and what it is paid.
-func (r page) award() string {
+// award returns one line with the auction's winner, its bid and its payment.
+func (r reportPrinter) award() string {
 	how := "won with a bid of"
 	switch {
 	case slices.ContainsFunc(r.Bids, func(b client.Bid) bool { return b.Defaulted }):
@@ -46,14 +48,16 @@ func (r page) award() string {
 	case r.Finish != nil:
 		how = "won by its score with a bid of"
 	}
-	return fmt.Sprintf("%s %s %s, and %s", r.Winner, how, escrow.Credits(*r.Price), r.pay())
+	return fmt.Sprintf("%s %s %s, and %s", r.Winner, how, escrow.Credits(*r.Price), r.describePayment())
 }
 
-// drawn reports whether the builder was drawn among the best bids. One bid stays out of the draw, and sets the price.
-func (r page) drawn() bool { return r.Chance > 1 && len(r.Bids) > 2 }
+// drawn reports whether the builder was drawn at random among the best bids. That takes at least three bids, because
+// one bid stays out of the draw and sets the price.
+func (r reportPrinter) drawn() bool { return r.Chance > 1 && len(r.Bids) > 2 }
 
-// pay says what the winner is paid. It names a rule only if the payment equals that rule's amount.
-func (r page) pay() string {
+// describePayment returns a phrase with the winner's payment. It names a pricing rule, such as the second price, only if the
+// payment equals that rule's amount.
+func (r reportPrinter) describePayment() string {
 	paid, rule := *r.Payment, ""
 	switch {
 	case paid < 0:
@@ -73,11 +77,13 @@ func (r page) pay() string {
 	return fmt.Sprintf("is paid %s%s", rule, escrow.Credits(paid))
 }
 
-// maxScoreRows is how many bids of a score auction stand above a build's ending. gavel status lists all.
+// maxScoreRows limits how many bids of a score auction are printed before a build's closing summary. gavel status lists
+// all bids.
 const maxScoreRows = 10
 
-// writeScores shows the winning bid of a score auction and the best others, and how the payment follows from them.
-func (r page) writeScores(term *cli.Terminal) {
+// writeScores prints the winning bid of a score auction and the next best bids, and shows how the payment is computed
+// from them.
+func (r reportPrinter) writeScores(term *cli.Terminal) {
 	if !r.auctioned() || r.Finish == nil {
 		return
 	}
@@ -107,8 +113,9 @@ func (r page) writeScores(term *cli.Terminal) {
 	term.Print("that worth less the next score, %s, is %s", escrow.Credits(*r.Reference), escrow.Credits(r.Finish.Worth-*r.Reference))
 }
 
-// remark describes special bids.
-func (r page) remark(b *client.Bid) string {
+// remark returns a note for a bid that defaulted, was passed over, or offered an existing result. For any other bid it
+// returns "".
+func (r reportPrinter) remark(b *client.Bid) string {
 	switch {
 	case b.Defaulted:
 		return ", won and did not deliver"
@@ -122,7 +129,7 @@ func (r page) remark(b *client.Bid) string {
 	return ""
 }
 
-// promise says when a bid promised to finish, if that counts.
+// promise returns a phrase with a bid's promised duration and its score, or "" if the bid has no score.
 func promise(b *client.Bid) string {
 	if b.Score == nil {
 		return ""
@@ -130,8 +137,8 @@ func promise(b *client.Bid) string {
 	return fmt.Sprintf(" to finish in %s, a score of %s", console.Took(b.FinishMillis), escrow.Credits(*b.Score))
 }
 
-// writeWorth explains a payment that follows from the finish or the ceiling, or is below 0.
-func (r page) writeWorth(term *cli.Terminal) {
+// writeWorth explains a payment that depends on the builder's speed, equals the auction's ceiling, or is negative.
+func (r reportPrinter) writeWorth(term *cli.Terminal) {
 	if f := r.Finish; f != nil && r.Reference != nil {
 		term.Print("  it finished in %s, and is paid for a worth of %s; less the next score, %s, that is %s",
 			console.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))

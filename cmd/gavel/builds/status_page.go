@@ -19,19 +19,20 @@ import (
 	"gavel/verify/diff"
 )
 
-// page prints a build's report as text or as JSON.
-type page struct{ *client.Report }
+// reportPrinter prints a build's report as text or as JSON.
+type reportPrinter struct{ *client.Report }
 
-// print shows a report, as JSON or for a person.
-func (r page) print(term *cli.Terminal, asJSON bool) error {
+// print prints the report as JSON or as text.
+func (r reportPrinter) print(term *cli.Terminal, asJSON bool) error {
 	if asJSON {
 		return json.NewEncoder(cilog.JSON(term.Out)).Encode(r.Report)
 	}
 	return r.write(term)
 }
 
-// end prints the last lines of a build whose output a terminal has shown. whereabouts, unless empty, follows the outputs.
-func (r page) end(ctx context.Context, term *cli.Terminal, f *client.Farm, whereabouts string) {
+// printSummary prints the closing summary of a build whose output has already been shown on a terminal. If whereabouts is not
+// empty, it tells the user where the outputs are.
+func (r reportPrinter) printSummary(ctx context.Context, term *cli.Terminal, f *client.Farm, whereabouts string) {
 	r.writeWarnings(term)
 	r.writeScores(term)
 	e := console.EndingOf(r.Report)
@@ -41,8 +42,9 @@ func (r page) end(ctx context.Context, term *cli.Terminal, f *client.Farm, where
 	e.Print(term)
 }
 
-// writeWarnings prints the parts of the report that a usual build does not have, and that the ending has no line for.
-func (r page) writeWarnings(term *cli.Terminal) {
+// writeWarnings prints the unusual parts of a report that the closing summary omits, such as missing test reports or a
+// poisoned cache.
+func (r reportPrinter) writeWarnings(term *cli.Terminal) {
 	if t := r.Tests; len(r.MissingReports) > 0 || t != nil && (len(t.Unread) > 0 || t.Failed > 0 && !r.Failed()) {
 		r.writeTests(term)
 	}
@@ -57,8 +59,8 @@ func (r page) writeWarnings(term *cli.Terminal) {
 	r.writeUnsaved(term)
 }
 
-// write prints a report for a person.
-func (r page) write(term *cli.Terminal) error {
+// write prints the full report as text.
+func (r reportPrinter) write(term *cli.Terminal) error {
 	colour := cli.Yellow
 	switch r.ExitStatus(false) {
 	case client.ExitDone:
@@ -146,7 +148,7 @@ func (r page) write(term *cli.Terminal) error {
 	for _, o := range r.Outputs {
 		term.Print("  %s  %s  %d bytes", diff.QuoteWhole(o.Path), o.Digest, o.Size)
 	}
-	r.writeAnnex(term)
+	r.writeSideOutputs(term)
 	for _, line := range client.DeadLinkLines(r.DeadLinks) {
 		term.Print("  %s", line)
 	}
@@ -161,17 +163,17 @@ func (r page) write(term *cli.Terminal) error {
 	return nil
 }
 
-func (r page) writeUnsaved(term *cli.Terminal) {
+func (r reportPrinter) writeUnsaved(term *cli.Terminal) {
 	if r.Unsaved {
 		term.Print("  the attestations are not saved, because you may not write to the directory for them: gavel download %s --inputs DIR saves them", client.ShortID(r.Build))
 	}
 }
 
-// maxTestLines is how many failing tests, and how many unread reports, are listed for a person.
+// maxTestLines limits how many failing tests, and how many unreadable test reports, the text report lists.
 const maxTestLines = 20
 
-// writeTests shows what the JUnit reports say.
-func (r page) writeTests(term *cli.Terminal) {
+// writeTests prints the test counts and the failing tests from the build's JUnit reports.
+func (r reportPrinter) writeTests(term *cli.Terminal) {
 	if len(r.MissingReports) > 0 {
 		term.Print("  the command did not make these reports: %s", words.Paths(r.MissingReports))
 	}
@@ -195,15 +197,16 @@ func (r page) writeTests(term *cli.Terminal) {
 	}
 }
 
-// writeNarrowed warns of a result whose validators came from too few parties.
-func (r page) writeNarrowed(term *cli.Terminal) {
+// writeNarrowed prints a warning if the validators were drawn from too few independent parties.
+func (r reportPrinter) writeNarrowed(term *cli.Terminal) {
 	if r.Narrowed != "" {
 		term.Print("  fails a strict check: %s", r.Narrowed)
 	}
 }
 
-// writeWarm says who was warm, and what follows.
-func (r page) writeWarm(term *cli.Terminal) {
+// writeWarm prints which workers used caches from earlier builds. It warns if the result was only built with such
+// caches, or if a cache changed the result.
+func (r reportPrinter) writeWarm(term *cli.Terminal) {
 	if r.WarmOnly {
 		term.Print("  only built warm, by %s: nobody verifies their caches, so build cold what you ship, or run gavel confirm FILE", strings.Join(r.Warm, ", "))
 	} else if len(r.Warm) > 0 {
@@ -215,8 +218,9 @@ func (r page) writeWarm(term *cli.Terminal) {
 	}
 }
 
-// writeGuessable says that rebuilds prove little, if there were any and the result can be guessed.
-func (r page) writeGuessable(term *cli.Terminal) {
+// writeGuessable prints a warning if the build had validators, but they could have guessed its result because the
+// result is empty.
+func (r reportPrinter) writeGuessable(term *cli.Terminal) {
 	switch {
 	case len(r.Validators) == 0:
 	case r.Guessable:
@@ -226,8 +230,9 @@ func (r page) writeGuessable(term *cli.Terminal) {
 	}
 }
 
-// writeAnnex names the files and streams that are no part of the result, and says which other machines confirm.
-func (r page) writeAnnex(term *cli.Terminal) {
+// writeSideOutputs lists the files and output streams that are not part of the build's result, and prints for each whether it
+// was compared between machines.
+func (r reportPrinter) writeSideOutputs(term *cli.Terminal) {
 	for _, o := range r.NotCompared {
 		term.Print("  %s  %s  %d bytes, not compared", diff.QuoteWhole(o.Path), o.Digest, o.Size)
 	}
@@ -246,7 +251,7 @@ func (r page) writeAnnex(term *cli.Terminal) {
 	}
 }
 
-func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) {
+func (r reportPrinter) writeSeats(term *cli.Terminal, title string, seats []client.Seat) {
 	for _, s := range seats {
 		word := "no result"
 		switch {
@@ -274,8 +279,9 @@ func (r page) writeSeats(term *cli.Terminal, title string, seats []client.Seat) 
 	}
 }
 
-// writeCommitments lists what each worker committed to and revealed, if the results of several workers were compared.
-func (r page) writeCommitments(term *cli.Terminal) {
+// writeCommitments prints each worker's commitment and the result that it revealed. It prints nothing unless the
+// results of several workers were compared.
+func (r reportPrinter) writeCommitments(term *cli.Terminal) {
 	finding := r.Commitments.Finding()
 	if finding == "" {
 		return
@@ -293,13 +299,14 @@ func (r page) writeCommitments(term *cli.Terminal) {
 	term.Print("  %s", finding)
 }
 
-// outvoted says that the builder was fined for another result than the delivered one.
-func (r page) outvoted() bool {
+// outvoted reports whether the builder was fined because its result differs from the delivered one.
+func (r reportPrinter) outvoted() bool {
 	return slices.ContainsFunc(r.Fined, func(f client.Fine) bool { return f.Worker == r.Winner && !f.LackedBytes })
 }
 
-// wages says what the builder asked for and was paid, if its lane has prices.
-func (r page) wages() string {
+// wages returns a clause with the builder's asking price and its payment, or with its lottery slot or lease. It returns
+// "" if the build is not settled, has no payment, or has an itemised bill.
+func (r reportPrinter) wages() string {
 	switch {
 	case r.Payment == nil || r.State != build.Settled.String() || r.Bill != nil:
 		return ""
@@ -311,8 +318,8 @@ func (r page) wages() string {
 	return fmt.Sprintf(", which asked for %s and was paid %s", escrow.Credits(*r.Price), escrow.Credits(*r.Payment))
 }
 
-// writeVaried says what the validators found when they varied the environment.
-func (r page) writeVaried(term *cli.Terminal) {
+// writeVaried prints whether the result changed when the validators varied the build's environment (--vary).
+func (r reportPrinter) writeVaried(term *cli.Terminal) {
 	if len(r.Varied) == 0 || r.Verdict == "" || r.Failed() {
 		return
 	}
@@ -353,7 +360,7 @@ func (r page) writeVaried(term *cli.Terminal) {
 	}
 }
 
-// inOrder returns the members of all that are in some, in the order of all.
+// inOrder filters the slice all: it returns the names for which the map some is true, in their original order.
 func inOrder(all []string, some map[string]bool) []string {
 	var out []string
 	for _, name := range all {
@@ -365,7 +372,7 @@ func inOrder(all []string, some map[string]bool) []string {
 }
 
 // headline returns the first word of a report.
-func (r page) headline() string {
+func (r reportPrinter) headline() string {
 	switch {
 	case r.Verdict == "":
 		return r.State
@@ -378,7 +385,7 @@ func (r page) headline() string {
 }
 
 // writeLogEnd shows the error that a failed command printed, or else its last lines.
-func (r page) writeLogEnd(term *cli.Terminal) {
+func (r reportPrinter) writeLogEnd(term *cli.Terminal) {
 	part, lines := "the end of", r.LogEnd
 	if len(r.LogError) > 0 {
 		part, lines = "the error in", r.LogError
@@ -396,7 +403,7 @@ func (r page) writeLogEnd(term *cli.Terminal) {
 }
 
 // writeExpected says whether the outputs have the published digests.
-func (r page) writeExpected(term *cli.Terminal, delivered bool) {
+func (r reportPrinter) writeExpected(term *cli.Terminal, delivered bool) {
 	for _, x := range r.Expected {
 		switch {
 		case !delivered:
@@ -409,8 +416,9 @@ func (r page) writeExpected(term *cli.Terminal, delivered bool) {
 	}
 }
 
-// writeBill shows what each run of a rate pool's build has earned, and what the stopped builds before it have cost.
-func (r page) writeBill(term *cli.Terminal) {
+// writeBill prints the bill of a build in a rate pool: the pay for each run, and the cost of any stopped builds that
+// this build replaces.
+func (r reportPrinter) writeBill(term *cli.Terminal) {
 	if r.Bill == nil {
 		return
 	}

@@ -46,7 +46,7 @@ func TestFailedBuildSaysSo(t *testing.T) {
 		}
 		r.Tell(b)
 		var out bytes.Buffer
-		if err := (page{r}).write(&cli.Terminal{Out: &out}); err != nil {
+		if err := (reportPrinter{r}).write(&cli.Terminal{Out: &out}); err != nil {
 			t.Fatal(err)
 		}
 		for _, says := range append(c.says, "FAILED  0101", "main.go:3: undefined: x", "it failed in the same way") {
@@ -80,7 +80,7 @@ func TestDeadLinksAreNamed(t *testing.T) {
 	var out bytes.Buffer
 	r := client.NewReport(&gavelv1.Build{Id: samples.ID(1), Verdict: "agreed", State: "settled", Delivered: true})
 	r.DeadLinks = dead
-	if err := (page{r}).write(&cli.Terminal{Out: &out}); err != nil || !strings.Contains(out.String(), "the link app leads to nothing") || !strings.Contains(out.String(), "--output build/app") {
+	if err := (reportPrinter{r}).write(&cli.Terminal{Out: &out}); err != nil || !strings.Contains(out.String(), "the link app leads to nothing") || !strings.Contains(out.String(), "--output build/app") {
 		t.Errorf("%v: the report says\n%s", err, &out)
 	}
 }
@@ -137,7 +137,7 @@ func TestWhatVaryingTells(t *testing.T) {
 				t.Errorf("exit status %d with --on-unverified warn", got)
 			}
 			var out bytes.Buffer
-			page{r}.writeVaried(&cli.Terminal{Out: &out, Err: &out})
+			reportPrinter{r}.writeVaried(&cli.Terminal{Out: &out, Err: &out})
 			if !strings.Contains(out.String(), c.says) || c.says == "" && out.Len() > 0 {
 				t.Errorf("said %q, want %q", &out, c.says)
 			}
@@ -151,14 +151,14 @@ func TestDependencesAreNamed(t *testing.T) {
 	r := client.NewReport(b)
 	r.Tell(b)
 	var out bytes.Buffer
-	page{r}.writeVaried(&cli.Terminal{Out: &out, Err: &out})
+	reportPrinter{r}.writeVaried(&cli.Terminal{Out: &out, Err: &out})
 	if !strings.Contains(r.Reason, "the result depends on the clock (clock)") || !strings.Contains(out.String(), "1 of 1 validator that varied it") {
 		t.Errorf("reason %q, said %q", r.Reason, &out)
 	}
 	// A command that failed made nothing to compare: nothing is said.
 	b.ExitCode = 1
 	out.Reset()
-	page{client.NewReport(b)}.writeVaried(&cli.Terminal{Out: &out, Err: &out})
+	reportPrinter{client.NewReport(b)}.writeVaried(&cli.Terminal{Out: &out, Err: &out})
 	if out.Len() > 0 {
 		t.Errorf("of a failed command it says %q", &out)
 	}

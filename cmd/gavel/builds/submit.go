@@ -125,7 +125,7 @@ func (f *SubmitFlags) AddMarket(c *cobra.Command) {
 	f.voice.AddVerbose(c)
 }
 
-// addMarket is AddMarket without --verbose. gavel quote gets these flags too.
+// addMarket adds the same flags as AddMarket, except --verbose. gavel quote uses these flags too.
 func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags := c.Flags()
 	f.set = flags

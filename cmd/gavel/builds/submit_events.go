@@ -16,8 +16,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// narrator turns the views of one build into lines, and reports each event once. The farm may
-// skip states between two views, so it compares them and does not count them.
+// narrator turns successive snapshots of one build into progress lines, and reports each event once. It derives the
+// events from each snapshot's content, because the farm may skip states between two snapshots.
 type narrator struct {
 	told map[string]bool
 	news []string
@@ -82,7 +82,8 @@ func (n *narrator) newEvents(b *gavelv1.Build) []string {
 	return n.news
 }
 
-// auction says who bid and who won, or how else the builder was found.
+// auction reports the progress and the winner of the build's auction. For a build without an auction it reports how the
+// builder was chosen.
 func (n *narrator) auction(b *gavelv1.Build) {
 	if b.House || b.Lane == build.LaneRate.String() || b.Winner != "" && b.Bids == 0 {
 		if b.Winner != "" {
@@ -102,18 +103,18 @@ func (n *narrator) auction(b *gavelv1.Build) {
 	if b.Winner == "" {
 		return
 	}
-	n.once("winner "+b.Winner, "%s", won(b))
+	n.once("winner "+b.Winner, "%s", describeWin(b))
 	if capped(b) { // the farm shows the ceiling only after the verdict, so the award may have been told without it
 		n.once("ceiling", "few workers were free, so the auction has a ceiling: %s is paid at most %s", b.Winner, escrow.Credits(b.Ceiling))
 	}
 }
 
-// declined counts the passes of an auction.
+// declined returns a message with the number of invited workers that declined to bid.
 func declined(passes uint32) string {
 	return words.Count(passes, "invited worker") + " declined to bid"
 }
 
-// capped reports whether the auction's ceiling is known, and is below the price that follows from the bids.
+// capped reports whether the auction's price ceiling is known and is below the price that the bids would give.
 func capped(b *gavelv1.Build) bool {
 	worth := b.MaximumPrice
 	if f := b.GetScoring().GetFinish(); f != nil {
@@ -122,7 +123,7 @@ func capped(b *gavelv1.Build) bool {
 	return b.Ceiling > 0 && b.Ceiling < worth-b.Reference
 }
 
-// appointment says why a worker builds without having bid.
+// appointment returns a message that explains how the builder was chosen, for a build without an auction of its own.
 func appointment(b *gavelv1.Build) string {
 	switch b.Lane {
 	case build.LaneBatch.String():
@@ -140,20 +141,20 @@ func appointment(b *gavelv1.Build) string {
 	return b.Winner + " was drawn to build"
 }
 
-// rounds says which workers were drawn, and which of them have a result.
+// rounds reports which workers were drawn to check the build, and which of them have a result.
 func (n *narrator) rounds(b *gavelv1.Build) {
 	var seats, panel, kin []string
 	rechecked := false
 	for _, a := range b.Attempts {
 		switch {
 		case a.KindPanel:
-			kin = n.unnamed(kin, a.Worker)
+			kin = n.appendIfNew(kin, a.Worker)
 		case a.Round == build.RoundPanel.String():
-			panel = n.unnamed(panel, a.Worker)
+			panel = n.appendIfNew(panel, a.Worker)
 		case a.Round == build.RoundRecheck.String():
 			rechecked = true
 		case a.Seat > 0:
-			seats = n.unnamed(seats, a.Worker)
+			seats = n.appendIfNew(seats, a.Worker)
 		}
 	}
 	if len(seats) > 0 {
@@ -181,8 +182,8 @@ func (n *narrator) rounds(b *gavelv1.Build) {
 	}
 }
 
-// unnamed adds a worker to the list if it was not reported as drawn before.
-func (n *narrator) unnamed(list []string, name string) []string {
+// appendIfNew appends a worker's name to list, unless the worker was already reported as drawn.
+func (n *narrator) appendIfNew(list []string, name string) []string {
 	if key := "drawn " + name; !n.told[key] {
 		n.told[key] = true
 		return append(list, name)
@@ -190,7 +191,7 @@ func (n *narrator) unnamed(list []string, name string) []string {
 	return list
 }
 
-// payments lists all transfers.
+// payments reports each transfer of credits for the build. A private pool has none.
 func (n *narrator) payments(b *gavelv1.Build) {
 	if b.House {
 		return
@@ -207,8 +208,8 @@ func orUnnamed(name string) string {
 	return name
 }
 
-// remind says what a new build waits for if somebody must do something first, such as buy a
-// ticket. Without this message the build would wait silently until its deadline.
+// remind prints a hint if a new build cannot start until somebody acts, for example by buying a ticket. Without the
+// hint the build would wait silently until its deadline.
 func remind(ctx context.Context, f *client.Farm, term *cli.Terminal, pool *gavelv1.Pool) {
 	if pool.Lane != build.LaneLottery.String() && pool.Lane != build.LaneBatch.String() {
 		return
@@ -226,8 +227,8 @@ func remind(ctx context.Context, f *client.Farm, term *cli.Terminal, pool *gavel
 	}
 }
 
-// won says who won an auction, and what it will be paid.
-func won(b *gavelv1.Build) string {
+// describeWin returns a message with an auction's winner and the amount that it will be paid.
+func describeWin(b *gavelv1.Build) string {
 	if len(b.Defaulted) > 0 && !b.GetScoring().GetFalls() { // a default raises the price only as far as the rules say
 		return fmt.Sprintf("%s takes over: it asked for %s and will be paid at most %s", b.Winner, escrow.Credits(b.Price), escrow.Credits(b.MaximumPrice-b.Reference))
 	}

@@ -18,11 +18,11 @@ import (
 	"gavel/verify/typed"
 )
 
-// maxExpectBytes bounds a list of published digests: a hundred thousand of them.
+// maxExpectBytes limits the size of a file of published digests. It allows about a hundred thousand digests.
 const maxExpectBytes = 16 << 20
 
-// ParseExpect reads published digests: PATH=sha256:HEX, or files that list many, such as
-// SHA256SUMS. Each path must be an output or be in one.
+// ParseExpect parses the values of --expect. Each is PATH=sha256:HEX, or the name of a file that lists digests, such as
+// SHA256SUMS. Each path must be one of outputs, or lie inside one.
 func ParseExpect(list, outputs []string) ([]build.Expected, error) {
 	var out []build.Expected
 	for _, text := range list {
@@ -102,8 +102,8 @@ func expectListed(name string, outputs []string) ([]build.Expected, error) {
 	return out, nil
 }
 
-// outputsCalled returns the outputs that a name in a list of digests can mean. The list may
-// have been made in another directory, so a path also matches if its end is the same.
+// outputsCalled returns the outputs to which a file name from a list of digests may refer. The list may have been made
+// in another directory, so a name also matches if one path is a suffix of the other.
 func outputsCalled(name string, outputs []string) (places []string) {
 	for _, o := range outputs {
 		if name == o || strings.HasPrefix(name, o+"/") {

@@ -62,7 +62,7 @@ func TestExpectedIsTold(t *testing.T) {
 		}
 	}
 	var out bytes.Buffer
-	if err := (page{r}).write(&cli.Terminal{Out: &out}); err != nil {
+	if err := (reportPrinter{r}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"bin/app equals the published sha256:0707", "bin/b does NOT equal the published sha256:0909", "none does NOT equal"} {

@@ -22,8 +22,8 @@ type follower struct {
 	end func(*client.Report)
 }
 
-// follow starts to show a build. The prefix stands before each line, if several builds are shown. With a stream it
-// also shows the command's output.
+// follow starts to print a build's progress. prefix begins each line, to tell several builds apart. If stream is not
+// nil, the output of the build's command is shown too.
 func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, prefix string, stream *console.Stream) *follower {
 	w, narrator := &follower{id: id}, newNarrator()
 	pulse := cli.NewPulse(ctx, f, term, prefix)
@@ -53,7 +53,7 @@ func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte
 			showLog(w.id)
 		}
 		pulse.Show(b)
-		reasons.saw(w.id)
+		reasons.noteProgress(w.id)
 		for _, line := range narrator.newEvents(b) {
 			term.Detail("%s%s", prefix, line)
 		}
@@ -73,24 +73,24 @@ func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte
 	return w
 }
 
-// The farm is asked why a build waits when nothing has happened to it for reasonsFirst, and then after twice as long
-// each time, up to reasonsMost.
+// reasonsFirst is how long a build must be idle before the farm is asked why it waits. The interval then doubles each
+// time, up to reasonsMost.
 const (
 	reasonsFirst = 5 * time.Second
 	reasonsMost  = time.Minute
 )
 
-// reasons tells why a followed build waits, whenever the reasons change.
-type reasons struct {
+// waitExplainer prints why a followed build is waiting, whenever the reasons change.
+type waitExplainer struct {
 	id      atomic.Pointer[[32]byte] // a stopped build is submitted again under another one
 	changed chan struct{}
 	stop    func()
 }
 
-func explainWaits(ctx context.Context, f *client.Farm, term *cli.Terminal, prefix string) *reasons {
+func explainWaits(ctx context.Context, f *client.Farm, term *cli.Terminal, prefix string) *waitExplainer {
 	ctx, cancel := context.WithCancel(ctx)
 	var asking sync.WaitGroup
-	r := &reasons{changed: make(chan struct{}, 1), stop: func() { cancel(); asking.Wait() }}
+	r := &waitExplainer{changed: make(chan struct{}, 1), stop: func() { cancel(); asking.Wait() }}
 	asking.Go(func() {
 		var told []string
 		pauses := retry.Backoff{First: reasonsFirst, Most: reasonsMost}
@@ -119,8 +119,8 @@ func explainWaits(ctx context.Context, f *client.Farm, term *cli.Terminal, prefi
 	return r
 }
 
-// saw notes that something has happened to the build.
-func (r *reasons) saw(id [32]byte) {
+// noteProgress records that the build with the given id has changed.
+func (r *waitExplainer) noteProgress(id [32]byte) {
 	r.id.Store(&id)
 	retry.Wake(r.changed)
 }

@@ -20,7 +20,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// NewSubmitFlags returns the flags of submit without a command line.
+// NewSubmitFlags returns the flags of gavel submit with their defaults, and their flag set, for callers that have no
+// command line.
 func NewSubmitFlags() (*SubmitFlags, *pflag.FlagSet) {
 	f := &SubmitFlags{}
 	c := f.command(&cobra.Command{}, nil)
@@ -34,7 +35,7 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// Limit applies the flags that limit a build.
+// Limit applies the flags --memory, --disk, --pids, --cpus and --timeout to an action.
 func (f *SubmitFlags) Limit(a *reapi.Action) error {
 	o, limits := client.Order{Action: *a}, ordering.Given(f.set, "memory", "disk", "pids", "cpus")
 	limits["timeout"] = []string{f.Timeout.String()}
@@ -76,7 +77,7 @@ func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error)
 	return o, nil
 }
 
-// VaryDefault is the value of --vary without a value.
+// VaryDefault is the value that --vary has if it is given without "=VALUE".
 const VaryDefault = "all"
 
 // misplacedVary refuses "--vary hostname DIR". The value of --vary must follow "=", so

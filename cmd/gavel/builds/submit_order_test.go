@@ -30,7 +30,7 @@ func TestAFarmWithAnotherMachineIsNotNear(t *testing.T) {
 		{[]string{"203.0.113.7:7300"}, false},
 		{[]string{"farm.example:7300"}, false},
 	} {
-		if got := near(c.endpoints); got != c.want {
+		if got := allLocal(c.endpoints); got != c.want {
 			t.Errorf("%q: %t", c.endpoints, got)
 		}
 	}

@@ -34,7 +34,7 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 		term.Quiet, farm.Detail = true, term.Detail
 	}
 	if f.receipt != "" {
-		if err := writable(f.receipt); err != nil { // check first, because the build costs credits
+		if err := checkWritable(f.receipt); err != nil { // check first, because the build costs credits
 			return cli.Refused(fmt.Errorf("the receipt cannot be saved: %w. Nothing was submitted", err))
 		}
 	}
@@ -77,7 +77,8 @@ func (f *SubmitFlags) conclude(ctx context.Context, term *cli.Terminal, farm *cl
 	return nil
 }
 
-// printEnd prints a build's ending or its report. whereabouts, unless empty, says where the outputs are or how to get them.
+// printEnd prints a build's closing summary or its full report. If whereabouts is not empty, it tells the user where
+// the outputs are or how to get them.
 func (f *SubmitFlags) printEnd(ctx context.Context, term *cli.Terminal, farm *client.Farm, report *client.Report, whereabouts string) error {
 	if !f.JSON {
 		for _, line := range placing.Lines(report.NotWritten) {
@@ -85,16 +86,16 @@ func (f *SubmitFlags) printEnd(ctx context.Context, term *cli.Terminal, farm *cl
 		}
 	}
 	if f.voice.Brief(term, f.JSON) {
-		page{report}.end(ctx, term, farm, whereabouts)
+		reportPrinter{report}.printSummary(ctx, term, farm, whereabouts)
 		return nil
 	}
-	if err := (page{report}).print(term, f.JSON); err != nil {
+	if err := (reportPrinter{report}).print(term, f.JSON); err != nil {
 		return err
 	}
 	if whereabouts != "" && !f.JSON {
 		term.Say("outputs: %s", whereabouts)
 	}
-	if !f.JSON && (page{report}).auctioned() {
+	if !f.JSON && (reportPrinter{report}).auctioned() {
 		if link, err := console.Link(ctx, farm, console.BuildPage(report.Build)); err == nil { // the result stands without a link
 			term.Say("the auction's page: %s", link)
 		}
@@ -102,7 +103,8 @@ func (f *SubmitFlags) printEnd(ctx context.Context, term *cli.Terminal, farm *cl
 	return nil
 }
 
-// titleOf returns the title of the blocks with a command's output. It leaves out the arguments, which may be secret.
+// titleOf returns the title of the log sections that contain a command's output. It leaves out the command's arguments,
+// which may be secret.
 func titleOf(command []string) string { return "output of " + command[0] }
 
 // Build submits an order and returns its report. With --detach the report is nil. If stream is not nil, Build shows the
@@ -224,7 +226,7 @@ func printDetached(ctx context.Context, f *client.Farm, term *cli.Terminal, asJS
 		return Undecided(ctx, f, hex.EncodeToString(id[:]), err)
 	}
 	if asJSON {
-		return page{report}.print(term, true)
+		return reportPrinter{report}.print(term, true)
 	}
 	term.Print("%s", report.Build)
 	return nil
@@ -242,8 +244,9 @@ func KeepReceipt(path string, r *gavelv1.Receipt) error {
 	return nil
 }
 
-// writable makes sure that a file can be written, and leaves what it holds.
-func writable(path string) error {
+// checkWritable returns an error if the file cannot be opened for writing. It creates a missing file, and does not change an
+// existing one.
+func checkWritable(path string) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o666)
 	if err != nil {
 		return err

@@ -22,10 +22,10 @@ import (
 // the farm.
 const waitedAtOnce = 64
 
-// badness has the exit statuses of submit, from best to worst.
+// badness lists the exit statuses of gavel submit, from best to worst.
 var badness = []int{client.ExitDone, client.ExitUnexpected, client.ExitFailed, client.ExitUnverified, client.ExitUsage, client.ExitNoFarm, client.ExitInterrupted}
 
-// Worst is the worse of two exit statuses.
+// Worst returns the worse of two exit statuses.
 func Worst(a, b int) int {
 	return badness[max(slices.Index(badness, a), slices.Index(badness, b), 0)]
 }
@@ -99,8 +99,8 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 // errWaited is the reason for ending a wait after --timeout.
 var errWaited = errors.New("--timeout has expired")
 
-// waitFor follows several builds at the same time, and prints their reports in the order of
-// ids. A terminal gets the endings in place of the reports.
+// waitFor follows several builds at the same time, and prints their reports in the order of ids. On a terminal it
+// prints short summaries instead of the full reports.
 func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *console.Voice, ids [][32]byte, asJSON, warn bool) error {
 	type ended struct {
 		report *client.Report
@@ -145,8 +145,8 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *con
 			continue
 		}
 		if brief {
-			page{e.report}.end(ctx, term, f, "")
-		} else if err := (page{e.report}).print(term, asJSON); err != nil {
+			reportPrinter{e.report}.printSummary(ctx, term, f, "")
+		} else if err := (reportPrinter{e.report}).print(term, asJSON); err != nil {
 			return err
 		}
 		code = Worst(code, e.report.ExitStatus(warn))
@@ -164,7 +164,7 @@ func unfinished(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]
 		brief, cancel := context.WithTimeout(context.WithoutCancel(ctx), client.ReachTimeout)
 		defer cancel()
 		if r, rerr := f.Report(brief, id); rerr == nil {
-			_ = page{r}.print(term, true) // the exit status says if this fails
+			_ = reportPrinter{r}.print(term, true) // the exit status says if this fails
 		}
 	}
 	text := hex.EncodeToString(id[:])

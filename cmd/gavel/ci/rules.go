@@ -39,7 +39,8 @@ it, and gets an account that has a budget and lives for minutes.
 	return c
 }
 
-// asAdmin makes c a command of the admin. Its argument, if it has one, is a rule's name.
+// asAdmin sets up c as an admin command that connects to the farm and calls run. If the command has an argument, that
+// must be a valid name for a CI rule.
 func asAdmin(c *cobra.Command, jsonUsage string, run func(context.Context, *client.Farm, *connect.Call) error) *cobra.Command {
 	return connect.Command(c, connect.Admin, jsonUsage, func(ctx context.Context, call *connect.Call) error {
 		if len(call.Args) > 0 {
@@ -168,14 +169,14 @@ The jobs that have logged in are the accounts ci-RULE-… of gavel account.`,
 			if r.RepositoryID != "" {
 				r.Repository += " (" + r.RepositoryID + ")"
 			}
-			t.Row(r.Name, r.Repository, accepted(r), r.Payer, escrow.Credits(*r.Budget), words.LastingMillis(r.LifeMillis), r.Issuer)
+			t.Row(r.Name, r.Repository, describeAccepted(r), r.Payer, escrow.Credits(*r.Budget), words.LastingMillis(r.LifeMillis), r.Issuer)
 		}
 		return t.Print(call.Term)
 	})
 }
 
-// accepted says in words which jobs a rule accepts.
-func accepted(r client.CIRule) string {
+// describeAccepted returns a text that lists the branches, tags and other conditions with which a rule accepts a CI job.
+func describeAccepted(r client.CIRule) string {
 	var refs []string
 	for _, ref := range r.Refs {
 		if r.Protected || r.System == build.GitLab && !r.UnprotectedTags && strings.HasPrefix(ref, "refs/tags/") {

@@ -17,8 +17,8 @@ import (
 	"gavel/internal/base/format"
 )
 
-// Exit is an error with its exit status. If err is nil, nothing more is printed, because the
-// output has said why.
+// Exit is an error with an exit status. If Err is nil, no message is printed, because the command's output has already
+// explained the failure.
 type Exit struct {
 	Code   int
 	Err    error
@@ -34,7 +34,7 @@ func (e *Exit) Error() string {
 
 func (e *Exit) Unwrap() error { return e.Err }
 
-// Usage returns the error of a command line that is wrong.
+// Usage returns the error for a wrong command line. It has exit status 2, and refers the user to the command's help.
 func Usage(format string, args ...any) *Exit {
 	return &Exit{Code: client.ExitUsage, Err: fmt.Errorf(format, args...), Manual: true}
 }
@@ -43,7 +43,8 @@ func Usage(format string, args ...any) *Exit {
 // Nothing was changed.
 func Refused(err error) *Exit { return &Exit{Code: client.ExitUsage, Err: err} }
 
-// Action makes a subcommand's function of ours into one of cobra's.
+// Action adapts f to cobra's RunE. It rejects flags with empty values, and converts f's error into an *Exit with the
+// matching exit status.
 func Action(f func(ctx context.Context, c *cobra.Command, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		if err := emptyFlag(c); err != nil {
@@ -95,13 +96,13 @@ func StatusOf(err error) int {
 	return client.ExitFailed
 }
 
-// Interrupted reports whether an error says that the command was told to end.
+// Interrupted reports whether err comes from a cancelled context or a cancelled gRPC call, as after Ctrl-C.
 func Interrupted(err error) bool {
 	return errors.Is(err, context.Canceled) || status.Code(err) == codes.Canceled
 }
 
-// NotDone returns the error of a request to the farm that failed. what says what was not done.
-// If that is not known, the error says so instead.
+// NotDone returns the error for a failed request to the farm, with the prefix what, such as "nothing was changed". If
+// it is unknown whether the farm accepted the request, the error reports that instead.
 func NotDone(what string, err error) error {
 	if errors.Is(err, api.ErrOutcomeUnknown) {
 		return &Exit{Code: client.ExitNoFarm, Err: errors.New("less than a majority of the farm's coordinators is running, so it is unknown whether the farm accepted the request. When the coordinators are back, check the result before you try again")}
@@ -109,7 +110,8 @@ func NotDone(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, refusal.Plain(err))
 }
 
-// Wants checks the number of arguments. Its error names the missing one.
+// Wants returns a cobra check that a command has exactly the named arguments. Its error names the first missing or
+// surplus argument.
 func Wants(names ...string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		switch {

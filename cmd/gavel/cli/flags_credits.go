@@ -8,7 +8,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Credits is a flag with an amount of decimal credits, not negative.
+// Credits is a flag value that holds a non-negative decimal amount of credits.
 type Credits struct {
 	Value escrow.Credits
 	Given bool
@@ -27,7 +27,7 @@ func (c *Credits) Set(text string) error {
 	return nil
 }
 
-// Type names the value in the manual.
+// Type returns the placeholder for the flag's value in the help text.
 func (c *Credits) Type() string { return "CREDITS" }
 
 // Asked returns the amount, or nil if the flag was not given.
@@ -42,13 +42,14 @@ func (c *Credits) Asked() *escrow.Credits {
 // ParseCredits reads an amount. If it is too large, the error says what the highest amount is.
 func ParseCredits(text string) (escrow.Credits, error) { return ordering.ParseCredits(text) }
 
-// number is a flag with a whole number between two others.
+// number is a flag value that holds an integer from low to high.
 type number[N ~uint8 | ~uint32] struct {
 	to        *N
 	low, high N
 }
 
-// NumberOf returns a flag that writes to *to. Its default is the value that is there.
+// NumberOf returns a flag value that accepts an integer from low to high, and stores it in *to. The current value of
+// *to is the default.
 func NumberOf[N ~uint8 | ~uint32](to *N, low, high N) *number[N] {
 	return &number[N]{to: to, low: low, high: high}
 }
@@ -66,5 +67,5 @@ func (n *number[N]) Set(text string) error {
 	return nil
 }
 
-// Type names the value in the manual.
+// Type returns the placeholder for the flag's value in the help text.
 func (n *number[N]) Type() string { return "N" }

@@ -12,8 +12,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// Understand makes a command, and all commands below it, accept durations in days, and name
-// the command or flag that was probably meant if one is mistyped.
+// Understand makes c and all its subcommands more forgiving. Duration flags also accept days, and the error for a
+// mistyped command or flag suggests the probable name.
 func Understand(c *cobra.Command) {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if f.Value.Type() == "duration" {
@@ -49,15 +49,16 @@ func (d duration) Set(text string) error {
 	return d.Value.Set(v.String())
 }
 
-// alsoCalled has words that other programs use for what our commands do.
+// alsoCalled maps command names that other programs use to the gavel commands that do the same. It serves the "did you
+// mean" hints.
 var alsoCalled = map[string][]string{
 	"build": {"submit"}, "make": {"submit"}, "start": {"up"}, "stop": {"down"}, "serve": {"up"}, "server": {"up"}, "init": {"up"}, "get": {"download", "show"}, "fetch": {"download"}, "pull": {"download"},
 	"ps": {"status"}, "check": {"verify"}, "balance": {"account"}, "abort": {"cancel"}, "compare": {"diff"}, "why": {"explain"}, "key": {"keys"}, "ls": {"list"}, "remove": {"rm"}, "rm": {"remove"}, "delete": {"rm", "revoke"}, "info": {"show", "status"},
 	"new": {"create", "add"}, "add": {"create", "new"}, "create": {"new", "add"}, "generate": {"new"}, "import": {"add"}, "collect": {"gc"}, "prune": {"gc"}, "debian": {"deb"}, "toolchain": {"gotoolchain"},
 }
 
-// unknownCommand returns the error for a word that is not a command of c. err says why c
-// itself does not accept it.
+// unknownCommand returns the usage error for a word that is not a subcommand of c, with a suggestion or the list of
+// subcommands. err is the error of c's own argument check.
 func unknownCommand(c *cobra.Command, word string, err error) error {
 	var known []string
 	for _, below := range c.Commands() {
@@ -80,8 +81,9 @@ func unknownCommand(c *cobra.Command, word string, err error) error {
 	return Usage("unknown command %q for %q; did you mean `%s %s`?", word, c.CommandPath(), c.CommandPath(), near)
 }
 
-// MistypedFlag adds to an error about an unknown flag which flag was probably meant. If the
-// command is mistyped too, it reports that first, because the flag belongs to another command.
+// MistypedFlag turns a flag error into a usage error. For an unknown flag it suggests the flag that was probably meant.
+// If the subcommand is mistyped too, it reports that instead, because the flag probably belongs to the intended
+// subcommand.
 func MistypedFlag(c *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {

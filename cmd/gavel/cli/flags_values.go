@@ -17,8 +17,8 @@ func ParsePercent(text string) (uint32, error) { return ordering.ParsePercent(te
 // ParseThousandths reads "1.5" as 1500.
 func ParseThousandths(text string) (int64, error) { return ordering.ParseThousandths(text) }
 
-// ParseBytes reads "512MiB", "4G", "1.5GB": units with an i, or one letter, are
-// powers of 1024.
+// ParseBytes parses a size such as "512MiB", "4G" or "1.5GB". Units with an i, and units of one letter, are powers of
+// 1024.
 func ParseBytes(text string) (int64, error) { return quantity.Bytes(text, 1) }
 
 // tests is the flag --tests.
@@ -35,7 +35,7 @@ func (t *tests) String() string {
 	return "verify"
 }
 
-// Set reads once or verify.
+// Set accepts the values "once" and "verify".
 func (t *tests) Set(text string) error {
 	if text != "once" && text != "verify" {
 		return errors.New("want once or verify")
@@ -44,5 +44,5 @@ func (t *tests) Set(text string) error {
 	return nil
 }
 
-// Type names the value in the manual.
+// Type returns the placeholder for the flag's value in the help text.
 func (t *tests) Type() string { return "HOW" }

@@ -14,18 +14,19 @@ import (
 	"gavel/worker"
 )
 
-// readyVariable has the number of the pipe through which a node tells gavel up that it is ready. A node
-// that an older release starts again inherits no such pipe, and what has its descriptor is another's.
+// readyVariable is the environment variable that identifies the pipe through which a node tells gavel up that it is
+// ready. The node must check it, because a node restarted by an older release inherits no such pipe, and the descriptor
+// may then belong to something else.
 const readyVariable = "GAVEL_READY_PIPE"
 
-// AnnouncePipe returns the setting with which a node that inherits a pipe knows it.
+// AnnouncePipe returns the environment entry (NAME=VALUE) by which a child node recognises the pipe that it inherits.
 func AnnouncePipe(pipe *os.File) (setting string, err error) {
 	number, _, err := pipeNumber(pipe.Fd())
 	return readyVariable + "=" + number, err
 }
 
-// TakePipe returns the pipe that gavel up announced, or nil if the descriptor is something else. No
-// process that this one starts hears of it.
+// TakePipe returns the inherited pipe that gavel up announced with AnnouncePipe, or nil if the descriptor is not that
+// pipe. It hides the pipe and its environment variable from child processes.
 func TakePipe(descriptor uintptr) *os.File {
 	announced := os.Getenv(readyVariable)
 	_ = os.Unsetenv(readyVariable) // fails only for malformed names
@@ -43,7 +44,7 @@ func pipeNumber(descriptor uintptr) (number string, isPipe bool, err error) {
 	return strconv.FormatUint(s.Ino, 10), s.Mode&unix.S_IFMT == unix.S_IFIFO, err
 }
 
-// LogFlags adds the flags for what a node's log is like.
+// LogFlags adds the flags --log-format and --log-level for a node's log.
 func LogFlags(c *cobra.Command, format, level *string) {
 	c.Flags().StringVar(format, "log-format", daemon.LogFormats[0], "how the log is written: "+strings.Join(daemon.LogFormats, " or "))
 	c.Flags().StringVar(level, "log-level", daemon.LogLevels[1], "the least important lines in the log: "+strings.Join(daemon.LogLevels, ", "))

@@ -23,7 +23,7 @@ import (
 	"gavel/cmd/gavel/internal/redact"
 )
 
-// Terminal prints for a subcommand: results to out, everything else to err.
+// Terminal prints a command's output. Results go to Out, and all other messages go to Err.
 type Terminal struct {
 	Out, Err io.Writer
 	colour   bool      // of out
@@ -51,7 +51,8 @@ func IsTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// Blocks returns the log in which Err gets the output of builds, if Out is not a terminal.
+// Blocks returns the log that writes the output of builds to Err in foldable blocks. It is used if Out is not a
+// terminal.
 func (t *Terminal) Blocks() *cilog.Log {
 	t.makeBlocks.Do(func() {
 		t.blocks = cilog.New(func(text string) { t.write(t.Err, text) })
@@ -61,23 +62,24 @@ func (t *Terminal) Blocks() *cilog.Log {
 
 // Say writes a line of progress.
 func (t *Terminal) Say(format string, args ...any) {
-	line := Fit(fmt.Sprintf(format, harmless(args)...), Columns(t.Err))
+	line := Fit(fmt.Sprintf(format, escapeArgs(args)...), Columns(t.Err))
 	if !IsTerminal(t.Err) || cilog.InJob() {
 		line = cilog.Defuse(line)
 	}
 	t.Blocks().Between(func() { t.write(t.Err, line+"\n") })
 }
 
-// Detail writes a line about the usual course of a build, unless the terminal is quiet.
+// Detail writes a progress line about a routine step of a build, unless t.Quiet is set.
 func (t *Terminal) Detail(format string, args ...any) {
 	if !t.Quiet {
 		t.Say(format, args...)
 	}
 }
 
-// Print writes a line of the result. Programs read it, so it is defused only in a CI job.
+// Print writes a line of the result to Out. Text that a CI service would run as a command is escaped only inside a CI
+// job, because elsewhere programs may parse the line.
 func (t *Terminal) Print(format string, args ...any) {
-	line := Fit(fmt.Sprintf(format, harmless(args)...), Columns(t.Out))
+	line := Fit(fmt.Sprintf(format, escapeArgs(args)...), Columns(t.Out))
 	if cilog.InJob() {
 		line = cilog.Defuse(line)
 	}
@@ -108,7 +110,8 @@ func (t *Terminal) writeOver(text string) {
 	}
 }
 
-// write writes whole lines above the line that can be replaced.
+// write writes whole lines to the writer to. If a replaceable progress line is showing, write clears it first and
+// redraws it afterwards.
 func (t *Terminal) write(to io.Writer, lines string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -121,7 +124,7 @@ func (t *Terminal) write(to io.Writer, lines string) {
 	fmt.Fprint(t.Err, t.over)
 }
 
-// The colours, as of ECMA-48.
+// The terminal colours and styles, as ECMA-48 parameters.
 const (
 	Red    = "31"
 	Green  = "32"
@@ -131,7 +134,7 @@ const (
 	Dim    = "2"
 )
 
-// painted is text with codes for the terminal. Only paint makes it.
+// painted is text with colour codes, which a Terminal prints without escaping them. Only Paint creates it.
 type painted string
 
 // Paint colours text if out is a terminal.
@@ -143,9 +146,9 @@ func (t *Terminal) Paint(colour, text string) painted {
 	return painted("\x1b[" + colour + "m" + text + "\x1b[0m")
 }
 
-// harmless escapes control characters in the arguments, because some texts come from
-// strangers: reasons, names, logs.
-func harmless(args []any) []any {
+// escapeArgs returns a copy of args in which the control characters of strings and errors are escaped. Some texts, such
+// as reasons, names and logs, come from untrusted parties.
+func escapeArgs(args []any) []any {
 	out := slices.Clone(args)
 	for i, a := range out {
 		switch a := a.(type) {
@@ -158,8 +161,8 @@ func harmless(args []any) []any {
 	return out
 }
 
-// Visible escapes characters that would control a terminal or be invisible, except line ends
-// and tabs. It hides keys.
+// Visible escapes characters that would control a terminal or be invisible, except line ends and tabs. It also redacts
+// secret keys.
 func Visible(s string) string {
 	s = redact.Secrets(s)
 	shown := func(r rune) bool { return strconv.IsPrint(r) || r == '\n' || r == '\t' }
@@ -188,7 +191,7 @@ const (
 	saidEvery = time.Minute
 )
 
-// Watch shows the messages and the progress of calls to a farm.
+// Watch makes the terminal show the messages and the transfer progress of f's calls.
 func (t *Terminal) Watch(f *client.Farm) { f.Observer = upload.Observer{Say: t.Say, Moving: t.moving} }
 
 // moving shows the progress of an upload or a download. On a terminal it replaces one line,
@@ -210,7 +213,8 @@ func (t *Terminal) moving(verb, dir string, p tree.Progress) {
 	}
 }
 
-// due says whether progress is to be shown now. ended makes it begin anew.
+// due reports whether it is time to show the progress of a transfer again. With ended, it resets the timer for the next
+// transfer and returns false.
 func (t *Terminal) due(ended bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,11 +9,12 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// Hangups returns a channel that gets a value for each SIGHUP, with which an operator asks a
-// node to open its log file again. The system sends the same signal when a terminal is
-// closed. What was started in one then ends, as always, by the returned context, unless it
-// was started with nohup, or is tethered: a node of gavel up ends with gavel up, and cannot
-// see whether that was started with nohup.
+// Hangups returns a channel that receives a value for each SIGHUP. An operator sends that signal to make a node reopen
+// its log file.
+//
+// The system also sends SIGHUP when a terminal is closed. If the process was started in that terminal, the returned
+// context is then cancelled. This does not apply under nohup, or if tethered is true. A tethered node was started by
+// gavel up and ends with it, and cannot see whether gavel up runs under nohup.
 func Hangups(ctx context.Context, tethered bool) (context.Context, <-chan struct{}) {
 	closes := !tethered && !signal.Ignored(syscall.SIGHUP) && inTerminal()
 	signals, asked := make(chan os.Signal, 1), make(chan struct{}, 1)

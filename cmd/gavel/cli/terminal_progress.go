@@ -10,9 +10,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// pulse shows what happens to a build and for how long, while there is no other message about
-// it. On a terminal it updates the last line every second, otherwise it prints a line after
-// each minute without output of a build.
+// pulse is a progress display that shows a build's current phase and its duration while there is no other message. On a
+// terminal it updates the last line every second. Elsewhere it prints a line after each minute without build output.
 type pulse struct {
 	term   *Terminal
 	prefix string
@@ -28,8 +27,8 @@ type pulse struct {
 	beside string    // guarded by mu
 }
 
-// NewPulse starts a pulse. With a prefix, several builds are shown at the same time, so no
-// line is replaced.
+// NewPulse starts a progress display for a build. A non-empty prefix means that several builds are shown at the same
+// time, so the display does not overwrite the terminal's last line.
 func NewPulse(ctx context.Context, f *client.Farm, term *Terminal, prefix string) *pulse {
 	p := &pulse{term: term, prefix: prefix, over: term.Live && prefix == "", done: make(chan struct{})}
 	// Some CI services stop a job that prints nothing. A job of gavel run has no Out, because the run has a pulse for all.
@@ -41,7 +40,7 @@ func NewPulse(ctx context.Context, f *client.Farm, term *Terminal, prefix string
 	return p
 }
 
-// During shows for how long an operation without messages has lasted, until stop is called.
+// During shows the text what and the elapsed time until stop is called. It is for long operations that print nothing.
 func (t *Terminal) During(ctx context.Context, what string) (stop func()) {
 	p := &pulse{term: t, over: t.Live, heard: true, done: make(chan struct{}), what: what, since: time.Now()}
 	p.start(ctx)
@@ -69,7 +68,7 @@ func (p *pulse) start(ctx context.Context) {
 	}()
 }
 
-// Stop ends the pulse. It may be called again.
+// Stop ends the progress display. It may be called more than once.
 func (p *pulse) Stop() {
 	p.cancel()
 	<-p.done
@@ -78,7 +77,7 @@ func (p *pulse) Stop() {
 	}
 }
 
-// Show takes a newer view of the build.
+// Show updates the display from a newer snapshot of the build.
 func (p *pulse) Show(b *gavelv1.Build) {
 	what, millis := client.Doing(b)
 	p.mu.Lock()
@@ -95,7 +94,8 @@ func (p *pulse) Show(b *gavelv1.Build) {
 	}
 }
 
-// Beside adds a text to the line on a terminal, such as the line that the command is writing.
+// Beside sets an extra text for the progress line on a terminal, such as the unfinished line that the build's command
+// is writing.
 func (p *pulse) Beside(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

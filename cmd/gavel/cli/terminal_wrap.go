@@ -22,8 +22,8 @@ const (
 	fewestColumns = 20
 )
 
-// Columns returns the width of the terminal w, or 0 if w is not a terminal; then lines are not
-// broken.
+// Columns returns the width of the terminal w in columns. It returns 0 if w is not a terminal, which turns line
+// wrapping off.
 func Columns(w io.Writer) int {
 	f, ok := w.(*os.File)
 	if !ok || !IsTerminal(w) {
@@ -35,8 +35,8 @@ func Columns(w io.Writer) int {
 	return UsualColumns
 }
 
-// Fit breaks lines that are longer than width columns between words, and indents the rest by
-// two more columns. It does not break a longer word. With width 0 it changes nothing.
+// Fit wraps lines that are longer than width columns at word boundaries, and indents the continuation lines by two more
+// columns. It never splits a word. With width 0 it changes nothing.
 func Fit(text string, width int) string {
 	if width <= 0 {
 		return text
@@ -48,8 +48,7 @@ func Fit(text string, width int) string {
 	return out.String()
 }
 
-// reflow is fit for paragraphs: it joins consecutive lines that are not indented before it
-// breaks them.
+// reflow wraps text like Fit, but first joins consecutive unindented lines into paragraphs.
 func reflow(text string, width int) string {
 	var out strings.Builder
 	paragraph := ""
@@ -72,7 +71,7 @@ func reflow(text string, width int) string {
 	return out.String()
 }
 
-// wrapLine breaks one line, and indents the rest by hang more columns.
+// wrapLine writes one line to out, wrapped to width columns. Continuation lines are indented by hang more columns.
 func wrapLine(out *strings.Builder, line string, width, hang int) {
 	if ShownWidth(strings.TrimRight(line, "\n")) <= width {
 		out.WriteString(line)
@@ -118,7 +117,8 @@ func ShownWidth(text string) (n int) {
 	}
 }
 
-// columnsOf returns 2 for an East Asian character, 0 for an accent, and else 1.
+// columnsOf returns the display width of r: 2 for a wide East Asian character, 0 for a combining accent, and otherwise
+// 1.
 func columnsOf(r rune) int {
 	if r < utf8.RuneSelf {
 		return 1

@@ -14,11 +14,11 @@ import (
 	"gavel/raftfsm"
 )
 
-// release is set by `make build VERSION=…` and `make dist`. If it is empty, the version is
-// what Go recorded about the checkout.
+// release is the version that `make build VERSION=…` and `make dist` set at link time. If it is empty, the version
+// comes from Go's build information.
 var release string
 
-// builtFrom is what version prints as JSON.
+// builtFrom is the output of gavel version --json.
 type builtFrom struct {
 	Version  string `json:"version"`            // a release, or (devel)
 	Commit   string `json:"commit,omitempty"`   // the commit from which it was built, if Go recorded it

@@ -78,8 +78,8 @@ func TestProvisionalAnswersNeedAPrivateFarm(t *testing.T) {
 }
 
 // viewOf reads nodes as "NAME STANDING STATE, …".
-func viewOf(text string) *view {
-	v := &view{info: &gavelv1.InfoResponse{Rules: uint32(build.RulesOperated), Leader: "a", Ready: true}}
+func viewOf(text string) *clusterView {
+	v := &clusterView{info: &gavelv1.InfoResponse{Rules: uint32(build.RulesOperated), Leader: "a", Ready: true}}
 	for node := range strings.SplitSeq(text, ",") {
 		f := strings.Fields(node)
 		v.nodes = append(v.nodes, &gavelv1.NodeStatus{Id: make([]byte, 32), Name: f[0], Standing: f[1], State: f[2], Votes: f[1] == "member"})

@@ -11,8 +11,9 @@ import (
 	"gavel/raftfsm"
 )
 
-// Faults returns a sentence for each fault in a cluster's status, and whether states differ. Coordinators
-// compare their states themselves. Those of earlier releases do not, so it also compares their answers.
+// Faults returns a sentence for each fault in a cluster's status, and reports whether the coordinators' replicated
+// states differ. Coordinators normally detect that themselves. Faults also compares their state hashes, because earlier
+// releases do not.
 func Faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
 	all = []string{}
 	add := func(n *gavelv1.NodeStatus, fault string) {
@@ -45,7 +46,7 @@ func Faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
 	return all, statesDiffer
 }
 
-// Warnings returns a sentence for each unsafe setting of a coordinator, and for a certificate that ends.
+// Warnings returns a sentence for each warning of a coordinator, such as an unsafe setting or an expiring certificate.
 func Warnings(status *gavelv1.ClusterResponse) (all []string) {
 	for _, n := range status.Nodes {
 		for _, warning := range n.Warnings {
@@ -55,7 +56,7 @@ func Warnings(status *gavelv1.ClusterResponse) (all []string) {
 	return all
 }
 
-// printable keeps another machine's sentence from steering a terminal.
+// printable replaces unprintable characters with spaces, so that text from another machine cannot control the terminal.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {

@@ -71,7 +71,7 @@ The coordinator follows the farm's retention. Its flags can only lengthen that.`
 	return c
 }
 
-// newcomer is a coordinator that joins.
+// newcomer is a coordinator that is joining a cluster.
 type newcomer struct {
 	founding.Machine
 	invited *invitation.Invitation
@@ -80,8 +80,8 @@ type newcomer struct {
 	config  *coordinator.Config
 }
 
-// join writes the keys before the farm hears of them, and the configuration last. So a second run
-// continues wherever the first has stopped.
+// join makes this machine a coordinator of the farm that invited it. It writes the keys before it sends them to the
+// farm, and writes the configuration last, so that a second run can continue an interrupted one.
 func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 	before, err := n.prepare(ctx)
 	if err != nil {
@@ -106,7 +106,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 	if before {
 		term.Say("%s has joined before, and its configuration stays as it is. To change the store, edit %s. Another coordinator needs another --farm", name, n.ConfigFile())
 	} else {
-		if err := n.settle(ctx, f, info); err != nil {
+		if err := n.writeStartFiles(ctx, f, info); err != nil {
 			return fmt.Errorf("%s has joined, but its configuration could not be written: %w. Run this command again", name, refusal.Plain(err))
 		}
 		term.Say("%s has joined farm %x at %s. It counts once it runs and has caught up", name, n.invited.Cluster[:4], at.API)
@@ -115,7 +115,8 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 	return nil
 }
 
-// prepare sets the keys and the configuration, and reports whether an earlier run has finished.
+// prepare loads or creates the newcomer's keys and configuration. It reports whether an earlier run has already
+// completed the join.
 func (n *newcomer) prepare(ctx context.Context) (before bool, err error) {
 	if err := n.CheckFormat(); err != nil {
 		return false, err
@@ -138,7 +139,8 @@ func (n *newcomer) prepare(ctx context.Context) (before bool, err error) {
 	return before, err
 }
 
-// checkAddress refuses an address at which the members could not reach the newcomer.
+// checkAddress returns an error if the other coordinators could not reach a new coordinator at address: if one of them
+// already has it, or if it is a loopback address and theirs are not.
 func checkAddress(info *gavelv1.InfoResponse, self build.ID, address string) error {
 	for _, m := range info.Coordinators {
 		switch {
@@ -152,8 +154,9 @@ func checkAddress(info *gavelv1.InfoResponse, self build.ID, address string) err
 	return nil
 }
 
-// settle fetches and writes what the coordinator needs for its first start.
-func (n *newcomer) settle(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse) error {
+// writeStartFiles fetches and writes the files that a new coordinator needs for its first start, such as the genesis and the
+// cluster keys. It writes the configuration last.
+func (n *newcomer) writeStartFiles(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse) error {
 	g, err := dossier.ReadGenesis(info.Genesis)
 	if err != nil {
 		return err
@@ -185,7 +188,7 @@ func (n *newcomer) settle(ctx context.Context, f *client.Farm, info *gavelv1.Inf
 	if err := errors.Join(err,
 		farmdir.WriteFile(n.Dir.Genesis(), info.Genesis, 0o644),
 		chain.Take(welcome.Rosters),
-		n.keepClusterKeys(welcome.ClusterKeys),
+		n.saveClusterKeys(welcome.ClusterKeys),
 		farmdir.WriteFile(public, keys.PEM(info.ClusterPublicKey), 0o644),
 		farmdir.WriteJSON(n.Dir.File(), &farmdir.File{Endpoints: n.invited.Addresses, Secure: true, ClusterKey: public}),
 	); err != nil {
@@ -194,8 +197,9 @@ func (n *newcomer) settle(ctx context.Context, f *client.Farm, info *gavelv1.Inf
 	return farmdir.WriteJSON(n.ConfigFile(), n.config)
 }
 
-// keepClusterKeys opens the cluster's key, and the next one, and names them in the configuration.
-func (n *newcomer) keepClusterKeys(sealed [][]byte) error {
+// saveClusterKeys decrypts the cluster's current key, and its next key if there is one. It stores them and records
+// their locations in the configuration.
+func (n *newcomer) saveClusterKeys(sealed [][]byte) error {
 	names, refs := []string{farmdir.KeyCluster, farmdir.KeyClusterNext}, []*string{&n.config.ClusterKey, &n.config.NextClusterKey}
 	if len(sealed) == 0 || len(sealed) > len(names) {
 		return fmt.Errorf("the farm sent %d cluster keys, want 1 or 2", len(sealed))

@@ -44,7 +44,7 @@ func TestEveryCoordinatorGivesTheAnswersThatInitWasAskedFor(t *testing.T) {
 			f, err := Connect(ctx, first, "")
 			check(t, err)
 			defer f.Close()
-			check(t, await(ctx, f, &cli.Terminal{Out: io.Discard, Err: t.Output()}, func(v *view) (string, error) { return v.pending(), nil }))
+			check(t, await(ctx, f, &cli.Terminal{Out: io.Discard, Err: t.Output()}, func(v *clusterView) (string, error) { return v.pending(), nil }))
 			line, err := run(t, joining.InviteCommand(), "--farm", first)
 			check(t, err)
 			_, err = run(t, JoinCommand(), strings.Fields(line)[3], "--dir", second, "--name", "second", "--listen", "127.0.0.1:0")

@@ -22,13 +22,15 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// invitationPause is the time between two looks for an invitation's file.
+// invitationPause is the interval at which awaitInvitation polls for the invitation file.
 const invitationPause = 250 * time.Millisecond
 
-// maxInvitationBytes is far more than an invitation with the addresses of nine coordinators has.
+// maxInvitationBytes limits the size of an invitation file. An invitation with the addresses of nine coordinators is
+// far smaller.
 const maxInvitationBytes = 64 << 10
 
-// preparer makes the directory of one of several coordinators that all run the same command.
+// preparer implements gavel cluster prepare. It creates the directory of a coordinator in a deployment where all
+// coordinators run the same command.
 type preparer struct {
 	newcomer
 	founder, invitations string
@@ -101,7 +103,8 @@ func (p *preparer) run(ctx context.Context, term *cli.Terminal) error {
 	return p.join(ctx, term)
 }
 
-// awaitInvitation reads a file with the line of gavel cluster invite, or its last word, as soon as it has either.
+// awaitInvitation waits until file exists and is not blank, and then parses the invitation in it. The file may contain
+// the whole line that gavel cluster invite prints, or only its last word.
 func awaitInvitation(ctx context.Context, term *cli.Terminal, file string) (*invitation.Invitation, error) {
 	for said := false; ; said = true {
 		raw, err := farmdir.ReadFile(file, maxInvitationBytes)

@@ -62,9 +62,9 @@ join. The new one may have the same name and address.`,
 	return c
 }
 
-// awaitRemovable returns a coordinator as soon as it can be removed without a loss.
+// awaitRemovable waits until the named coordinator can be removed without losing data, and returns its status.
 func awaitRemovable(ctx context.Context, f *client.Farm, term *cli.Terminal, name string) (who *gavelv1.NodeStatus, err error) {
-	err = await(ctx, f, term, func(v *view) (_ string, err error) {
+	err = await(ctx, f, term, func(v *clusterView) (_ string, err error) {
 		if who, err = v.removable(name); err != nil {
 			return "", cli.Refused(err)
 		}
@@ -76,9 +76,12 @@ func awaitRemovable(ctx context.Context, f *client.Farm, term *cli.Terminal, nam
 	return who, err
 }
 
-// copiesFrom says which member may still need a coordinator's store, or "" if none does. A write is
-// on a majority, so it outlasts one removal. It outlasts the next one only if it was copied in between.
-func (v *view) copiesFrom(who *gavelv1.NodeStatus) string {
+// copiesFrom returns a message that names a member that may still need blobs from the store of who, or "" if there is
+// none.
+//
+// Each blob is written to a majority of the coordinators, so it survives one removal. It survives a second removal only
+// if it was copied in between.
+func (v *clusterView) copiesFrom(who *gavelv1.NodeStatus) string {
 	if !stands(who, raftfsm.StandingMember) || who.State == unreachable || who.StoreTrouble != "" {
 		return ""
 	}
@@ -90,8 +93,9 @@ func (v *view) copiesFrom(who *gavelv1.NodeStatus) string {
 	return ""
 }
 
-// removable finds a coordinator, and checks that the others can go on without it.
-func (v *view) removable(name string) (who *gavelv1.NodeStatus, _ error) {
+// removable returns the status of the named coordinator. It returns an error if the remaining coordinators would have
+// no majority without it.
+func (v *clusterView) removable(name string) (who *gavelv1.NodeStatus, _ error) {
 	if !build.Rules(v.info.Rules).Has(build.RuleMembersChange) {
 		return nil, fmt.Errorf("changing the coordinators needs rules version %d or newer: run gavel cluster rules newest first", build.RuleMembersChange.Since())
 	}
@@ -119,7 +123,7 @@ func (v *view) removable(name string) (who *gavelv1.NodeStatus, _ error) {
 }
 
 func awaitRemoval(ctx context.Context, f *client.Farm, term *cli.Terminal, who *gavelv1.NodeStatus) error {
-	return await(ctx, f, term, func(v *view) (string, error) {
+	return await(ctx, f, term, func(v *clusterView) (string, error) {
 		i := slices.IndexFunc(v.nodes, func(n *gavelv1.NodeStatus) bool { return bytes.Equal(n.Id, who.Id) })
 		switch {
 		case !v.info.Ready || i >= 0 && stands(v.nodes[i], raftfsm.StandingRemoving):

@@ -41,11 +41,11 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 		nodes.Go(func() { ended <- errors.Join(coordinator.Run(ctx, c), ctx.Err()) })
 		return ended
 	}
-	until := func(dir string, pending func(*view) string) {
+	until := func(dir string, pending func(*clusterView) string) {
 		f, err := Connect(ctx, dir, "")
 		check(t, err)
 		defer f.Close()
-		check(t, await(ctx, f, &cli.Terminal{Out: io.Discard, Err: t.Output()}, func(v *view) (string, error) { return pending(v), nil }))
+		check(t, await(ctx, f, &cli.Terminal{Out: io.Discard, Err: t.Output()}, func(v *clusterView) (string, error) { return pending(v), nil }))
 	}
 	join := func(dir string) {
 		line, err := run(t, joining.InviteCommand(), "--farm", first)
@@ -69,13 +69,13 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	check(t, err)
 	configure(t, first, func(c *coordinator.Config) { c.NextClusterKey = farmdir.Dir(first).Key(farmdir.KeyClusterNext) })
 	founder := start(first)
-	until(first, (*view).pending)
+	until(first, (*clusterView).pending)
 	rotateClusterKey(t, first, next)
 	join(second)
 	join(late)
 	configure(t, late, func(c *coordinator.Config) { c.ClusterKey, c.NextClusterKey = c.NextClusterKey, "" })
 	successor := start(second)
-	until(first, func(v *view) string {
+	until(first, func(v *clusterView) string {
 		if len(v.info.Coordinators) < 2 {
 			return "the second member"
 		}
@@ -85,7 +85,7 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	check(t, err)
 	check(t, <-founder)
 	start(late)
-	until(second, (*view).pending)
+	until(second, (*clusterView).pending)
 
 	if err := <-start(first); !errors.Is(err, coordinator.ErrRemoved) {
 		t.Errorf("the removed founder: %v", err)

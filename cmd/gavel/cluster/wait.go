@@ -18,20 +18,21 @@ import (
 	"gavel/raftfsm"
 )
 
-// lookPause is the time between two questions to the farm about its members.
-const lookPause = 200 * time.Millisecond
+// pollPause is the interval at which the farm is polled for the state of its coordinators.
+const pollPause = 200 * time.Millisecond
 
 // unreachable is the state of a coordinator that does not answer.
 const unreachable = "unreachable"
 
-// view is what one coordinator says of all.
-type view struct {
+// clusterView is the state of all coordinators, as one coordinator reports it.
+type clusterView struct {
 	info  *gavelv1.InfoResponse
 	nodes []*gavelv1.NodeStatus
 }
 
-// look asks for Info first, because the coordinator catches up with the leader for that.
-func look(ctx context.Context, f *client.Farm) (*view, error) {
+// fetchView asks a coordinator for the state of all coordinators. It calls Info first, because that call makes the
+// coordinator catch up with the leader.
+func fetchView(ctx context.Context, f *client.Farm) (*clusterView, error) {
 	info, err := f.Info(ctx)
 	if err != nil {
 		return nil, refusal.Plain(err)
@@ -40,12 +41,12 @@ func look(ctx context.Context, f *client.Farm) (*view, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asking the coordinators: %w", refusal.Plain(err))
 	}
-	return &view{info, answer.Nodes}, nil
+	return &clusterView{info, answer.Nodes}, nil
 }
 
 func stands(n *gavelv1.NodeStatus, s raftfsm.Standing) bool { return n.Standing == s.String() }
 
-// Changing says what a change of members waits for, or "" if none is under way.
+// Changing returns the reason why a change of the cluster's members is not complete, or "" if no change is under way.
 func Changing(nodes []*gavelv1.NodeStatus) (what string) {
 	for _, n := range nodes {
 		switch {
@@ -60,13 +61,13 @@ func Changing(nodes []*gavelv1.NodeStatus) (what string) {
 	return what
 }
 
-// Await returns when no change of members or of the group key is under way and the farm takes builds.
+// Await blocks until the farm accepts builds and no change of its members or its group key is under way.
 func Await(ctx context.Context, f *client.Farm, term *cli.Terminal) error {
-	return await(ctx, f, term, func(v *view) (string, error) { return v.pending(), nil })
+	return await(ctx, f, term, func(v *clusterView) (string, error) { return v.pending(), nil })
 }
 
-// pending says what Await waits for.
-func (v *view) pending() string {
+// pending returns the reason why Await must keep waiting, or "" if there is none.
+func (v *clusterView) pending() string {
 	led, margin := false, 0
 	for _, n := range v.nodes {
 		led = led || n.State == "leader"
@@ -91,10 +92,10 @@ func (v *view) pending() string {
 	return cmp.Or(Changing(v.nodes), v.info.Handover)
 }
 
-// await looks at the farm until pending returns "" or an error, and says each new answer.
-func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func(*view) (string, error)) error {
+// await polls the farm until pending returns "" or an error. It prints each distinct reason that pending returns.
+func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func(*clusterView) (string, error)) error {
 	for said := make(map[string]bool); ; {
-		v, err := look(ctx, f)
+		v, err := fetchView(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -106,14 +107,14 @@ func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func
 			term.Say("waiting: %s", what)
 			said[what] = true
 		}
-		if !retry.Pause(ctx, lookPause) {
+		if !retry.Pause(ctx, pollPause) {
 			return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("stopped waiting. The change continues; gavel cluster status shows it")}
 		}
 	}
 }
 
-// Connect connects in order to look at the farm. The directory of a coordinator that has
-// joined has no requester, so that coordinator's key is used unless another is given.
+// Connect connects to a farm to read its status. If no key is given and the farm's directory has no requester, as on a
+// coordinator that joined later, it uses that coordinator's key.
 func Connect(ctx context.Context, farm, key string) (*client.Farm, error) {
 	at, err := access.Locate(farm)
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package commands puts all commands of gavel together, with their groups in gavel help all,
-// completion and manual pages. It runs one command and turns its error into an exit status.
-// It never does the work of a command: each group has a package of its own.
+// Package commands assembles the gavel program: the tree of commands, their groups in gavel help all, shell completion
+// and manual pages. It runs one command and turns its error into an exit status. The commands themselves are
+// implemented in other packages.
 package commands
 
 import (
@@ -35,8 +35,7 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// Main is the program: it runs the command of this process's arguments and ends the
-// process with its exit status.
+// Main runs the command that the process's arguments name, and exits with that command's exit status.
 func Main() {
 	MaybeInit()
 	hostos.EnableEscapes(os.Stdout)
@@ -48,7 +47,8 @@ func Main() {
 	os.Exit(code)
 }
 
-// Run is main without the process around it; it returns the exit status.
+// Run runs the command that args name, and returns its exit status. Unlike Main, it does not handle signals or exit the
+// process.
 func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if len(args) == 1 && args[0] == "get" { // Bazel gives a credential helper no other argument
 		args = []string{"credential-helper", "get"}
@@ -105,20 +105,20 @@ func Root() *cobra.Command {
 	return root
 }
 
-// group is a part of the list of commands.
+// group is a titled section of the command list in gavel help all.
 type group struct {
 	title    string
 	commands []*cobra.Command
 }
 
-// bySystem are the commands that are complete only on Linux.
+// bySystem holds the commands whose implementation depends on the operating system. They work fully only on Linux.
 type bySystem struct {
 	up, down, demo, coordinator, rebuild, lab, proxy, doctor *cobra.Command
 
 	build diffrelease.Builder
 }
 
-// groups are all commands but version, as gavel help all lists them. Each group is a package.
+// groups returns all commands except version, in the sections in which gavel help all lists them.
 func groups() []group {
 	linux := linuxCommands()
 	return []group{

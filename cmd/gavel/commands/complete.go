@@ -14,9 +14,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// complete adds completion for shells: names that the farm knows, the values of flags that
-// accept only a few, and files only if a file is wanted. It also adds the hidden command that
-// writes manual pages.
+// complete adds shell completion to all commands. It completes names by asking the farm, offers the fixed values of
+// flags, and offers files only where a file is expected. It also adds the hidden command that writes manual pages.
 func complete(root *cobra.Command) {
 	root.AddCommand(manuals.Command())
 	completeBelow(root)
@@ -26,33 +25,33 @@ func completeBelow(c *cobra.Command) {
 	path := pathOf(c)
 	for _, flags := range []*pflag.FlagSet{c.Flags(), c.PersistentFlags()} {
 		flags.VisitAll(func(f *pflag.Flag) {
-			if complete := ofFlag(path, f); complete != nil {
+			if complete := flagCompletion(path, f); complete != nil {
 				_ = c.RegisterFlagCompletionFunc(f.Name, complete) // fails if another command shares the flag and has registered it
 			}
 		})
 	}
 	if c.ValidArgsFunction == nil && !c.HasSubCommands() {
-		c.ValidArgsFunction = ofArguments(path, c.Use)
+		c.ValidArgsFunction = argumentCompletion(path, c.Use)
 	}
 	for _, below := range c.Commands() {
 		completeBelow(below)
 	}
 }
 
-// choice has the values of a flag that accepts one of a few values, or several with commas between them.
+// choice lists the values that a flag accepts. If several is true, the flag takes a comma-separated list of them.
 type choice struct {
 	values  []string
 	several bool
 }
 
-// choices are by flag. If a command's flag differs from the flags of the same name, the key begins
-// with the command.
+// choices maps a flag's name to its possible values. If the values are special to one command, the key is "COMMAND
+// FLAG".
 var choices = map[string]choice{
 	"vary":          {append([]string{builds.VaryDefault}, strings.Split(build.VaryAll.String(), ", ")...), true},
-	"treasury":      {named(build.TreasuryKeep, build.TreasurySmooth), false},
-	"lane":          {named(build.LaneSpot, build.LaneRate), false},
+	"treasury":      {enumNames(build.TreasuryKeep, build.TreasurySmooth), false},
+	"lane":          {enumNames(build.LaneSpot, build.LaneRate), false},
 	"pricing":       {auction.PricingNames(), false},
-	"rule":          {named(auction.TicketAllPay, auction.TicketWinnerPays), false},
+	"rule":          {enumNames(auction.TicketAllPay, auction.TicketWinnerPays), false},
 	"domain":        {[]string{"operator", "machine"}, false},
 	"runtime":       {[]string{"crun", "runc"}, false},
 	"on-unverified": {[]string{"fail", "warn"}, false},
@@ -64,8 +63,8 @@ var choices = map[string]choice{
 	"retain":        {[]string{"forever", "30d"}, false},
 }
 
-// named are the names of the numbers from first to last.
-func named[T interface {
+// enumNames returns the names of the enumeration values from first to last.
+func enumNames[T interface {
 	~uint8
 	String() string
 }](first, last T) (names []string) {
@@ -75,8 +74,8 @@ func named[T interface {
 	return names
 }
 
-// ofFlag returns the completion of a flag's value, or nil if the shell should offer files.
-func ofFlag(command string, f *pflag.Flag) cobra.CompletionFunc {
+// flagCompletion returns the completion function for a flag's value, or nil if the shell should offer files.
+func flagCompletion(command string, f *pflag.Flag) cobra.CompletionFunc {
 	if asked, ok := askedFlags[f.Name]; ok {
 		return asked.complete
 	}
@@ -103,7 +102,8 @@ func directories(*cobra.Command, []string, string) ([]cobra.Completion, cobra.Sh
 	return nil, cobra.ShellCompDirectiveFilterDirs
 }
 
-// severalOf completes a list with commas, in which each value occurs once.
+// severalOf returns a completion function for a comma-separated list of values. It does not offer a value that is
+// already in the list.
 func severalOf(values []string) cobra.CompletionFunc {
 	return func(_ *cobra.Command, _ []string, typed string) (out []cobra.Completion, _ cobra.ShellCompDirective) {
 		before := typed[:strings.LastIndexByte(typed, ',')+1]
@@ -116,9 +116,8 @@ func severalOf(values []string) cobra.CompletionFunc {
 	}
 }
 
-// ofArguments returns the completion of a command's arguments, or nil if the shell should
-// offer files.
-func ofArguments(command, use string) cobra.CompletionFunc {
+// argumentCompletion returns the completion function for a command's arguments, or nil if the shell should offer files.
+func argumentCompletion(command, use string) cobra.CompletionFunc {
 	if asked, ok := askedArguments[command]; ok {
 		return asked.complete
 	}

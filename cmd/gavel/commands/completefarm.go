@@ -23,17 +23,16 @@ import (
 // CompletionTimeout limits how long somebody who pressed TAB waits for the farm.
 const CompletionTimeout = time.Second
 
-// asked completes the value of a flag, or a command's first arguments, with names that it asks
-// the farm for.
-type asked struct {
+// farmCompleter completes a flag's value, or a command's first arguments, with names that it fetches from the farm.
+type farmCompleter struct {
 	names func(ctx context.Context, f *client.Farm) ([]cobra.Completion, error)
 	most  int  // how many arguments are such names; 0 for a flag, and if there is no limit
 	jobs  bool // the jobs of gavel.toml are offered too
 	files bool // this argument or the next can also be a file
 }
 
-// askedFlags are the flags whose values the farm knows.
-var askedFlags = map[string]asked{
+// askedFlags maps a flag's name to its completer, for the flags whose values are fetched from the farm.
+var askedFlags = map[string]farmCompleter{
 	"pool":   {names: poolNames},
 	"shares": {names: poolNames},
 	"image": {names: func(ctx context.Context, f *client.Farm) ([]cobra.Completion, error) {
@@ -43,11 +42,12 @@ var askedFlags = map[string]asked{
 	"to": {names: accountNames}, "from": {names: accountNames},
 }
 
-// oneBuild is the argument of a command that takes a build or a job.
-var oneBuild = asked{names: buildNames, most: 1, jobs: true}
+// oneBuild completes the single argument of a command that takes a build or a job.
+var oneBuild = farmCompleter{names: buildNames, most: 1, jobs: true}
 
-// askedArguments are the commands whose arguments the farm knows.
-var askedArguments = map[string]asked{
+// askedArguments maps a command's name to the completer of its arguments, for the commands whose arguments are jobs or
+// names from the farm.
+var askedArguments = map[string]farmCompleter{
 	"status": oneBuild, "download": oneBuild, "logs": oneBuild, "explain": oneBuild,
 	"cancel": {names: buildNames, jobs: true}, "wait": {names: buildNames, jobs: true}, "diff": {names: buildNames, most: 2, files: true},
 	"run":        {jobs: true},
@@ -61,7 +61,7 @@ var askedArguments = map[string]asked{
 }
 
 // complete implements cobra.CompletionFunc.
-func (a asked) complete(c *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+func (a farmCompleter) complete(c *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
 	directive := cobra.ShellCompDirectiveNoFileComp
 	if a.files {
 		directive = cobra.ShellCompDirectiveDefault
@@ -86,7 +86,7 @@ func (a asked) complete(c *cobra.Command, args []string, typed string) ([]cobra.
 
 // ask returns the names that the farm knows. If no farm answers in time, it returns none and
 // prints no error, because the error would appear in the line that is being typed.
-func (a asked) ask(c *cobra.Command) []cobra.Completion {
+func (a farmCompleter) ask(c *cobra.Command) []cobra.Completion {
 	ctx, cancel := context.WithTimeout(c.Context(), CompletionTimeout)
 	defer cancel()
 	f, err := connectSilently(ctx, flagOf(c, "farm"), flagOf(c, "key"))
@@ -109,8 +109,8 @@ func flagOf(c *cobra.Command, name string) string {
 	return ""
 }
 
-// connectSilently is ConnectKey without questions: it does not use a key that needs a
-// passphrase from the terminal.
+// connectSilently connects like client.ConnectKey, but never prompts. It fails if the key's passphrase would have to be
+// typed.
 func connectSilently(ctx context.Context, flag, key string) (*client.Farm, error) {
 	at, err := access.Locate(flag)
 	if err != nil {
@@ -167,7 +167,7 @@ func buildNames(ctx context.Context, f *client.Farm) (names []cobra.Completion, 
 	return names, nil
 }
 
-// endOf is how a build ended, or its state.
+// endOf returns "FAILED" if a build's command failed, and otherwise the build's verdict or, without one, its state.
 func endOf(b *gavelv1.Build) string {
 	if b.Status != "" && client.Failure(b.Status, b.ExitCode) != "" {
 		return "FAILED"

@@ -41,7 +41,7 @@ For example:
 gavel COMMAND -h explains a command, --help in full. gavel help all lists all.
 `
 
-// about stands above the list of all commands.
+// about is the introduction that gavel help all prints before the list of commands.
 const about = `Gavel runs builds on workers that need not trust each other. One worker runs a
 build in a sandbox. Other workers, drawn at random, build it again, and a worker
 with a wrong result is caught.
@@ -59,7 +59,8 @@ Exit status:
   130  interrupted
 Builds have two more: see gavel submit --help.`
 
-// shortenHelp makes gavel --help one screen, and gives the rest to gavel help all. It makes -h one screen in every command.
+// shortenHelp limits gavel --help, and -h of every command, to one screen. The full list of commands is shown by gavel
+// help all.
 func shortenHelp(root *cobra.Command) {
 	screen := "Gavel builds on one machine, and has others check the result.\n\n"
 	for _, name := range firstCommands {

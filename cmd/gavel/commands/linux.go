@@ -51,7 +51,7 @@ func init() {
 	})
 }
 
-// solvable are the mechanisms that have an equilibrium to compute.
+// solvable returns the names of the laboratory's auction mechanisms for which an equilibrium can be computed.
 func solvable() (names []string) {
 	for _, m := range lab.Mechanisms() {
 		if m.Solvable {

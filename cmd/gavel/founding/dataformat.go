@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm"
 )
 
-// CheckFormat refuses the directory of gavel up if it, or that of one of its nodes, has a newer data
-// format. It writes nothing.
+// CheckFormat returns an error if a directory made by gavel up, or the directory of one of its nodes, has a data format
+// that is newer than this release. It writes nothing.
 func CheckFormat(d farmdir.Dir) error {
 	if err := format.Check(string(d)); err != nil { // first, because its settings may be unreadable then
 		return err
@@ -30,7 +30,8 @@ func CheckFormat(d farmdir.Dir) error {
 	return format.Check(dirs...)
 }
 
-// CheckFormat refuses a machine if one of its directories has a newer data format. It writes nothing.
+// CheckFormat returns an error if one of the machine's directories has a data format that is newer than this release.
+// It writes nothing.
 func (m *Machine) CheckFormat() error {
 	c := coordinator.Config{Dir: m.Dir.Node(MachineNode), Store: cmp.Or(m.Store, m.Dir.Store()), Mirror: true}
 	return format.Check(append([]string{string(m.Dir)}, format.Coordinator(c.Dir, c.StoreDir())...)...)

@@ -32,8 +32,8 @@ const (
 	PoolName      = "default"
 	ratePoolName  = "rate" // it sorts after PoolName, and the first pool is the default
 	RequesterName = "requester"
-	// drop is what every account of a new farm starts with.
-	drop = 10_000 * escrow.One
+	// startingCredits is the balance with which every account of a new farm starts.
+	startingCredits = 10_000 * escrow.One
 	// defaultStake is a worker's stake. It covers hundreds of builds at the default price.
 	defaultStake = 5_000 * escrow.One
 )
@@ -84,7 +84,7 @@ func CreateFarm(dir farmdir.Dir, s *Settings) error {
 func newGenesis(s *Settings) (*raftfsm.Genesis, error) {
 	g := &raftfsm.Genesis{
 		Name: "farm", CreatedWallMillis: time.Now().UnixMilli(), Currency: "credits", Simulated: true, Rules: FoundingRules,
-		Params: s.params(), Pools: []build.Pool{{Name: PoolName, Lane: build.LaneSpot, Domain: build.DomainOperator}}, Drop: drop,
+		Params: s.params(), Pools: []build.Pool{{Name: PoolName, Lane: build.LaneSpot, Domain: build.DomainOperator}}, Drop: startingCredits,
 	}
 	var err error
 	if g.Params.Treasury, err = s.treasury(); err != nil {
@@ -101,7 +101,7 @@ func newGenesis(s *Settings) (*raftfsm.Genesis, error) {
 	return g, nil
 }
 
-// foundFarm makes the keys of all members and adds them to the genesis.
+// foundFarm generates the keys of all initial accounts and nodes, and adds them to the genesis.
 func foundFarm(dir farmdir.Dir, s *Settings, g *raftfsm.Genesis) error {
 	newKey := func(name string) (*keys.Signer, error) { return keys.Create(dir.Key(name), keys.Ed25519) }
 	admin, err := newKey(farmdir.KeyAdmin)
@@ -177,8 +177,8 @@ func newMember(dir farmdir.Dir, i int) (build.Coordinator, error) {
 		seal.WriteKey(dir.Key(sealName(name)), sealKey)
 }
 
-// CheckNew refuses a directory with other files than those of a farm whose making was
-// interrupted.
+// CheckNew returns an error unless a new farm can be created in dir. The directory must be empty, or contain only the
+// leftovers of an interrupted creation.
 func CheckNew(dir farmdir.Dir) error {
 	if there(dir.Node(ConfigName(MachineNode))) {
 		return refusal.Because(fmt.Errorf("%s is the directory of a coordinator in a multi-machine farm: nothing was done. Start that coordinator with `%s`", dir, dir.Start()))
@@ -189,15 +189,15 @@ func CheckNew(dir farmdir.Dir) error {
 	}
 	ours := []string{"keys", "genesis.bin", farmdir.LockName, farmdir.NodesLockName}
 	for _, e := range entries {
-		if !slices.Contains(ours, e.Name()) && !format.IsMark(e.Name()) && !temporary(e.Name()) {
+		if !slices.Contains(ours, e.Name()) && !format.IsMark(e.Name()) && !isTemporary(e.Name()) {
 			return refusal.Because(fmt.Errorf("%s is not empty (it contains %q) and is not a farm directory: nothing was done. Name a new or empty directory with --farm", dir, e.Name()))
 		}
 	}
 	return nil
 }
 
-// temporary reports whether a file is one that an interrupted start leaves.
-func temporary(name string) bool {
+// isTemporary reports whether name is that of a temporary file that an interrupted start can leave behind.
+func isTemporary(name string) bool {
 	return slices.ContainsFunc([]string{".genesis-", ".up.json-", ".gavel-doctor-"}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 

@@ -21,14 +21,14 @@ import (
 	"gavel/verify/keys"
 )
 
-// Machine is the directory of one coordinator of a farm of several machines. Its configuration is
-// written last: a directory that has it is complete.
+// Machine describes the directory of one coordinator in a farm of several machines. The configuration file is written
+// last, so a directory that contains it is complete.
 type Machine struct {
 	Dir    farmdir.Dir
 	Name   string
 	Listen string // HOST:PORT
 	Store  string // a directory or a service; empty is store in Dir
-	// Advertise is the host that others are told; empty is that of Listen.
+	// Advertise is the host at which other machines reach the coordinator. If it is empty, the host of Listen is used.
 	Advertise string
 
 	TLSCertificate, TLSKey, Treasurer, WorkerTimeout string // as in Settings
@@ -42,11 +42,13 @@ type Machine struct {
 // MachineNode names the key, the directory and the configuration of a Machine's coordinator.
 const MachineNode = format.MachineNode
 
-// machineWorkerTimeout is how long a worker of such a farm may be silent by default. The build of a lost machine must
-// run elsewhere within 5 s, which leaves half a second for the next tick, the award and a sandbox.
+// machineWorkerTimeout is the default for how long a worker may be silent in a farm of several machines. The build of a
+// lost machine must run elsewhere within 5 s, so this leaves half a second for the next tick, the award and the start
+// of a sandbox.
 const machineWorkerTimeout = "4.5s"
 
-// unfinishedName is a file that exists while Found runs. Keys beside it were never used.
+// unfinishedName is the name of a marker file that exists while Found runs. If a later run finds it, the keys in that
+// directory were never used and may be replaced.
 const unfinishedName = ".unfinished"
 
 // ConfigFile is the path of the coordinator's configuration.
@@ -97,8 +99,8 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 	return c, nil
 }
 
-// storeDir returns the absolute path of a store. It refuses a mistyped service, because blobs
-// cannot move to the service later.
+// storeDir returns the absolute path of a store directory. It refuses a path that looks like a mistyped address of a
+// storage service, because the blobs could not be moved to that service later.
 func storeDir(path string) (string, error) {
 	first, _, _ := strings.Cut(path, "/")
 	switch info, err := os.Stat(path); {
@@ -112,8 +114,8 @@ func storeDir(path string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// Keys opens the coordinator's keys, and makes them if there are none. Raft's log is made before the
-// signing key and never after it, so a key that has voted cannot get an empty log.
+// Keys loads the coordinator's keys, and creates them if there are none. Raft's log is created only before the signing
+// key, never after it. So a key that has already voted cannot start with an empty log and vote again.
 func (m *Machine) Keys(ctx context.Context) (*keys.Signer, *seal.PrivateKey, error) {
 	signing, sealing := m.Dir.Key(MachineNode), m.Dir.Key(sealName(MachineNode))
 	if !there(signing) {
@@ -154,7 +156,7 @@ func (m *Machine) makeKeys(signing, sealing string) error {
 	return err
 }
 
-// Found makes a farm whose only coordinator is this machine's, and returns the cluster's id.
+// Found creates a new farm with this machine as its only coordinator, and returns the cluster's id.
 func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err error) {
 	s := &Settings{Private: private, Treasurer: m.Treasurer, Early: m.Early, Direct: m.Direct, WorkerTimeout: m.WorkerTimeout}
 	if m.Keyless != nil {
@@ -203,7 +205,8 @@ func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err err
 	return id, os.Remove(unfinished)
 }
 
-// WriteFarmFile writes farm.json for the coordinator of a configuration. It names a requester if Dir has its key.
+// WriteFarmFile writes farm.json, which tells clients how to reach the coordinator that c configures. The file names a
+// requester if Dir has a requester's key.
 func (m *Machine) WriteFarmFile(c *coordinator.Config) error {
 	endpoints := []string{c.Addresses().API}
 	if there(m.Dir.Key(farmdir.KeyRequester)) {

@@ -29,8 +29,8 @@ import (
 	"gavel/worker/engine"
 )
 
-// Settings is up.json, the settings with which a farm was made. This file is written last: a
-// directory is a farm if it has it.
+// Settings is the content of up.json: the settings with which a farm was created. The file is written last, so a
+// directory that contains it is a complete farm.
 type Settings struct {
 	// Coordinators and Workers are the numbers of nodes.
 	Coordinators int `json:"coordinators"`
@@ -169,7 +169,7 @@ func (s *Settings) Validate() error {
 	return nil
 }
 
-// sandboxes are the kinds that workers take in turn.
+// sandboxes returns the configured kinds of sandbox. They are assigned to the workers round-robin.
 func (s *Settings) sandboxes() []string { return strings.Split(typed.Word(s.Sandbox), ",") }
 
 // isTrial reports whether the workers have the weak sandbox.
@@ -181,7 +181,7 @@ func (s *Settings) onLoopback() bool {
 	return err == nil && secure.Loopback(Address(host, port))
 }
 
-// sandbox is worker i's kind and OCI runtime.
+// sandbox returns the kind of sandbox and the OCI runtime of worker i, counted from 1.
 func (s *Settings) sandbox(i int) (kind, runtime string) {
 	kinds := s.sandboxes()
 	if kind = kinds[(i-1)%len(kinds)]; kind != worker.SandboxNative {
@@ -190,12 +190,13 @@ func (s *Settings) sandbox(i int) (kind, runtime string) {
 	return kind, runtime
 }
 
-// mostColluding is the largest share in percent at which builds with two validators keep p_max.
+// mostColluding is the highest share of colluding operators, in percent, at which a build with two validators keeps the
+// chance of an undetected forgery within the limit p_max.
 const mostColluding = 30
 
 const ppmPerPercent = 10_000
 
-// params are the farm's parameters, but for the treasury's rule.
+// params returns the farm's parameters, without the rule for the treasury's income.
 func (s *Settings) params() build.Params {
 	p := FoundingParams()
 	p.GammaPPM = cmp.Or(s.Colluding*ppmPerPercent, p.GammaPPM)
@@ -217,7 +218,7 @@ func (s *Settings) treasury() (build.TreasuryRule, error) {
 	return build.ParseTreasuryRule(s.Treasury)
 }
 
-// ReadSettings returns nil if dir has no farm.
+// ReadSettings reads up.json from dir. It returns nil and no error if the file does not exist.
 func ReadSettings(dir farmdir.Dir) (*Settings, error) {
 	raw, err := farmdir.ReadFile(dir.Settings(), farmdir.MaxFarmFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -233,8 +234,8 @@ func ReadSettings(dir farmdir.Dir) (*Settings, error) {
 	return s, nil
 }
 
-// Resume takes those settings from want that may change between two starts, and refuses
-// changes of the others. given reports whether a flag was given.
+// Resume updates the saved settings s for another start of the farm. It copies from want the settings that may change,
+// and returns an error if want changes any other. given reports whether a flag was on the command line.
 func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag string) bool) error {
 	if err := want.checkWorkerTimeout(); err != nil {
 		return err
@@ -310,8 +311,8 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	return s.Validate()
 }
 
-// ChoosePorts chooses the ports, unless they were chosen before. If the farm listens on all
-// addresses, it also chooses Host, at each start: the machine may have another address since.
+// ChoosePorts chooses the coordinators' ports, unless they were chosen before. If the farm listens on all addresses, it
+// also sets Host anew at each start, because the machine's address may have changed.
 func (s *Settings) ChoosePorts() error {
 	host, port, err := s.parseListen()
 	if err != nil {
@@ -339,7 +340,7 @@ func (s *Settings) ChoosePorts() error {
 	return nil
 }
 
-// Endpoints are HOST:PORT of the coordinators' gRPC.
+// Endpoints returns the gRPC address (HOST:PORT) of each coordinator.
 func (s *Settings) Endpoints() (out []string) {
 	for _, port := range s.GRPCPorts {
 		out = append(out, Address(s.Host, port))
@@ -402,11 +403,12 @@ func isFree(address string) error {
 
 func Address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// PortPatience is how long a port may be in use. The system releases a port a moment after its
+// PortPatience is how long to wait for a port that is in use. The system releases a port only a moment after its
 // process has ended.
 const PortPatience = 3 * time.Second
 
-// cannotListen says why an address cannot be used, and which flag chooses another.
+// cannotListen returns an error that explains why listening on address failed, and names the flag that selects another
+// address.
 func cannotListen(address string, err error, flag string) error {
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
 		return refusal.Because(fmt.Errorf("cannot listen on %s, because this machine does not have that address. Nothing was started. Give an address of this machine with %s", address, flag))
@@ -454,7 +456,8 @@ func rootCause(err error) error {
 	return err
 }
 
-// checkProvisional refuses answers before the verdict in a farm with prices.
+// checkProvisional returns an error if --early or --direct is used without --private. Only a private farm may deliver
+// results before they are verified.
 func (s *Settings) checkProvisional() error {
 	if !s.Private && s.Early {
 		return refusal.Malformed("--early needs --private: a farm with untrusted workers delivers results only after they are verified")

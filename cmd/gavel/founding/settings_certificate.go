@@ -30,7 +30,7 @@ func (s *Settings) checkCertificate() (err error) {
 	return nil
 }
 
-// CertificateWarning says that the certificate is not valid now, or ends soon. Otherwise it is empty.
+// CertificateWarning returns a warning if the TLS certificate is not valid now or expires soon, and otherwise "".
 func (s *Settings) CertificateWarning() string {
 	c, err := tlsfiles.Read(s.TLSCertificate, s.TLSKey)
 	if err != nil { // there is none, or the start has reported it

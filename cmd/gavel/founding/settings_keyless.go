@@ -38,8 +38,8 @@ func (s *Settings) checkKeyless() error {
 	return nil
 }
 
-// resumeKeyless must run before Listen changes. A farm of an earlier release gets today's default, unless it
-// already listens for other machines.
+// resumeKeyless updates Keyless for another start of the farm. It must run before Listen is updated. A farm created
+// without this setting gets the default "loopback", unless it already listens for other machines.
 func (s *Settings) resumeKeyless(want *Settings, given bool) {
 	if given {
 		s.Keyless = want.Keyless
@@ -53,8 +53,8 @@ func (s *Settings) ServesKeyless() bool {
 	return s.Private && s.Keyless != keylessNever && (s.Keyless != keylessOnLoopback || s.onLoopback())
 }
 
-// localKeys returns the keys with which programs of this machine build that have none. On farms of earlier
-// releases, which cannot have another founder, they build as the requester.
+// localKeys returns the paths of the signing key and the log key that the farm uses for local programs without a key of
+// their own. A farm created by an earlier release has no account for them, so it uses the requester's keys.
 func localKeys(d farmdir.Dir, s *Settings) (key, log string) {
 	if !s.ServesKeyless() {
 		return "", ""

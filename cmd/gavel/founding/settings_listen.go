@@ -31,7 +31,7 @@ func (s *Settings) bindHost() string {
 	return s.Host
 }
 
-// listenEverywhere has coordinator i, counted from 0, listen on all addresses.
+// listenEverywhere sets the configuration c so that coordinator i, counted from 0, listens on all addresses.
 func (s *Settings) listenEverywhere(c *coordinator.Config, i int) {
 	c.Listen, c.RaftListen = Address(s.bindHost(), s.GRPCPorts[i]), Address(s.bindHost(), s.RaftPorts[i])
 	c.LogListen, c.LogURL = Address(s.bindHost(), s.LogPorts[i]), "http://"+Address(s.Host, s.LogPorts[i])
@@ -39,7 +39,8 @@ func (s *Settings) listenEverywhere(c *coordinator.Config, i int) {
 
 var hostName = regexp.MustCompile(`^([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}\.?$`)
 
-// advertised returns the host that a coordinator tells others. A name need not resolve yet.
+// advertised returns the host that a coordinator publishes to other machines: asked if it is set, and otherwise own. A
+// host name need not resolve yet.
 func advertised(asked, own string) (string, error) {
 	if asked == "" {
 		return own, nil
@@ -93,8 +94,8 @@ func defaultLink(routes string) string {
 	return ""
 }
 
-// reachedAt chooses an address: of the interface with the default route if it has one, else of the
-// first that has one. IPv4 comes before IPv6.
+// reachedAt returns a global unicast address of this machine, or "". It prefers the interface named first, which has
+// the default route, and then takes the others in order. Within an interface it prefers IPv4 to IPv6.
 func reachedAt(links []link, first string) string {
 	links = slices.Clone(links)
 	slices.SortStableFunc(links, func(a, b link) int {

@@ -8,7 +8,7 @@ import (
 	"gavel/daemon"
 )
 
-// checkMetrics checks the address at which the farm's nodes are watched.
+// checkMetrics validates the address at which the farm's nodes serve their metrics.
 func (s *Settings) checkMetrics() error {
 	if s.MetricsListen == "" {
 		return nil
@@ -28,8 +28,8 @@ func validPorts(first string, n int) bool {
 	return err == nil && port > 0 && port+n <= 65536
 }
 
-// metricsOf is where the node with a number is watched, counted from 0 over coordinators and
-// then workers.
+// metricsOf returns the metrics address of a node, or "" if metrics are off. Nodes are numbered from 0, first the
+// coordinators and then the workers.
 func (s *Settings) metricsOf(node int) string {
 	if s.MetricsListen == "" {
 		return ""

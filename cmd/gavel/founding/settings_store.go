@@ -11,15 +11,16 @@ import (
 	"gavel/internal/node/budget"
 )
 
-// What new farms get unless they are told otherwise. gavel up shares its disk with its workers and its user.
+// Defaults for a new farm: the share of the disk that the store may use, and how long build logs are kept. gavel up
+// gets a smaller share, because its workers and its user need the same disk.
 const (
 	upShare       = "25%"
 	machineShare  = "50%"
 	newRetainLogs = "30d"
 )
 
-// Budget bounds a farm's store. Its fields are those of coordinator.Config. Farms of releases that knew no budget
-// have empty fields, and keep what they kept.
+// Budget limits the size of a farm's store, and how long files stay in it. Its fields are those of coordinator.Config.
+// They are empty for a farm created by a release without these limits, which then retains files as it did before.
 type Budget struct {
 	// StoreSize, StoreLease and RetainLogs are written as in a coordinator's configuration.
 	StoreSize  string `json:"store_size,omitempty"`
@@ -27,7 +28,7 @@ type Budget struct {
 	RetainLogs string `json:"retain_logs,omitempty"`
 }
 
-// Flags adds the flags that set b. share says which size the store has without them.
+// Flags adds the flags that set b's fields. share is the default store size, for the help text.
 func (b *Budget) Flags(f *pflag.FlagSet, share string) {
 	f.StringVar(&b.StoreSize, "store-size", "", "the `SIZE` that the store may take: such as 200GB, 40% of its disk, or unlimited (default "+share+")")
 	f.StringVar(&b.StoreLease, "store-lease", "", "the `TIME` for which a file stays after its last use, even if the store is full (default 3h in a new farm)")
@@ -47,7 +48,7 @@ func (b *Budget) check() error {
 	return nil
 }
 
-// resume takes from want what a flag has set.
+// resume copies from want each field whose flag was given.
 func (b *Budget) resume(want *Budget, given func(flag string) bool) {
 	if given("store-size") {
 		b.StoreSize = want.StoreSize
@@ -70,13 +71,15 @@ func checkRetention(retain, proofs string) error {
 	return nil
 }
 
-// keepsForever reports whether a value of --retain is forever. A new farm then gets no size, and keeps its logs.
+// keepsForever reports whether a value of --retain means forever. A new farm then gets no size limit for its store, and
+// never deletes build logs.
 func keepsForever(retain string) bool {
 	d, err := retention.Parse(retain)
 	return err == nil && d == 0
 }
 
-// NewBudget gives a new farm of gavel up its budget. A farm that is told to keep its files for ever gets none.
+// NewBudget sets the default store size and log retention of a new farm of gavel up. It sets neither if the farm
+// retains its files forever.
 func (s *Settings) NewBudget() {
 	if !keepsForever(s.Retain) {
 		s.StoreSize, s.RetainLogs = cmp.Or(s.StoreSize, upShare), cmp.Or(s.RetainLogs, newRetainLogs)

@@ -7,8 +7,10 @@ import (
 	"gavel/internal/base/format"
 )
 
-// storeOf returns "store" and "mirror" of coordinator i, counted from 1. All name the farm's directory
-// for stores, unless the farm began with --mirror, or an earlier release has moved their stores apart for that flag.
+// storeOf returns the settings "store" and "mirror" for the configuration of coordinator i, counted from 1.
+//
+// Normally all coordinators name the farm's common store directory. They have separate stores if the farm was created
+// with --mirror, or if an earlier release has separated them for that flag.
 func storeOf(d farmdir.Dir, s *Settings, i int) (store string, apart bool) {
 	apart = s.Mirror && !there(format.Stores(d.Store())) && !there(filepath.Join(d.Store(), "blobs"))
 	for other := 2; other <= s.Coordinators && s.Mirror; other++ {
@@ -20,7 +22,8 @@ func storeOf(d farmdir.Dir, s *Settings, i int) (store string, apart bool) {
 	return d.Store(), apart
 }
 
-// storeApart is the store of coordinator i, from 2 up, in a farm whose stores are apart.
+// storeApart returns the store directory of coordinator i in a farm whose coordinators have separate stores. It applies
+// from i = 2; the first coordinator uses the farm's store directory.
 func storeApart(d farmdir.Dir, i int) string {
 	return filepath.Join(d.Node(CoordinatorName(i)), "store")
 }

@@ -15,13 +15,14 @@ import (
 	"gavel/verify/keys"
 )
 
-// newTreasurer stands for a key that is made with the farm.
+// newTreasurer is the value of --treasurer that asks for a new treasurer's key, generated with the farm.
 const newTreasurer = "new"
 
 // TreasurerUsage describes --treasurer.
 const TreasurerUsage = "make credits money: only this `KEY` books deposits and payouts, and nobody mints. Give a file KEY.pub, or new to make keys/treasurer"
 
-// checkTreasurer refuses a treasurer with which no farm can be made.
+// checkTreasurer returns an error if --treasurer is neither a public key file nor the word new, or if it is combined
+// with --treasury burn.
 func (s *Settings) checkTreasurer() error {
 	switch {
 	case s.Treasurer == "" || s.Treasurer == newTreasurer && s.Treasury != build.TreasuryBurn.String():
@@ -35,8 +36,8 @@ func (s *Settings) checkTreasurer() error {
 	return nil
 }
 
-// addTreasurer names the treasurer in a genesis, which then has no drop. The settings keep no path, because
-// later starts do not need the file.
+// addTreasurer adds the treasurer, if there is one, to the genesis. Accounts then start without free credits. The path
+// of the key file is removed from the settings, because later starts do not need it.
 func (s *Settings) addTreasurer(dir farmdir.Dir, g *raftfsm.Genesis) (err error) {
 	f := raftfsm.Founder{Name: books.TreasurerName, Role: escrow.Treasury}
 	switch s.Treasurer {
@@ -57,7 +58,8 @@ func (s *Settings) addTreasurer(dir farmdir.Dir, g *raftfsm.Genesis) (err error)
 	return nil
 }
 
-// keepsTreasurer refuses --treasurer for a farm that was made without it, or with another key.
+// keepsTreasurer returns an error if --treasurer is given for an existing farm that was created without a treasurer, or
+// with a different treasurer's key.
 func (s *Settings) keepsTreasurer(dir farmdir.Dir, want string) error {
 	if want == "" || s.HasTreasurer && (want == newTreasurer || !foundedWithout(dir, want)) {
 		return nil
@@ -65,7 +67,8 @@ func (s *Settings) keepsTreasurer(dir farmdir.Dir, want string) error {
 	return refusal.Because(fmt.Errorf("the farm in %s was not made with this --treasurer: nothing was done. Leave the flag out. Use gavel treasurer set to replace the treasurer, or to add one to a farm that has minted no credits", dir))
 }
 
-// foundedWithout reports whether a file has a key that the genesis lacks.
+// foundedWithout reports whether the public key in the file at path is missing from the founders in the farm's genesis.
+// It returns false if either file cannot be read.
 func foundedWithout(dir farmdir.Dir, path string) bool {
 	key, err := books.ReadPublicKey(path)
 	g, readErr := coordinator.LoadGenesis(dir.Genesis())

@@ -8,8 +8,9 @@ import (
 	"gavel/raftfsm/auction"
 )
 
-// Shortage says what a farm cannot do that has workers of too few operators, or in a private farm
-// on too few machines, and how many it needs. It returns "" if builds are verified as usual.
+// Shortage returns a warning if the given number of workers is too small for builds with the usual number of
+// validators, and otherwise "". The warning states the consequence and the number needed. The workers must belong to
+// different operators or, in a private farm, run on different machines.
 func (s *Settings) Shortage(workers int) string {
 	if s.suffices(workers, poolsize.UsualValidators) {
 		return ""
@@ -31,8 +32,8 @@ func (s *Settings) Shortage(workers int) string {
 	return fmt.Sprintf("this farm has too few workers to verify any build, so it refuses all of them: %s needs %d workers of different operators, and this one has %d. Admit more (gavel account admit), or %s", kind, needed, workers, more)
 }
 
-// suffices reports whether n workers, each of an operator of its own, can build with k
-// validators. It is the farm's own rule.
+// suffices reports whether n workers of n different operators are enough for a build with k validators. It applies the
+// same rule as the farm.
 func (s *Settings) suffices(n, k int) bool {
 	if s.Private {
 		return n >= 1+k

@@ -126,9 +126,9 @@ func revokeInvitation(ctx context.Context, call *connect.Call, text string) erro
 			return cli.Usage("--revoke does not create an invitation: leave --%s out", name)
 		}
 	}
-	v, err := invitation.Parse(bare(text), escrow.Worker)
+	v, err := invitation.Parse(stripCommand(text), escrow.Worker)
 	if err != nil && !errors.Is(err, invitation.ErrMistyped) {
-		v, err = invitation.Parse(bare(text), escrow.Coordinator)
+		v, err = invitation.Parse(stripCommand(text), escrow.Coordinator)
 	}
 	if err != nil {
 		return cli.Refused(err)
@@ -144,7 +144,7 @@ func revokeInvitation(ctx context.Context, call *connect.Call, text string) erro
 	return nil
 }
 
-// bare returns the invitation in the line that gavel cluster invite prints.
-func bare(line string) string {
+// stripCommand returns the invitation from a line that gavel cluster invite printed, without the join command before it.
+func stripCommand(line string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(line), "gavel worker join"), "gavel cluster join")
 }

@@ -38,13 +38,13 @@ import (
 	"gavel/worker/engine"
 )
 
-// ConfigName is the configuration in the directory of a worker that has joined.
+// ConfigName is the name of the configuration file in the directory of a worker that has joined.
 const ConfigName = "worker.json"
 
-// keyName is the key beside it.
+// keyName is the name of the key file in a worker's directory.
 const keyName = "key"
 
-// diskShare is the store_size of a worker that joins, unless it is told another.
+// diskShare is the default store_size of a joining worker.
 const diskShare = "50%"
 
 // newcomer is a worker that joins.
@@ -117,8 +117,8 @@ func (n *newcomer) check() error {
 	return client.CheckAmount("price", n.price.Value, 0, client.MaxAmount)
 }
 
-// join writes the key before the farm hears of it, and the configuration last. So a second run
-// continues wherever the first has stopped.
+// join makes this machine a worker of the farm that issued the invitation. It writes the key before it sends it to the
+// farm, and writes the configuration last, so that a second run can continue an interrupted one.
 func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
 	if _, err := budget.ParseSize(n.storeSize); err != nil {
 		return cli.Usage("--store-size: %v", err)
@@ -184,7 +184,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	if !n.runs {
 		c.Sandbox = cmp.Or(old.Sandbox, c.Sandbox, engine.Native)
 		if engine.ShowsTools(c.Sandbox) {
-			foretell(ctx, term, f, &c)
+			printExpectedWork(ctx, term, f, &c)
 		} else {
 			foretellContainers(ctx, term, f, &c)
 		}
@@ -193,8 +193,8 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	return nil
 }
 
-// foretell says which work this machine will get. The worker has joined, so a failure only costs that line.
-func foretell(ctx context.Context, term *cli.Terminal, f *client.Farm, c *worker.Config) {
+// printExpectedWork prints which builds this machine will get. It ignores errors, because the worker has already joined.
+func printExpectedWork(ctx context.Context, term *cli.Terminal, f *client.Farm, c *worker.Config) {
 	id, err := f.Account(ctx)
 	if err != nil {
 		return
@@ -228,7 +228,8 @@ func (n *newcomer) key(ctx context.Context, path string, joined bool) (*keys.Sig
 	return keys.Create(path, keys.Ed25519)
 }
 
-// defaultName differs between machines that were cloned from one image.
+// defaultName returns a worker name made of the host name and a part of the key's id. The key's id makes the name
+// differ between machines that were cloned from one image.
 func defaultName(key [32]byte) string {
 	host, _ := os.Hostname() // the name is then not valid
 	host, _, _ = strings.Cut(host, ".")

@@ -35,8 +35,8 @@ func (n *newcomer) checkSandbox(uid int) error {
 	return nil
 }
 
-// foretellContainers starts a container as the worker will, and says which work the machine gets. The worker has joined, so
-// a failure only costs these lines.
+// foretellContainers tests the container sandbox as the worker will use it, and prints which builds the machine will
+// get. It returns no error, because the worker has already joined.
 func foretellContainers(ctx context.Context, term *cli.Terminal, f *client.Farm, c *worker.Config) {
 	v, err := doctor.Try(ctx, c.Sandbox, os.TempDir(), false)
 	if err != nil {

@@ -23,20 +23,22 @@ import (
 )
 
 const (
-	// maxInvitationBytes is above an invitation with the most addresses.
+	// maxInvitationBytes limits the size of an invitation file. It is larger than an invitation with the maximum number of
+	// addresses.
 	maxInvitationBytes = 64 << 10
-	// placePatience is how long a machine waits for a place. The one that it replaces may still be draining.
+	// placePatience is how long a joining machine retries while its invitation's limit of workers is reached. The worker
+	// that it replaces may still be draining.
 	placePatience = 2 * time.Minute
 )
 
-// JoinFrom joins with the invitation in a file, as gavel worker join does, and returns the path of the configuration.
-// Of given, the directory counts, and name, machine and endpoints if they are set.
+// JoinFrom joins a farm with the invitation in file, as gavel worker join does, and returns the path of the worker's
+// configuration. It uses Dir from given, and also Name, Machine and Endpoints if they are set.
 func JoinFrom(ctx context.Context, term *cli.Terminal, file string, given *worker.Config) (config string, err error) {
 	raw, err := farmdir.ReadFile(file, maxInvitationBytes)
 	if err != nil {
 		return "", cli.Refused(fmt.Errorf("reading the invitation: %w", err))
 	}
-	v, err := invitation.Parse(bare(string(raw)), escrow.Worker)
+	v, err := invitation.Parse(stripCommand(string(raw)), escrow.Worker)
 	if err != nil {
 		return "", cli.Refused(fmt.Errorf("%s: %w", file, err))
 	}
@@ -61,8 +63,8 @@ func JoinFrom(ctx context.Context, term *cli.Terminal, file string, given *worke
 	}
 }
 
-// machineSlots is how many builds this machine or container runs at once: one for each core, as far as each has the
-// memory of a build without a limit of its own.
+// machineSlots returns how many builds this machine or container should run at once. That is one for each core, limited
+// by how often the default memory of a build fits into the free memory.
 func machineSlots() int {
 	slots := runtime.GOMAXPROCS(0) // it follows a cgroup's quota
 	if free, err := (load.Machine{}).FreeBytes(); err == nil {

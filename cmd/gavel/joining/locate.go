@@ -7,8 +7,8 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// LocateWorker finds a worker's farm and key. farm may be the directory of gavel worker join. An
-// empty key stands for that of such a directory, of $GAVEL_KEY or gavel login.
+// LocateWorker returns the farm and the key of the named worker. farm may be a directory made by gavel worker join. An
+// empty returned key means the default: the key in such a directory, or that of $GAVEL_KEY or gavel login.
 func LocateWorker(farm, key, name string) (*access.Place, string, error) {
 	at, err := access.Locate(farm)
 	if err != nil || at.Dir == "" || at.WorkerKey != "" {

@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	// racePause is the time between a change and its check. The farm takes only whole lists, so another admin who has
-	// read the list before the change overwrites it. That admin's list normally arrives well within this time.
+	// racePause is how long to wait after changing an operator's key list before reading it back. The farm accepts only
+	// whole lists, so another admin who read the list before the change would overwrite it. Such a competing list normally
+	// arrives well within this time.
 	racePause = time.Second
 	// maxSends limits how often one change is sent while other admins overwrite it.
 	maxSends = 8
@@ -28,13 +29,14 @@ const (
 
 const unchanged = "nothing was changed"
 
-// admit changes an operator's list, and says what follows for everybody whom that adds or drops. It needs the admin's key.
+// admit changes the list of keys that may act for an operator, and prints the consequences for each account that is
+// added or dropped. It needs the admin's key.
 func admit(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change) error {
 	var held *holdings
 	if c.Replace || len(c.Drop) > 0 {
 		held = readHoldings(ctx, f) // before the list, so that the list is fresh when it is sent
 	}
-	before, err := readRoll(ctx, f)
+	before, err := readSnapshot(ctx, f)
 	if err != nil {
 		return cli.NotDone(unchanged, err)
 	}
@@ -43,7 +45,7 @@ func admit(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change) e
 		return cli.Refused(fmt.Errorf("%s: %w", unchanged, err))
 	}
 	remote := operatorList{
-		read: func() (*roll, error) { return readRoll(ctx, f) },
+		read: func() (*snapshot, error) { return readSnapshot(ctx, f) },
 		write: func(list *build.Admit) error {
 			_, err := f.Do(ctx, build.TypeAdmit, list)
 			if err == nil && !c.Replace {
@@ -77,15 +79,16 @@ func say(term *cli.Terminal, lines []string) {
 	}
 }
 
-// operatorList reads and writes the farm's copy of a list.
+// operatorList reads and writes an operator's key list in the farm.
 type operatorList struct {
-	read  func() (*roll, error)
+	read  func() (*snapshot, error)
 	write func(*build.Admit) error
 }
 
-// apply sends an edit until the farm's list has it, and returns that list and the last roll. A list that replaces the
-// old one is sent only once, because the last such list is meant to win.
-func (o operatorList) apply(c *change, e *edit, r *roll) (*build.Admit, *roll, error) {
+// apply sends the edited key list until the farm's list matches it, in case another admin overwrites it. It returns
+// that list and the last snapshot of the farm. A list that replaces the whole old list is sent only once, because the
+// last such list is meant to win.
+func (o operatorList) apply(c *change, e *edit, r *snapshot) (*build.Admit, *snapshot, error) {
 	for sends := 0; ; sends++ {
 		list, err := r.edited(c, e)
 		switch {
@@ -112,9 +115,9 @@ func (o operatorList) apply(c *change, e *edit, r *roll) (*build.Admit, *roll, e
 	}
 }
 
-// sayAdded names whom --add has admitted. Anybody can open an account under any free name, so the admin gets the
-// fingerprint of the account's key, to compare it with the newcomer's.
-func sayAdded(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change, e *edit, r *roll) {
+// sayAdded prints the accounts that --add has admitted, each with its key's fingerprint. Anybody can open an account
+// under a free name, so the admin should compare the fingerprint with the newcomer's.
+func sayAdded(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change, e *edit, r *snapshot) {
 	if c.Replace {
 		return
 	}
@@ -133,8 +136,9 @@ func sayAdded(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change
 	}
 }
 
-// replacedLines says what a whole new list has done to the old one.
-func replacedLines(c *change, e *edit, before, after *roll) (lines []string) {
+// replacedLines returns messages about the effects of replacing an operator's whole key list, such as the workers that
+// stay and the keys that are dropped.
+func replacedLines(c *change, e *edit, before, after *snapshot) (lines []string) {
 	if !c.Replace {
 		return nil
 	}

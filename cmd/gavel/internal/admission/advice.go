@@ -18,7 +18,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// How many names a line has at most. A private farm lets 64 strangers wait, and the admin should see all of them.
+// Limits on the number of names in one message. A private farm lets 64 accounts (strangers) wait for admission, and the
+// admin should see all of them.
 const (
 	shownStrangers = 64
 	shownCustomers = 10
@@ -33,8 +34,8 @@ func hasPrivatePool(info *gavelv1.InfoResponse) bool {
 
 func sells(p *gavelv1.Pool) bool { return !isPrivate(p) && !p.Closed }
 
-// Newcomer tells the owner of a key that is not admitted what to ask the admin for. It says nothing to a member, on a
-// farm without a private pool, and if the farm does not answer.
+// Newcomer tells the owner of a key that is not admitted how to ask the admin for admission. It prints nothing if the
+// key is admitted, if the farm has no private pool, or if the farm does not answer.
 func Newcomer(ctx context.Context, f *client.Farm, term *cli.Terminal, key *access.Key) {
 	info, err := f.Info(ctx)
 	if err != nil || !hasPrivatePool(info) {
@@ -67,8 +68,8 @@ func newcomerLines(self *gavelv1.SelfResponse, hasPrices bool, key build.ID, fil
 	}
 }
 
-// OpenedToCustomers warns the admin who has just made or opened a pool with prices, if that has opened a private farm.
-// before is the farm's state before the change.
+// OpenedToCustomers prints a warning if the pool that the admin has just created or opened is a private farm's first
+// open pool with prices, because anybody can then open an account. before is the farm's state before the change.
 func OpenedToCustomers(term *cli.Terminal, before *gavelv1.InfoResponse, pool *build.Pool) {
 	if pool.Lane != build.LaneHouse && hasPrivatePool(before) && !slices.ContainsFunc(before.Pools, sells) {
 		term.Say("warning: a pool with prices opens this private farm to customers. Everybody who reaches its port can now open an account, store files, read all images, and pull images with the farm's registry passwords. A dropped user is a customer too")
@@ -80,13 +81,14 @@ func OpenedToCustomers(term *cli.Terminal, before *gavelv1.InfoResponse, pool *b
 	}
 }
 
-// CustomersInTeam warns the admin who has put customers into a team, on a farm with a private pool.
+// CustomersInTeam prints a warning if a team includes customers, which are accounts that cannot use private pools. It
+// prints nothing on a farm without a private pool.
 func CustomersInTeam(ctx context.Context, f *client.Farm, term *cli.Terminal, team string) {
 	info, err := f.Info(ctx)
 	if err != nil || !hasPrivatePool(info) {
 		return
 	}
-	r, err := readRoll(ctx, f)
+	r, err := readSnapshot(ctx, f)
 	if err != nil {
 		return
 	}
@@ -103,7 +105,8 @@ func CustomersInTeam(ctx context.Context, f *client.Farm, term *cli.Terminal, te
 	}
 }
 
-// UnadmittedLines describes the accounts that are no members, and the workers that their operators do not list.
+// UnadmittedLines returns messages that name the accounts that are not admitted, and the workers that are missing from
+// their operators' key lists.
 func UnadmittedLines(u *gavelv1.Unadmitted) (lines []string) {
 	if u.GetStrangerCount() > 0 {
 		lines = append(lines, fmt.Sprintf("accounts that are not admitted: %s. To admit one: gavel account admit OPERATOR --add NAME. To turn one away: gavel keys revoke NAME",
@@ -118,12 +121,14 @@ func UnadmittedLines(u *gavelv1.Unadmitted) (lines []string) {
 	return lines
 }
 
-// unlistedWorker describes a worker that its operator does not list, with the cure.
+// unlistedWorker returns a warning about a worker that is missing from its operator's key list, with the commands that
+// fix this.
 func unlistedWorker(w *gavelv1.UnlistedWorker) string {
 	return fmt.Sprintf("operator %s does not list its worker %s, which works now but cannot restart. To keep it: gavel account admit %[1]s --add %[2]s. To take it out: gavel worker remove %[2]s", w.Operator, w.Name)
 }
 
-// firstNames joins at most `most` names, and counts the rest of `all`.
+// firstNames joins the first names with commas, up to the limit most. If the total count, all, is higher, it appends
+// "and N more".
 func firstNames(names []string, all, most int) string {
 	shown := names[:min(len(names), most)]
 	text := strings.Join(shown, ", ")

@@ -17,16 +17,16 @@ type party struct {
 	Machine string   // empty if none was named
 }
 
-// change is what the admin wants of an operator's list.
+// change is the admin's requested change to an operator's key list.
 type change struct {
 	Operator string
 	Outside  bool
-	// Replace says that Add is the whole new list, apart from the operator's workers.
+	// Replace is true if Add replaces the whole list. The operator's workers stay on the list in any case.
 	Replace   bool
 	Add, Drop []party
 }
 
-// edit is a change whose parties are resolved to accounts.
+// edit is a change to an operator's key list in which names and keys have been resolved to accounts.
 type edit struct {
 	add   []build.Member
 	drop  []build.ID
@@ -34,8 +34,9 @@ type edit struct {
 	notes []string
 }
 
-// plan resolves a change. Its errors are for the admin, and mean that the change must not be sent.
-func (r *roll) plan(c *change) (*edit, error) {
+// plan resolves the names and keys in a change to accounts. An error is a message for the admin, and means that the
+// change must not be sent.
+func (r *snapshot) plan(c *change) (*edit, error) {
 	if r.admissions == nil && !c.Replace {
 		return nil, fmt.Errorf("the coordinator runs an earlier release, which does not tell the keys of %s. Upgrade all coordinators, or leave out --add and --drop and name every key that stays", c.Operator)
 	}
@@ -59,7 +60,7 @@ func (r *roll) plan(c *change) (*edit, error) {
 
 // warnOfOwnWorkers warns if an edit puts users under an operator that has workers. On a farm whose workers all have
 // that operator, these users cannot build.
-func (r *roll) warnOfOwnWorkers(e *edit, operator string) {
+func (r *snapshot) warnOfOwnWorkers(e *edit, operator string) {
 	isUser := func(m build.Member) bool { return m.Machine == "" && !r.isWorker(m.Account) }
 	isWorker := func(m build.Member) bool { return r.isWorker(m.Account) }
 	if slices.ContainsFunc(e.add, isUser) && slices.ContainsFunc(r.list(operator).Members, isWorker) {
@@ -71,7 +72,7 @@ func (e *edit) adds(account build.ID) bool {
 	return slices.ContainsFunc(e.add, func(m build.Member) bool { return m.Account == account })
 }
 
-func (r *roll) planAdd(e *edit, c *change, p party) error {
+func (r *snapshot) planAdd(e *edit, c *change, p party) error {
 	id, err := r.find(p)
 	if err != nil {
 		return err
@@ -107,7 +108,7 @@ func (r *roll) planAdd(e *edit, c *change, p party) error {
 	return nil
 }
 
-func (r *roll) planDrop(e *edit, operator string, p party) error {
+func (r *snapshot) planDrop(e *edit, operator string, p party) error {
 	list := r.lists[operator]
 	if list == nil {
 		return fmt.Errorf("there is no operator %s", operator)
@@ -139,8 +140,9 @@ func (r *roll) planDrop(e *edit, operator string, p party) error {
 	return nil
 }
 
-// planRest drops the entries that a new list lacks, and keeps the workers among them.
-func (r *roll) planRest(e *edit, operator string) {
+// planRest handles the entries of an operator's old key list that the replacing list omits. It keeps the workers, and
+// drops all other entries.
+func (r *snapshot) planRest(e *edit, operator string) {
 	for _, m := range r.list(operator).Members {
 		switch id := r.accountOf(m.Account); {
 		case e.adds(id), slices.Contains(e.drop, id):
@@ -152,10 +154,13 @@ func (r *roll) planRest(e *edit, operator string) {
 	}
 }
 
-func (r *roll) isWorker(id build.ID) bool { return r.accounts[id].GetRole() == escrow.Worker.String() }
+func (r *snapshot) isWorker(id build.ID) bool {
+	return r.accounts[id].GetRole() == escrow.Worker.String()
+}
 
-// find returns the account of a party. A key without an account gives the id that its account will have.
-func (r *roll) find(p party) (build.ID, error) {
+// find returns the account id for a name or a key. For a key without an account, it returns the id that the account
+// will have.
+func (r *snapshot) find(p party) (build.ID, error) {
 	if p.Name == "" {
 		return r.accountOf(p.Key), nil
 	}
@@ -167,8 +172,9 @@ func (r *roll) find(p party) (build.ID, error) {
 	return build.ID{}, fmt.Errorf("there is no account %s. For a key, name its file, such as %[1]s.pub", p.Name)
 }
 
-// describe names all entries of a list, so that the admin can drop a key whose file she no longer has.
-func (r *roll) describe(list *build.Admit) string {
+// describe returns a message that names all entries of a key list, so that the admin can drop a key without having its
+// file.
+func (r *snapshot) describe(list *build.Admit) string {
 	if len(list.Members) == 0 {
 		return list.Operator + " has no keys"
 	}
@@ -176,7 +182,7 @@ func (r *roll) describe(list *build.Admit) string {
 }
 
 // edited returns an operator's list after an edit.
-func (r *roll) edited(c *change, e *edit) (*build.Admit, error) {
+func (r *snapshot) edited(c *change, e *edit) (*build.Admit, error) {
 	old := r.list(c.Operator)
 	list := &build.Admit{Operator: c.Operator, Members: old.Members, Outside: old.Outside || c.Outside}
 	for _, id := range e.drop {
@@ -193,7 +199,7 @@ func (r *roll) edited(c *change, e *edit) (*build.Admit, error) {
 }
 
 // has reports whether the farm has exactly this list.
-func (r *roll) has(list *build.Admit) bool {
+func (r *snapshot) has(list *build.Admit) bool {
 	old := r.lists[list.Operator]
 	return r.admissions != nil && old != nil && old.Outside == list.Outside && slices.Equal(old.Members, list.Members)
 }

@@ -42,7 +42,7 @@ func parties(words string) (all []party) {
 
 // sampleRoll has the operators acme, with these entries, and beta. Ben's key is now ben-2. The workers rack, first and
 // stolen are registered, joined is not, and gone was removed. Without entries, the coordinator runs an earlier release.
-func sampleRoll(t *testing.T, acme *build.Admit) *roll {
+func sampleRoll(t *testing.T, acme *build.Admit) *snapshot {
 	t.Helper()
 	accounts := new(gavelv1.AccountsResponse)
 	add := func(role, operator string, names ...string) {
@@ -179,7 +179,7 @@ func TestAChangeThatWasOverwrittenIsSentAgain(t *testing.T) {
 	for overwrites, fails := range map[int]bool{0: false, 1: false, maxSends: true} {
 		stored, sends := listOf("acme", "ann", "ben"), 0
 		remote := operatorList{
-			read: func() (*roll, error) { return sampleRoll(t, stored), nil },
+			read: func() (*snapshot, error) { return sampleRoll(t, stored), nil },
 			write: func(list *build.Admit) error {
 				stored = list
 				if sends++; sends <= overwrites {

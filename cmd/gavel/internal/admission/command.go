@@ -65,7 +65,7 @@ This command needs the admin's key, keys/admin in the farm's directory.`,
 	return c
 }
 
-// admitFlags are the flags of account admit.
+// admitFlags are the flags of gavel account admit.
 type admitFlags struct {
 	outside  bool
 	sections []admitSection // in the order of the command line
@@ -92,7 +92,7 @@ func (f *admitFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&f.outside, "outside", false, "the operator is an outsider: its keys may not use private pools")
 }
 
-// change reads the arguments. Its errors have exit status 2.
+// change parses the arguments into the requested change. Its errors have exit status 2.
 func (f *admitFlags) change(args []string) (*change, error) {
 	if err := cli.CheckName("an operator", args[0]); err != nil {
 		return nil, err
@@ -119,7 +119,8 @@ func (f *admitFlags) change(args []string) (*change, error) {
 	return c, nil
 }
 
-// drops reports whether an argument is in a section of --drop. A single flag may also stand at the end of the line.
+// drops reports whether the argument at index belongs to --drop rather than --add. If only one of these flags is given,
+// it covers all arguments, even from the end of the line.
 func (f *admitFlags) drops(index int, arg string) (drop bool, err error) {
 	if len(f.sections) > 1 && index < f.sections[0].start {
 		return false, cli.Usage("write --add or --drop before %q", arg)
@@ -132,8 +133,9 @@ func (f *admitFlags) drops(index int, arg string) (drop bool, err error) {
 	return drop, nil
 }
 
-// parseParty reads a key's file or, if mayName is set, an account's name. Either may end in =MACHINE. The spelling alone
-// decides which it is, so that a stranger's account "alice.pub" never stands in for a missing file.
+// parseParty parses the name of a key file or, if mayName is set, of an account. Either may end in =MACHINE. Only the
+// spelling decides which it is, so that a stranger's account named "alice.pub" is never used in place of a missing
+// file.
 func parseParty(text string, mayName bool) (party, error) {
 	word, machine, _ := strings.Cut(text, "=")
 	if err := cli.CheckMachine(machine); err != nil {

@@ -19,7 +19,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// holdingsTimeout limits the questions before a drop or a revocation. Their answers must not delay it for long.
+// holdingsTimeout limits the queries for an account's teams, tokens, CI rules and images before it is dropped or
+// revoked. They must not delay that step for long.
 const holdingsTimeout = 10 * time.Second
 
 // holdings are the teams, tokens, CI rules and images that the caller may see.
@@ -31,7 +32,8 @@ type holdings struct {
 	unread []string // a warning for each kind that could not be read
 }
 
-// readHoldings never fails, because a key must be shut out even while a store is down.
+// readHoldings fetches the teams, tokens, CI rules and images from the farm. It records failures as warnings instead of
+// failing, because a key must be revocable even while a store is down.
 func readHoldings(ctx context.Context, f *client.Farm) *holdings {
 	ctx, cancel := context.WithTimeout(ctx, holdingsTimeout)
 	defer cancel()
@@ -62,7 +64,7 @@ func readHoldings(ctx context.Context, f *client.Farm) *holdings {
 	return h
 }
 
-// ties are the names of one account's holdings.
+// ties holds the names of the team, tokens, CI rules and images that belong to one account.
 type ties struct {
 	team                  string
 	tokens, rules, images []string
@@ -105,10 +107,12 @@ func teamOf(teams []client.Team, account string) string {
 	return ""
 }
 
-// fates says what becomes of each kind of ties.
+// fates holds the texts that explain what happens to an account's team membership, tokens, CI rules and images when it
+// loses access.
 type fates struct{ team, tokens, rules, images string }
 
-// lines has an indented line for each kind of which the account has something.
+// lines returns indented lines that name the account's team, tokens, CI rules and images, each with its explanation
+// from f. It omits the kinds of which the account has none.
 func (t ties) lines(f fates) (lines []string) {
 	add := func(kind string, names []string, fate string) {
 		if len(names) > 1 {
@@ -125,21 +129,23 @@ func (t ties) lines(f fates) (lines []string) {
 	return lines
 }
 
-// remains is what a drop leaves to a customer.
+// remains is the farm state, read after a drop, that determines which access a dropped account keeps as a customer.
 type remains struct {
 	teams      []client.Team
 	hasPrivate bool // the farm has a private pool
 }
 
-// readRemains never fails, because the drop is done. Without an answer, dropped customers are said to keep their teams.
+// readRemains reads the farm's teams and pools after a drop. It never fails, because the drop is already done. If the
+// farm does not answer, the report assumes that dropped customers keep their teams.
 func readRemains(ctx context.Context, f *client.Farm) *remains {
 	teams, _ := f.Teams(ctx)
 	info, err := f.Info(ctx)
 	return &remains{teams: teams, hasPrivate: err != nil || hasPrivatePool(info)}
 }
 
-// droppedLines says what has become of the accounts that an operator's list has lost. h was read before the drop, and r after it.
-func (h *holdings) droppedLines(operator string, dropped []build.ID, r *roll, left *remains) (lines []string) {
+// droppedLines returns messages about the consequences for the accounts dropped from an operator's key list. h was read
+// before the drop, and r after it.
+func (h *holdings) droppedLines(operator string, dropped []build.ID, r *snapshot, left *remains) (lines []string) {
 	byName := func(a, b build.ID) int { return strings.Compare(r.name(a), r.name(b)) }
 	for _, id := range slices.SortedFunc(slices.Values(dropped), byName) {
 		a := r.accounts[id]
@@ -170,8 +176,9 @@ const (
 	ownImages  = "the account can still make changes"
 )
 
-// afterDrop says what a dropped account is to the farm now, and what becomes of its ties.
-func afterDrop(a *gavelv1.Account, r *roll, hasPrivate bool) (standing string, f fates) {
+// afterDrop returns a sentence about the access that a dropped account still has, and texts about the effect on its
+// team, tokens, CI rules and images.
+func afterDrop(a *gavelv1.Account, r *snapshot, hasPrivate bool) (standing string, f fates) {
 	shutOut := ". To shut it out: gavel keys revoke " + a.Name
 	switch {
 	case a.Admission == raftfsm.AdmissionStranger.String():
@@ -209,16 +216,16 @@ func afterDrop(a *gavelv1.Account, r *roll, hasPrivate bool) (standing string, f
 	}
 }
 
-// Revocation tells what a revocation means for an account.
+// Revocation holds the data for a message about the effects of revoking an account's key.
 type Revocation struct {
 	id   build.ID
 	name string
 	held *holdings
-	roll *roll // nil unless the admin revokes
+	roll *snapshot // nil unless the admin revokes
 }
 
-// BeforeRevocation reads what an account has. Call it before the revocation, which ends the account's tokens and may end
-// the caller's own access.
+// BeforeRevocation reads an account's team, tokens, CI rules and images. Call it before the revocation, which ends the
+// account's tokens and may end the caller's own access.
 func BeforeRevocation(ctx context.Context, f *client.Farm, account *gavelv1.KeyHistory) *Revocation {
 	v := &Revocation{id: idOf(account.Account), name: account.Name, held: new(holdings)}
 	if account.Role != escrow.Requester.String() {
@@ -227,7 +234,7 @@ func BeforeRevocation(ctx context.Context, f *client.Farm, account *gavelv1.KeyH
 	ctx, cancel := context.WithTimeout(ctx, holdingsTimeout)
 	defer cancel()
 	v.held = readHoldings(ctx, f)
-	v.roll, _ = readRoll(ctx, f) // without it, Say gives the advice that is true for every account
+	v.roll, _ = readSnapshot(ctx, f) // without it, Say gives the advice that is true for every account
 	return v
 }
 
@@ -262,9 +269,10 @@ func (v *Revocation) lines() []string {
 	return slices.Concat(v.held.tiesOf(v.id, v.name).lines(f), v.held.unread, next)
 }
 
-// AfterRotation reminds the admin who has given an account a new key that the account is not admitted.
+// AfterRotation prints a reminder if an account to which the admin has just given a new key is not admitted to the
+// private farm.
 func AfterRotation(ctx context.Context, f *client.Farm, term *cli.Terminal, account build.ID) {
-	r, err := readRoll(ctx, f)
+	r, err := readSnapshot(ctx, f)
 	if err != nil || r.admissions == nil {
 		return
 	}

@@ -18,19 +18,21 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// roll holds the accounts and the operators' lists, as the admin has read them at one time.
-type roll struct {
+// snapshot holds the farm's accounts and workers and the operators' key lists, as read at one time with the admin's key.
+type snapshot struct {
 	accounts map[build.ID]*gavelv1.Account
 	workers  map[build.ID]*gavelv1.Worker // the registered workers that were not removed
 	owners   map[build.ID]build.ID        // the account of each key that an account has or had, if its key was ever changed
 	revoked  map[build.ID]bool
 	lists    map[string]*build.Admit // by operator
-	// admissions is nil if the coordinator runs an earlier release. The lists are then a guess from the accounts.
+	// admissions is nil if the coordinator runs an earlier release that does not report the key lists. They are then
+	// inferred from the accounts.
 	admissions *gavelv1.Admissions
 }
 
-// readRoll needs the admin's key. It asks for the accounts first, because the coordinator catches up for that call.
-func readRoll(ctx context.Context, f *client.Farm) (*roll, error) {
+// readSnapshot fetches the accounts, workers and key lists. It needs the admin's key. It asks for the accounts first,
+// because that call makes the coordinator catch up with the leader.
+func readSnapshot(ctx context.Context, f *client.Farm) (*snapshot, error) {
 	accounts, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{Admissions: true})
 	if err != nil {
 		return nil, refusal.Plain(err)
@@ -46,8 +48,8 @@ func readRoll(ctx context.Context, f *client.Farm) (*roll, error) {
 	return newRoll(accounts, workers.Workers, changed.Keys)
 }
 
-func newRoll(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, changed []*gavelv1.KeyHistory) (*roll, error) {
-	r := &roll{
+func newRoll(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, changed []*gavelv1.KeyHistory) (*snapshot, error) {
+	r := &snapshot{
 		accounts: map[build.ID]*gavelv1.Account{}, workers: map[build.ID]*gavelv1.Worker{}, owners: map[build.ID]build.ID{},
 		revoked: map[build.ID]bool{}, lists: map[string]*build.Admit{}, admissions: accounts.Admissions,
 	}
@@ -81,8 +83,9 @@ func newRoll(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, chan
 	return r, nil
 }
 
-// guessLists puts each account under the operator that it had when it was opened. An earlier release tells no more.
-func (r *roll) guessLists() {
+// guessLists infers the operators' key lists for a coordinator of an earlier release, which does not report them. It
+// lists each account under the operator that the account had when it was opened.
+func (r *snapshot) guessLists() {
 	for id, a := range r.accounts {
 		if a.Operator != "" && a.Role != escrow.Coordinator.String() {
 			r.lists[a.Operator], _ = r.list(a.Operator).With(build.Member{Account: id, Machine: r.workers[id].GetMachine()})
@@ -91,17 +94,17 @@ func (r *roll) guessLists() {
 }
 
 // list returns an operator's list, which is empty for a new operator.
-func (r *roll) list(operator string) *build.Admit {
+func (r *snapshot) list(operator string) *build.Admit {
 	return cmp.Or(r.lists[operator], &build.Admit{Operator: operator})
 }
 
-// accountOf returns the account that has or had a key. Only an account whose key was changed can have another id than
-// the key's hash.
-func (r *roll) accountOf(key build.ID) build.ID { return cmp.Or(r.owners[key], key) }
+// accountOf returns the id of the account that has or had a key. That id is the key's hash, unless the account's key
+// was changed.
+func (r *snapshot) accountOf(key build.ID) build.ID { return cmp.Or(r.owners[key], key) }
 
-// entry finds an account in a list. The list may have the account under a later key, if the admin had listed that key
-// before it replaced the account's key. Such an entry admits nobody.
-func (r *roll) entry(list *build.Admit, account build.ID) (build.Member, bool) {
+// entry finds an account's entry in a key list. It also finds an entry under the hash of a later key of the account,
+// which exists if the admin listed that key before it became the account's key. Such an entry admits nobody.
+func (r *snapshot) entry(list *build.Admit, account build.ID) (build.Member, bool) {
 	if m, listed := list.Member(account); listed {
 		return m, true
 	}
@@ -112,18 +115,18 @@ func (r *roll) entry(list *build.Admit, account build.ID) (build.Member, bool) {
 	return list.Members[at], true
 }
 
-// without returns a copy of a list that has the account under none of its keys.
-func (r *roll) without(list *build.Admit, account build.ID) *build.Admit {
+// without returns a copy of a key list without any entry for the account, under any of its keys.
+func (r *snapshot) without(list *build.Admit, account build.ID) *build.Admit {
 	rest := list.Without(account)
 	rest.Members = slices.DeleteFunc(rest.Members, func(m build.Member) bool { return r.accountOf(m.Account) == account })
 	return rest
 }
 
 // name returns an account's name, or the short id of a key that has no account.
-func (r *roll) name(id build.ID) string { return cmp.Or(r.accounts[id].GetName(), shortid.Of(id)) }
+func (r *snapshot) name(id build.ID) string { return cmp.Or(r.accounts[id].GetName(), shortid.Of(id)) }
 
 // names returns the sorted names of a list's entries.
-func (r *roll) names(members []build.Member) (names []string) {
+func (r *snapshot) names(members []build.Member) (names []string) {
 	for _, m := range members {
 		names = append(names, r.name(r.accountOf(m.Account)))
 	}

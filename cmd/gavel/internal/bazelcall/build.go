@@ -14,11 +14,12 @@ import (
 	"strings"
 )
 
-// Bazel runs one command line, and the calls that its check needs.
+// Bazel runs Bazel with one command line, and makes the further Bazel calls that are needed to check that build.
 type Bazel struct {
 	Program string
 	Line    Line
-	// The user's flags override Defaults, and Forced override the user's flags.
+	// Defaults and Forced are flags that gavel adds. The user's flags override Defaults, and Forced overrides the user's
+	// flags.
 	Defaults, Forced []string
 	// Dir is a private directory for temporary files.
 	Dir            string
@@ -69,7 +70,8 @@ func (b *Bazel) Events() (*Events, error) {
 	return ReadEvents(f)
 }
 
-// CopyEvents gives the user the events of the last build, if a flag or an rc file asks for them. Bazel writes only the last file named.
+// CopyEvents copies the events of the last build to the file that the user named with --build_event_json_file, in a
+// flag or an rc file. Bazel itself writes only the last file named, which is gavel's.
 func (b *Bazel) CopyEvents(e *Events) error {
 	name := ""
 	for _, o := range e.given {
@@ -90,11 +92,12 @@ func (b *Bazel) CopyEvents(e *Events) error {
 	return os.WriteFile(name, events, 0o666)
 }
 
-// Again describes a further build, which makes Bazel ask the farm for outputs that it has kept.
+// Again describes a repeated Bazel run, in which Bazel must get some outputs from the farm instead of using its local
+// copies.
 type Again struct {
-	// Delete lists outputs by their paths from the execution root.
+	// Delete lists the outputs to delete before the run, as paths relative to the execution root.
 	Delete []string
-	// SkipCache makes the farm run those outputs' actions again.
+	// SkipCache makes the farm run the actions of the deleted outputs again, instead of answering from its cache.
 	SkipCache bool
 }
 
@@ -133,7 +136,8 @@ const ExitNoTests = 4
 // maxRegexBytes keeps a flag below the system's limit for one argument.
 const maxRegexBytes = 100_000
 
-// downloadFlags make Bazel want some outputs on disk. It would otherwise trust its note of a remote file, and run nothing.
+// downloadFlags returns the flags that make Bazel download the given outputs. Without them Bazel would trust its cached
+// record of a remote file, and run nothing.
 func (b *Bazel) downloadFlags(outputs []string, downloaded bool) []string {
 	var each []string
 	for _, name := range outputs {
@@ -149,7 +153,8 @@ func (b *Bazel) downloadFlags(outputs []string, downloaded bool) []string {
 	return []string{"--experimental_remote_download_regex=" + regex} // Bazel 6 knows only this name
 }
 
-// deleteOutput deletes a file or a directory below bazel-out/. Bazel takes the right to write away from the directories that it makes.
+// deleteOutput deletes a file or a directory below bazel-out/. It first makes the directories writable, because Bazel
+// makes them read-only.
 func deleteOutput(execRoot, name string) (existed bool, _ error) {
 	if !filepath.IsLocal(name) || !strings.HasPrefix(filepath.ToSlash(filepath.Clean(name)), "bazel-out/") {
 		return false, fmt.Errorf("%q is no output of Bazel", name)

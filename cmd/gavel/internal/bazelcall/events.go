@@ -14,12 +14,13 @@ import (
 	"gavel/api/client"
 )
 
-// Events is what the build events of one call say.
+// Events holds the information from the build events of one Bazel call.
 type Events struct {
 	Run client.BazelRun
 	// Targets are the labels of the top-level targets.
 	Targets []string
-	// KeptTests are the log directories of the tests that Bazel did not run again, as far as the events name them.
+	// KeptTests are the log directories of the tests for which Bazel used a locally cached result, as far as the events
+	// name them.
 	KeptTests []string
 
 	startup, options []option // of the canonical command line
@@ -71,7 +72,8 @@ type file struct {
 	PathPrefix        []string
 }
 
-// reader collects events. Bazel 4 may use a set of files before it names that set.
+// reader collects Bazel's build events. It resolves file sets only at the end, because Bazel 4 may refer to a set
+// before it defines the set.
 type reader struct {
 	Events
 	sets   map[string]*fileSet // by id; nil once a set's files are among the outputs
@@ -138,7 +140,8 @@ func (r *reader) readCommandLine(sections []section) {
 	}
 }
 
-// addOutputs adds the generated files of some sets, and of the sets in them. A source has no prefix, and needs no check.
+// addOutputs adds the generated files of the queued file sets, and of their nested sets, to the run's outputs. It skips
+// source files, which have no path prefix and need no check.
 func (r *reader) addOutputs(queue []fileSet) error {
 	for ; len(queue) > 0; queue = queue[1:] {
 		for _, f := range queue[0].Files {
@@ -181,7 +184,8 @@ func (r *reader) readTest(label string, reports []file, kept bool) {
 	r.Run.Tests[label] = dirs
 }
 
-// logDirOf returns the directory of a test's log from the execution root. ok is false for any other report.
+// logDirOf returns the directory of a test's log, relative to the execution root. ok is false if f is not a test.log
+// file.
 func logDirOf(f file) (dir string, ok bool) {
 	at := strings.LastIndex(f.URI, "/bazel-out/")
 	if at < 0 || path.Base(f.URI) != "test.log" {
@@ -191,7 +195,8 @@ func logDirOf(f file) (dir string, ok bool) {
 	return path.Dir(name), err == nil
 }
 
-// readVariables collects the values that a command may have besides those in the graph.
+// readVariables collects, from Bazel's options, the values of environment variables that an action may have in addition
+// to those in the action graph.
 func (r *reader) readVariables() {
 	caller := map[string]string{}
 	for _, variable := range valuesOf(r.options, "client_env") {

@@ -1,5 +1,6 @@
-// Package bazelcall calls the bazel of the PATH for gavel bazel: it builds, reads the build's events, and queries the graph that the build
-// had. It judges nothing. It adds no flag that changes Bazel's configuration, so Bazel keeps its analysis.
+// Package bazelcall runs the bazel program in the PATH for gavel bazel. It runs the build, reads the build's events,
+// and queries the build's action graph. It does not check the results. It adds no flag that changes Bazel's
+// configuration, so that Bazel keeps its analysis cache.
 package bazelcall
 
 import (
@@ -20,8 +21,9 @@ type Line struct {
 
 var commands = []string{"build", "test"}
 
-// Split divides the arguments of gavel bazel. The flags in own are gavel's, and all other flags before the command are startup options.
-// If gavel's flags ask for help, there need be no command.
+// Split separates the arguments of gavel bazel into gavel's flags, which own defines, and Bazel's command line. Other
+// flags before the word build or test are Bazel's startup options. That word may be missing if the arguments ask for
+// help.
 func Split(args []string, own *pflag.FlagSet) (gavels []string, l Line, _ error) {
 	for len(args) > 0 {
 		word := args[0]

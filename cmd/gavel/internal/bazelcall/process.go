@@ -11,10 +11,11 @@ import (
 	"syscall"
 )
 
-// exitSignalled is a shell's exit status for a program that a signal has ended, less that signal's number.
+// exitSignalled plus a signal's number is the exit status that a shell reports for a program killed by that signal.
 const exitSignalled = 128
 
-// call runs Bazel, and returns its exit status. Bazel gets each signal once, and decides itself when to end.
+// call runs Bazel, and returns its exit status. It forwards the signals that Bazel does not already get from the
+// terminal, and leaves it to Bazel when to exit.
 func (b *Bazel) call(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (status int, _ error) {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)

@@ -13,8 +13,9 @@ import (
 // The query must see the build's configuration. It cannot take that from the rc files, because their lines for the command test do not
 // apply to it. So it gets the build's canonical options, and of the rc files only the lines for startup.
 
-// notForQueries are the beginnings of the options that the query must not get. They are expanded already, choose targets, belong only to
-// the command test, drop the analysis, or write a file of the build's again.
+// notForQueries lists the name prefixes of build options that must not be passed to bazel aquery. Such options are
+// already expanded, select targets, apply only to bazel test, discard the analysis cache, or would overwrite a file
+// that the build wrote.
 var notForQueries = []string{
 	"config", "announce_rc", "invocation_id", "target_pattern_file", "compile_one_dependency",
 	"build_tests_only", "build_tag_filters", "test_tag_filters", "test_size_filters", "test_timeout_filters", "test_lang_filters",
@@ -30,7 +31,8 @@ func forQueries(o option) bool {
 	})
 }
 
-// argument returns an option as one argument. Its combined form is what the user has typed, which may be two, as in "-c opt".
+// argument returns the option as a single argument. CombinedForm alone does not suffice, because it is the text that
+// the user typed, which may be two words, as in "-c opt".
 func (o option) argument() string {
 	if name, _, _ := strings.Cut(o.CombinedForm, "="); strings.Contains(name, " ") {
 		return "--" + o.OptionName + "=" + o.OptionValue
@@ -38,13 +40,14 @@ func (o option) argument() string {
 	return o.CombinedForm
 }
 
-// withTexts makes the graph say what Bazel writes into a file. Bazel 4 refuses this flag, and --query_file too.
+// withTexts is the aquery flag that includes the contents of the files that Bazel writes itself. Bazel 4 refuses this
+// flag, and --query_file too.
 const withTexts = "--include_file_write_contents"
 
 // ExitCommandLine is Bazel's exit status for a wrong command line.
 const ExitCommandLine = 2
 
-// Graph returns the output of bazel aquery for the targets of a build, and for all that they need.
+// Graph returns the output of bazel aquery for the targets of a build and all their dependencies.
 func (b *Bazel) Graph(ctx context.Context, e *Events) ([]byte, error) {
 	startup, err := b.queryStartup(e)
 	if err != nil {
@@ -81,7 +84,8 @@ func (b *Bazel) Graph(ctx context.Context, e *Events) ([]byte, error) {
 	return graph.Bytes(), err
 }
 
-// quoted returns a label as a word of a query, whose language has no escapes.
+// quoted quotes a label for a Bazel query. The query language has no escapes, so it uses single quotes if the label
+// contains a double quote.
 func quoted(label string) string {
 	if strings.Contains(label, `"`) {
 		return "'" + label + "'"
@@ -89,7 +93,8 @@ func quoted(label string) string {
 	return `"` + label + `"`
 }
 
-// queryStartup returns startup options that reach the build's server, and that read no options for commands.
+// queryStartup returns the startup options for a query. They select the same Bazel server as the build, and keep Bazel
+// from reading command options from rc files.
 func (b *Bazel) queryStartup(e *Events) ([]string, error) {
 	var lines strings.Builder
 	for _, rc := range valuesOf(e.options, "rc_source") {

@@ -7,17 +7,18 @@ import (
 	"time"
 )
 
-// While several builds run, the text of a build waits for more of its own, so that the log has few blocks. It waits for
-// a quarter of the time since the first build began, within these limits.
+// Limits on how long a build's output is buffered while several builds run. Buffering keeps the number of blocks in the
+// log small. Within these limits, the delay is a quarter of the time since the first build began.
 const (
 	leastWait = 3 * time.Second
 	mostWait  = time.Minute
-	// maxHeldBytes bounds the memory for the text of one build that waits.
+	// maxHeldBytes limits the buffered output of one build.
 	maxHeldBytes = 8 << 20
 )
 
-// Log has the output of builds in blocks. A block has whole lines of one build, below the build's title. At most one
-// block is open, and its build's text is written as it comes. Log is safe for concurrent use.
+// Log writes the output of several builds in blocks. A block contains whole lines of one build, below that build's
+// title. At most one block is open, and the output of its build is written without delay. Log is safe for concurrent
+// use.
 type Log struct {
 	write   func(text string)
 	service service
@@ -30,10 +31,10 @@ type Log struct {
 	lastText time.Time // when a build's text was last written
 }
 
-// New returns a log that gives its text to write, in whole lines.
+// New returns a Log that calls write with whole lines of text.
 func New(write func(text string)) *Log { return &Log{write: write, service: serviceHere()} }
 
-// Between ends the open block and calls write. So gavel's own lines are never folded away.
+// Between ends the open block and calls write, so that a CI service never folds gavel's own lines into a block.
 func (l *Log) Between(write func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -78,7 +79,8 @@ func (l *Log) Add(title string) *Source {
 	return &Source{log: l, title: strings.TrimSpace(Defuse(title))}
 }
 
-// Write adds whole lines. Of control characters they may have only colours and tabs.
+// Write adds whole lines of the build's output. They must contain no control characters other than colour codes, tabs
+// and line ends.
 func (s *Source) Write(lines string) {
 	if lines == "" {
 		return
@@ -96,7 +98,7 @@ func (s *Source) Write(lines string) {
 	}
 }
 
-// Flush writes the text that waits.
+// Flush writes the buffered output.
 func (s *Source) Flush() {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
@@ -126,7 +128,7 @@ func (s *Source) flush() {
 	s.held.Reset()
 }
 
-// Close writes the text that waits, and ends the source's block.
+// Close writes the buffered output, and ends the source's block.
 func (s *Source) Close() {
 	l := s.log
 	l.mu.Lock()

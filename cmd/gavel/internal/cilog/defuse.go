@@ -11,21 +11,24 @@ import (
 )
 
 var (
-	// lineCommand begins a workflow command of GitHub, which may follow white space. The pattern leaves out the second
-	// "::", because the runner finds that also with invisible characters between the colons.
+	// lineCommand matches the start of a GitHub workflow command: "::" after optional white space. It does not require the
+	// second "::", because GitHub's runner accepts that even with invisible characters between the colons.
 	lineCommand = regexp.MustCompile(`^[\s\v\x{85}\pZ]*::`)
-	// innerCommand begins a command that counts anywhere in a line: ##[ at GitHub, ##vso[ at Azure, and ##teamcity[.
+	// innerCommand matches the start of a CI command that takes effect anywhere in a line: ##[ at GitHub, ##vso[ at Azure,
+	// and ##teamcity[.
 	innerCommand = regexp.MustCompile(`##([A-Za-z]*\[)`)
-	// colour is the only control sequence that the callers pass. The commands of GitLab need others.
+	// colour matches a colour code, which is the only control sequence that callers may pass. GitLab's commands need other
+	// sequences, so they cannot occur.
 	colour = regexp.MustCompile("\x1b\\[[0-9;:]*m")
 )
 
-// Defuse changes the lines that a CI service would obey. It puts "> " before a line such as "::error::text", and a space
-// into "##[". Such a line loses its colours. Of control characters, text may have only colours, tabs and line ends.
+// Defuse escapes the lines of text that a CI service would run as commands. It puts "> " before a line such as
+// "::error::text", and a space into "##[". An escaped line loses its colours. text must contain no control characters
+// other than colour codes, tabs and line ends.
 //
-// GitHub's ::stop-commands:: would leave the text as it is, but is not safe. The runner reads standard output and
-// standard error apart, so the end of a pause in one stream can overtake text in the other. And a job's container
-// need not have the variable that names the service.
+// GitHub's ::stop-commands:: would leave the text unchanged, but is not safe. The runner reads standard output and
+// standard error separately, so the marker that resumes commands in one stream can overtake text in the other. Also, a
+// job's container may lack the variable that identifies the CI service.
 func Defuse(text string) string {
 	if !strings.ContainsAny(text, ":#") {
 		return text
@@ -62,8 +65,8 @@ func InJob() bool {
 	})
 }
 
-// JSON returns the writer for a json.Encoder whose value has strangers' texts. In a CI job it escapes the commands in
-// strings, which leaves the value as it is.
+// JSON returns a writer for a json.Encoder that encodes untrusted text. In a CI job it escapes CI commands inside JSON
+// strings, without changing the decoded value. Elsewhere it returns w.
 func JSON(w io.Writer) io.Writer {
 	if !InJob() {
 		return w
@@ -73,7 +76,7 @@ func JSON(w io.Writer) io.Writer {
 
 type jsonWriter struct{ to io.Writer }
 
-// Write takes one whole value.
+// Write escapes CI commands in value and writes it. value must be one complete JSON value.
 func (w jsonWriter) Write(value []byte) (int, error) {
 	if _, err := w.to.Write(innerCommand.ReplaceAll(value, []byte(`#\u0023$1`))); err != nil {
 		return 0, err
@@ -81,7 +84,8 @@ func (w jsonWriter) Write(value []byte) (int, error) {
 	return len(value), nil
 }
 
-// Render gives render a buffer, and writes the lines of that buffer to w. In a CI job it defuses them.
+// Render calls render to write text to w. In a CI job it buffers the text, and escapes CI commands with Defuse before
+// writing it.
 func Render(w io.Writer, render func(io.Writer) error) error {
 	if !InJob() {
 		return render(w)

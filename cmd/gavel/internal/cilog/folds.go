@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// service is the CI service that shows the log, as far as it folds blocks.
+// service identifies the CI service that shows the log. It determines the markers for foldable blocks.
 type service int
 
 const (

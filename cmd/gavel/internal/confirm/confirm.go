@@ -1,5 +1,6 @@
-// Package confirm has the weak steps of a file built again, and compares the results. It submits no action that the
-// file does not depend on. It uploads a local file only if a step has that file's digest among its inputs.
+// Package confirm has the farm rebuild the weak steps of a file, which are the insufficiently verified ones, and
+// compares the results. It submits only actions on which the file depends. It uploads a local file only if a step has
+// that file's digest among its inputs.
 package confirm
 
 import (
@@ -17,7 +18,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// atOnce bounds the steps that wait for the farm. It fills several shifts.
+// atOnce limits how many steps are rebuilt concurrently. It is large enough to fill several shifts, the builds that
+// batch many short actions.
 const atOnce = 2000
 
 // Run is a new run of a step's action.
@@ -30,13 +32,13 @@ type Run struct {
 // Repeat builds the action of a step again.
 type Repeat func(context.Context, *check.Step) (Run, error)
 
-// Outcome says what came of one weak step.
+// Outcome is the result of rebuilding one insufficiently verified step.
 type Outcome struct {
 	Step    string   `json:"step"`            // BUILD or BUILD/ROW
 	Again   string   `json:"again,omitempty"` // the new run, if it has a result
 	Action  string   `json:"action"`
 	Outputs []string `json:"outputs"` // as declared
-	// Differs says that other machines agree on another result.
+	// Differs is true if other machines agree on a result that differs from the step's original one.
 	Differs bool `json:"differs,omitempty"`
 	// Failure is empty if the step is confirmed.
 	Failure string `json:"failure,omitempty"`
@@ -46,11 +48,11 @@ func order(validators int) assurance.Order {
 	return assurance.Order{Confirmations: validators, Cold: true, Unchosen: true}
 }
 
-// Demand says how well each step of a file must be checked.
+// Demand specifies how well each build step of a file must be verified.
 type Demand struct {
-	// Validators is how many workers besides the first must have got a step's result.
+	// Validators is how many workers besides the builder must have got the same result for a step.
 	Validators int
-	// Counted says that warm runs and revoked keys do not count among those workers.
+	// Counted is true if runs with warm caches, and workers with revoked keys, do not count towards Validators.
 	Counted bool
 }
 
@@ -62,13 +64,16 @@ func (d Demand) shortfall(s check.Step) error {
 	return s.Assurance.Meets(o)
 }
 
-// Weak returns the steps that too few machines have confirmed, that were only built warm, or whose draw was narrowed.
+// Weak returns the steps that do not meet the demand. Such a step was confirmed by too few machines, was built only
+// with warm caches, or had its validators drawn from too few workers.
 func (d Demand) Weak(steps []check.Step) []check.Step {
 	return slices.DeleteFunc(slices.Clone(steps), func(s check.Step) bool { return d.shortfall(s) == nil })
 }
 
-// Ordered returns how many validators to order for the new runs of weak steps. A proof takes the run with the most confirmations, and
-// of equal runs the newest. So a new run must match an old one that has many warm or revoked confirmations.
+// Ordered returns how many validators to request when the weak steps are rebuilt.
+//
+// That can be more than d.Validators. A proof uses the run with the most confirmations, and the newest among equals. So
+// a new run needs as many confirmations as an old run that has many warm or revoked ones.
 func (d Demand) Ordered(weak []check.Step) int {
 	ordered := d.Validators
 	for _, s := range weak {
@@ -79,7 +84,8 @@ func (d Demand) Ordered(weak []check.Step) int {
 	return ordered
 }
 
-// Steps builds steps again side by side, and returns their outcomes in the same order. The error is that of ctx.
+// Steps rebuilds the weak steps concurrently, and returns their outcomes in the same order. It returns an error only if
+// ctx ends.
 func Steps(ctx context.Context, weak []check.Step, validators int, repeat Repeat) ([]Outcome, error) {
 	out, numbers := make([]Outcome, len(weak)), make([]int, len(weak))
 	for i := range numbers {
@@ -114,7 +120,8 @@ func (o *Outcome) judge(was *build.Manifest, run Run, validators int) {
 	}
 }
 
-// FailWeak returns the outcomes with a failure for each action that is still weak among steps, which are from a new proof of the file.
+// FailWeak marks as failed the outcome of each action that still does not meet the demand, and adds an outcome if the
+// action has none. steps come from a new proof of the file, made after the rebuilds.
 func (d Demand) FailWeak(outcomes []Outcome, steps []check.Step) []Outcome {
 	for _, s := range d.Weak(steps) {
 		at := slices.IndexFunc(outcomes, func(o Outcome) bool { return o.Action == s.ActionSHA256 })
@@ -129,7 +136,7 @@ func (d Demand) FailWeak(outcomes []Outcome, steps []check.Step) []Outcome {
 	return outcomes
 }
 
-// difference names the first thing in which two results differ.
+// difference describes the first difference between two results.
 func difference(was, is *build.Manifest) string {
 	if is.Status != was.Status || is.ExitCode != was.ExitCode || is.Signal != was.Signal {
 		return fmt.Sprintf("the command ends with %s %d", is.Status, is.ExitCode+is.Signal)

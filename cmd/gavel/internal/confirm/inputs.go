@@ -23,8 +23,8 @@ type Store interface {
 	Upload(context.Context, []cas.Blob, func(cas.Digest)) error
 }
 
-// Supply gives the store what it lacks of the steps' inputs: directories from the proof, and files from dir if they
-// have the right digest. If it cannot find all files, it uploads nothing and returns the paths of the others.
+// Supply uploads the inputs of the steps that the store lacks. It takes directories from the proof's blobs, and files
+// from dir if they have the right digest. If some files cannot be found, it uploads nothing and returns their paths.
 func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.Step, dir string) (gone []string, _ error) {
 	var upload []cas.Blob
 	paths, listed := map[cas.Digest][]string{}, map[string]bool{}
@@ -80,8 +80,9 @@ func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.St
 
 func digestOf(d lineage.Digest) cas.Digest { return cas.OfSum(d.SHA256, d.SizeBytes) }
 
-// withBazels returns dir and, if it is a workspace, Bazel's output base. That has the files below external/, which
-// nobody uploads for a cache hit. The link bazel-out leads to BASE/execroot/WORKSPACE/bazel-out.
+// withBazels returns the directories in which to look for input files: dir and, if dir is a Bazel workspace, its output
+// base. The output base contains the files below external/, which nobody uploads for a cache hit. It is found through
+// the link bazel-out, which leads to BASE/execroot/WORKSPACE/bazel-out.
 func withBazels(dir string) []string {
 	out, err := filepath.EvalSymlinks(filepath.Join(dir, "bazel-out"))
 	if err != nil || filepath.Base(filepath.Join(out, "..", "..")) != "execroot" {
@@ -90,8 +91,8 @@ func withBazels(dir string) []string {
 	return []string{dir, filepath.Join(out, "..", "..", "..")}
 }
 
-// find returns the file below dirs that has one of these paths and this digest, or "". A build with packages has its
-// sources in a directory beside them.
+// find returns a file below dirs that has one of the paths and the digest d, or "". It also tries each path without the
+// source directory prefix that builds with packages use.
 func find(dirs, paths []string, d cas.Digest) string {
 	for _, dir := range dirs {
 		for _, path := range paths {

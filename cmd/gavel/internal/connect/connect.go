@@ -12,7 +12,7 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// Role says whose key a command uses.
+// Role selects the key with which a command connects to the farm.
 type Role struct {
 	KeyFlag func(c *cobra.Command, key *string) // adds --key with its help text
 	Dial    func(ctx context.Context, farm, key string) (*client.Farm, error)
@@ -31,10 +31,10 @@ func (r Role) WithKeyUsage(usage string) Role {
 	return r
 }
 
-// NoJSON is the help text of --json for a command without that flag.
+// NoJSON is passed to Command as jsonUsage for a command that has no --json flag.
 const NoJSON = ""
 
-// Call is one run of a command.
+// Call holds the arguments, common flags and connections of one invocation of a command.
 type Call struct {
 	Command   *cobra.Command
 	Args      []string
@@ -45,10 +45,10 @@ type Call struct {
 	opened    []*client.Farm
 }
 
-// Run is the work of a command.
+// Run is the function that implements a command.
 type Run func(ctx context.Context, call *Call) error
 
-// Command gives c the flags --farm, --key and --json, and makes run its work. It returns c.
+// Command adds the flags --farm, --key and --json to c, sets run as its implementation, and returns c.
 func Command(c *cobra.Command, role Role, jsonUsage string, run Run) *cobra.Command {
 	cli.FarmFlag(c, new(string))
 	if jsonUsage != NoJSON {
@@ -57,7 +57,8 @@ func Command(c *cobra.Command, role Role, jsonUsage string, run Run) *cobra.Comm
 	return Subcommand(c, role, run)
 }
 
-// Subcommand is Command for a command whose --farm and --json are persistent flags, its own or those of a parent.
+// Subcommand is like Command, but adds only --key. It is for a command that has --farm and --json as persistent flags,
+// its own or a parent's.
 func Subcommand(c *cobra.Command, role Role, run Run) *cobra.Command {
 	var key string
 	role.KeyFlag(c, &key)
@@ -79,7 +80,8 @@ func (call *Call) Connect(ctx context.Context) (*client.Farm, error) {
 	return call.Keep(call.Role.Dial(ctx, call.Farm, call.Key))
 }
 
-// Keep takes a connection that the command has made in its own way, and closes it when the command returns.
+// Keep registers a connection that the command has opened itself, so that it is closed when the command returns. It
+// returns its arguments unchanged.
 func (call *Call) Keep(f *client.Farm, err error) (*client.Farm, error) {
 	if err == nil {
 		call.opened = append(call.opened, f)
@@ -87,7 +89,7 @@ func (call *Call) Keep(f *client.Farm, err error) (*client.Farm, error) {
 	return f, err
 }
 
-// First returns the work of a command that connects before it does anything else.
+// First returns a Run that connects to the farm and then calls run.
 func First(run func(ctx context.Context, f *client.Farm, call *Call) error) Run {
 	return func(ctx context.Context, call *Call) error {
 		f, err := call.Connect(ctx)

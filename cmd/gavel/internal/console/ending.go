@@ -11,24 +11,25 @@ import (
 )
 
 const (
-	// endingRows is the most rows that an ending takes.
+	// endingRows is the maximum number of rows in an Ending.
 	endingRows = 6
 	// labelColumns is the width of the longest label and its gap.
 	labelColumns = 9
 )
 
-// Ending has the last lines of a build or of a run. Empty ones are left out.
+// Ending is the short summary that is printed after a build or a gavel run. Empty fields are not printed.
 type Ending struct {
 	Outcome overview.Outcome
-	// What follows the outcome, in its line.
+	// What describes the build, and is printed in the row of the outcome. Trust, Time and Outputs each have a labelled row.
 	What, Trust, Time, Outputs string
 	// Fetch says how to get the outputs, or where they are. It follows Outputs if there is room.
 	Fetch string
 	Link  string
-	// Auction says who won and what it is paid, or which command will show that. Bids says how to list all bids.
-	// Each is shown only if a row is left for it.
+	// Auction names the winner and its payment, or the command that will show them. Bids is the command that lists all
+	// bids. Each is shown only if the summary has a free row.
 	Auction, Bids string
-	// Error is the last line. If the rows that are left are too few, it stands above the ending, and Gist is last.
+	// Error is the error message in the summary's last rows. If it does not fit, it is printed above the summary, and the
+	// shorter Gist takes its place.
 	Error, Gist string
 }
 
@@ -39,7 +40,7 @@ func (e Ending) Print(term *cli.Terminal) {
 	}
 }
 
-// lines returns what is too long for the ending, and then the ending's rows.
+// lines returns the lines to print: first any texts that are too long for the summary, and then the summary's rows.
 func (e Ending) lines(term *cli.Terminal, columns int) (above []string) {
 	room := columns - labelColumns
 	var rows []string
@@ -55,38 +56,39 @@ func (e Ending) lines(term *cli.Terminal, columns int) (above []string) {
 	} else if e.Outcome == overview.Passed && e.Error == "" {
 		colour = cli.Green
 	}
-	add(colour, string(e.Outcome), broken(e.What, room, 1)...)
-	if len(broken(e.Trust, room, 2)) > 1 {
+	add(colour, string(e.Outcome), wrapRows(e.What, room, 1)...)
+	if len(wrapRows(e.Trust, room, 2)) > 1 {
 		above = append(above, cli.Visible(e.Trust))
 	}
-	add(cli.Dim, "trust", broken(e.Trust, room, 1)...)
-	add(cli.Dim, "time", broken(e.Time, room, 1)...)
+	add(cli.Dim, "trust", wrapRows(e.Trust, room, 1)...)
+	add(cli.Dim, "time", wrapRows(e.Time, room, 1)...)
 	afterTime := len(rows)
 	if both := e.Outputs + "; " + e.Fetch; e.Fetch != "" && cli.ShownWidth(cli.Visible(both)) <= room {
 		e.Outputs = both
 	}
-	add(cli.Dim, "outputs", broken(e.Outputs, room, 1)...)
+	add(cli.Dim, "outputs", wrapRows(e.Outputs, room, 1)...)
 	if link := cli.Visible(e.Link); cli.ShownWidth(link) > room {
 		rows = append(rows, link)
 	} else if link != "" {
 		add(cli.Dim, "link", link)
 	}
 	left := endingRows - len(rows)
-	if len(broken(e.Error, room, left+1)) > left || strings.Contains(e.Error, "\n") {
+	if len(wrapRows(e.Error, room, left+1)) > left || strings.Contains(e.Error, "\n") {
 		above, e.Error = append(above, cli.Visible(e.Error)), cmp.Or(e.Gist, e.Error)
 	}
-	add(cli.Red, "error", broken(e.Error, room, left)...)
+	add(cli.Red, "error", wrapRows(e.Error, room, left)...)
 	if len(rows) < endingRows || len(above) > 0 {
 		above = append(above, "")
 	}
 	needed := len(rows)
-	add(cli.Dim, "auction", broken(e.Auction, room, 1)...)
-	add(cli.Dim, "bids", broken(e.Bids, room, 1)...)
+	add(cli.Dim, "auction", wrapRows(e.Auction, room, 1)...)
+	add(cli.Dim, "bids", wrapRows(e.Bids, room, 1)...)
 	return slices.Concat(above, rows[:afterTime], rows[needed:min(len(rows), endingRows)], rows[afterTime:needed])
 }
 
-// broken breaks a stranger's text between words into at most so many rows. It marks where it has left words out.
-func broken(text string, room, most int) (rows []string) {
+// wrapRows escapes untrusted text and wraps it into rows that are room columns wide. If the text needs more rows than
+// most, it cuts the text and appends "…".
+func wrapRows(text string, room, most int) (rows []string) {
 	const more = " …"
 	for word := range strings.FieldsSeq(cli.Visible(text)) {
 		last := len(rows) - 1

@@ -1,6 +1,6 @@
-// Package console shows builds in a terminal or a CI job's log: the command's output, the lines that end it, and the
-// flags that ask for more or less. It never decides an outcome or a trust: package overview does. Of the control
-// sequences in a build's output only colours reach the terminal, and no colour outlasts its line.
+// Package console shows builds in a terminal or a CI job's log: the command's output, the closing summary, and the
+// flags for verbosity. It takes a build's outcome and trust badge from package overview. It removes all control
+// sequences except colours from a build's output, and resets the colours at the end of each line.
 package console
 
 import (
@@ -14,14 +14,15 @@ const (
 	maxLineBytes = 64 << 10
 	// maxParameterBytes is enough for a style with three colours in RGB. A longer sequence is dropped.
 	maxParameterBytes = 80
-	// maxPenBytes bounds the sequences that are repeated at the start of a line. The oldest are dropped.
+	// maxPenBytes limits the colour sequences that are repeated at the start of each line to restore the current colours.
+	// The oldest are dropped.
 	maxPenBytes = 256
 
 	esc   = '\x1b'
 	reset = "\x1b[0m"
 )
 
-// state says which part of a sequence of ECMA-48 comes next.
+// state is the filter's position within an ECMA-48 control sequence.
 type state int
 
 const (
@@ -120,7 +121,7 @@ func (f *filter) take(r rune) {
 	}
 }
 
-// introduce takes the character after ESC.
+// introduce handles the character after ESC, which selects the kind of control sequence.
 func (f *filter) introduce(r rune) {
 	switch r {
 	case '[':
@@ -155,7 +156,8 @@ func (f *filter) text(r rune) {
 	f.state, f.line = inText, utf8.AppendRune(f.line, r)
 }
 
-// paint takes a sequence that ends in m. With other parameters than numbers it sets a mode of the terminal.
+// paint handles a control sequence that ends in m, which normally sets colours. It drops a sequence with non-numeric
+// parameters, because that would set a terminal mode.
 func (f *filter) paint(parameters string) {
 	if !f.colour || len(parameters) > maxParameterBytes || strings.Trim(parameters, "0123456789;:") != "" {
 		return

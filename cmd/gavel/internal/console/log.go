@@ -20,13 +20,14 @@ import (
 	"gavel/internal/protocol/logend"
 )
 
-// A log that has not begun is asked for lateLogTries times. A worker sends a refused chunk again after 200 ms.
+// If a build's log has not begun yet, it is requested up to lateLogTries times, lateLogPause apart. A worker resends a
+// refused chunk of its log after 200 ms.
 const (
 	lateLogTries = 5
 	lateLogPause = 300 * time.Millisecond
 )
 
-// Log writes a build's log. A pipe gets the bytes as they are.
+// Log prints a build's log. If the output is a pipe, the bytes are written unfiltered.
 type Log struct {
 	// Strict makes Print fail for a finished build whose log is lost or cut off.
 	Strict bool
@@ -45,7 +46,7 @@ type Log struct {
 	shown   bool
 }
 
-// NewLog returns the log of gavel logs. Its lines are as long as the command made them.
+// NewLog returns the Log that gavel logs uses. It does not wrap long lines.
 func NewLog(term *cli.Terminal) *Log {
 	l := &Log{term: term, write: func(text string) error {
 		_, err := io.WriteString(term.Out, text)
@@ -59,21 +60,24 @@ func NewLog(term *cli.Terminal) *Log {
 
 func newFilter(term *cli.Terminal) *filter { return &filter{colour: term.Paint(cli.Bold, "") != ""} }
 
-// filtered is text from a filter. cli.Terminal escapes the colours in a string, but not in another type.
+// filtered is text whose control sequences have already been filtered. The separate type keeps cli.Terminal from
+// escaping its colours, as it would in a string.
 type filtered string
 
-// Stream is the place of a build's output, beside gavel's own lines and perhaps other builds. A terminal gets each line
-// at once. If standard output is not a terminal, as in a CI job, standard error gets the lines in blocks.
+// Stream describes where a build's output is shown, among gavel's own lines and the output of other builds. A terminal
+// gets each line at once. If standard output is not a terminal, as in a CI job, the lines go to standard error in
+// blocks.
 type Stream struct {
 	Term   *cli.Terminal
 	Prefix string // stands before each line on a terminal, and before gavel's remarks
-	// Title stands above each block. It is "" for a terminal.
+	// Title is the heading of each block of output. It is "" for a terminal.
 	Title string
 	// OnlyNew leaves out the output of a build that comes from the cache.
 	OnlyNew bool
 }
 
-// Log returns a log that writes whole lines. unfinished gets the rest, without colours. Print must be called once.
+// Log returns a Log that writes whole lines to the stream. It passes the current incomplete line, without colours, to
+// unfinished. The caller must call the Log's Print exactly once.
 func (s *Stream) Log(unfinished func(line string)) *Log {
 	if s.Title != "" {
 		return s.blockLog(unfinished)
@@ -119,9 +123,11 @@ func expandTabs(line string) string {
 	return strings.Join(cells, "")
 }
 
-// Print writes the log. With follow it goes on until the log is complete. Unless tail is negative, it leaves out
-// all but so many of the lines that are there already. A remark says what the log lacks. If Log.Strict is set, a
-// finished build's log that is lost or cut off is an error instead.
+// Print writes the log of build id. With follow it continues until the log is complete. If tail is not negative, it
+// prints only the last tail lines of the existing text.
+//
+// If a part of the log is missing, Print adds a remark. If Log.Strict is set, a lost or truncated log of a finished
+// build is an error instead.
 func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow bool, tail int) (err error) {
 	if l.block != nil {
 		defer l.block.Close()
@@ -154,8 +160,9 @@ func (l *Log) Print(ctx context.Context, f *client.Farm, id [32]byte, follow boo
 	return nil
 }
 
-// readLate reads the parts that came after the first reading. The build may have ended meanwhile, and the verdict of a quick
-// build can come before its log. The coordinator waits for the end of a log that has begun, and readLate for its beginning.
+// readLate reads the parts of the log that arrived after the first read. The build may have ended meanwhile, and a
+// quick build's verdict can arrive before its log. readLate retries until the log has begun; the coordinator itself
+// waits for the end of a log that has begun.
 func (l *Log) readLate(ctx context.Context, f *client.Farm, id [32]byte, follow bool) error {
 	for tries := 1; ; tries++ {
 		err := l.read(f.OpenLog(ctx, id, false), func(part client.LogPart) error { return l.show(part, follow) })
@@ -169,7 +176,7 @@ func missing(lack error) bool {
 	return errors.Is(lack, logend.ErrLost) || errors.Is(lack, logend.ErrCutOff)
 }
 
-// remark says something about the log, after the text that was read before.
+// remark prints a note about the log, after flushing the log text read so far.
 func (l *Log) remark(text string) {
 	if l.block != nil {
 		l.block.Flush()
@@ -180,7 +187,7 @@ func (l *Log) remark(text string) {
 // Shown reports whether Print has written any text.
 func (l *Log) Shown() bool { return l.shown }
 
-// read gives use the parts that no earlier call has read.
+// read calls use for each part of the log that no earlier call has read.
 func (l *Log) read(parts iter.Seq2[client.LogPart, error], use func(client.LogPart) error) error {
 	if l.next == nil {
 		l.next = make(map[[32]byte]uint64)
@@ -202,7 +209,8 @@ func (l *Log) read(parts iter.Seq2[client.LogPart, error], use func(client.LogPa
 	return nil
 }
 
-// hold keeps the log of the last builder. A worker cuts it to 64 MiB.
+// hold buffers a part of the log, and discards the buffer when another builder's log begins. The buffer is bounded,
+// because a worker cuts its log at 64 MiB.
 func (l *Log) hold(part client.LogPart) error {
 	if part.Anew {
 		l.held = nil
@@ -241,7 +249,7 @@ func (l *Log) endLine() error {
 	return l.write(l.filter.end())
 }
 
-// lastLines returns the last n lines of a text. The last one need not have an end.
+// lastLines returns the last n lines of text. The last line need not end in a newline.
 func lastLines(text []byte, n int) []byte {
 	from := len(text)
 	for ; n > 0 && from > 0; n-- {

@@ -53,7 +53,7 @@ func EndingOf(r *client.Report) Ending {
 	return e
 }
 
-// Took returns a time, below a minute in tenths of a second.
+// Took formats a duration given in milliseconds. Below a minute it shows tenths of a second.
 func Took(millis int64) string {
 	if millis < 60_000 {
 		return fmt.Sprintf("%.1f s", float64(millis)/1000)
@@ -61,7 +61,8 @@ func Took(millis int64) string {
 	return words.Lasting(time.Duration(min(millis/1000, 1<<32)) * time.Second)
 }
 
-// Trust names the workers whose results were rejected, and then the badges of the builds, the weaker ones first.
+// Trust returns the trust row of a summary. It names the workers whose results were rejected, and then the builds'
+// trust badges, the weaker ones first.
 func Trust(reports ...*client.Report) string {
 	var parts, caught, outvoted []string
 	count := map[string]int{} // by badge
@@ -114,7 +115,8 @@ func Trust(reports ...*client.Report) string {
 	return strings.Join(parts, "; ")
 }
 
-// Cost says what builds have cost, after a comma. It returns "" if none has a price, as on a private farm.
+// Cost returns the total cost of the builds, as a clause that begins with a comma. It returns "" if no build has a
+// price, as on a private farm.
 func Cost(reports ...*client.Report) string {
 	var sum escrow.Credits
 	priced, open := false, false
@@ -142,7 +144,8 @@ func Cost(reports ...*client.Report) string {
 	return fmt.Sprintf(", %s credits", sum)
 }
 
-// Failure says why a build did not succeed: in full, and in one sentence. The reader has seen its output.
+// Failure returns the reason why a build did not succeed, both in full and as one sentence. It assumes that the reader
+// has already seen the build's output.
 func Failure(r *client.Report) (whole, gist string) {
 	whole = r.ReasonBesideLog()
 	switch code := r.ExitStatus(false); {

@@ -10,7 +10,7 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// Voice has the flags that say how much a command tells about its builds.
+// Voice holds the flags --verbose, --quiet and --web, which control how a command shows its builds.
 type Voice struct {
 	Verbose, Quiet, Web bool
 
@@ -22,7 +22,7 @@ func (v *Voice) AddVerbose(c *cobra.Command) {
 	c.Flags().BoolVarP(&v.Verbose, "verbose", "v", false, "show each step on the farm; a terminal then gets the whole report in place of the command's output")
 }
 
-// AddFlags adds -v and -q to a command that has its RunE.
+// AddFlags adds -v and -q to c. It wraps c.RunE, which must already be set.
 func (v *Voice) AddFlags(c *cobra.Command) {
 	v.AddVerbose(c)
 	c.Flags().BoolVarP(&v.Quiet, "quiet", "q", false, "print only errors of usage and what another flag asks for; the exit status is the result")
@@ -39,7 +39,8 @@ func (v *Voice) AddFlags(c *cobra.Command) {
 	}
 }
 
-// Terminal returns the terminal of a command. data says that its result is for a program, so -q keeps it.
+// Terminal returns the terminal for a command, which discards output under --quiet. If data is true, the result is
+// meant for a program, and is printed even under --quiet.
 func (v *Voice) Terminal(c *cobra.Command, data bool) *cli.Terminal {
 	v.asked = cli.NewTerminal(c)
 	switch {
@@ -51,7 +52,7 @@ func (v *Voice) Terminal(c *cobra.Command, data bool) *cli.Terminal {
 	return &cli.Terminal{Out: io.Discard, Err: io.Discard}
 }
 
-// Brief reports whether the command's output and an Ending take the place of the steps and the report.
+// Brief reports whether to show the build's output and a short summary, instead of each step and the full report.
 func (v *Voice) Brief(term *cli.Terminal, asJSON bool) bool {
 	return !v.Verbose && !asJSON && cli.IsTerminal(term.Out)
 }
@@ -59,7 +60,7 @@ func (v *Voice) Brief(term *cli.Terminal, asJSON bool) bool {
 // Logged reports whether standard error gets the command's output in blocks, as in the log of a CI job.
 func (v *Voice) Logged(term *cli.Terminal) bool { return !v.Quiet && !cli.IsTerminal(term.Out) }
 
-// Steps reports whether the steps on the farm are shown.
+// Steps reports whether each step of a build on the farm is printed, which is the case with --verbose or --json.
 func (v *Voice) Steps(asJSON bool) bool { return v.Verbose || asJSON }
 
 // Show opens a page of the farm if --web asks for that. Without a browser it prints the link.

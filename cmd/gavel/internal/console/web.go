@@ -20,7 +20,8 @@ import (
 	"gavel/cmd/gavel/internal/cilog"
 )
 
-// browserPatience is how long browse waits for a failure. Some programs end only when their window is closed.
+// browserPatience is how long browse waits for the browser's command to fail. It cannot wait for success, because some
+// browsers exit only when their window is closed.
 const browserPatience = time.Second
 
 // BuildPage returns the path of a build's page.
@@ -37,7 +38,8 @@ func Link(ctx context.Context, f *client.Farm, path string) (string, error) {
 	return linkTo(pages, path)
 }
 
-// linkTo accepts only the web's schemes, because a coordinator chooses the address and a program opens it.
+// linkTo returns the URL of path on the host of the URL pages. It accepts only http and https, because a coordinator
+// chooses that address and a local program opens it.
 func linkTo(pages, path string) (string, error) {
 	u, err := url.Parse(pages)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
@@ -46,8 +48,9 @@ func linkTo(pages, path string) (string, error) {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: path}).String(), nil
 }
 
-// Open shows one of the farm's pages in a browser, and offers it the login of the connection's account. If no browser
-// starts, Open returns a link, which the caller writes to out. That link logs in only if out is a person's terminal.
+// Open opens one of the farm's pages in a browser, logged in as the connection's account. If no browser starts, Open
+// returns a link for the caller to write to out. That link includes the login only if out is a terminal outside a CI
+// job.
 func Open(ctx context.Context, f *client.Farm, term *cli.Terminal, path string, out io.Writer) (unopened string, err error) {
 	plain, err := Link(ctx, f, path)
 	if err != nil {
@@ -56,7 +59,8 @@ func Open(ctx context.Context, f *client.Farm, term *cli.Terminal, path string, 
 	return open(term, plain, isPrivate(out), func() (string, error) { return loginLink(ctx, f, term, path) }), nil
 }
 
-// open is Open with the link that everybody may read. It calls logIn only if the login has a place to go.
+// open implements Open. plain is the link without a login. It calls logIn only if a browser or a private terminal can
+// receive the login link.
 func open(term *cli.Terminal, plain string, private bool, logIn func() (string, error)) (unopened string) {
 	program := browser()
 	if program == nil && !private {
@@ -76,10 +80,12 @@ func open(term *cli.Terminal, plain string, private bool, logIn func() (string, 
 	return plain
 }
 
-// isPrivate reports whether only the user reads out. Some CI services give a job a terminal, and publish what it shows.
+// isPrivate reports whether out is a terminal that only the user reads. A CI job's terminal is not private, because
+// some CI services publish its output.
 func isPrivate(out io.Writer) bool { return cli.IsTerminal(out) && !cilog.InJob() }
 
-// loginLink returns a one-time link that logs a browser in and leads it to path. It says what the coordinator got for it.
+// loginLink returns a one-time link that logs a browser in and redirects it to path. It tells the user that the
+// coordinator received the user's log key.
 func loginLink(ctx context.Context, f *client.Farm, term *cli.Terminal, path string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, client.ReachTimeout)
 	defer cancel()
@@ -94,7 +100,8 @@ func loginLink(ctx context.Context, f *client.Farm, term *cli.Terminal, path str
 	return leadingTo(l.Link, path)
 }
 
-// leadingTo returns a coordinator's login link with the page that follows the login. It keeps only the address and the secret.
+// leadingTo rewrites a coordinator's login link so that it redirects to path after the login. It keeps only the address
+// and the secret of the original link.
 func leadingTo(login, path string) (string, error) {
 	link, err := linkTo(login, "/login")
 	if err != nil {
@@ -121,7 +128,8 @@ func browser() []string {
 	return nil
 }
 
-// browse opens a link with a browser's command, and reports whether the browser has started. What it prints is dropped.
+// browse runs the browser command argv on a link, and reports whether the browser started. The browser's output is
+// discarded.
 func browse(argv []string, link string) bool {
 	c := exec.Command(argv[0], append(argv[1:], link)...)
 	c.SysProcAttr = apart()

@@ -4,5 +4,5 @@ package console
 
 import "syscall"
 
-// apart has nothing to do: the system starts the browser, and not gavel.
+// apart returns no process attributes. On this platform the system starts the browser, so it is not gavel's child.
 func apart() *syscall.SysProcAttr { return nil }

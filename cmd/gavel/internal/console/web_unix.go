@@ -4,5 +4,5 @@ package console
 
 import "syscall"
 
-// apart keeps Ctrl-C from ending the browser.
+// apart returns process attributes that start the browser in its own session, so that Ctrl-C does not end it.
 func apart() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }

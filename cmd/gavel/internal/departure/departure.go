@@ -1,5 +1,5 @@
-// Package departure warns before a command takes a pool below its minimum. It never stops that command: a worker must be
-// able to leave, and a stolen key must be revoked, whatever becomes of the pool.
+// Package departure prints a warning before a command leaves a pool with too few workers. It never stops that command,
+// because a worker must always be able to leave, and a stolen key must always be revocable.
 package departure
 
 import (
@@ -14,10 +14,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// timeout limits how long the question delays the command.
+// timeout limits how long the query for the warning delays the command.
 const timeout = 5 * time.Second
 
-// Warn names each pool that the departure of the named worker takes below its minimum.
+// Warn prints a warning for each pool that would have too few workers after the named worker's departure.
 func Warn(ctx context.Context, f *client.Farm, term *cli.Terminal, name string, d build.Departure) {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

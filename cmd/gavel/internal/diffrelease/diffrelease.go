@@ -1,5 +1,6 @@
-// Package diffrelease has the form of gavel diff that traces the files of a published package to a commit. It compares with the commit on
-// every system, and builds only if members remain. It gives nothing of a published file to a job.
+// Package diffrelease implements gavel diff --release, which traces the files of a published package to a commit. It
+// first compares the files with the commit, which works on every operating system. It builds only if some files remain
+// unexplained. It never passes content from a published file to a job.
 package diffrelease
 
 import (
@@ -18,17 +19,18 @@ import (
 	"gavel/internal/release/accounting"
 )
 
-// Builder runs the jobs that could make the remaining members, and offers their outputs to the ledger. jobFile and imageSource may be empty.
+// Builder runs the jobs that could produce the files that are still unexplained, and adds the jobs' outputs to l as
+// candidates. jobFile and imageSource may be empty.
 type Builder func(ctx context.Context, term *cli.Terminal, l *accounting.Ledger, jobFile, imageSource string) error
 
-// NoSandbox is the Builder of the systems that cannot build.
+// NoSandbox is the Builder for operating systems on which gavel cannot build. It always returns an error.
 func NoSandbox(context.Context, *cli.Terminal, *accounting.Ledger, string, string) error {
 	return errors.New("gavel builds only on Linux")
 }
 
 type flags struct{ source, release, jobFile, image string }
 
-// Extend adds the form with --release to gavel diff, which must have --json and --html.
+// Extend adds --release and its related flags to the command gavel diff, which must already have --json and --html.
 func Extend(diff *cobra.Command, build Builder) *cobra.Command {
 	var f flags
 	diff.Flags().StringVar(&f.release, "release", "", "say where each file in the packages comes from, given this `TAG` or commit (default with --source: the tag of HEAD)")

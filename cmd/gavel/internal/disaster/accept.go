@@ -1,6 +1,6 @@
-// Package disaster has the commands for a farm that has lost too much to go on by itself: backup, restore,
-// cluster recover, cluster accept and keys vouch. It owns their flags and what they print, and starts no node.
-// No command sends a coordinator's own keys or the admin's anywhere, unless a flag asks for it.
+// Package disaster has the commands for recovering a farm after a serious loss: backup, restore, cluster recover,
+// cluster accept and keys vouch. It defines their flags and output, and starts no node. No command sends a
+// coordinator's own keys or the admin's key anywhere, unless a flag asks for it.
 package disaster
 
 import (

@@ -51,7 +51,7 @@ gavel restore needs the admin's key. Keep a copy of it elsewhere, or add it with
 		Args: cli.Wants("FILE"),
 	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if !check {
-			if err := take(ctx, call, call.Args[0], withAdmin); err != nil {
+			if err := writeBackup(ctx, call, call.Args[0], withAdmin); err != nil {
 				return err
 			}
 		}
@@ -88,7 +88,7 @@ func describe(term *cli.Terminal, file string, h *backup.Head) {
 	}
 }
 
-// readFile reads a backup until ctx ends.
+// readFile opens the backup at path and passes it to read. It closes the file when ctx ends, which aborts the reading.
 func readFile(ctx context.Context, path string, read func(io.Reader) (*backup.Head, error)) (*backup.Head, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -103,8 +103,8 @@ func readFile(ctx context.Context, path string, read func(io.Reader) (*backup.He
 	return head, nil
 }
 
-// take writes a backup. The file gets its name only when it is whole.
-func take(ctx context.Context, call *connect.Call, path string, withAdmin bool) error {
+// writeBackup downloads a backup from the farm into a new file. The file appears under path only when it is complete.
+func writeBackup(ctx context.Context, call *connect.Call, path string, withAdmin bool) error {
 	if _, err := os.Lstat(path); err == nil {
 		return cli.Refused(fmt.Errorf("%s exists already: nothing was done. Name a new file, or check this one with --check", path))
 	}
@@ -120,7 +120,7 @@ func take(ctx context.Context, call *connect.Call, path string, withAdmin bool) 
 	if err == nil {
 		err = durable.File{Temp: ".backup-*", Mode: 0o600, New: true}.Stream(path, func(to io.Writer) error {
 			buffered := bufio.NewWriter(to)
-			return cmp.Or(relay(&parts{stream: stream}, buffered, own), buffered.Flush())
+			return cmp.Or(relay(&backupReader{stream: stream}, buffered, own), buffered.Flush())
 		})
 	}
 	if err != nil {
@@ -129,7 +129,8 @@ func take(ctx context.Context, call *connect.Call, path string, withAdmin bool) 
 	return nil
 }
 
-// relay checks and copies a backup, and adds files that it lacks.
+// relay copies a backup and validates it. It adds each local file in own, by its name in the backup, unless the backup
+// already contains that name.
 func relay(from io.Reader, to io.Writer, own map[string]string) error {
 	w, err := backup.NewWriter(to)
 	if err != nil {
@@ -150,7 +151,8 @@ func relay(from io.Reader, to io.Writer, own map[string]string) error {
 	return w.End(head)
 }
 
-// ownFiles returns the files of a farm's directory that the coordinator may not send, by their names in a backup.
+// ownFiles returns the local files of a farm's directory that may be missing from the coordinator's backup. It maps
+// each file's name in the backup to its path.
 func ownFiles(d farmdir.Dir, withAdmin bool) map[string]string {
 	names := []string{farmdir.KeyRequester, farmdir.KeyRequesterLog, farmdir.KeyLocal, farmdir.KeyLocalLog}
 	if withAdmin {
@@ -174,13 +176,13 @@ func ownFiles(d farmdir.Dir, withAdmin bool) map[string]string {
 	return own
 }
 
-// parts reads the stream of a backup.
-type parts struct {
+// backupReader is an io.Reader for the gRPC stream of a backup.
+type backupReader struct {
 	stream grpc.ServerStreamingClient[gavelv1.BackupPart]
 	rest   []byte
 }
 
-func (p *parts) Read(into []byte) (int, error) {
+func (p *backupReader) Read(into []byte) (int, error) {
 	for len(p.rest) == 0 {
 		part, err := p.stream.Recv()
 		if errors.Is(err, io.EOF) {

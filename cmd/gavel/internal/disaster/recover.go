@@ -31,7 +31,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// common is what restore and recover share.
+// common holds the flags and the state that gavel restore and gavel cluster recover share.
 type common struct {
 	dir         farmdir.Dir
 	key, reason string
@@ -55,7 +55,7 @@ func (o *common) check() error {
 	return nil
 }
 
-// plan has the admin sign a recovery.
+// plan loads the admin's key, and returns a recovery plan signed with it.
 func (o *common) plan(ctx context.Context, s *survivor.Survivor) (*survivor.Plan, error) {
 	named := o.key
 	if _, err := os.Stat(o.dir.Key(farmdir.KeyAdmin)); named == "" && err == nil {
@@ -71,8 +71,8 @@ func (o *common) plan(ctx context.Context, s *survivor.Survivor) (*survivor.Plan
 	return s.Plan(admin, o.reason)
 }
 
-// write carries a plan out. The farm's directory and its own workers accept the recovery, and gavel up no
-// longer starts the other coordinators.
+// write applies a recovery plan. It also marks the recovery as accepted in the farm's directory and for its own
+// workers. In a farm of gavel up it marks the other coordinators as removed, so that they are not started again.
 func (o *common) write(p *survivor.Plan) error {
 	if err := p.Write(); err != nil {
 		return err
@@ -92,7 +92,8 @@ func (o *common) write(p *survivor.Plan) error {
 	return nil
 }
 
-// report prints what was kept, and what must be done now. A report without an id is of a trial.
+// report prints which history the recovery kept, and the admin's next steps. A report without an id comes from
+// --dry-run.
 func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	if o.asJSON {
 		return term.JSON(r)
@@ -213,10 +214,10 @@ func sameDir(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(x, y)
 }
 
-// answerPatience is how long a coordinator that takes connections may need to say which farm it serves.
+// answerPatience is how long to wait for a coordinator that accepts connections to identify its farm.
 const answerPatience = 30 * time.Second
 
-// answering returns the names of the other members at whose address this farm answers.
+// answering returns the names of the other coordinators that still answer for this farm at their addresses.
 func answering(ctx context.Context, s *survivor.Survivor) (names []string) {
 	ctx, cancel := context.WithTimeout(ctx, answerPatience)
 	defer cancel()

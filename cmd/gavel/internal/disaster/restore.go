@@ -59,7 +59,7 @@ If a coordinator still has its disk, gavel cluster recover loses less.`,
 			}
 			report, err := r.restore(ctx, args[0])
 			if err != nil {
-				err = errors.Join(fmt.Errorf("nothing was restored: %w", err), empty(string(r.dir)))
+				err = errors.Join(fmt.Errorf("nothing was restored: %w", err), emptyDir(string(r.dir)))
 				if exit, ok := errors.AsType[*cli.Exit](err); ok { // only its own text would be printed
 					return &cli.Exit{Code: exit.Code, Err: err}
 				}
@@ -78,8 +78,8 @@ If a coordinator still has its disk, gavel cluster recover loses less.`,
 	return c
 }
 
-// empty removes what a restore has written.
-func empty(dir string) error {
+// emptyDir removes everything in dir except lost+found. It cleans up after a failed restore.
+func emptyDir(dir string) error {
 	entries, _ := os.ReadDir(dir) // it may not have been made
 	var err error
 	for _, e := range entries {
@@ -96,7 +96,8 @@ type restoration struct {
 	former            coordinator.Config
 }
 
-// restore writes the file that makes the directory a farm last.
+// restore unpacks a backup into the farm's directory, and applies a recovery to it. The file that marks the directory
+// as a complete farm is written last.
 func (r *restoration) restore(ctx context.Context, file string) (*survivor.Report, error) {
 	if err := os.MkdirAll(string(r.dir), 0o755); err != nil {
 		return nil, err
@@ -108,9 +109,9 @@ func (r *restoration) restore(ctx context.Context, file string) (*survivor.Repor
 	if err := readJSON(r.dir.Node(backup.Config), &r.former); err != nil {
 		return nil, err
 	}
-	configure := r.machine
+	configure := r.configureMachine
 	if err := readJSON(r.dir.Node(backup.Settings), &r.up); err == nil {
-		configure = r.upFarm
+		configure = r.configureUpFarm
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -161,9 +162,9 @@ func (r *restoration) sync() error {
 	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
 }
 
-// machine configures one coordinator, as gavel cluster init does. It returns where the configuration is until
-// complete is called.
-func (r *restoration) machine(h *backup.Head) (path string, complete func() error, _ error) {
+// configureMachine writes the configuration of a single restored coordinator, as gavel cluster init does. It returns the
+// configuration's temporary path, and a function that moves it to its final place.
+func (r *restoration) configureMachine(h *backup.Head) (path string, complete func() error, _ error) {
 	if h.Service != "" && !remote.Is(h.Service) { // the backup's files would be moved there
 		return "", nil, fmt.Errorf("%w: its storage service is %q, which is a directory and not a service address", backup.ErrDamaged, h.Service)
 	}
@@ -198,8 +199,9 @@ func (r *restoration) machine(h *backup.Head) (path string, complete func() erro
 	return path, complete, errors.Join(farmdir.WriteJSON(path, c), m.WriteFarmFile(c))
 }
 
-// upFarm is machine for a farm of gavel up. Its first coordinator goes on.
-func (r *restoration) upFarm(*backup.Head) (path string, complete func() error, _ error) {
+// configureUpFarm writes the configuration of a restored farm of gavel up, in which the first coordinator continues. It returns
+// the path of that coordinator's configuration, and a function that moves up.json to its final place.
+func (r *restoration) configureUpFarm(*backup.Head) (path string, complete func() error, _ error) {
 	s, name := r.up, founding.CoordinatorName(1)
 	if r.advertise != "" {
 		return "", nil, cli.Refused(errors.New("--advertise cannot be used with a farm that gavel up made"))

@@ -72,7 +72,7 @@ key owns the farm, so take NEW.pub only from the admin.`,
 	return c
 }
 
-// petition is a change of the admin's key with the signatures so far.
+// petition is a request to replace the admin's key, with the signatures collected so far.
 type petition struct {
 	cluster build.ID // zero before the first step
 	build.Rotate
@@ -80,14 +80,14 @@ type petition struct {
 
 const petitionPrefix = "gavelvouch1_"
 
-// Code is the canonical encoding.
+// Code encodes or decodes the petition in the canonical wire format.
 func (p *petition) Code(c *wire.Coder) { c.Bytes32(&p.cluster); p.Rotate.Code(c) }
 
 func (p *petition) signed() []byte {
 	return build.RotationBytes(p.cluster, p.Account, p.OldKey, build.AccountID(p.NewKey))
 }
 
-// parse reads a line, which must be for the key that the petition has already.
+// parse decodes into p a line that gavel keys vouch printed. The line must be for the new key that p already names.
 func (p *petition) parse(line string) error {
 	want := p.NewKey
 	text, ok := strings.CutPrefix(strings.Join(strings.Fields(line), ""), petitionPrefix)
@@ -106,7 +106,8 @@ func (p *petition) pass(term *cli.Terminal, where string) {
 	fmt.Fprintln(term.Out, petitionPrefix+base64.RawURLEncoding.EncodeToString(wire.Encode(p)))
 }
 
-// vouch adds a coordinator's signature, and sends the change if no other is needed.
+// vouch adds this coordinator's signature. If the petition then has all signatures, it sends the key change to the
+// farm. Otherwise it prints the line for the next signer.
 func (p *petition) vouch(ctx context.Context, call *connect.Call) error {
 	dial, named := client.ConnectKey, call.Key
 	if named == "" {
@@ -127,7 +128,7 @@ func (p *petition) vouch(ctx context.Context, call *connect.Call) error {
 	if members[self] == nil {
 		return cli.Refused(errors.New("this key does not belong to a coordinator: nothing was signed. Run gavel keys vouch on a coordinator's machine first, and use the new key only with the line that the command prints"))
 	}
-	if err := p.fix(ctx, f, info); err != nil {
+	if err := p.bindToFarm(ctx, f, info); err != nil {
 		return err
 	}
 	signature, err := f.Signer().Sign(p.signed())
@@ -152,9 +153,9 @@ func (p *petition) vouch(ctx context.Context, call *connect.Call) error {
 	return nil
 }
 
-// fix fills in farm and key at the first step, and checks them at later ones. So a line cannot make a
-// coordinator sign for another account.
-func (p *petition) fix(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse) error {
+// bindToFarm sets the petition's cluster, account and old key at the first step, and verifies them at later steps. This keeps
+// a forged line from making a coordinator sign for another account.
+func (p *petition) bindToFarm(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse) error {
 	g, err := dossier.ReadGenesis(info.Genesis)
 	if err != nil {
 		return err

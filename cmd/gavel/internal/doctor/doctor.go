@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package doctor has gavel doctor, which says how well this machine isolates builds. It starts a sandbox
-// exactly as a worker does, and guesses nothing from settings. It changes no setting.
+// Package doctor implements gavel doctor, which reports how well this machine isolates builds. It starts a sandbox
+// exactly as a worker does, instead of guessing from the system's settings. It changes no setting.
 package doctor
 
 import (
@@ -36,10 +36,10 @@ const (
 	none   = "none"
 )
 
-// Kinds are the full sandboxes and the weak one.
+// Kinds lists the sandboxes that gavel doctor can test: the fully isolating ones, and the weak sandbox "process".
 var Kinds = append(slices.Clone(engine.Kinds), trial.Sandbox)
 
-// report is what doctor prints as JSON.
+// report is the output of gavel doctor --json.
 type report struct {
 	Machine   machine  `json:"machine"`
 	Sandbox   string   `json:"sandbox"`
@@ -106,7 +106,7 @@ The exit status is 1 if no sandbox starts, and otherwise 0.`,
 		if fault != nil {
 			r.Notes = append(r.Notes, fault.Error()+". A worker with its directory on that disk takes no work")
 		}
-		unknown := errors.Join(r.tryFallback(ctx, config.Dir), r.foretell(ctx, farm))
+		unknown := errors.Join(r.tryFallback(ctx, config.Dir), r.predictWork(ctx, farm))
 		if call.JSON {
 			err = call.Term.JSON(r)
 		} else {
@@ -124,7 +124,8 @@ The exit status is 1 if no sandbox starts, and otherwise 0.`,
 	return c
 }
 
-// tryFallback adds whether the sandbox process serves, if the native one does not start.
+// tryFallback tests the weak sandbox "process" if the native sandbox does not start, and adds the outcome to the
+// report.
 func (r *report) tryFallback(ctx context.Context, dir string) error {
 	if r.Sandbox != engine.Native || r.Isolation != none {
 		return nil
@@ -140,8 +141,9 @@ func (r *report) tryFallback(ctx context.Context, dir string) error {
 	return nil
 }
 
-// foretell adds the machine's class of tools, and which work it gets. f may be nil.
-func (r *report) foretell(ctx context.Context, f *client.Farm) error {
+// predictWork adds to the report the machine's tool class, which identifies its installed tools, and the kinds of builds
+// that it would get. f may be nil.
+func (r *report) predictWork(ctx context.Context, f *client.Farm) error {
 	switch {
 	case r.Isolation == none, r.Sandbox == trial.Sandbox && r.noShell:
 		return nil
@@ -163,7 +165,8 @@ func (r *report) foretell(ctx context.Context, f *client.Farm) error {
 	return err
 }
 
-// judge makes the report about a runner, or about its failure to start.
+// judge returns the report for a sandbox with the description d. failure is the error with which the sandbox failed to
+// start, or nil.
 func judge(m machine, d sandbox.Description, failure error) *report {
 	r := &report{Machine: m, Sandbox: d.Name, Isolation: full, Problems: []string{}, Changes: []string{}, Notes: []string{}, Runs: []string{}, Profiles: []string{}}
 	for _, p := range d.Profiles {

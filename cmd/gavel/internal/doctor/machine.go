@@ -11,7 +11,7 @@ import (
 	"gavel/internal/base/userns"
 )
 
-// machine is what explains a weak sandbox.
+// machine holds the properties of this machine that can explain a weak sandbox.
 type machine struct {
 	Kernel    string `json:"kernel"`
 	User      int    `json:"user"`
@@ -60,7 +60,7 @@ func (m machine) String() string {
 	return text + fmt.Sprintf(", cgroups v%d", m.Cgroups)
 }
 
-// changes says what gives the native sandbox its cgroups here.
+// changes returns advice on how to give the native sandbox usable cgroups on this machine.
 func (m machine) changes() []string {
 	switch {
 	case m.ReadOnly && m.Container != "":

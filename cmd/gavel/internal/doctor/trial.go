@@ -19,16 +19,18 @@ import (
 	"gavel/worker/engine"
 )
 
-// trialPrefix begins the name of a trial's directory. A new farm's directory may have one (founding.CheckNew).
+// trialPrefix is the name prefix of the temporary directory for a sandbox test. founding.CheckNew tolerates such a
+// directory in a new farm's directory.
 const trialPrefix = ".gavel-doctor-"
 
-// trialMillis limits the run of all tools. A Rust or Java on a cold disk takes seconds.
+// trialMillis is the time limit for running all tools in the sandbox. Rust or Java can take seconds to start from a
+// cold disk.
 const trialMillis = 60_000
 
 // usualTools are the programs that builds want most, each with the argument that makes it print its version.
 var usualTools = []string{"cc --version", "make --version", "go version", "python3 --version", "git --version", "tar --version"}
 
-// examine tries a sandbox in a new directory below c.Dir, and leaves nothing.
+// examine tests a sandbox in a new temporary directory below c.Dir, which it removes afterwards.
 func examine(ctx context.Context, c engine.RunnerConfig) (_ *report, err error) {
 	if c.Dir, err = os.MkdirTemp(c.Dir, trialPrefix); err != nil {
 		return nil, cli.Refused(fmt.Errorf("creating a temporary directory: %w. Name another directory with --dir", err))
@@ -59,14 +61,15 @@ func examine(ctx context.Context, c engine.RunnerConfig) (_ *report, err error) 
 	return r, errors.Join(ctx.Err(), runner.Close())
 }
 
-// toolRun says which of the machine's tools run in a sandbox.
+// toolRun records which of the machine's tools work in a sandbox.
 type toolRun struct {
 	noShell string   // why no shell runs; "" if one does
 	working []string // the names of the tools that run
 	failed  []string // a sentence for each tool that the user has, and that does not run
 }
 
-// tryTools runs a shell in the sandbox, and in it each command whose program this user has. An error is the sandbox's.
+// tryTools runs a shell in the sandbox, and in that shell each of the commands whose program this user has. It returns
+// an error only if the sandbox itself fails.
 func tryTools(ctx context.Context, runner sandbox.Runner, dir string, commands []string) (ran toolRun, _ error) {
 	// For each command the script prints a line: the name, the exit status, and the first line of what it said.
 	const script = `for command; do said=$($command 2>&1); echo "${command%% *} $? ${said%%

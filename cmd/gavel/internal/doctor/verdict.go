@@ -12,14 +12,14 @@ import (
 	"gavel/worker/engine"
 )
 
-// weakness says what the sandbox process is for, and what it lacks.
+// weakness describes the purpose and the limits of the weak sandbox named "process".
 const weakness = "the weaker sandbox process, which is only for your own code. It has no /build, /tmp or loopback, and no packages, images, variation or releases"
 
-// Verdict is the doctor's report in short, for commands that start workers.
+// Verdict is a short form of gavel doctor's report, for commands that start workers.
 type Verdict struct {
-	// Sandbox is the kind that starts here, or "" if none does.
+	// Sandbox is the kind of sandbox that starts on this machine, or "" if none does.
 	Sandbox string
-	// Lines say which isolation builds get, or why no sandbox starts, and what to change.
+	// Lines are messages for the user: which isolation builds get, or why no sandbox starts, and how to fix that.
 	Lines []string
 	// Runs are the machine's tools that run in a build.
 	Runs []string
@@ -27,7 +27,8 @@ type Verdict struct {
 	Profiles []string
 }
 
-// Try tries a kind of sandbox below dir. If it does not start and orProcess is set, Try goes on with the sandbox process.
+// Try tests a kind of sandbox in a temporary directory below dir. If that sandbox does not start and orProcess is set,
+// Try tests the weak sandbox "process" instead.
 func Try(ctx context.Context, kind, dir string, orProcess bool) (*Verdict, error) {
 	asked, err := examine(ctx, engine.RunnerConfig{Kind: kind, Dir: dir})
 	if err != nil {
@@ -43,7 +44,8 @@ func Try(ctx context.Context, kind, dir string, orProcess bool) (*Verdict, error
 	return verdict(weak, asked), nil
 }
 
-// verdict shortens a report. refused, unless nil, is the report about a full sandbox that has not started.
+// verdict condenses the report r into a Verdict. If r is about the fallback sandbox, refused is the report about the
+// full sandbox that did not start; otherwise it is nil.
 func verdict(r, refused *report) *Verdict {
 	v := &Verdict{Sandbox: r.Sandbox, Runs: r.Runs, Profiles: r.Profiles}
 	line := fmt.Sprintf("builds run in the sandbox %s, with %s isolation", r.Sandbox, r.Isolation)
@@ -66,7 +68,8 @@ func verdict(r, refused *report) *Verdict {
 	return v
 }
 
-// failure says why a sandbox does not start, and what to change. It ends with the change, which may be a command to copy.
+// failure returns a message that explains why the sandbox does not start and how to fix that. The fix comes last,
+// because it may be a command to copy.
 func (r *report) failure() string {
 	text := fmt.Sprintf("the sandbox %s does not start here (%s)", r.Sandbox, r.cause)
 	if len(r.Changes) > 0 {

@@ -24,10 +24,11 @@ import (
 )
 
 const (
-	// patience limits the wait. gavel up kills its nodes after 5 s, but a node may hang in a write to its disk.
+	// patience limits how long gavel down waits for the farm to stop. gavel up kills its nodes after 5 s, but a node may
+	// hang in a write to its disk.
 	patience = time.Minute
-	// lookEvery is the pause between two looks at the farm's processes.
-	lookEvery = 20 * time.Millisecond
+	// pollEvery is the interval at which gavel down checks whether the farm's processes have ended.
+	pollEvery = 20 * time.Millisecond
 )
 
 // Command makes gavel down.
@@ -96,7 +97,7 @@ func down(ctx context.Context, term *cli.Terminal, dir farmdir.Dir) error {
 			return nil
 		case time.Now().After(deadline):
 			return fmt.Errorf("the farm in %s is still running after %v. %s lists the pids of its nodes", dir, patience, dir.File())
-		case !retry.Pause(ctx, lookEvery):
+		case !retry.Pause(ctx, pollEvery):
 			return ctx.Err()
 		}
 	}

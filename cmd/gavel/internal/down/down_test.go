@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 	}
 	fmt.Println("ready")
 	<-stop
-	time.Sleep(5 * lookEvery) // a farm takes a while to stop
+	time.Sleep(5 * pollEvery) // a farm takes a while to stop
 	if os.WriteFile(filepath.Join(dir, "stopped"), nil, 0o600) != nil {
 		os.Exit(1)
 	}

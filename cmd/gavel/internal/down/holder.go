@@ -51,8 +51,8 @@ func holder(path string) (*os.Process, error) {
 	return nil, errors.New("the farm's gavel up process runs in another container, on another machine or as another user. Stop it there")
 }
 
-// holds reports whether a process has locked a file. It looks at the process's descriptors, because /proc/locks
-// names another device than stat does on some file systems.
+// holds reports whether the process pid holds a flock on file. It inspects the process's descriptors, because on some
+// file systems /proc/locks and stat report different devices.
 func holds(pid int, file os.FileInfo) bool {
 	dir := fmt.Sprint("/proc/", pid)
 	descriptors, _ := os.ReadDir(filepath.Join(dir, "fd")) // none, if the process has ended or is another user's

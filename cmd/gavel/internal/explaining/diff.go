@@ -28,7 +28,8 @@ import (
 	"gavel/verify/diff"
 )
 
-// maxDiffLines keeps the outputs near the screen. JSON has all changes.
+// maxDiffLines limits the printed changes of command and inputs, so that the comparison of the outputs is not pushed
+// far down. The JSON output has all changes.
 const maxDiffLines = 40
 
 // AreBuilds reports whether both arguments of gavel diff name builds, and neither names a file.
@@ -43,18 +44,18 @@ func AreBuilds(a, b string) bool {
 // Difference is how two builds differ. gavel diff --json prints it.
 type Difference struct {
 	Builds [2]string `json:"builds"`
-	// Same says that the actions are equal, and that both have equal results.
+	// Same is true if both builds have the same action and the same result.
 	Same    bool              `json:"same"`
 	Changes []*gavelv1.Change `json:"changes"`
 	// Comparisons has one report about the outputs, or none if a build has no result.
 	Comparisons []*diff.Report `json:"comparisons"`
-	// Incomplete says which parts could not be compared.
+	// Incomplete has a message for each part of the builds that could not be compared.
 	Incomplete []string `json:"incomplete,omitempty"`
 
 	sameAction bool
 }
 
-// side is one of the two builds.
+// side is one of the two builds that are compared.
 type side struct {
 	id, name string
 	action   *explain.Action
@@ -195,7 +196,8 @@ func compare(ctx context.Context, from overview.Blobs, a, b *side, o diff.Option
 // otherAction is the cause of a difference between the outputs of different actions.
 const otherAction diff.Cause = "changed command or inputs"
 
-// blameAction replaces the unknown causes of a report. Different actions are expected to make different files.
+// blameAction replaces each unknown cause in r with otherAction, because builds of different actions are expected to
+// make different files.
 func blameAction(r *diff.Report) {
 	for _, leaf := range r.Leaves() {
 		if f := leaf.Finding; f != nil && f.Cause == diff.Unknown {
@@ -233,7 +235,7 @@ func (d *Difference) Print(term *cli.Terminal, asJSON bool) error {
 	return nil
 }
 
-// Exit returns how gavel diff ends.
+// Exit returns the error that sets gavel diff's exit status. It is nil if the builds are the same.
 func (d *Difference) Exit() error {
 	switch {
 	case d.Same:

@@ -1,5 +1,5 @@
-// Package explaining has gavel explain, and the part of gavel diff that compares two builds. It owns how they are
-// named and printed, and never changes a farm. It shows only what the user's key may read.
+// Package explaining implements gavel explain, and the form of gavel diff that compares two builds. It parses their
+// arguments and prints their results. It never changes a farm, and shows only data that the user's key may read.
 package explaining
 
 import (
@@ -31,7 +31,8 @@ import (
 	"gavel/internal/reapi/buildevents"
 )
 
-// shownChanges keeps a cause within a third of a screen. JSON has more.
+// shownChanges limits the changes printed for one cause, so that the cause fits in a third of a screen. The JSON output
+// has more.
 const shownChanges = 6
 
 // Command returns gavel explain.
@@ -95,14 +96,14 @@ Exit status:
 	})
 }
 
-// query is what the arguments name.
+// query is the invocation, action or build that the arguments of gavel explain select.
 type query struct {
 	invocation, action string
 	build              *step
 	either             bool // invocation and build are one short id, which names one of them
 }
 
-// step is a build, or an action of a shift.
+// step identifies a build, or one action (row) of a build that batches several actions.
 type step struct {
 	id  string // at least its first digits
 	row *uint32
@@ -113,7 +114,7 @@ var (
 	invocationPath = regexp.MustCompile(`/bazel/([^/]+)(?:/console|/action/([0-9a-f]+))?/?$`)
 )
 
-// parseStep returns nil if a text is neither BUILD nor BUILD/N.
+// parseStep parses BUILD or BUILD/N. It returns nil for any other text.
 func parseStep(text string) *step {
 	m := stepForm.FindStringSubmatch(text)
 	if m == nil {
@@ -151,7 +152,8 @@ func parse(args []string) (q query, err error) {
 	return q, nil
 }
 
-// parseLink reads the address of a page. Only its path counts: the farm is that of --farm.
+// parseLink parses the URL of an invocation's, an action's or a build's page. It ignores the host, because --farm
+// selects the farm.
 func parseLink(text string) (q query, _ error) {
 	if link, err := url.Parse(text); err == nil {
 		if m := invocationPath.FindStringSubmatch(link.Path); m != nil {
@@ -164,8 +166,8 @@ func parseLink(text string) (q query, _ error) {
 	return q, cli.Usage("this link does not point to an invocation, an action or a build: its path must have /bazel/ID or /build/ID")
 }
 
-// keysOf returns the keys with which to ask. On a private farm's machine Bazel builds as the account local, so a user
-// who has named no key also asks with that one.
+// keysOf returns the keys with which to query the farm. If the user has named no key, it adds the key of the account
+// "local", as which Bazel builds on a private farm's machine.
 func keysOf(at *access.Place, key string) []string {
 	local := at.Dir.Key(farmdir.KeyLocal)
 	if key == "" && os.Getenv(access.KeyVariable) == "" && at.Dir != "" {
@@ -176,7 +178,8 @@ func keysOf(at *access.Place, key string) []string {
 	return []string{key}
 }
 
-// askAll returns the newest answer of all keys, or the first key's error.
+// askAll sends the query with each key that keysOf returns, and returns the newest explanation. If there is none, it
+// returns the most informative error, normally that of the first key.
 func askAll(ctx context.Context, farm, key string, q query) (newest *gavelv1.Explanation, first error) {
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -220,7 +223,8 @@ func ask(ctx context.Context, at *access.Place, key string, q query) (*gavelv1.E
 	return e, refused(err)
 }
 
-// askByName asks about an argument that names no invocation.
+// askByName requests the explanation for an argument that is not an invocation's id. It tries the argument as a build
+// or a job, and then as an action of the newest invocation.
 func askByName(ctx context.Context, f *client.Farm, q query) (*gavelv1.Explanation, error) {
 	found, err := jobnames.One(ctx, f, q.invocation)
 	if err == nil {
@@ -237,8 +241,9 @@ func askByName(ctx context.Context, f *client.Farm, q query) (*gavelv1.Explanati
 	return nil, unknown(fmt.Errorf("%w. This account and its team have no Bazel invocation with that id either", err))
 }
 
-// askAbout asks about a job as a part of its run, which knows whether the job came from the cache. The farm hears of a
-// run only at its end. Until then the question is about the job's build.
+// askAbout requests the explanation for a build or a job. It asks about a job as part of its run, because only the
+// run's record shows whether the job came from the cache. The farm gets that record when the run ends, so until then
+// askAbout asks about the job's build.
 func askAbout(ctx context.Context, f *client.Farm, found jobnames.Found) (*gavelv1.Explanation, error) {
 	if found.Job != "" {
 		e, err := f.Explain(ctx, &gavelv1.ExplainRequest{Invocation: found.Run, Action: found.Job})
@@ -250,10 +255,12 @@ func askAbout(ctx context.Context, f *client.Farm, found jobnames.Found) (*gavel
 	return e, refused(err)
 }
 
-// errNoAction says more than the other key's refusal, which does not know the invocation at all.
+// errNoAction reports that the invocation exists but has no such action. askAll prefers it to the error for another
+// key, which cannot see the invocation at all.
 var errNoAction = errors.New("there is no such action")
 
-// refused gives the farm's refusal exit status 2.
+// refused converts the gRPC error of an Explain call into an error for the user. A refusal by the farm gets exit status
+// 2.
 func refused(err error) error {
 	switch status.Code(err) {
 	case codes.OK:
@@ -299,7 +306,8 @@ func show(term *cli.Terminal, e *gavelv1.Explanation) {
 	}
 }
 
-// shortInvocation returns enough of an id to name it. The ids of all runs of gavel run begin alike.
+// shortInvocation abbreviates an invocation's id to 8 characters. The ids from gavel run share a common prefix, so it
+// keeps that prefix and the 8 characters after it.
 func shortInvocation(id string) string {
 	if rest, ok := strings.CutPrefix(id, buildevents.JobsPrefix); ok {
 		return fmt.Sprintf("%s%.8s", buildevents.JobsPrefix, rest)

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// lateNotes is how much longer than their usual pause the notes of an invocation may take on a busy farm.
+	// lateNotes is the extra time, beyond the usual delay, that the records (notes) of an invocation may need to reach a
+	// busy farm.
 	lateNotes = 2 * time.Second
 	askEvery  = 200 * time.Millisecond
 )
@@ -24,8 +25,11 @@ func (e unknownError) Unwrap() error { return e.error }
 
 func unknown(err error) error { return cli.Refused(unknownError{err}) }
 
-// whenNoted asks when the farm has the notes of an invocation that has just ended. Bazel does not wait for them. An earlier
-// question would miss the invocation's last actions, or be answered about the invocation before it.
+// whenNoted calls ask after the records (notes) of a just-finished invocation have had time to reach the farm, and
+// retries briefly while the invocation is unknown.
+//
+// Bazel exits without waiting for these records. An earlier query would miss the invocation's last actions, or be
+// answered for the previous invocation.
 func whenNoted(ctx context.Context, q query, ask func() (*gavelv1.Explanation, error)) (*gavelv1.Explanation, error) {
 	if q.build != nil && q.invocation == "" { // a build needs no notes
 		return ask()

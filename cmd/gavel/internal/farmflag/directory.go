@@ -1,6 +1,6 @@
-// Package farmflag makes --farm the one flag that names a farm. It gives that flag to the commands that work on a
-// farm's directory, and it names the right flag in the error of a mix-up. It never connects to a farm, and it never
-// changes the exit status of an error that it explains.
+// Package farmflag keeps --farm the only flag that selects a farm. It adds that flag to the commands that work on a
+// farm's directory. If a user names a farm in a wrong way, it adds a hint about --farm to the error, without changing
+// the exit status. It never connects to a farm.
 package farmflag
 
 import (
@@ -18,10 +18,11 @@ import (
 // Default is the farm's directory if neither --farm nor $GAVEL_FARM names one. farmdir.Named looks there too.
 const Default = "farm"
 
-// AddDirectory adds --farm to a command that needs a farm's directory, and --dir as its other name.
+// AddDirectory adds --farm, and its alias --dir, to a command that needs a farm's directory.
 //
-// byDefault is the value without either flag. If it is not empty, the command does not follow $GAVEL_FARM, and says so.
-// Such a command makes or rewrites a coordinator, often while the variable names the farm that invites or was saved.
+// byDefault is the value if neither flag is given. If it is not empty, the command ignores $GAVEL_FARM, and warns if
+// that names another directory. Such a command creates or rewrites a coordinator, often while the variable still names
+// the inviting or backed-up farm.
 func AddDirectory(c *cobra.Command, dir *string, byDefault, usage string) {
 	c.Flags().StringVar(dir, "farm", byDefault, usage)
 	c.Flags().StringVar(dir, "dir", byDefault, "the same as --farm `DIR`")
@@ -39,7 +40,7 @@ func AddDirectory(c *cobra.Command, dir *string, byDefault, usage string) {
 	}
 }
 
-// Given reports whether a flag of AddDirectory was given.
+// Given reports whether --farm or --dir was given on the command line.
 func Given(c *cobra.Command) bool { return c.Flags().Changed("farm") || c.Flags().Changed("dir") }
 
 // Directory returns the directory that the flag names, else that of $GAVEL_FARM, else ./farm. It need not exist.
@@ -64,7 +65,7 @@ func notADirectory(c *cobra.Command, source, address string) error {
 	return cli.Usage("%s names the address %s, but %s needs the farm's directory on this machine: give --farm DIR%s", source, address, c.CommandPath(), listen)
 }
 
-// warnOfVariable says so if $GAVEL_FARM names another directory than the one that the command uses.
+// warnOfVariable prints a warning if $GAVEL_FARM names a different directory than the one that the command uses.
 func warnOfVariable(c *cobra.Command, used string) {
 	named := variable()
 	if named == "" || farmdir.Addresses(named) != nil || samePath(named, used) {

@@ -16,10 +16,10 @@ import (
 	"gavel/internal/base/shortid"
 )
 
-// guessed are the flags with which people try to name a farm.
+// guessed lists the flag names that users are likely to try instead of --farm.
 var guessed = []string{"dir", "directory", "data-dir", "farm-dir", "url", "address", "addr", "endpoint", "server", "host", "remote", "coordinator", "cluster"}
 
-// otherWays say how the commands that have a farm, but no --farm, are told of it.
+// otherWays maps each command that uses a farm but has no --farm flag to advice on how it selects its farm.
 var otherWays = map[string]string{
 	"gavel coordinator":           "A coordinator reads its farm from its configuration: give --config FARM/coordinator.json",
 	"gavel worker":                "A worker reads its farm from its configuration: give --config FILE, or the farm's address with --endpoint",
@@ -28,8 +28,8 @@ var otherWays = map[string]string{
 	"gavel witness":               "A witness knows a farm by its genesis: give --genesis FARM/genesis.bin",
 }
 
-// Explain makes the errors of root, and of all commands below it, name the right flag if a farm was named in a wrong way.
-// Call it after root has its function for the errors of flags.
+// Explain adds a hint about --farm to the errors of root and all its subcommands, if the user named a farm in a wrong
+// way. Call it after root's flag error function is set.
 func Explain(root *cobra.Command) {
 	mistyped := root.FlagErrorFunc()
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
@@ -74,7 +74,7 @@ func rightFlag(c *cobra.Command, err error) string {
 	return "--farm names the farm"
 }
 
-// explained returns a step of a command whose error has the advice of misplaced.
+// explained wraps step, one of a cobra command's functions, so that its error includes the hint from misplaced.
 func explained(step func(*cobra.Command, []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		err := step(c, args)
@@ -100,7 +100,8 @@ func explained(step func(*cobra.Command, []string) error) func(*cobra.Command, [
 	}
 }
 
-// misplaced returns the advice for a command that has ended with this status, if its line names a farm in a wrong place.
+// misplaced returns a hint if the command line names a farm in a wrong place, such as after "--" or as an argument, and
+// otherwise "". status is the command's exit status.
 func misplaced(c *cobra.Command, args []string, status int) string {
 	var others []string
 	if dash := c.ArgsLenAtDash(); dash >= 0 {
@@ -133,7 +134,8 @@ func misplaced(c *cobra.Command, args []string, status int) string {
 
 func isFarmFlag(word string) bool { return word == "--farm" || strings.HasPrefix(word, "--farm=") }
 
-// namesFarm reports whether a word is a farm's directory, or addresses. An image such as debian:12 is no address.
+// namesFarm reports whether word looks like a farm's directory or address list. An image name such as debian:12 does
+// not count as an address.
 func namesFarm(word string) bool {
 	if addresses := farmdir.Addresses(word); addresses != nil {
 		return strings.Contains(addresses[0], ".") || strings.HasPrefix(addresses[0], "localhost:")

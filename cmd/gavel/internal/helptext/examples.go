@@ -1,6 +1,6 @@
-// Package helptext finds the examples in a command's manual, and makes the one screen of -h from that manual and the
-// command's flags. It has no text of its own for a command or a flag, so the screen cannot contradict --help.
-// Its tests parse and run the examples.
+// Package helptext builds the one-screen help (-h) of a command from its full help text and its flags. It has no texts
+// of its own for commands or flags, so the short help cannot contradict --help. It also extracts the examples from help
+// texts, and its tests parse and run them.
 package helptext
 
 import (
@@ -32,7 +32,7 @@ func Examples(manual string) []string {
 	return examples
 }
 
-// goesOn reports whether a shell would wait for another line.
+// goesOn reports whether a shell command is incomplete, so that a shell would wait for another line.
 func goesOn(command string) bool {
 	command, _, _ = strings.Cut(command, "  # ")
 	inQuotes := strings.Count(command, "'")%2 == 1

@@ -49,8 +49,9 @@ func everydayFlags(c *cobra.Command) []*pflag.Flag {
 	return flags
 }
 
-// shownFlags returns the flags that -h shows. These are the everyday flags if the command has any. Otherwise they are
-// all flags, or with all false those that the command's usage and its own examples have.
+// shownFlags returns the flags that -h shows. If SetEveryday was called for the command, these are the flags named
+// there. Otherwise they are all visible flags or, if all is false, only the flags in the command's usage line and its
+// own examples.
 func shownFlags(c *cobra.Command, all bool) []*pflag.Flag {
 	flags := everydayFlags(c)
 	if len(flags) > 0 {

@@ -10,10 +10,10 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// screenRows leaves one row of a terminal's 24 to the prompt.
+// screenRows is the maximum height of the short help. It leaves one of a terminal's 24 rows for the prompt.
 const screenRows = 23
 
-// layout says how much a screen shows.
+// layout selects how much detail the short help (-h) shows.
 type layout struct {
 	examples     int
 	commandTable bool // a row for each subcommand, and not only their names
@@ -65,7 +65,8 @@ func usage(c *cobra.Command) string {
 	return "Usage: " + line
 }
 
-// firstExamples returns the examples up to the first call of the command. It adds those of the next lines, up to n in all.
+// firstExamples returns the examples in c's help text up to the first one that calls c. It adds the examples that
+// directly follow, up to n in total.
 func firstExamples(c *cobra.Command, n int) []string {
 	all := Examples(c.Long)
 	end := 1 + slices.IndexFunc(all, func(example string) bool { return strings.Contains(example, c.CommandPath()) })
@@ -89,7 +90,7 @@ func commandRows(c *cobra.Command, asTable bool) []string {
 	return []string{"  " + strings.Join(names, ", ")}
 }
 
-// table makes two columns. A long text goes on in its own column.
+// table formats names and texts as rows of two columns. A long text wraps within its own column.
 func table(names, texts []string) []string {
 	width := 0
 	for _, name := range names {

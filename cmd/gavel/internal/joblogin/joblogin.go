@@ -1,6 +1,6 @@
-// Package joblogin logs a CI job in, and logs it in again when its key can submit no more builds.
-// It replaces only a key that gavel ci login wrote, and never one that still works or was logged out.
-// Each login is a new account with a new budget, which cannot read the builds of the earlier ones.
+// Package joblogin logs a CI job in to a farm, and logs it in again when its key may submit no more builds. It replaces
+// only a key that gavel ci login wrote, and never one that still works or was logged out. Each login creates a new
+// account with a new budget, which cannot read the builds of earlier logins.
 package joblogin
 
 import (
@@ -25,17 +25,19 @@ import (
 )
 
 const (
-	// recordSuffix follows the key's file name in the name of its record.
+	// recordSuffix is appended to a key file's name to get the name of its login record.
 	recordSuffix = ".login"
-	// gitLabToken is the variable with GitLab's token. The token of login N is in gitLabToken_N.
+	// gitLabToken is the environment variable with GitLab's ID token. From the second login on, the token for login N is in
+	// GAVEL_ID_TOKEN_N.
 	gitLabToken = "GAVEL_ID_TOKEN"
-	// ended begins the refusal of a login that has ended. Released rules fix these words.
+	// ended is the prefix of the message with which the farm refuses an expired login. The wording is part of the released
+	// rules, and cannot change.
 	ended = "the key of this CI job has ended"
 	// maxSkew is how far this machine's clock may lag behind the farm's.
 	maxSkew = 5 * time.Minute
 )
 
-// record describes the login of a key file.
+// record describes a CI job's login. It is stored next to the login's key file.
 type record struct {
 	Cluster [32]byte
 	Key     [32]byte // SHA-256 of the key's line
@@ -43,7 +45,8 @@ type record struct {
 	Logins  int // of this job so far
 }
 
-// Start exchanges the job's token for an account of the key line, which the caller has written to file.
+// Start logs a CI job in: it exchanges the job's ID token for an account with the exported key in line. The caller must
+// already have written that line to file.
 func Start(ctx context.Context, term *cli.Terminal, farm, file, line string) error {
 	r, err := exchange(ctx, term, farm, line, 1)
 	if err != nil {
@@ -96,7 +99,7 @@ func read(file string) (r *record) {
 	return r
 }
 
-// Forget makes a logout final: the key is not replaced afterwards.
+// Forget deletes the login record of a key, so that the key is not renewed after a logout.
 func Forget(key string) error {
 	if read(keyFile(key)) == nil {
 		return nil
@@ -104,7 +107,8 @@ func Forget(key string) error {
 	return os.Remove(keyFile(key) + recordSuffix)
 }
 
-// Session has the connections of one command that submits builds. With any other key than a CI job's, it has one.
+// Session holds the farm connections of one command that submits builds. It gains a connection each time a CI job logs
+// in again. With any other key it has exactly one.
 type Session struct {
 	term      *cli.Terminal
 	farm, key string
@@ -114,7 +118,8 @@ type Session struct {
 	farms  []*client.Farm // the newest is the last
 }
 
-// Connect is client.ConnectKey. If the key is that of a login which has ended, it logs in again first.
+// Connect connects to a farm like client.ConnectKey. If the key belongs to a CI login that has expired, it logs in
+// again first.
 func Connect(ctx context.Context, term *cli.Terminal, farm, key string) (*Session, error) {
 	s := &Session{term: term, farm: farm, key: key, record: read(keyFile(key))}
 	return s, s.connect(ctx, s.endsWithin(0))
@@ -169,10 +174,10 @@ func (s *Session) Farm() *client.Farm {
 	return s.farms[len(s.farms)-1]
 }
 
-// Submit calls submit with a connection whose login lasts. If the farm refuses because the login has ended
+// Submit calls submit with a connection whose login has not expired. If the farm refuses because the login has expired
 // meanwhile, Submit logs in again and repeats the call once.
 func (s *Session) Submit(ctx context.Context, submit func(*client.Farm) error) error {
-	f, err := s.lasting(ctx, nil)
+	f, err := s.currentFarm(ctx, nil)
 	if err != nil {
 		return err
 	}
@@ -180,7 +185,7 @@ func (s *Session) Submit(ctx context.Context, submit func(*client.Farm) error) e
 	if !loginEnded(refusal) {
 		return refusal
 	}
-	next, err := s.lasting(ctx, f)
+	next, err := s.currentFarm(ctx, f)
 	if err != nil || next == f {
 		return cmp.Or(err, refusal)
 	}
@@ -193,9 +198,10 @@ func loginEnded(err error) bool {
 	return ok && refused.Code == build.CodeNotAllowed && strings.HasPrefix(refused.Detail, ended)
 }
 
-// lasting returns the newest connection, after a new login if its time is over. If the farm has
-// refused that connection, the farm's clock may be ahead.
-func (s *Session) lasting(ctx context.Context, refused *client.Farm) (_ *client.Farm, err error) {
+// currentFarm returns the newest connection, after logging in again if the login has expired. refused is a connection that
+// the farm has just refused, or nil. If it is the newest one, the login may also be renewed up to maxSkew early,
+// because the farm's clock may be ahead.
+func (s *Session) currentFarm(ctx context.Context, refused *client.Farm) (_ *client.Farm, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.endsWithin(0) || refused == s.farms[len(s.farms)-1] && s.endsWithin(maxSkew) {

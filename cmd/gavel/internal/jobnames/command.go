@@ -15,7 +15,7 @@ import (
 	"gavel/cmd/gavel/internal/table"
 )
 
-// Argument is the argument of a command that takes one build.
+// Argument is the name that usage errors give to the argument of a command that takes one build.
 const Argument = "BUILD or JOB"
 
 // OnBuild connects to the farm, and calls do with the build that the command's argument names.
@@ -40,11 +40,12 @@ func FindBuild(ctx context.Context, f *client.Farm, term *cli.Terminal, name str
 	return found.Build, Announce(ctx, f, term, found)
 }
 
-// ErrNotOnFarm is about a job's last build. A run records a build before the farm has accepted it.
+// ErrNotOnFarm reports that the farm does not have a job's last build. That can happen because a run records a build
+// before the farm has accepted it.
 var ErrNotOnFarm = errors.New("the farm has refused that build, has not received it yet, or no longer keeps it")
 
-// Announce says which build a job stands for. It also says the build's age, because the newest run may have skipped
-// the job, or may not have reached it yet.
+// Announce prints which build a job's name refers to. It also prints the build's age, because the newest run may have
+// skipped the job, or may not have reached it yet.
 func Announce(ctx context.Context, f *client.Farm, term *cli.Terminal, found Found) error {
 	about := fmt.Sprintf("job %s: build %s, from a run %s ago", found.Job, client.ShortID(found.ID()), table.Age(found.Date))
 	_, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: found.Build[:]})

@@ -1,6 +1,6 @@
-// Package jobnames finds the build that an argument names: by its id, or as the last build of a job of gavel.toml.
-// It owns the messages for an argument that names no build, so all commands have the same ones. It never changes a farm,
-// and never chooses between two builds that an argument could mean.
+// Package jobnames resolves a command's argument to a build. The argument is a build's id, or the name of a job in
+// gavel.toml, which means that job's last build. All commands share its error messages. It never changes a farm, and
+// reports an ambiguous argument instead of guessing.
 package jobnames
 
 import (
@@ -25,7 +25,7 @@ const Help = `BUILD is a build's id, or at least its first 8 digits. JOB is a jo
 as gavel run prints it. It stands for that job's last build in this checkout,
 also while gavel run still waits for that build.`
 
-// listedJobs bounds the names in a message.
+// listedJobs limits how many job names an error message lists.
 const listedJobs = 30
 
 var (
@@ -40,7 +40,7 @@ type Farm interface {
 	Again() string
 }
 
-// Found is a build that an argument names. Of a build that was named by its id, only Build is set.
+// Found is the build that an argument refers to. If the argument was a build's id, only Build is set.
 type Found struct {
 	runnotes.Last
 	Job string
@@ -49,7 +49,7 @@ type Found struct {
 // ID returns the build's whole id.
 func (f Found) ID() string { return hex.EncodeToString(f.Build[:]) }
 
-// Top returns the top directory of the project that has the working directory, or else the working directory.
+// Top returns the top directory of the project that contains the working directory. Outside a project it returns ".".
 func Top() string {
 	if file, err := jobfile.Find("."); err == nil {
 		return jobfile.Top(file)
@@ -57,7 +57,8 @@ func Top() string {
 	return "."
 }
 
-// load returns the jobs of the project that has the working directory. file is empty outside a project.
+// load returns the gavel.toml file and the jobs of the project that contains the working directory. file is empty
+// outside a project.
 func load() (file string, jobs []*jobfile.Job, err error) {
 	if file, err = jobfile.Find("."); err != nil {
 		return "", nil, err
@@ -79,7 +80,8 @@ func Jobs() []string {
 	return namesOf(jobs)
 }
 
-// One returns the build that an argument names. The name of a matrix is enough if only one of its jobs has run.
+// One returns the single build that an argument refers to. The name of a job matrix is accepted if only one of its jobs
+// has run.
 func One(ctx context.Context, farm Farm, name string) (Found, error) {
 	all, err := All(ctx, farm, name)
 	if err != nil {
@@ -95,7 +97,8 @@ func One(ctx context.Context, farm Farm, name string) (Found, error) {
 	return Found{}, refuse("%s stands for %s: name %s", name, words.Count(len(jobs), "job"), choice(jobs))
 }
 
-// All returns the builds that an argument names. The name of a matrix stands for those of its jobs that have run.
+// All returns the builds that an argument refers to. For the name of a job matrix, these are the last builds of its
+// jobs that have run.
 func All(ctx context.Context, farm Farm, name string) ([]Found, error) {
 	if !idForm.MatchString(name) {
 		return ofJobs(ctx, farm, name)

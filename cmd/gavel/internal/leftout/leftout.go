@@ -1,4 +1,5 @@
-// Package leftout tells people which workers a pool leaves without work for their sandbox profile, or would.
+// Package leftout reports which workers get no builds from a pool, or would get none, because they lack the pool's
+// sandbox profile.
 package leftout
 
 import (
@@ -15,7 +16,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Say prints each reason why workers are left out, with their names.
+// Say prints each reason why workers get no builds, with the names of those workers.
 func Say(term *cli.Terminal, workers []*client.Worker) {
 	names := map[string][]string{}
 	for _, w := range workers {
@@ -36,8 +37,9 @@ func serves(w *client.Worker, pool *build.Pool) bool {
 	return w.State != client.WorkerRemoved && (&build.Worker{Pool: w.Pool, Operator: w.Operator, Class: w.Class}).In(pool)
 }
 
-// Foretell returns a worker that has not registered, with the builds that it will not get. A pool that still follows its first
-// workers will take this one into account.
+// Foretell predicts which pools will give no builds to self, a worker with the sandbox s that has not registered yet.
+// It returns self with the reasons in LeftOut. It skips a pool whose sandbox profile is not fixed yet, because that
+// pool will adapt to the new worker.
 func Foretell(ctx context.Context, f *client.Farm, self client.Worker, s build.Sandbox) *client.Worker {
 	info, _ := f.Info(ctx) // the running worker logs the same
 	workers, _ := f.Workers(ctx)

@@ -16,8 +16,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// AtSwitch says which release each worker runs, and which workers newer rules would leave without work. It asks the
-// user nothing, and stops no switch.
+// AtSwitch prints which release each worker runs, and which workers would get no builds after a switch to the rules
+// version to. It only informs: it neither prompts nor prevents the switch.
 func AtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) {
 	workers, err := f.Workers(ctx)
 	cluster, failed := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
@@ -26,16 +26,17 @@ func AtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gav
 		for _, n := range cluster.Nodes {
 			maps.Copy(said, n.Sandboxes)
 		}
-		err = foresee(term, info, to, workers, said)
+		err = printSwitchEffects(term, info, to, workers, said)
 	}
 	if err != nil {
 		term.Say("the farm has not said which workers lose work under rules %d (%v): gavel worker list shows them after the switch", to, err)
 	}
 }
 
-// foresee prints what AtSwitch says. said has what the connected workers have told their coordinators, because the
-// farm state knows no profiles and releases before the rules with profiles.
-func foresee(term *cli.Terminal, info *gavelv1.InfoResponse, to build.Rules, workers []*client.Worker, said map[string]*gavelv1.Sandbox) error {
+// printSwitchEffects prints the report of AtSwitch. said maps each connected worker's id to the sandbox that the worker reported
+// to its coordinator. It is needed because, under the rules without profiles, the farm state stores neither profiles
+// nor releases.
+func printSwitchEffects(term *cli.Terminal, info *gavelv1.InfoResponse, to build.Rules, workers []*client.Worker, said map[string]*gavelv1.Sandbox) error {
 	workers = slices.DeleteFunc(workers, func(w *client.Worker) bool { return w.State == client.WorkerRemoved })
 	if len(workers) == 0 {
 		return nil
@@ -72,7 +73,8 @@ func sayReleases(term *cli.Terminal, workers []*client.Worker, said map[string]*
 	}
 }
 
-// noteProfiles adds a reason to LeftOut of each worker that would lack the first profile of a pool.
+// noteProfiles adds a reason to LeftOut of each worker that lacks the sandbox profile with which one of its pools would
+// start under the new rules.
 func noteProfiles(info *gavelv1.InfoResponse, workers []*client.Worker, said map[string]*gavelv1.Sandbox) {
 	for _, pool := range info.Pools {
 		rules := sizing.Rules(pool)

@@ -1,6 +1,6 @@
-// Package linuxonly has the refusals of the programs for macOS and Windows, which are clients only. It
-// never asks which system this is; its callers are compiled only there. A refusal is one sentence, with
-// exit status 2.
+// Package linuxonly provides the errors with which the macOS and Windows programs, which are only clients, refuse
+// Linux-only commands and flags. It does not check the operating system, because its callers are compiled only for
+// those systems. Each error is one sentence, with exit status 2.
 package linuxonly
 
 import (
@@ -11,7 +11,7 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// Command stands in for a command that needs Linux. It refuses all arguments and flags alike.
+// Command returns a placeholder for a command that needs Linux. It always fails, whatever its arguments and flags.
 func Command(name string) *cobra.Command {
 	return &cobra.Command{
 		Use: name, Short: "only on Linux", DisableFlagParsing: true, Args: cobra.ArbitraryArgs,
@@ -21,7 +21,7 @@ func Command(name string) *cobra.Command {
 	}
 }
 
-// Flag makes a command refuse to start with one of its switches.
+// Flag makes c fail if its boolean flag name is set. why explains why the flag needs Linux.
 func Flag(c *cobra.Command, name, why string) {
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		on, err := c.Flags().GetBool(name)

@@ -1,5 +1,5 @@
-// Package manuals writes manual pages from the help texts of commands. It never has a text of its own for
-// a command. The same commands and date give the same bytes.
+// Package manuals generates manual pages from the help texts of commands, and adds no text of its own. The output is
+// reproducible: the same commands and date give the same bytes.
 package manuals
 
 import (
@@ -56,7 +56,7 @@ func writeManuals(c *cobra.Command, dir string, date time.Time) error {
 	return nil
 }
 
-// pageOf is the name of a command's page: gavel-pool-create.
+// pageOf returns the name of a command's manual page, such as gavel-pool-create.
 func pageOf(c *cobra.Command) string { return strings.ReplaceAll(c.CommandPath(), " ", "-") }
 
 // manual returns the text of --help as a manual page, in man(7)'s language. Cobra's own
@@ -136,11 +136,11 @@ func describe(manual string) string {
 	return strings.Join(out, "\n")
 }
 
-// A page has UsualColumns, and its text begins after pageMargin of them.
+// pageMargin is the left indent of the text on a manual page, which is cli.UsualColumns wide.
 const pageMargin = 7
 
-// example keeps lines as they are. It moves them to the left if they are too wide for the
-// page.
+// example formats lines as a verbatim block of a manual page. It shifts the block into the left margin if it is too
+// wide.
 func example(lines []string) string {
 	var text strings.Builder
 	widest := 0

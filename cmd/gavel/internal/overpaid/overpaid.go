@@ -1,5 +1,5 @@
-// Package overpaid books the payouts that a recovery has lost, and names the debts that they leave. The farm state
-// decides who owes what.
+// Package overpaid records the payouts that a recovery has lost from the farm's history, and prints the debts that
+// result. The farm state decides which account owes how much.
 package overpaid
 
 import (
@@ -15,7 +15,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Book sends the command that older rules know too, unless the farm has lost accounts.
+// Book sends the reconciliation m to the farm. It uses the command Reconcile, which older rules also accept, unless m
+// has payouts to accounts that the farm has lost. These need the newer ReconcileAll.
 func Book(ctx context.Context, f *client.Farm, rules build.Rules, m *build.ReconcileAll) (err error) {
 	const newer = "Under the newest rules that account alone owes the amount: gavel cluster rules newest"
 	switch {
@@ -35,7 +36,7 @@ func Book(ctx context.Context, f *client.Farm, rules build.Rules, m *build.Recon
 	return nil
 }
 
-// Say names the debts that a recovery has left.
+// Say prints the debts that accounts have from payouts lost in a recovery.
 func Say(term *cli.Terminal, own *gavelv1.BooksResponse) {
 	for _, o := range own.Overpaid {
 		term.Say("%s owes %s credits of payout %s, and the bank is short of that much. Its next credits repay it",
@@ -43,7 +44,7 @@ func Say(term *cli.Terminal, own *gavelv1.BooksResponse) {
 	}
 }
 
-// AddTo adds those debts to a JSON object, in micro-credits.
+// AddTo adds the debts from lost payouts to a JSON object, in micro-credits, and returns the object.
 func AddTo(report map[string]any, own *gavelv1.BooksResponse) map[string]any {
 	var list []map[string]any
 	for _, o := range own.Overpaid {

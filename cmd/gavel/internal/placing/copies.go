@@ -11,7 +11,7 @@ import (
 	"gavel/api/words"
 )
 
-// copiesKept is how long the copy of a replaced file stays.
+// copiesKept is how long the backup copy of a replaced file is kept.
 const copiesKept = 30 * 24 * time.Hour
 
 // Copies names the files that were saved before a result replaced them.
@@ -20,7 +20,8 @@ type Copies struct {
 	Paths []string // both in Dir and in the directory of the result
 }
 
-// Line says where the copies are. dir goes before each path. The line is "" without copies.
+// Line returns a message that names the replaced files and the location of their copies, or "" if there are none. dir
+// is prepended to each path.
 func (c Copies) Line(dir string) string {
 	if len(c.Paths) == 0 {
 		return ""

@@ -10,10 +10,11 @@ import (
 	"gavel/internal/base/checkout"
 )
 
-// Uploaded has the paths of a build's inputs. Without a call of Note, the inputs are the files of a commit.
+// Uploaded is the set of paths that a build got as inputs. Unless Note is called, the inputs are assumed to be the
+// files that git tracks.
 type Uploaded struct{ paths map[string]bool }
 
-// Note is for client.Order.Listed.
+// Note records the paths of a build's input files. It is meant as the callback client.Order.Listed.
 func (u *Uploaded) Note(inputs []tree.Entry) {
 	u.paths = map[string]bool{}
 	for _, e := range inputs {
@@ -23,7 +24,7 @@ func (u *Uploaded) Note(inputs []tree.Entry) {
 	}
 }
 
-// origins says where the files of a directory come from.
+// origins classifies the files of a directory: whether they were inputs of the build, and whether git ignores them.
 type origins struct {
 	dir      string
 	uploaded Uploaded
@@ -37,7 +38,8 @@ func originsIn(dir string, uploaded Uploaded) origins {
 	})}
 }
 
-// isInput reports whether the build got the file at p. Such a file is the user's, whatever the build has made of it.
+// isInput reports whether the file at p was an input of the build. Such a file belongs to the user, even if the build
+// overwrites it.
 func (o origins) isInput(p string) bool {
 	if o.uploaded.paths != nil {
 		return o.uploaded.paths[o.resolved(p)]
@@ -52,7 +54,8 @@ func (o origins) isIgnored(p string) bool {
 	return o.git() != nil && !listed
 }
 
-// resolved returns p without links to directories, which is how git and an upload name the file.
+// resolved returns p with the symbolic links in its parent directories resolved, which is how git and an upload name
+// the file.
 func (o origins) resolved(p string) string {
 	top, err := filepath.EvalSymlinks(o.dir)
 	parent, parentErr := filepath.EvalSymlinks(filepath.Join(o.dir, path.Dir(p)))

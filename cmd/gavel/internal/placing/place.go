@@ -34,8 +34,8 @@ type placer struct {
 	left     Left
 }
 
-// replace writes results. Of the files that an earlier call with the same declared paths wrote, it removes those
-// that are no longer results, that nobody has changed, and that the build did not get. All other files stay.
+// replace writes results into the directory, and removes stale results of an earlier call with the same declared paths.
+// A stale file is removed only if it is unchanged and was not an input of the build. All other files stay.
 func (pl *placer) replace(declared []string, results []upload.Made) error {
 	root, err := os.OpenRoot(pl.dir) // no link leads a result out of the project
 	if err != nil {
@@ -54,7 +54,7 @@ func (pl *placer) replace(declared []string, results []upload.Made) error {
 	own := pl.claim(now, earlier)
 	var unremoved error
 	for p, was := range earlier {
-		if now[p] == "" && pl.baseline[p] == was && found(root, p) == was && !pl.origins.isInput(p) {
+		if now[p] == "" && pl.baseline[p] == was && fingerprintAt(root, p) == was && !pl.origins.isInput(p) {
 			if err := root.Remove(p); err != nil {
 				unremoved = err
 				continue
@@ -75,8 +75,9 @@ func (pl *placer) replace(declared []string, results []upload.Made) error {
 	return nil
 }
 
-// claim returns the results that a later build may leave out and remove, and notes the files that must be saved first.
-// The maps have fingerprints by path.
+// claim returns the results that gavel will treat as its own files, which a later build may exclude from its upload and
+// remove. It also marks the existing files that must be backed up before they are replaced. All three maps go from path
+// to fingerprint.
 func (pl *placer) claim(results, earlier map[string]string) (own map[string]string) {
 	own, pl.unsaved = map[string]string{}, map[string]bool{}
 	for p, result := range results {
@@ -91,7 +92,8 @@ func (pl *placer) claim(results, earlier map[string]string) (own map[string]stri
 	return own
 }
 
-// saveAndPut writes one result. It first saves the file there if that has no other copy.
+// saveAndPut writes one result. It first backs up the existing file at that path, if claim has marked it as having no
+// other copy.
 func (pl *placer) saveAndPut(root *os.Root, m upload.Made) error {
 	if pl.unsaved[m.Path] && !pl.baseline.changed(root, m.Path) {
 		if err := pl.left.Copies.save(root, m.Path); err != nil {
@@ -101,9 +103,11 @@ func (pl *placer) saveAndPut(root *os.Root, m upload.Made) error {
 	return put(root, m, pl.baseline.changed)
 }
 
-// Add writes a download into dir. It replaces unchanged files of the same names, and removes none. A result that no
-// other machine has checked may have any path. So Add writes nothing if a result is outside the declared outputs and the
-// reports, or would go through a link.
+// Add writes a downloaded result into dir. It replaces files of the same names if they are unchanged, and removes no
+// file.
+//
+// An unverified result may contain any path. So Add writes nothing if a path is outside the declared outputs and the
+// reports, or would lead through a symbolic link.
 func Add(dir string, baseline Baseline, declared []string, results []upload.Made) (Left, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -149,7 +153,7 @@ func (pl *placer) putAll(root *os.Root, results []upload.Made) (first error) {
 	return first
 }
 
-// untouched returns those of the declared paths that have only what replace wrote there.
+// untouched returns the declared paths that contain only unchanged files written by an earlier call of replace.
 func untouched(dir string, declared []string) (paths []string) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -157,7 +161,7 @@ func untouched(dir string, declared []string) (paths []string) {
 	}
 	defer root.Close()
 	written := readRecord(recordOf(dir, declared))
-	isOwn := func(p string) bool { return written[p] != "" && written[p] == found(root, p) }
+	isOwn := func(p string) bool { return written[p] != "" && written[p] == fingerprintAt(root, p) }
 	for _, top := range declared {
 		own := false
 		err := fs.WalkDir(root.FS(), top, func(p string, d fs.DirEntry, err error) error {
@@ -184,7 +188,8 @@ func readRecord(record string) (written map[string]string) {
 	return written
 }
 
-// recordOf returns the file that lists the results which were placed, or "" if the user has no cache directory.
+// recordOf returns the path of the file that lists the results written to the declared paths in dir. It returns "" if
+// the user has no cache directory.
 func recordOf(dir string, declared []string) string {
 	cache, err := os.UserCacheDir()
 	abs, absErr := filepath.Abs(dir)
@@ -205,8 +210,9 @@ func fingerprint(e tree.Entry) string {
 	return fmt.Sprintf("%x %t", e.Digest.Sum(), e.Executable)
 }
 
-// found returns the fingerprint of the file or link at p, or "". The size and time stand for the content of an unreadable file.
-func found(root *os.Root, p string) string {
+// fingerprintAt returns the fingerprint of the file or link at p, or "" if there is none. For an unreadable file it uses the
+// size and modification time instead of the content.
+func fingerprintAt(root *os.Root, p string) string {
 	if target, err := root.Readlink(p); err == nil {
 		return fingerprint(tree.Entry{Type: tree.Symlink, Target: filepath.ToSlash(target)})
 	}
@@ -230,9 +236,10 @@ func found(root *os.Root, p string) string {
 // Put writes one result to a path that has no file.
 func Put(root *os.Root, m upload.Made) error { return put(root, m, Baseline{}.changed) }
 
-// put writes one result beside its place and renames it. A file that is right already keeps its time.
+// put writes one result through a temporary file and a rename. A file that already has the right content is left alone,
+// and keeps its modification time.
 func put(root *os.Root, m upload.Made, changed func(*os.Root, string) bool) error {
-	now := found(root, m.Path)
+	now := fingerprintAt(root, m.Path)
 	switch {
 	case m.Type == tree.Dir && now != "" && changed(root, m.Path):
 		return errChanged

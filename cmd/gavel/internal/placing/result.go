@@ -14,7 +14,7 @@ import (
 	"gavel/cas/tree"
 )
 
-// notCompared is the directory of a download that has the reports.
+// notCompared is the subdirectory of a download that contains the build's reports.
 const notCompared = "not-compared"
 
 // Stage downloads a build's result into a new directory, and returns its entries.
@@ -38,7 +38,8 @@ func Stage(ctx context.Context, farm *client.Farm, id [32]byte, stage string) ([
 // Declared has the paths of a build's outputs and reports, relative to the directory that was uploaded.
 type Declared struct{ Outputs, Reports []string }
 
-// Result has the files of a build that wait in a stage. Their paths are relative to the directory that was uploaded.
+// Result lists a build's downloaded files, which are still in a staging directory. Their paths are relative to the
+// directory that was uploaded.
 type Result struct {
 	Outputs, Reports []upload.Made
 	Uploaded         Uploaded // what the build got
@@ -72,8 +73,9 @@ func (d Declared) Fetch(ctx context.Context, farm *client.Farm, report *client.R
 	return r, nil
 }
 
-// Place writes a result into dir. Earlier outputs stay if the result has none. Earlier reports are always replaced.
-// A file that differs from the baseline stays. A file that exists nowhere else is saved before it is replaced.
+// Place writes a build's result into dir. If the result has no outputs, earlier outputs stay, but earlier reports are
+// always replaced. A file that has changed since the baseline is not overwritten. A file that exists nowhere else is
+// backed up before it is replaced.
 func (d Declared) Place(dir string, baseline Baseline, r Result) (Left, error) {
 	removeOldCopies()
 	pl := placer{dir: dir, baseline: baseline, origins: originsIn(dir, r.Uploaded)}
@@ -87,13 +89,14 @@ func (d Declared) Place(dir string, baseline Baseline, r Result) (Left, error) {
 	return pl.left, errors.Join(problems...)
 }
 
-// Earlier returns the declared paths in dir that have only an earlier result, which Place wrote and nobody has changed.
-// A file that a build got as an input is no earlier result.
+// Earlier returns the declared paths in dir that contain only files that Place wrote earlier and that are unchanged. A
+// file that was an input of the build does not count as written by Place.
 func (d Declared) Earlier(dir string) []string {
 	return slices.Concat(untouched(dir, d.Outputs), untouched(dir, d.Reports))
 }
 
-// Usable reports whether a build has outputs that a later step can use. --on-unverified warn gives status 0 also without them.
+// Usable reports whether a build has outputs that a later step can use. The exit status does not show that, because
+// --on-unverified warn gives status 0 even without outputs.
 func Usable(report *client.Report) bool { return report.Delivered && !report.Failed() }
 
 // Within reports whether p is one of the paths, or inside one.

@@ -10,14 +10,15 @@ import (
 	"gavel/api/words"
 )
 
-// Left lists the results that were not written, although the build has delivered them.
+// Left lists the files that a build delivered but that were not written.
 type Left struct {
 	Changed []string // the file there has changed since the command began
 	Failed  []string // writing has failed
 	Copies  Copies   // of the files that written results have replaced
 }
 
-// Unwritten describes the results that were left. dir goes before each path, and fetch is the result of FetchCommand.
+// Unwritten converts the files that were not written into report entries. dir is prepended to each path, and fetch is
+// the result of FetchCommand.
 func (l Left) Unwritten(dir, fetch string) (all []client.Unwritten) {
 	if len(l.Changed) > 0 {
 		all = append(all, client.Unwritten{Paths: below(dir, l.Changed), Reason: client.UnwrittenChanged, Fetch: fetch})
@@ -28,7 +29,8 @@ func (l Left) Unwritten(dir, fetch string) (all []client.Unwritten) {
 	return all
 }
 
-// Withheld describes the outputs of a build that gave none to write. report is nil if no build has ended.
+// Withheld returns a report entry for the declared outputs of a build that has no usable result, with the reason.
+// report is nil if no build has ended.
 func (d Declared) Withheld(dir string, report *client.Report, fetch string) []client.Unwritten {
 	if len(d.Outputs) == 0 {
 		return nil
@@ -91,7 +93,8 @@ func Describe(u client.Unwritten) string {
 	return text + download
 }
 
-// Lines describes the outputs that ChangedError leaves out. Outputs that cannot be fetched share a line for each reason.
+// Lines returns messages about the outputs that were not written, except the changed files, which ChangedError reports.
+// Outputs that cannot be downloaded share one line for each reason.
 func Lines(all []client.Unwritten) (lines []string) {
 	merged := map[string][]string{}
 	for _, u := range all {
@@ -111,8 +114,8 @@ func Lines(all []client.Unwritten) (lines []string) {
 	return lines
 }
 
-// ChangedError returns an error if a changed file was kept. The command then fails although its builds have passed,
-// because a script would take that file for the output.
+// ChangedError returns an error if an output was not written because the user had changed the file at its path. The
+// command then fails even though its builds passed, because a script would mistake that file for the output.
 func ChangedError(all []client.Unwritten) error {
 	var lines []string
 	for _, u := range all {

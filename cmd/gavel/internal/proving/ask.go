@@ -13,7 +13,7 @@ import (
 	"gavel/internal/proof/check"
 )
 
-// Question is a command line's question about a file.
+// Question is a request from the command line to get the proof of a file from a farm and check it.
 type Question struct {
 	check.Request
 	Farm, Account string // as --farm and --key have them
@@ -22,10 +22,11 @@ type Question struct {
 	Advice string
 }
 
-// Ask connects to the farm and calls Gather. Bazel without a proxy builds as the account local, so if no key is named
-// and the usual account has no proof, it tries that one. The caller closes the farm unless there is an error.
+// Ask connects to the farm and calls Gather. If no key is named and the default account has no proof, it tries the
+// account "local", as which Bazel builds without a proxy. Unless there is an error, the caller must close the returned
+// farm.
 func (q *Question) Ask(ctx context.Context, t *cli.Terminal) (*client.Farm, *Gathered, error) {
-	if err := regular(q.File); err != nil {
+	if err := checkRegular(q.File); err != nil {
 		return nil, nil, err
 	}
 	at, err := access.Locate(q.Farm)
@@ -47,7 +48,8 @@ func (q *Question) Ask(ctx context.Context, t *cli.Terminal) (*client.Farm, *Gat
 	return other, more, err
 }
 
-// localKey returns the key of the account local, or "" if another key is named or this user cannot read it.
+// localKey returns the path of the key of the account "local". It returns "" if the user has named a key, or cannot
+// read that file.
 func (q *Question) localKey(at *access.Place) string {
 	if q.Account != "" || at.Dir == "" {
 		return ""
@@ -65,7 +67,7 @@ func (q *Question) askAs(ctx context.Context, t *cli.Terminal, at *access.Place,
 		return nil, nil, q.advise(err)
 	}
 	t.Watch(farm)
-	g, err := gather(ctx, farm, q.Request, q.Provenances, !q.Strict || isReaders(q.Farm, at))
+	g, err := gather(ctx, farm, q.Request, q.Provenances, !q.Strict || chosenByUser(q.Farm, at))
 	if err != nil {
 		farm.Close()
 		return nil, nil, err

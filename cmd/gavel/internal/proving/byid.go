@@ -21,7 +21,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// NamesBuild reports whether an argument is a build's id or its first digits. A file of that name comes first.
+// NamesBuild reports whether an argument is a build's id or a prefix of one. It returns false if a file of that name
+// exists.
 func NamesBuild(word string) bool {
 	_, err := os.Lstat(word)
 	return shortid.Valid(word) && errors.Is(err, fs.ErrNotExist)
@@ -82,8 +83,9 @@ func Find(ctx context.Context, at *access.Place, key, digits string) (_ *Named, 
 	return n, nil
 }
 
-// Summary fills in the bundle and the farm of a request about a build. It asks the farm, so that a withdrawal is
-// known. If orSaved is set and the farm is down, it takes the saved files and returns nil.
+// Summary finds the build whose id begins with digits, and sets r's bundle and trusted farm for checking that build's
+// signed summary. It asks the farm, so that a withdrawn result is detected. If orSaved is set and the farm is down, it
+// uses the locally saved attestations instead, and returns a nil Named.
 func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key, digits string, orSaved bool) (*Named, error) {
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -114,14 +116,14 @@ func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key
 		return nil, cli.Refused(fmt.Errorf("the farm's log has no summary of build %s yet: try again in a moment", digits))
 	}
 	cluster := n.Farm.Cluster()
-	if r.Cluster == "" && r.Genesis == "" && (!r.Strict || isReaders(farm, at)) {
+	if r.Cluster == "" && r.Genesis == "" && (!r.Strict || chosenByUser(farm, at)) {
 		r.Cluster = hex.EncodeToString(cluster[:])
 	}
 	r.Recoveries = append(r.Recoveries, n.Farm.Rosters().RecoveryID(cluster)) // the connection takes only accepted ones
 	return n, nil
 }
 
-// Today asks the farm for the steps that led to a file of the build.
+// Today returns a lookup that asks the farm for the current record of the steps that led to a file of the build.
 func (n *Named) Today() check.Today { return remote.Today(lineageOf(n.Farm), n.ID) }
 
 // Attestation returns the path in dir of the attestation of a worker that got the delivered result.

@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// verdictPatience is how long a walk waits for the verdicts of one level.
+	// verdictPatience is how long a walk through a file's build steps waits for the pending verdicts at one depth.
 	verdictPatience = 2 * time.Minute
-	// hurryEvery is the pause between two commands that hurry the account's builds. Each stays in the farm's log.
+	// hurryEvery is the minimum interval between two commands that ask the farm to verify the account's builds at once.
+	// Each such command stays in the farm's log.
 	hurryEvery = 2 * time.Second
 )
 
@@ -25,7 +26,8 @@ func lineageOf(farm *client.Farm) lineage.Farm {
 	return &remote.Farm{Client: &hurrying{Client: farm.Client}, Patience: verdictPatience, Tell: func(sentence string) { farm.Tell("%s", sentence) }}
 }
 
-// hurrying tells the farm when somebody waits for a verdict, because rebuilds of early answers wait for idle time.
+// hurrying is a client that tells the farm when somebody is waiting for a verdict. Otherwise the validators check early
+// answers only when they are idle.
 type hurrying struct {
 	*api.Client
 	told time.Time

@@ -17,8 +17,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// SaveGraph writes the graph of one build into those directories that have its attestations. It writes nothing for a
-// build whose inputs no other build made.
+// SaveGraph writes the graph of the steps that led to a build into each of dirs that contains that build's
+// attestations. It writes nothing if no other build made any of the build's inputs.
 func SaveGraph(ctx context.Context, farm *client.Farm, dirs []string) error {
 	var m build.Manifest
 	var targets []string

@@ -15,11 +15,12 @@ import (
 	"gavel/internal/base/shortid"
 )
 
-// ClusterVariable has the id of a farm that GAVEL_FARM names by its address.
+// ClusterVariable is the environment variable with the farm's cluster id. It is for the case that GAVEL_FARM gives only
+// an address.
 const ClusterVariable = "GAVEL_CLUSTER"
 
-// KnownFarms returns the farms that the user's variables and login name. ./farm is none of them, because it could have
-// come with the file.
+// KnownFarms returns the cluster ids of the farms that the user's environment variables and saved login name. It
+// excludes ./farm, because that directory could have come with the file that is being checked.
 func KnownFarms() (ids [][32]byte) {
 	if id := access.ClusterOfVariable(); id != [32]byte{} {
 		ids = append(ids, id)
@@ -41,9 +42,11 @@ func KnownFarms() (ids [][32]byte) {
 	return ids
 }
 
-// WholeCluster completes the first digits of an id, as reports print them. A forger can make a farm whose id begins alike,
-// so the digits only choose among the farms that the user has named: KnownFarms, and the directory of --farm. It returns
-// any other text as it is.
+// WholeCluster expands an abbreviated cluster id, as reports print it, to the full id. It returns any other text
+// unchanged.
+//
+// A forger can create a farm whose id has the same prefix. So the prefix only selects among the farms that the user has
+// named: KnownFarms, and the directory of --farm.
 func WholeCluster(text, farmFlag string) (string, error) {
 	if _, whole := shortid.Whole(text); whole || !shortid.Valid(text) {
 		return text, nil
@@ -74,9 +77,10 @@ func FoundHere(flag string) bool {
 	return flag == "" && strings.TrimSpace(os.Getenv(farmdir.FarmVariable)) == "" && farmdir.Named("") != ""
 }
 
-// isReaders reports whether a farm that has answered is the reader's choice. Anybody can send a directory ./farm with a
-// file, but nobody can send a running farm. So ./farm counts only if all its addresses are on this machine.
-func isReaders(flag string, at *access.Place) bool {
+// chosenByUser reports whether a farm that has answered can be trusted as the user's own choice. An implicit ./farm counts
+// only if all its addresses are on this machine, because anybody can ship such a directory with a file, but nobody can
+// ship a running farm.
+func chosenByUser(flag string, at *access.Place) bool {
 	if !FoundHere(flag) {
 		return true
 	}

@@ -36,7 +36,7 @@ func TestAFarmThatLiesHereCountsOnlyOnLoopback(t *testing.T) {
 			t.Fatal(err)
 		}
 		at, err := access.Locate(c.flag)
-		if err != nil || isReaders(c.flag, at) != c.want {
+		if err != nil || chosenByUser(c.flag, at) != c.want {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

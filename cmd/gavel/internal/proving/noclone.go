@@ -12,10 +12,11 @@ import (
 	"gavel/internal/release/verifying"
 )
 
-// maxSumsBytes bounds the list of checksums from which an example is taken.
+// maxSumsBytes limits the size of the checksum file from which releasedFile takes an example file name.
 const maxSumsBytes = 16 << 20
 
-// AdviseClone says how to check a release's folder or file with a clone, and what can be checked without one.
+// AdviseClone returns the error for checking a release without a clone of the project. It explains how to check with a
+// clone, and which checks are possible without one.
 func AdviseClone(none *verifying.NoCloneError, checked string) error {
 	file := checked
 	if verifying.IsFolder(checked) {

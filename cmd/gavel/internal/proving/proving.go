@@ -1,5 +1,5 @@
-// Package proving gets the proof of a file from a farm, for verify, prove, confirm, download and the demo. It believes
-// nothing that the farm says. It checks each proof that it reports on as it would check one from a file.
+// Package proving gets the proof of a file from a farm, for verify, prove, confirm, download and the demo. It does not
+// trust the farm's answers: it checks each proof that it reports on exactly as it would check a proof from a file.
 package proving
 
 import (
@@ -20,7 +20,7 @@ import (
 	"gavel/verify/dossier"
 )
 
-// Gathered is a proof from the farm, and its check.
+// Gathered is a proof fetched from the farm, with the report of its check.
 type Gathered struct {
 	Proof   *lineage.Proof // nil if the farm has none; the report then says why
 	Last    lineage.Step   // that made the file
@@ -28,13 +28,13 @@ type Gathered struct {
 	pending bool // it has none yet
 }
 
-// Gather gets the proof of the request's file and checks it. Unless the request names another farm, it trusts the one
-// that it is connected to. provenances keeps the workers' own statements.
+// Gather fetches the proof of the request's file and checks it. It trusts the connected farm, unless the request names
+// another one. If provenances is true, the proof includes the workers' own provenance statements.
 func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances bool) (*Gathered, error) {
 	return gather(ctx, farm, r, provenances, true)
 }
 
-// gather is Gather. If trusted is false, the connection names no farm.
+// gather implements Gather. If trusted is false, the connected farm does not become the trusted farm by default.
 func gather(ctx context.Context, farm *client.Farm, r check.Request, provenances, trusted bool) (*Gathered, error) {
 	asked, err := r.Demands() // so a mistake in a flag shows before the walk
 	if err != nil {
@@ -86,8 +86,9 @@ func without(sum lineage.Sum, format string, args ...any) *Gathered {
 	return &Gathered{Report: check.Failed(sum, fmt.Errorf(format, args...))}
 }
 
-// regular refuses all but a regular file. A pipe would be empty when the check reads it again.
-func regular(path string) error {
+// checkRegular returns a usage error unless path is a regular file. A pipe would be empty when the check reads it a second
+// time.
+func checkRegular(path string) error {
 	if info, err := os.Stat(path); err != nil {
 		return cli.Usage("FILE is missing: %w", err)
 	} else if !info.Mode().IsRegular() {
@@ -96,7 +97,7 @@ func regular(path string) error {
 	return nil
 }
 
-// Usage gives a request that could not be checked the exit status of wrong usage.
+// Usage gives a *dossier.BadRequest the exit status for wrong usage. It returns other errors unchanged.
 func Usage(err error) error {
 	bad, ok := errors.AsType[*dossier.BadRequest](err)
 	switch {

@@ -40,13 +40,13 @@ func Show(t *cli.Terminal, name string, r *check.Report, verbose, asJSON bool) (
 	return notVerified(r.Failures)
 }
 
-// Bundle is the check of a file against one attestation.
+// Bundle is the result of checking a file against one attestation.
 type Bundle struct {
 	*dossier.Report
 	Request *dossier.Request
-	// Name is what the user calls the file.
+	// Name is the file's name as the user gave it.
 	Name string
-	// Opened are the facts among Proven that --open and --source have added.
+	// Opened lists the facts in the report's Proven that were established only through --open and --source.
 	Opened []string
 }
 
@@ -74,27 +74,27 @@ func notVerified(failures []string) error {
 	return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %s", failures[0])}
 }
 
-// brief is a check in a few lines, for a terminal.
+// brief is the short form of a check's report, for a terminal.
 type brief struct {
 	headline, name string
 	facts          [][2]string // a label and its text
 	failures       []string
-	// genuine says that the only failure is the build's own.
+	// genuine is true if the evidence is valid and the only failure is that the build itself failed.
 	genuine bool
-	// partial says that a release's folder only lacks files, or has foreign ones.
+	// partial is true if the only fault of a release's folder is that files are missing, or that it has extra files.
 	partial bool
-	// disputed says that not all workers of a release agreed.
+	// disputed is true if the workers that built a release did not all agree.
 	disputed bool
 }
 
-// shownFailures keeps a failed check on one screen.
+// shownFailures limits the failures that the short report lists, so that it fits on one screen.
 const shownFailures = 3
 
 func (b *brief) add(label, format string, args ...any) {
 	b.facts = append(b.facts, [2]string{label, fmt.Sprintf(format, args...)})
 }
 
-// ofFile takes the labelled lines of the report's own short form.
+// ofFile returns the short report for a file. It takes its facts from the labelled lines of r.Brief.
 func ofFile(name string, r *check.Report) *brief {
 	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, genuine: r.OfFailedBuild(), partial: r.Partial()}
 	b.disputed = r.Release != nil && len(r.Release.Dissent) > 0
@@ -112,7 +112,8 @@ func ofFile(name string, r *check.Report) *brief {
 	return b
 }
 
-// explainEmpty says why an empty file is not green. sum is the file's SHA-256.
+// explainEmpty adds a note if the checked file is empty, to explain why the result is not shown in green. sum is the
+// file's SHA-256.
 func (b *brief) explainEmpty(sum string) {
 	if len(b.failures) > 0 || sum != fmt.Sprintf("%x", sha256.Sum256(nil)) {
 		return
@@ -168,10 +169,12 @@ func (b *Bundle) brief() *brief {
 	return out
 }
 
-// digests finds the digests in a sentence, and their first digits. One that ends a line for a policy must stay whole.
+// digests matches the SHA-256 digests in a message, and captures their first 12 digits for abbreviation. It skips a
+// digest before a double quote, because that is part of a line to be copied into a policy.
 var digests = regexp.MustCompile(`\b([0-9a-f]{12})[0-9a-f]{52}([^\w"]|$)`)
 
-// colour is green only for a file with content that others built again, and whose evidence lacks no part.
+// colour returns the colour of the headline. It is green only for a non-empty file that other machines reproduced, and
+// whose evidence is complete.
 func (b *brief) colour() string {
 	switch {
 	case len(b.failures) > 0 && !b.genuine && !b.partial:
@@ -182,7 +185,8 @@ func (b *brief) colour() string {
 	return cli.Yellow
 }
 
-// print writes the result first.
+// print prints the short report: the result first, then the facts and failures. It returns an error if the file is not
+// verified.
 func (b *brief) print(t *cli.Terminal, verbose bool) error {
 	outcome := b.headline
 	if b.genuine {

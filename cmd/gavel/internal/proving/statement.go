@@ -20,8 +20,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// Statement returns the signed statement of the step that made the question's File, or of the step that File names as
-// BUILD or BUILD/ROW. It tries the same keys as Ask.
+// Statement returns the farm's signed statement about a build step. q.File is either a file that the step made, or the
+// step's name as BUILD or BUILD/ROW. It tries the same keys as Ask.
 func (q *Question) Statement(ctx context.Context, t *cli.Terminal) (s fetch.Statement, _ error) {
 	at, err := access.Locate(q.Farm)
 	if err != nil {
@@ -62,9 +62,10 @@ func (q *Question) statementAs(ctx context.Context, t *cli.Terminal, at *access.
 	return all[0], nil
 }
 
-// maker returns the best step that made File, without its statement, or why there is none.
+// maker finds the best build step that made q.File, and returns a Statement with only Step set. If there is no usable
+// step, Refused has the reason instead.
 func (q *Question) maker(ctx context.Context, farm *client.Farm) (s fetch.Statement, _ error) {
-	if err := regular(q.File); err != nil {
+	if err := checkRegular(q.File); err != nil {
 		return s, err
 	}
 	f, err := os.Open(q.File)

@@ -17,18 +17,18 @@ import (
 type Answer struct {
 	Tag    string `json:"tag"`
 	Commit string `json:"commit"`
-	// Recipe says whose jobs ran: commit, reader or guess.
+	// Recipe is the source of the jobs that ran: "commit" (its gavel.toml), "reader" (the user's --file) or "guess".
 	Recipe string `json:"recipe"`
-	// Equal says that a job has built each file, under its name and with the same bytes.
+	// Equal is true if, for each published file, a job built an output with the same name and the same bytes.
 	Equal bool              `json:"equal"`
 	Files []*published.File `json:"files"` // the worst first
 	Jobs  []string          `json:"jobs"`  // that ran
-	// Unpublished are the outputs of those jobs that have the name of no file.
+	// Unpublished lists the outputs of the jobs that match no published file by name.
 	Unpublished []string  `json:"unpublished,omitempty"`
 	Failures    []Failure `json:"failures,omitempty"`
-	// OwnTools says that a job has no image, so it ran with this machine's tools.
+	// OwnTools is true if a job has no image, and therefore ran with this machine's tools.
 	OwnTools bool `json:"own_tools"`
-	// Notes say what guessed jobs leave out.
+	// Notes describes the parts of the project's build that the guessed jobs do not cover.
 	Notes []string `json:"notes,omitempty"`
 }
 

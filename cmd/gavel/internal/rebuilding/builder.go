@@ -20,7 +20,7 @@ import (
 	"gavel/worker/rebuild"
 )
 
-// builder runs the jobs of a commit on this machine, each with the outputs that the earlier ones got here.
+// builder runs the jobs of a commit on this machine. Each job gets the locally built outputs of the jobs that it needs.
 type builder struct {
 	rebuild.Options
 	commit *recipe.Commit
@@ -88,8 +88,8 @@ func (b *builder) build(ctx context.Context, j *jobfile.Job, profile sandbox.Pro
 	return built, o.OutputDir, nil
 }
 
-// keep copies a job's outputs into the user's directory, if the user has named one.
-func (b *builder) keep(j *jobfile.Job, dir string) error {
+// saveOutputs copies a job's outputs into the output directory, if the user has named one.
+func (b *builder) saveOutputs(j *jobfile.Job, dir string) error {
 	if b.OutputDir == "" {
 		return nil
 	}
@@ -111,7 +111,8 @@ func (b *builder) plan(ctx context.Context, j *jobfile.Job, config []byte) (*reb
 	return rebuild.New(ctx, &a.Action, b.inputs)
 }
 
-// image takes an image from the first source that has it. Only the user and the commit name a registry.
+// image opens the image with the digest root from the first source that has it: the user's --image, the release's
+// folder, or the commit's addresses. So only the user and the commit can make it contact a registry.
 func (b *builder) image(ctx context.Context, root string) (*sandbox.Image, error) {
 	if known := b.images[root]; known != nil {
 		return &known.Image, nil

@@ -21,7 +21,7 @@ import (
 	"gavel/verify/diff"
 )
 
-// sides are the two results of a job, and where their files may be.
+// sides holds the released and the rebuilt result of a job, and the locations of their files.
 type sides struct {
 	dir               string // the job's
 	released, rebuilt *build.Manifest
@@ -40,7 +40,8 @@ func (b *rebuilder) sides(j *jobfile.Job, rebuilt *build.Manifest, rebuiltIn str
 	}
 }
 
-// explain compares the files that both sides have with other content.
+// explain compares each file whose content differs between the released and the rebuilt result, and stores the findings
+// in r.Diff.
 func (r *Rebuilt) explain(ctx context.Context, s sides) (err error) {
 	local, rebuilt := map[[32]byte]string{}, map[string]build.Output{}
 	for _, o := range s.rebuilt.Outputs {
@@ -53,7 +54,7 @@ func (r *Rebuilt) explain(ctx context.Context, s sides) (err error) {
 			continue
 		}
 		places, name := s.places(theirs.Path), path.Join(s.dir, theirs.Path)
-		at := slices.IndexFunc(places, func(file string) bool { return has(file, cas.OfSum(theirs.Digest, int64(theirs.Size))) })
+		at := slices.IndexFunc(places, func(file string) bool { return hasContent(file, cas.OfSum(theirs.Digest, int64(theirs.Size))) })
 		if at < 0 {
 			r.NotAtHand = append(r.NotAtHand, name)
 			continue
@@ -70,8 +71,8 @@ func (r *Rebuilt) explain(ctx context.Context, s sides) (err error) {
 	return err
 }
 
-// has reports whether a regular file has the content.
-func has(file string, content cas.Digest) bool {
+// hasContent reports whether file is a regular file whose content has the given digest.
+func hasContent(file string, content cas.Digest) bool {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || info.Size() != content.Size {
 		return false
 	}

@@ -26,7 +26,7 @@ import (
 	"gavel/worker/rebuild"
 )
 
-// Question asks whether a tag builds some files that have no proof.
+// Question is a request to check whether a tag's jobs reproduce published files that have no proof.
 type Question struct {
 	Paths       []string // of the files, or of their folders
 	Clone, Tag  string   // without a tag, the one of HEAD counts
@@ -34,7 +34,7 @@ type Question struct {
 	ImageSource string   // of the jobs' image, unless it is empty
 }
 
-// The origins of the jobs.
+// The possible sources of the jobs: the commit's gavel.toml, the user's own file, or a guess.
 const (
 	ofCommit = accounting.OfCommit
 	ofReader = accounting.OfReader
@@ -49,11 +49,12 @@ type comparer struct {
 	passed map[*jobfile.Job]bool // has each job that has run
 	// automake says that guessed jobs must use Autotools, even if the project has another build system too.
 	automake bool
-	// examine gets each released job that has succeeded.
+	// examine is called for each job that has succeeded and whose outputs are part of the release.
 	examine func(context.Context, *jobfile.Job) error
 }
 
-// Compare answers a question. It builds only until each file has met an output of its name. o.OutputDir, unless empty, gets the outputs.
+// Compare builds a tag's jobs and compares their outputs with the published files in q. It stops building once each
+// file has been compared with an output of the same name. If o.OutputDir is not empty, the outputs are copied there.
 func Compare(ctx context.Context, term *cli.Terminal, q Question, o rebuild.Options) (_ *Answer, err error) {
 	files, err := published.List(q.Paths)
 	if err != nil {
@@ -97,7 +98,8 @@ func (c *comparer) prepare(ctx context.Context, q Question, committed []byte) er
 	return c.pinImages(ctx)
 }
 
-// chooseJobs takes the reader's jobs, or the commit's, or else those that gavel init would write.
+// chooseJobs loads the jobs from the user's file if one is named, and otherwise from the commit's gavel.toml. Without
+// either, it guesses the jobs as gavel init would.
 func (c *comparer) chooseJobs(ctx context.Context, file string, committed []byte) error {
 	switch {
 	case file != "":
@@ -157,7 +159,7 @@ func (c *comparer) guessJobs(ctx context.Context) error {
 	return nil
 }
 
-// pinImages gives the reader's image to each job that pins none.
+// pinImages assigns the image from --image to each job that does not pin an image by its digest.
 func (c *comparer) pinImages(ctx context.Context) error {
 	given := ""
 	for _, j := range c.commit.All {
@@ -180,7 +182,8 @@ func (c *comparer) pinImages(ctx context.Context) error {
 	return nil
 }
 
-// buildUntilAllAreMet begins with the jobs whose names are most like those of the files, so a reader with one file builds one platform.
+// buildUntilAllAreMet runs jobs until each published file has been compared with an output. It begins with the jobs
+// whose names are most similar to the files' names, so a user with one file builds only one platform.
 func (c *comparer) buildUntilAllAreMet(ctx context.Context) error {
 	for left := slices.Clone(c.commit.Jobs); len(left) > 0; {
 		open := slices.DeleteFunc(slices.Clone(c.answer.Files), func(f *published.File) bool { return !f.Open(left, c.commit.Flat) })
@@ -232,7 +235,7 @@ func (c *comparer) run(ctx context.Context, j *jobfile.Job) error {
 	if !slices.Contains(c.commit.Jobs, j) {
 		return nil
 	}
-	return errors.Join(c.examine(ctx, j), c.keep(j, dir))
+	return errors.Join(c.examine(ctx, j), c.saveOutputs(j, dir))
 }
 
 func (c *comparer) compare(ctx context.Context, j *jobfile.Job) error {

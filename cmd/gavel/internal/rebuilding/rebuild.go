@@ -22,16 +22,18 @@ import (
 type Rebuilt struct {
 	Tag    string `json:"tag"`
 	Commit string `json:"commit"`
-	// Equal says that every job ended with 0 and made the same files, links, directories and modes.
+	// Equal is true if every job exited with status 0, and made the same files, links, directories and modes as in the
+	// release.
 	Equal       bool            `json:"equal"`
 	Jobs        []string        `json:"jobs"`    // that ran; the first one that differs is the last
 	Outputs     []client.Output `json:"outputs"` // the files of the released jobs that are equal
 	Differences []string        `json:"differences"`
-	// OwnTools says that a job has no image, so it ran with this machine's tools.
+	// OwnTools is true if a job has no image, and therefore ran with this machine's tools.
 	OwnTools bool `json:"own_tools"`
 	// Diff explains the files that differ, as gavel diff does. It is nil if none could be compared.
 	Diff *diff.Report `json:"diff,omitempty"`
-	// NotAtHand are the outputs that differ, and whose released content is neither in the folder nor the reader's file.
+	// NotAtHand lists the differing outputs that could not be compared, because their released content is neither in the
+	// release's folder nor in the file that the user named.
 	NotAtHand []string `json:"not_at_hand,omitempty"`
 }
 
@@ -42,9 +44,11 @@ type rebuilder struct {
 	file string // that the reader named
 }
 
-// Rebuild runs the jobs of a verified release on this machine, each with the outputs that it got here. imageSource, unless
-// empty, is tried before the folder and the registries. o.OutputDir, unless empty, gets the outputs. file is the one
-// that was checked.
+// Rebuild runs the jobs of a verified release on this machine, and compares the results with the release. Each job gets
+// the locally built outputs of the jobs that it needs.
+//
+// file is the released file that was checked. If imageSource is not empty, it is tried for images before the release's
+// folder and the registries. If o.OutputDir is not empty, the outputs are copied there.
 func Rebuild(ctx context.Context, c *verifying.Checked, file string, o rebuild.Options, imageSource string) (_ *Rebuilt, err error) {
 	if err := c.Commit.Use(c.Proof.Release.Recipe); err != nil { // a further proof may have had another
 		return nil, err
@@ -81,7 +85,7 @@ func (b *rebuilder) run(ctx context.Context, j *jobfile.Job, out *Rebuilt) error
 		if err := out.explain(ctx, b.sides(j, built.Manifest, dir)); err != nil {
 			b.Progress("the causes are unknown: " + err.Error()) // the difference stands without them
 		}
-		return b.keep(j, dir)
+		return b.saveOutputs(j, dir)
 	case !slices.Contains(b.Commit.Jobs, j):
 		return nil
 	}
@@ -90,7 +94,7 @@ func (b *rebuilder) run(ctx context.Context, j *jobfile.Job, out *Rebuilt) error
 			out.Outputs = append(out.Outputs, client.Output{Path: path.Join(j.Dir, m.Path), Digest: m.Digest.OCI(), Size: uint64(m.Digest.Size)})
 		}
 	}
-	return b.keep(j, dir)
+	return b.saveOutputs(j, dir)
 }
 
 // Show prints the result, and returns an error unless it is equal. log is the end of what the jobs printed.

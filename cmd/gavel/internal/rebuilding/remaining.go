@@ -18,8 +18,8 @@ import (
 	"gavel/worker/rebuild"
 )
 
-// BuildRemaining runs the jobs that could make the members which remain in a ledger, and offers it their outputs. Of q it uses
-// JobFile and ImageSource.
+// BuildRemaining runs the jobs that could produce the archive members that l has not explained yet, and offers their
+// outputs to l. It uses only JobFile and ImageSource from q.
 func BuildRemaining(ctx context.Context, term *cli.Terminal, l *accounting.Ledger, q Question, o rebuild.Options) (err error) {
 	commit, committed, err := recipe.OpenForeignAt(ctx, l.Release)
 	if err != nil {
@@ -48,8 +48,8 @@ func BuildRemaining(ctx context.Context, term *cli.Terminal, l *accounting.Ledge
 	return err
 }
 
-// onlyAutotools returns a directory that has only the project's files for Autotools. The guess would prefer Meson or CMake, which make
-// another tarball.
+// onlyAutotools returns a new directory that contains only the project's Autotools files. With the whole project, the
+// job guesser would prefer Meson or CMake, which make a different tarball.
 func (c *comparer) onlyAutotools(project string) (string, error) {
 	root, err := os.OpenRoot(project) // so that no link leaves the commit
 	if err != nil {
@@ -72,7 +72,7 @@ func (c *comparer) onlyAutotools(project string) (string, error) {
 	return dir, nil
 }
 
-// buildFor runs jobs until nothing of a file remains, or no other job can make it.
+// buildFor runs jobs until every member of a published file is explained, or no job is left that could make the file.
 func (c *comparer) buildFor(ctx context.Context, a *accounting.Account) error {
 	if !a.Remains() {
 		return nil
@@ -93,7 +93,7 @@ func (c *comparer) buildFor(ctx context.Context, a *accounting.Account) error {
 	return nil
 }
 
-// guessedJobs names the guessed job that makes each of these kinds of file, and no other kind.
+// guessedJobs maps a kind of published file to the guessed job that makes only that kind.
 var guessedJobs = map[string]string{accounting.KindSources: "source", "crate": "crate"}
 
 // candidates returns the jobs that could make a file: those that name it as an output, or else those for the platform in its name.

@@ -1,5 +1,5 @@
-// Package redact hides secrets in text that the command prints. It has the one list of their
-// kinds, so that a terminal and a CI log hide the same.
+// Package redact hides secrets in text that gavel prints. It has the only list of the kinds of secrets, so that a
+// terminal and a CI log hide the same ones.
 package redact
 
 import (

@@ -14,13 +14,14 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// lastDir lies among the notes. It is a directory, so the removal of old notes spares its files.
+// lastDir is the subdirectory of the notes directory that stores each job's last build. The cleanup of old notes does
+// not enter it.
 const lastDir = "jobs"
 
-// Last is the newest build that a run has had for a job.
+// Last is the newest build that any run has submitted or reused for a job.
 type Last struct {
 	Build [32]byte
-	// Run is the id under which the farm knows the run, once that has ended.
+	// Run is the invocation id of the run. The farm knows this id only after the run has ended.
 	Run string
 	// Date is when the run got the build. LastBuilds.Write ignores it.
 	Date time.Time
@@ -32,8 +33,8 @@ type lastEntry struct {
 	Run   string `json:"run"`
 }
 
-// LastBuilds has a file for each job of one project that has run on one farm. Unlike a note, that file outlasts its run,
-// and is never locked. So another process can read it while the job runs.
+// LastBuilds stores the last build of each job of one project on one farm, in one file per job. Unlike a Note, such a
+// file outlasts its run and is never locked, so another process can read it while the job runs.
 type LastBuilds struct{ place *Notes }
 
 // OpenLast returns the last builds of the project whose top directory is top.

@@ -1,6 +1,8 @@
-// Package runnotes keeps a note of each build that gavel run or gavel release has submitted in a checkout. A run locks
-// its notes, and removes them unless it is stopped. So a note that can be locked belongs to a run that has ended, however
-// it ended. It also keeps the last build of each job. The package never talks to a farm.
+// Package runnotes stores a note, a small file, for each build that gavel run or gavel release has submitted from a
+// checkout. It also stores the last build of each job. It never contacts a farm.
+//
+// A run locks its notes, and removes them when it finishes normally. So a note that can be locked was left by a run
+// that has ended, however it ended.
 package runnotes
 
 import (
@@ -24,7 +26,7 @@ import (
 )
 
 const (
-	// keptFor is how long a note stays that nobody uses. Its build has long ended by then.
+	// keptFor is how long an unused note is kept. Its build has ended long before that.
 	keptFor = 7 * 24 * time.Hour
 	// tailBytes is how much of a note's end is read. It holds several entries.
 	tailBytes = 4 << 10
@@ -39,8 +41,8 @@ type Notes struct {
 	prefix string   // of the project in its checkout
 }
 
-// Open returns the notes of the checkout that has the directory top. They are in git's directory, which no build gets.
-// Without one that can be written, they are in the user's cache.
+// Open returns the notes of the checkout that contains the directory top. They are stored in the git directory, which
+// is never uploaded to a build. If there is no writable git directory, they are stored in the user's cache.
 func Open(ctx context.Context, top string, cluster [32]byte) *Notes {
 	n := &Notes{farm: hex.EncodeToString(cluster[:8]) + "-"}
 	home := top
@@ -54,7 +56,7 @@ func Open(ctx context.Context, top string, cluster [32]byte) *Notes {
 	return n
 }
 
-// realPath returns one name for all ways to a directory, as far as it can be found.
+// realPath returns dir as an absolute path without symbolic links, as far as it can be resolved.
 func realPath(dir string) string {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
@@ -70,10 +72,11 @@ func shortSum(text string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// stem returns the start of the names of a job's notes.
+// stem returns the prefix of the file names of a job's notes.
 func (n *Notes) stem(job string) string { return n.farm + shortSum(n.prefix+"\x00"+job) + "-" }
 
-// Note is a locked file with a line for each build that one run has submitted for one job. The last whole line counts.
+// Note is a locked file with a line for each build that one run has submitted for one job. Only the last complete line
+// is used.
 type Note struct {
 	Digest, Build [32]byte // of the order, and the id of its build
 
@@ -128,17 +131,17 @@ func (note *Note) Write(digest, build [32]byte) error {
 // Leave unlocks the note, for a later run.
 func (note *Note) Leave() { note.file.Close() }
 
-// Remove deletes the note. A note that cannot be deleted only names a build that has ended.
+// Remove deletes the note. It ignores errors, because a leftover note only names a build that has ended.
 func (note *Note) Remove() {
 	_ = note.file.Truncate(0) // Windows deletes only a closed file, and another run may lock it meanwhile
 	note.file.Close()
 	_ = os.Remove(note.file.Name())
 }
 
-// Take locks and returns the notes that ended runs have left for a job. The caller must leave or remove each.
+// Take locks and returns the notes that ended runs have left for a job. The caller must call Leave or Remove on each.
 func (n *Notes) Take(job string) []*Note { return n.take(n.stem(job)) }
 
-// TakeAll is Take for all jobs of the checkout.
+// TakeAll is like Take, but returns the notes of all jobs in the checkout.
 func (n *Notes) TakeAll() []*Note { return n.take(n.farm) }
 
 func (n *Notes) take(stem string) (notes []*Note) {
@@ -166,7 +169,8 @@ func (n *Notes) take(stem string) (notes []*Note) {
 	return notes
 }
 
-// lock returns nil if a run that still lives has the note, or if the note is another user's.
+// lock opens and locks the note at path. It returns nil if a running process holds the lock, or if the note belongs to
+// another user.
 func lock(path string) *Note {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND|hostos.NoFollow, 0)
 	if err != nil {
@@ -179,7 +183,7 @@ func lock(path string) *Note {
 	return &Note{file: f}
 }
 
-// read reports whether the note names a build.
+// read loads the note's last complete entry, and reports whether there is one.
 func (note *Note) read() bool {
 	info, err := note.file.Stat()
 	if err != nil {

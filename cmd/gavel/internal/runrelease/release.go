@@ -22,12 +22,12 @@ import (
 	"gavel/sandbox"
 )
 
-// release is what a run has if it builds a tag.
+// release holds the additional state of a run that builds a tag for a release.
 type release struct {
 	commit     *recipe.Commit
 	folder     string
 	withInputs bool
-	// first is the release's own proof, if this run repeats the release on another farm.
+	// first is the original release's proof if this run repeats the release on another farm, and otherwise nil.
 	first *lineage.Proof
 
 	images    map[string]sandbox.Image // by digest
@@ -104,7 +104,8 @@ func Repeat(ctx context.Context, term *cli.Terminal, farm, key string, asJSON bo
 	return s.build(ctx, term, &release{commit: of.Commit, folder: folder, first: of.Proof})
 }
 
-// build prepares all jobs of a release before it submits one.
+// build runs the jobs of a release on the farm and writes the result. It prepares all jobs before it submits the first
+// one.
 func (s *settings) build(ctx context.Context, term *cli.Terminal, rel *release) error {
 	if err := rel.checkWritable(); err != nil {
 		return err
@@ -126,7 +127,8 @@ func (s *settings) build(ctx context.Context, term *cli.Terminal, rel *release) 
 	return r.carryOut(ctx)
 }
 
-// checkOrderer refuses a farm or an account whose release nobody would accept.
+// checkOrderer returns an error if a release from this farm or account would fail verification, for example because the
+// commit's gavel.toml names another farm.
 func (rel *release) checkOrderer(ctx context.Context, farm *client.Farm) error {
 	c := rel.commit
 	info, err := farm.Info(ctx)
@@ -153,7 +155,7 @@ func (rel *release) checkOrderer(ctx context.Context, farm *client.Farm) error {
 	return nil
 }
 
-// planRelease makes a task of each job.
+// planRelease creates a task for each job of the release, with the stricter build settings that a release needs.
 func (r *run) planRelease(ctx context.Context) error {
 	c := r.release.commit
 	c.Observer.Say = func(format string, args ...any) { r.note(&task{Job: &jobfile.Job{Name: c.Tag}}, format, args...) }

@@ -12,7 +12,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// varyClock has the validators of a release's task vary the clock if the commit says so, and else warns.
+// varyClock makes the validators of a release's task vary the clock if the commit sets vary-clock. If the clock is not
+// varied, it prints a warning.
 func (r *run) varyClock(t *task) error {
 	c, o := r.release.commit, t.order
 	const longestMillis = build.MaxTimeoutMillis / build.VariedBuilds
@@ -27,7 +28,7 @@ func (r *run) varyClock(t *task) error {
 	return nil
 }
 
-// clockOf counts what the validators of a build found about the clock.
+// clockOf counts the validators of a build whose result did, and did not, change with the clock.
 func clockOf(report *client.Report) verifying.Clock {
 	name := build.VaryClock.String()
 	c := verifying.Clock{Asked: slices.Contains(report.Varied, name)}
@@ -41,8 +42,9 @@ func clockOf(report *client.Report) verifying.Clock {
 	return c
 }
 
-// exitStatus returns the status of a task's report. A job's own vary fails on any finding, as gavel submit does. The
-// table [release] needs two validators for that.
+// exitStatus returns the exit status for a task's report. If the job has its own vary option, any dependence that a
+// validator finds fails it, as in gavel submit. If only vary-clock in [release] asks for variation, two validators must
+// find the dependence.
 func (t *task) exitStatus(warn bool) int {
 	report := *t.report
 	if t.clock && !clockOf(t.report).Dated() {
@@ -51,7 +53,7 @@ func (t *task) exitStatus(warn bool) int {
 	return report.ExitStatus(warn)
 }
 
-// explainClock says what to do about a release's task whose result depends on the clock, or may do so.
+// explainClock gives advice if the result of a release's task depends on the clock, or may depend on it.
 func (r *run) explainClock(t *task) {
 	switch c := clockOf(t.report); {
 	case r.release == nil || !c.Asked:

@@ -46,8 +46,9 @@ func (r *run) signRelease(ctx context.Context, p *lineage.Proof) (map[string][]b
 	return map[string][]byte{verifying.BundleName: bundle, verifying.KeyName: keys.PEM(key)}, nil
 }
 
-// avoidNewFiles moves the release into a new subdirectory if it would replace a file. The folder was empty when the
-// command began, so somebody has made that file since. The error says where the release goes.
+// avoidNewFiles redirects the release into a new subdirectory if writing it would replace a file. The folder was empty
+// when the command began, so somebody has created that file since. In that case it returns an error that names the new
+// location.
 func (rel *release) avoidNewFiles(layout []verifying.Placed) error {
 	names := append([]string{verifying.ProofName, verifying.SumsName, verifying.BundleName, verifying.KeyName, verifying.InputsName, verifying.InputsArchive}, verifying.IgnoreNames...)
 	for _, p := range layout {
@@ -67,7 +68,8 @@ func (rel *release) avoidNewFiles(layout []verifying.Placed) error {
 	return fmt.Errorf("not written: %s in %s (created while gavel ran, and kept). The whole release is in %s", words.Paths(taken), wanted, rel.folder)
 }
 
-// writeFolder writes all but the proof, and returns the files that the proof must list.
+// writeFolder writes the release's files except the proof. It returns the additional files, such as the signature
+// bundle, that the proof must list.
 func (r *run) writeFolder(ctx context.Context, layout []verifying.Placed, signed map[string][]byte) (attached []lineage.Attached, _ error) {
 	root, err := os.OpenRoot(r.release.folder)
 	if err != nil {
@@ -109,7 +111,8 @@ func digestIn(root *os.Root, name string) (lineage.Sum, error) {
 	return attest.DigestOf(f)
 }
 
-// nameRenamed says which outputs have lost a part of their name in a flat folder.
+// nameRenamed prints the outputs whose names in a flat release folder no longer contain the stem of their original
+// names.
 func (r *run) nameRenamed(layout []verifying.Placed) {
 	var renamed []string
 	for _, p := range layout {
@@ -122,8 +125,8 @@ func (r *run) nameRenamed(layout []verifying.Placed) {
 	}
 }
 
-// warnOfEqualNames warns before the jobs run if their declared outputs cannot lie side by side. Only the results show
-// whether an output is a directory, whose own name does not matter.
+// warnOfEqualNames warns, before the jobs run, if their declared outputs would have colliding names in the release's
+// folder. It is only a warning, because an output may turn out to be a directory, whose own name does not matter.
 func (r *run) warnOfEqualNames() {
 	c, declared := r.release.commit, recipe.Results{}
 	for _, j := range c.Jobs {
@@ -139,7 +142,7 @@ func (r *run) warnOfEqualNames() {
 	}
 }
 
-// nameLinks says which outputs a flat folder lacks.
+// nameLinks warns about outputs that are symbolic links, which a flat release folder omits.
 func (r *run) nameLinks() {
 	var links []string
 	for _, t := range r.released() {

@@ -17,8 +17,9 @@ import (
 	"gavel/sandbox/image/manifest"
 )
 
-// followAddresses gets the manifests that lead from the commit's addresses to the jobs' images, and refuses an address
-// that has another image. A farm keeps only the digests of manifests, so the registry is asked.
+// followAddresses fetches the registry manifests that link the commit's image addresses to the jobs' images. It returns
+// an error if an address leads to a different image. It must ask the registry, because a farm stores only the digests
+// of manifests.
 func (rel *release) followAddresses(ctx context.Context) error {
 	if rel.first != nil { // its check has followed them
 		rel.manifests = rel.first.Release.Manifests
@@ -45,7 +46,8 @@ func (rel *release) followAddresses(ctx context.Context) error {
 	return nil
 }
 
-// warnOfPrivateImages names each image that a stranger gets neither from the folder nor from a registry.
+// warnOfPrivateImages warns about each image that other people could get neither from the release's folder nor from a
+// public registry.
 func (r *run) warnOfPrivateImages() {
 	if r.release.withInputs || r.release.first != nil {
 		return
@@ -57,7 +59,8 @@ func (r *run) warnOfPrivateImages() {
 	}
 }
 
-// whyPrivate says why none of a commit's addresses gives a stranger an image, or returns "". An address that was not followed may lead to any image.
+// whyPrivate returns the reason why none of a commit's registry addresses makes an image public, or "" if one may. An
+// address that is not in followed is assumed to have the image.
 func whyPrivate(image string, addresses []string, followed []check.ImageAddress) string {
 	why := "the commit names no registry that has"
 	for _, address := range addresses {

@@ -22,7 +22,7 @@ import (
 	"gavel/sandbox"
 )
 
-// stagedInputs returns the directory in which the inputs of --with-inputs gather.
+// stagedInputs returns the staging directory for the inputs that --with-inputs adds to the release.
 func (r *run) stagedInputs() string { return filepath.Join(r.stage, verifying.InputsName) }
 
 // writeInputs writes the packages, the content of Git LFS and the images into the folder, if the user asked for them. It

@@ -43,7 +43,7 @@ type ReleaseResult struct {
 	Folder string   `json:"folder"`
 	Proof  string   `json:"proof"`
 	Files  []string `json:"files"` // the outputs, by their paths in a release's folder
-	// Farm is CLUSTER/ACCOUNT, as the release_farms of a policy has it.
+	// Farm is CLUSTER/ACCOUNT, in the form that the key release_farms of a policy takes.
 	Farm string `json:"farm"`
 }
 
@@ -74,7 +74,7 @@ func (rel *release) checkWritable() error {
 	return os.Remove(probe)
 }
 
-// publish gathers the proof, checks it as a stranger would, and only then writes the folder.
+// publish gathers the release's proof, verifies it as an outside user would, and only then writes the folder.
 func (r *run) publish(ctx context.Context) error {
 	rel := r.release
 	results := recipe.Results{}
@@ -127,7 +127,8 @@ func (r *run) publish(ctx context.Context) error {
 	return diverted
 }
 
-// awaitPrices waits until the builds of a batch pool have their prices. The log has their results only then.
+// awaitPrices waits until the tasks' builds in a batch pool are priced and settled. Their results enter the
+// transparency log only then.
 func (r *run) awaitPrices(ctx context.Context) error {
 	for _, t := range r.tasks {
 		if t.report.State != build.Pricing.String() {
@@ -146,7 +147,7 @@ func (r *run) awaitPrices(ctx context.Context) error {
 	return nil
 }
 
-// proveRelease returns the proof of all tasks if it passes, and the farm as CLUSTER/ACCOUNT.
+// proveRelease gathers and verifies the proof for all tasks. It returns the proof, and the farm as CLUSTER/ACCOUNT.
 func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, _ error) {
 	c, claim := r.release.commit, &lineage.Release{Recipe: r.release.commit.Version, Tag: r.release.commit.Tag, Manifests: r.release.manifests}
 	var steps []lineage.Producer
@@ -196,7 +197,8 @@ func (t *task) step() (s lineage.Step) {
 	return s
 }
 
-// ciRun returns the record of the CI job that ordered the builds. The farm tells it in the provenance of a file.
+// ciRun returns the record of the CI job that submitted the builds. It takes the record from the provenance that the
+// farm signs for one of the outputs.
 func (r *run) ciRun(ctx context.Context, p *lineage.Proof) ([]byte, error) {
 	genesis, err := dossier.ReadGenesis(p.Genesis)
 	if err != nil {
@@ -236,7 +238,7 @@ func (r *run) showRelease() {
 	}
 	r.term.Print("count: %s", r.release.report.Counted())
 	if r.release.first != nil {
-		r.term.Print("%s  %s: this farm built the same %s, and %s shows that", r.term.Paint(cli.Green, "equal"), x.Tag, words.Count(len(x.Files), "file"), toType(x.Proof))
+		r.term.Print("%s  %s: this farm built the same %s, and %s shows that", r.term.Paint(cli.Green, "equal"), x.Tag, words.Count(len(x.Files), "file"), shellPath(x.Proof))
 		r.term.Print("A policy demands both farms with \"release_farms\": [\"%x\", \"%s\"]", r.release.commit.Farm, x.Farm)
 		return
 	}
@@ -246,8 +248,8 @@ func (r *run) showRelease() {
 	}
 }
 
-// toType returns a path as a user types it into a shell: from the working directory if that is shorter, and quoted.
-func toType(name string) string {
+// shellPath returns a path quoted for a shell. It makes the path relative to the working directory if that is shorter.
+func shellPath(name string) string {
 	if dir, err := os.Getwd(); err == nil {
 		dir, _ = filepath.EvalSymlinks(dir) // .. leads to the real parent; Rel refuses the empty name
 		if near, err := filepath.Rel(dir, name); err == nil && filepath.IsAbs(name) && len(near) < len(name) {

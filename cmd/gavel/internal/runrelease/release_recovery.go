@@ -8,14 +8,14 @@ import (
 	"gavel/internal/release/jobfile"
 )
 
-// lacks reports whether the farm's newest recovery is one that the commit does not accept. A stranger's check fails
-// without its id. A farm that was never recovered has zeros.
+// lacks reports whether the commit's gavel.toml fails to accept recovery, the id of the farm's newest recovery. Other
+// people's checks would then fail. The zero id, of a farm that was never recovered, is always accepted.
 func (rel *release) lacks(recovery [32]byte) bool {
 	return recovery != [32]byte{} && !slices.Contains(rel.commit.Recoveries, recovery)
 }
 
-// checkRecovery names a recovery that the commit lacks. A commit without the line recipe only gets a warning, because
-// earlier releases of gavel have built such a commit.
+// checkRecovery returns an error if the commit does not accept the farm's newest recovery. If the commit's gavel.toml
+// has no key "recipe", it only warns, because earlier releases of gavel accepted such commits.
 func (rel *release) checkRecovery(recovery [32]byte, say func(format string, args ...any)) error {
 	c := rel.commit
 	if !rel.lacks(recovery) || rel.first != nil {

@@ -17,8 +17,9 @@ import (
 	"gavel/sandbox"
 )
 
-// rehearse makes a run show what a release would do. At a clean tag, the release's jobs get the actions that gavel release
-// would submit. Otherwise the user hears what the commit lacks. The caller must call done after the run.
+// rehearse makes gavel run a trial of the release. At a tag without uncommitted changes, the release's jobs get the
+// same actions that gavel release would submit. Otherwise it lists the uncommitted files. The caller must call done
+// after the run.
 func (r *run) rehearse(ctx context.Context) (done func()) {
 	top := jobfile.Top(r.file)
 	if !r.releases || !checkout.InWorkTree(top) {
@@ -43,7 +44,8 @@ func (r *run) rehearse(ctx context.Context) (done func()) {
 	return c.Close
 }
 
-// adopt gives the tasks the recipes of a commit's jobs: all of them, or none.
+// adopt makes the tasks use the commit's jobs and recipes, as a release would. If one job cannot be prepared, it
+// changes no task.
 func (r *run) adopt(ctx context.Context, c *recipe.Commit) error {
 	c.Observer.Say = func(format string, args ...any) { r.note(&task{Job: &jobfile.Job{Name: c.Tag}}, format, args...) }
 	rel := &release{commit: c, images: map[string]sandbox.Image{}}
@@ -66,7 +68,7 @@ func (r *run) adopt(ctx context.Context, c *recipe.Commit) error {
 	return nil
 }
 
-// uncommitted returns the paths that the run uploads, and that are not as in the commit.
+// uncommitted returns the paths that the run uploads and that differ from the commit.
 func (r *run) uncommitted(ctx context.Context) (all []string, err error) {
 	seen := map[string]bool{}
 	for _, t := range r.tasks {
@@ -87,7 +89,8 @@ func (r *run) uncommitted(ctx context.Context) (all []string, err error) {
 	return slices.Compact(all), errors.Join(err, unread)
 }
 
-// changedFiles returns the paths in a task's directory that git calls changed or untracked, but for the results of runs.
+// changedFiles returns the paths in a task's directory that git reports as changed or untracked. It ignores the files
+// that gavel run itself writes.
 func (t *task) changedFiles(ctx context.Context) ([]string, error) {
 	pathspecs := []string{".", ":(exclude,glob)**/*.proof"}
 	for _, p := range t.order.Products {

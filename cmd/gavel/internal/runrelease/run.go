@@ -22,13 +22,13 @@ import (
 	"gavel/internal/release/ordering"
 )
 
-// maxAtOnce limits the jobs that run side by side. Each needs a stream from the farm.
+// maxAtOnce limits how many jobs run concurrently. Each needs a stream from the farm.
 const maxAtOnce = 64
 
 // usualAtOnce is the default of --jobs.
 const usualAtOnce = 16
 
-// overridable are the flags of submit that run takes too, for all jobs.
+// overridable lists the flags of gavel submit that gavel run also accepts. They override the options of all jobs.
 var overridable = []string{"image", "pool", "validators", "verify", "on-unverified", "max-price"}
 
 // settings are the flags of gavel run.
@@ -160,7 +160,8 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 	return (&run{settings: s, term: term, session: session, farm: session.Farm(), tasks: tasks}).carryOut(ctx)
 }
 
-// carryOut runs the tasks, or those of the run's release.
+// carryOut executes the run: it plans a release's tasks if there is one, runs all tasks, and writes and reports their
+// results.
 func (r *run) carryOut(ctx context.Context) (err error) {
 	if r.stage, err = os.MkdirTemp("", "gavel-run-"); err != nil {
 		return cli.Refused(fmt.Errorf("the results directory cannot be used: %w. Nothing was submitted", err))
@@ -181,11 +182,11 @@ func (r *run) carryOut(ctx context.Context) (err error) {
 	if r.session != nil {
 		r.farm = r.session.Farm()
 	}
-	r.tellNames(ctx)
+	r.sendJobNames(ctx)
 	return r.finish(ctx)
 }
 
-// plan reads the file, and returns a task for each job that is to run.
+// plan reads gavel.toml, and returns a task for each job that is to run.
 func (s *settings) plan(names []string) (tasks []*task, err error) {
 	if s.file == "" {
 		if s.file, err = jobfile.Find("."); err != nil {
@@ -244,7 +245,7 @@ func (s *settings) dir(j *jobfile.Job) string {
 	return filepath.Join(jobfile.Top(s.file), filepath.FromSlash(j.Dir))
 }
 
-// task returns a job's task, with its order.
+// task returns a new task for a job, with the build order that the job's options and the flags describe.
 func (s *settings) task(j *jobfile.Job) (*task, error) {
 	if info, err := os.Stat(s.dir(j)); err != nil || !info.IsDir() {
 		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, j.WrongDir("is wrong: %s is not a directory", j.Dir)))

@@ -87,7 +87,7 @@ func provedFiles(made []upload.Made, declared []string) (proved []upload.Made, l
 	return append(proved, inDirs...), 0
 }
 
-// unlikeCommit says how the files of the jobs differ from the commit that is checked out, or returns "".
+// unlikeCommit returns a message if the jobs' files differ from the checked-out commit, and otherwise "".
 func (s *settings) unlikeCommit(ctx context.Context, tasks []*task) string {
 	seen := map[string]bool{}
 	for _, t := range tasks {
@@ -109,7 +109,7 @@ func (s *settings) unlikeCommit(ctx context.Context, tasks []*task) string {
 	return ""
 }
 
-// summarise adds the run to the summary's file.
+// summarise appends a Markdown summary of the run to the file that --summary names.
 func (r *run) summarise(ctx context.Context) error {
 	var pages string
 	if info, err := r.farm.Info(ctx); err == nil { // otherwise the summary has no links
@@ -126,10 +126,10 @@ func (r *run) summarise(ctx context.Context) error {
 	return nil
 }
 
-// markdown returns the summary. pages is the address of the farm's pages, or "".
+// markdown returns the run's summary as Markdown. pages is the base URL of the farm's web pages, or "".
 func (r *run) markdown(pages string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "### %s\n\n| job | result | time | | build |\n| --- | --- | --- | --- | --- |\n", inert(r.total()))
+	fmt.Fprintf(&b, "### %s\n\n| job | result | time | | build |\n| --- | --- | --- | --- | --- |\n", escapeMarkdown(r.total()))
 	for _, t := range r.tasks {
 		var link string
 		if t.report != nil {
@@ -138,13 +138,13 @@ func (r *run) markdown(pages string) string {
 				link = fmt.Sprintf("[%s](<%s://%s/build/%s>)", link, u.Scheme, html.EscapeString(u.Host), t.report.Build)
 			}
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", inert(t.Name), t.state, t.lasted(), inert(t.about(false)), link)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", escapeMarkdown(t.Name), t.state, t.lasted(), escapeMarkdown(t.about(false)), link)
 	}
 	for _, u := range r.unwritten() {
-		fmt.Fprintf(&b, "\n%s\n", inert(placing.Describe(u)))
+		fmt.Fprintf(&b, "\n%s\n", escapeMarkdown(placing.Describe(u)))
 	}
-	for _, t := range r.troubled() {
-		fmt.Fprintf(&b, "\n**%s**: %s\n\n", inert(t.Name), inert(t.why()))
+	for _, t := range r.failedTasks() {
+		fmt.Fprintf(&b, "\n**%s**: %s\n\n", escapeMarkdown(t.Name), escapeMarkdown(t.why()))
 		if t.report != nil {
 			log := t.report.LogError
 			if log == nil {
@@ -158,8 +158,8 @@ func (r *run) markdown(pages string) string {
 	return b.String() + "\n"
 }
 
-// inert returns text that Markdown shows as it is, in one line.
-func inert(text string) string {
+// escapeMarkdown returns text as one line, escaped so that Markdown shows it literally.
+func escapeMarkdown(text string) string {
 	var b strings.Builder
 	for _, c := range strings.Join(strings.Fields(cli.Visible(text)), " ") {
 		if strings.ContainsRune("\\`*_[]<>|&~#$!@", c) {

@@ -17,15 +17,16 @@ import (
 )
 
 const (
-	// notesTimeout bounds the wait for a farm that does not answer. The run's result does not depend on the notes.
+	// notesTimeout limits how long to wait for the farm when recording which build belongs to which job. The run's result
+	// does not depend on these notes.
 	notesTimeout = 3 * time.Second
-	// notesPerCall is below the limit of coordinators.
+	// notesPerCall is how many invocation notes are sent in one call. It is below the coordinators' limit.
 	notesPerCall = 500
 )
 
-// tellNames tells the farm which job each build was, so that the window finds a build by its job's name. An action has
-// no name, because a name would change its digest.
-func (r *run) tellNames(ctx context.Context) {
+// sendJobNames sends the farm the job name of each build, so that the farm's web pages can find a build by its job. The
+// name cannot be part of the action, because it would change the action's digest.
+func (r *run) sendJobNames(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), notesTimeout)
 	defer cancel()
 	id := r.id

@@ -17,10 +17,10 @@ import (
 	"gavel/internal/release/jobfile"
 )
 
-// failureRows is what a terminal has left above an ending.
+// failureRows is the number of terminal rows that are available for failures above the closing summary.
 const failureRows = rows - 7
 
-// stream returns the place of a task's output, or nil if it is not shown.
+// stream returns the destination for a task's output, or nil if the output is not shown.
 func (r *run) stream(t *task) *console.Stream {
 	if r.voice.Logged(r.term) {
 		return &console.Stream{Term: r.term, Prefix: t.Name + ": ", Title: "output of job " + t.Name, OnlyNew: true}
@@ -35,9 +35,10 @@ func (r *run) stream(t *task) *console.Stream {
 	return s
 }
 
-// page returns the path of the page that says most about the run.
+// page returns the path of the farm's web page that is most useful for this run: the page of the only build or the only
+// failed build, or else the run's page or the list of builds.
 func (r *run) page() string {
-	telling := r.troubled()
+	telling := r.failedTasks()
 	if len(r.tasks) == 1 {
 		telling = r.tasks
 	}
@@ -50,7 +51,8 @@ func (r *run) page() string {
 	return "/builds"
 }
 
-// end prints the last lines on a terminal. problem is what went wrong after the jobs had ended.
+// end prints the failures and the closing summary of a run on a terminal. problem is an error that occurred after the
+// jobs had ended, or nil.
 func (r *run) end(ctx context.Context, problem error) {
 	e := r.ending(problem)
 	if ctx.Err() == nil && slices.ContainsFunc(r.tasks, func(t *task) bool { return t.report != nil }) {
@@ -59,7 +61,7 @@ func (r *run) end(ctx context.Context, problem error) {
 	// The output of a single job that has just run stands right above.
 	if len(r.tasks) > 1 || r.tasks[0].cached() {
 		r.showFailures(failureRows - r.unwrittenRows())
-		if len(r.troubled()) > 0 && problem == nil {
+		if len(r.failedTasks()) > 0 && problem == nil {
 			e.Error = e.Gist // the whole reason stands above
 		}
 	}
@@ -67,7 +69,7 @@ func (r *run) end(ctx context.Context, problem error) {
 	e.Print(r.term)
 }
 
-// ending returns the last lines without the link.
+// ending returns the run's closing summary, without the link to its page.
 func (r *run) ending(problem error) console.Ending {
 	var reports []*client.Report
 	var outputs []string
@@ -95,7 +97,7 @@ func (r *run) ending(problem error) console.Ending {
 	if len(outputs) > 0 {
 		e.Outputs = words.Paths(outputs)
 	}
-	if troubled := r.troubled(); len(troubled) > 0 {
+	if troubled := r.failedTasks(); len(troubled) > 0 {
 		var names []string
 		for _, t := range troubled {
 			names = append(names, t.Name)

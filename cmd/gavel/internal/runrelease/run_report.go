@@ -18,7 +18,8 @@ import (
 	"gavel/internal/release/jobfile"
 )
 
-// A run with a few jobs fits a terminal of this size, with its prompts.
+// The terminal size for which the report is laid out. A run with a few jobs fits into it, including the shell's
+// prompts.
 const (
 	columns, rows   = 80, 22
 	leastErrorLines = 8 // an error comes after some lines of context
@@ -33,7 +34,7 @@ type Result struct {
 	Release *ReleaseResult `json:"release,omitempty"`
 }
 
-// JobResult is the end of one job.
+// JobResult is the outcome of one job in the JSON output of gavel run.
 type JobResult struct {
 	Name   string         `json:"name"`
 	State  string         `json:"state"` // ok, failed, unverified, error or skipped
@@ -54,7 +55,7 @@ func nameWidth(tasks []*task) (width int) {
 
 func (t *task) cached() bool { return t.report != nil && t.report.Reused }
 
-// lasted says how long a task took.
+// lasted returns a task's duration as text, or "cached" if its result came from the cache.
 func (t *task) lasted() string {
 	switch {
 	case t.cached():
@@ -65,7 +66,8 @@ func (t *task) lasted() string {
 	return words.Lasting(max(time.Second, t.took.Round(time.Second)))
 }
 
-// about says in a few words what came of a task. With badge it names the trust as an ending does.
+// about returns a short description of a task's result. If badge is true, it shows the verification as a trust badge,
+// as the closing summary does.
 func (t *task) about(badge bool) string {
 	r := t.report
 	if t.state == skipped {
@@ -145,8 +147,8 @@ func (t *task) why() string {
 	return why
 }
 
-// troubled returns the tasks that ran, or tried to, and did not succeed.
-func (r *run) troubled() (all []*task) {
+// failedTasks returns the tasks that were started and did not succeed. It omits skipped tasks.
+func (r *run) failedTasks() (all []*task) {
 	for _, t := range r.tasks {
 		if t.state != passed && t.state != skipped {
 			all = append(all, t)
@@ -155,13 +157,14 @@ func (r *run) troubled() (all []*task) {
 	return all
 }
 
-// finish puts the results in place, and prints the failures and the last line.
+// finish writes the results into the project, or into the release's folder. It then prints the failures and the closing
+// summary.
 func (r *run) finish(ctx context.Context) error {
 	problems := []error{r.unproved}
 	result := Result{}
 	for _, t := range r.tasks {
 		if r.release == nil {
-			problems = append(problems, t.place(r.term, r.farm))
+			problems = append(problems, t.writeResults(r.term, r.farm))
 		}
 		j := JobResult{Name: t.Name, State: t.state, Cached: t.cached(), Millis: t.took.Milliseconds(), Report: t.report, NotWritten: t.unwritten}
 		if t.err != nil {
@@ -190,7 +193,7 @@ func (r *run) finish(ctx context.Context) error {
 		err = nil // the ending has it
 	default:
 		r.showFailures(rows - len(r.tasks) - 2 - r.unwrittenRows())
-		if len(r.troubled()) > 0 {
+		if len(r.failedTasks()) > 0 {
 			r.term.Print("")
 		}
 		r.showUnwritten()
@@ -232,9 +235,10 @@ func (r *run) unwrittenRows() (rows int) {
 
 func rowsOf(line string) int { return 1 + max(0, len(line)-1)/(columns-2) }
 
-// showFailures shows why jobs failed. Their logs share what is left of so many rows.
+// showFailures prints why jobs failed, with an excerpt of each job's log. The excerpts are shortened so that the text
+// takes about the given number of rows.
 func (r *run) showFailures(rows int) {
-	troubled := r.troubled()
+	troubled := r.failedTasks()
 	seen := map[string]bool{}
 	for _, t := range troubled {
 		if t.report == nil && seen[t.why()] {
@@ -277,7 +281,7 @@ func (r *run) showFailures(rows int) {
 	}
 }
 
-// total returns the last line.
+// total returns the one-line summary of the run, with the number of jobs that passed and the time taken.
 func (r *run) total() string {
 	count := map[string]int{}
 	for _, t := range r.tasks {
@@ -298,7 +302,7 @@ func (r *run) total() string {
 		return fmt.Sprintf("Passed: %s in %s, %d from the cache", words.Count(len(r.tasks), "job"), took, count["cached"])
 	}
 	var names []string
-	for _, t := range r.troubled() {
+	for _, t := range r.failedTasks() {
 		names = append(names, t.Name)
 	}
 	head := "Failed: " + words.Paths(names)

@@ -20,7 +20,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// openNotes finds the notes of the run's checkout. A rebuild of somebody's release keeps none.
+// openNotes opens the notes in which the run records its builds, so that a later run can resume them. A rebuild of an
+// existing release records none.
 func (r *run) openNotes(ctx context.Context) {
 	switch {
 	case r.release == nil:
@@ -35,8 +36,9 @@ func (r *run) openNotes(ctx context.Context) {
 	r.last = runnotes.OpenLast(ctx, r.top, r.farm.Cluster())
 }
 
-// closeNotes leaves the notes to the next run if this one was stopped, or has lost sight of a build. A job that has
-// failed is not taken up, because the user has seen the failure and may want another try.
+// closeNotes removes the run's notes, or leaves them for the next run if this one was interrupted or did not see the
+// end of a build. The note of a failed job is always removed, because the user has seen the failure and may want
+// another try.
 func (r *run) closeNotes(ctx context.Context) {
 	unfinished := ctx.Err() != nil || slices.ContainsFunc(r.tasks, (*task).undecided)
 	for _, t := range r.tasks {
@@ -55,7 +57,7 @@ func (t *task) undecided() bool {
 	return t.note != nil && t.report == nil && t.code != client.ExitUsage
 }
 
-// noteName tells a task's notes from those of other jobs in the checkout.
+// noteName returns the name that distinguishes a task's notes from those of other jobs in the checkout.
 func (r *run) noteName(t *task) string {
 	if r.release != nil {
 		return "release\x00" + t.Name
@@ -88,8 +90,9 @@ func (j journal) Note(digest, id [32]byte) {
 	}
 }
 
-// Resume implements client.Journal. It cancels the other builds that stopped runs have left for the job. If the job has
-// changed, it also cancels those of the jobs that need it, because they would keep workers from this one.
+// Resume implements client.Journal. It returns a usable build with the same digest that an interrupted run left for the
+// job, and cancels the job's other leftover builds. If the job has changed, it also cancels the leftover builds of
+// dependent jobs, because they would occupy workers.
 func (j journal) Resume(ctx context.Context, digest [32]byte, usable func(*gavelv1.Build) bool) (id [32]byte, found bool) {
 	r, t := j.run, j.task
 	left := r.notes.Take(r.noteName(t))
@@ -134,7 +137,7 @@ func (r *run) dependents(t *task) []*task {
 	return all[1:]
 }
 
-// buildOf returns a note's build if the task's account has ordered it. Otherwise it gives the note up, and returns nil.
+// buildOf returns a note's build if the task's account submitted it. Otherwise it releases the note and returns nil.
 func (j journal) buildOf(ctx context.Context, note *runnotes.Note) *gavelv1.Build {
 	farm := j.task.farm
 	b, err := farm.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: note.Build[:]})
@@ -150,7 +153,7 @@ func (j journal) buildOf(ctx context.Context, note *runnotes.Note) *gavelv1.Buil
 	return b
 }
 
-// cancel ends a build that a stopped run has left for the task `of`, and gives its note up.
+// cancel cancels the build b, which an interrupted run left for the task `of`, and releases its note.
 func (j journal) cancel(ctx context.Context, of *task, note *runnotes.Note, b *gavelv1.Build) {
 	if b.Verdict != "" || b.CommittedMillis > 0 { // the farm finishes the check of a result
 		note.Remove()

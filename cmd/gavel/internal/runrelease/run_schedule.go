@@ -27,7 +27,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// The states of a task. Those from passed on are final, and are shown.
+// The states of a task. All except waiting and started are final, and appear in the report.
 const (
 	waiting    = ""
 	started    = "started"
@@ -38,7 +38,8 @@ const (
 	skipped    = "skipped"
 )
 
-// task is a job in one run. The scheduler owns alone and state; a started task's goroutine owns the fields below them.
+// task is one job within one run. The fields alone and state belong to the scheduler. The fields below them belong to
+// the task's goroutine once it has started.
 type task struct {
 	*jobfile.Job
 	order    *client.Order
@@ -63,7 +64,7 @@ type task struct {
 	unwritten        []client.Unwritten // set when the results are placed
 }
 
-// run is one gavel run.
+// run is the state of one invocation of gavel run or gavel release.
 type run struct {
 	*settings
 	term     *cli.Terminal
@@ -100,7 +101,7 @@ func (r *run) schedule(ctx context.Context) {
 			if t.state == waiting && len(names) < limit && !slices.ContainsFunc(t.needs, func(n *task) bool { return n.state != passed }) {
 				t.state, t.alone, names = started, limit == 1, append(names, t.Name)
 				go func() {
-					r.do(ctx, t, filepath.Join(r.stage, strconv.Itoa(i)))
+					r.runTask(ctx, t, filepath.Join(r.stage, strconv.Itoa(i)))
 					ended <- t
 				}()
 			}
@@ -126,7 +127,8 @@ func (r *run) schedule(ctx context.Context) {
 	}
 }
 
-// skip ends the tasks that can no longer start.
+// skip marks as skipped each waiting task that cannot start, because the run was interrupted or a task that it needs
+// did not succeed.
 func (r *run) skip(ctx context.Context) {
 	for again := true; again; {
 		again = false
@@ -160,8 +162,8 @@ func (t *task) outcome() string {
 	return passed
 }
 
-// do submits a task, waits for it, and downloads its result into dir.
-func (r *run) do(ctx context.Context, t *task, dir string) {
+// runTask submits a task, waits for its build, and downloads the result into dir.
+func (r *run) runTask(ctx context.Context, t *task, dir string) {
 	began := time.Now()
 	term := &cli.Terminal{Err: prefixed{r.term, t.Name}, Quiet: !r.voice.Verbose}
 	submit := func(farm *client.Farm) error {
@@ -203,7 +205,7 @@ func (r *run) do(ctx context.Context, t *task, dir string) {
 	}
 }
 
-// nextOrder returns a task's order with the outputs of its needs.
+// nextOrder returns a task's build order, with the outputs of the tasks that it needs added as inputs.
 func (t *task) nextOrder() (*client.Order, error) {
 	if t.recipe != nil {
 		return t.finishedOrder()
@@ -236,8 +238,8 @@ func (t *task) download(ctx context.Context, dir string) error {
 	return err
 }
 
-// place writes a task's results into the project, and notes those that it does not write.
-func (t *task) place(term *cli.Terminal, farm *client.Farm) error {
+// writeResults writes a task's outputs and reports into the project, and records the ones that it does not write.
+func (t *task) writeResults(term *cli.Terminal, farm *client.Farm) error {
 	declared, fetch := t.declared(), placing.FetchCommand(farm, t.report)
 	var left placing.Left
 	var err error
@@ -254,7 +256,7 @@ func (t *task) place(term *cli.Terminal, farm *client.Farm) error {
 	return err
 }
 
-// note shows a message of the client, once in a run.
+// note prints a message about a task. Without --verbose, it prints the same message only once in a run.
 func (r *run) note(t *task, format string, args ...any) {
 	text := jobfile.SpellFields(fmt.Sprintf(format, args...))
 	if r.voice.Verbose {
@@ -264,7 +266,7 @@ func (r *run) note(t *task, format string, args ...any) {
 	}
 }
 
-// prefixed says each line with a job's name before it.
+// prefixed is a writer that prints each line with a job's name before it.
 type prefixed struct {
 	term *cli.Terminal
 	name string

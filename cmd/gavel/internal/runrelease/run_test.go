@@ -93,7 +93,7 @@ func TestARefusalOfTheFarmNamesItsField(t *testing.T) {
 }
 
 func TestTextStaysTextInTheSummary(t *testing.T) {
-	if got := inert("a|<b>\n[c](http://d)"); got != `a\|\<b\> \[c\](http\://d)` {
+	if got := escapeMarkdown("a|<b>\n[c](http://d)"); got != `a\|\<b\> \[c\](http\://d)` {
 		t.Error(got)
 	}
 }
@@ -168,7 +168,7 @@ func TestAPathIsPrintedAsOneWord(t *testing.T) {
 	}
 	t.Chdir(app)
 	for name, want := range map[string]string{filepath.Join(app, "../v1/a.proof"): "../v1/a.proof", "/a b": "'/a b'", "v1/a.proof": "v1/a.proof"} {
-		if got := toType(name); got != want {
+		if got := shellPath(name); got != want {
 			t.Errorf("%s is printed as %s, want %s", name, got, want)
 		}
 	}

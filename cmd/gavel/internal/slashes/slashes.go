@@ -1,4 +1,5 @@
-// Package slashes tells the readers of gavel worker list who was slashed, and in whose build. It only prints.
+// Package slashes prints, for gavel worker list, which workers were slashed (lost stake for a wrong result), and in
+// whose builds.
 package slashes
 
 import (
@@ -10,11 +11,13 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// slashShown is how long gavel worker list names a slash. A worker that is draining keeps its last one.
+// slashShown is how long gavel worker list shows a slash. A draining worker's last slash is shown regardless of its
+// age.
 const slashShown = 30 * 24 * time.Hour
 
-// Say names the slashes of the shown workers. It also says how many of all workers each requester's builds have
-// convicted, because a build can recognise a machine and have an honest worker slashed.
+// Say prints the recent slashes of the workers in shown. For each slash it also prints how many workers in all were
+// convicted in the same requester's builds, because a malicious build can recognise a machine and get an honest worker
+// slashed.
 func Say(term *cli.Terminal, shown, all []*client.Worker, now time.Time) {
 	convicted := map[string]map[string]bool{}
 	for _, w := range all {

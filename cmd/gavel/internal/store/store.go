@@ -1,5 +1,5 @@
-// Package store has gavel store, which shows the room in the coordinators' stores and frees some. It owns the
-// flags and what they print. The coordinators decide what may go.
+// Package store implements gavel store, which shows the space used in the coordinators' stores and frees some. It
+// defines only the flags and the output. The coordinators decide which data may be deleted.
 package store
 
 import (
@@ -114,7 +114,7 @@ gavel image gc. The exit status is 1 if a coordinator fails or does not answer.`
 	return c
 }
 
-// asking makes c a command that calls the farm as its admin, and prints the answer.
+// asking sets up c as an admin command that calls ask and prints the store reports that it returns.
 func asking(c *cobra.Command, ask func(context.Context, gavelv1.StoreClient) (*gavelv1.StoreReports, error)) *cobra.Command {
 	c.Args = cli.Wants()
 	return connect.Command(c, connect.Admin, "print JSON", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {

@@ -1,6 +1,6 @@
-// Package survivor lets one coordinator go on without the others, from its own directory or from a backup. It
-// works on the files of a node that does not run, and appends one entry that the admin has signed. It changes
-// nothing unless the farm state takes that entry, and it never removes history that the node has.
+// Package survivor recovers a farm from a single coordinator, using that coordinator's directory or a backup. It works
+// on the files of a stopped node, and appends one Raft entry that the admin has signed. It changes nothing unless the
+// farm state accepts that entry, and it never removes history from the node.
 package survivor
 
 import (
@@ -51,7 +51,7 @@ func Open(ctx context.Context, c *coordinator.Config) (*Survivor, error) {
 	return open(ctx, c, nil)
 }
 
-// open calls seed, if that is not nil, before it reads the log.
+// open loads a stopped coordinator's keys and replays its Raft log. If seed is not nil, it is called before the replay.
 func open(ctx context.Context, c *coordinator.Config, seed func(*Survivor) error) (_ *Survivor, err error) {
 	s := &Survivor{config: c}
 	if s.genesis, err = coordinator.LoadGenesis(c.Genesis); err != nil {
@@ -128,7 +128,8 @@ func (s *Survivor) peer() consensus.Peer {
 	return consensus.Peer{Name: s.self.Name, RaftAddr: s.config.Addresses().Raft, ID: members.RaftID(s.genesis.Coordinators, s.self.ID)}
 }
 
-// Others returns the other coordinators of every standing, with the addresses that this one knows.
+// Others returns all other coordinators, including those that are joining or leaving, with the addresses that this
+// coordinator has for them.
 func (s *Survivor) Others() (others []raftfsm.Member) {
 	s.fsm.Read(func(st *raftfsm.State) { others = st.Members() })
 	others = slices.DeleteFunc(others, func(m raftfsm.Member) bool { return m.ID == s.self.ID })
@@ -142,7 +143,7 @@ func (s *Survivor) Others() (others []raftfsm.Member) {
 	return others
 }
 
-// Report says what a recovery keeps and what it ends.
+// Report describes a recovery: which history it keeps, and which coordinators and running builds it ends.
 type Report struct {
 	ID          string    `json:"recovery,omitempty"` // in hex, as Cluster
 	Cluster     string    `json:"cluster"`
@@ -155,7 +156,7 @@ type Report struct {
 	Treasurer   bool      `json:"treasurer"` // transfers and payouts wait for gavel treasurer reconcile
 }
 
-// Plan is a signed recovery that the farm state takes. Nothing is written yet.
+// Plan is a signed recovery that the farm state accepts. Nothing is written to disk until Write is called.
 type Plan struct {
 	Report
 	Recovery build.ID
@@ -165,7 +166,8 @@ type Plan struct {
 	rosters  build.Rosters
 }
 
-// Plan makes a group key and a roster with this coordinator alone, and has the admin sign it. Call it once.
+// Plan creates a new group key and a roster with only this coordinator, and signs the roster with the admin's key. Call
+// it only once.
 func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 	var m build.Recover
 	var ceremony beacon.Ceremony
@@ -212,7 +214,8 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 	return p, nil
 }
 
-// dealAlone makes the key of a group of one. The node opens its share from the deal when it starts.
+// dealAlone generates a threshold group key for a group of one coordinator. It returns the encoded deal, from which the
+// node decrypts its key share when it starts.
 func dealAlone(c beacon.Ceremony, sealKey []byte) (raw []byte, key beacon.GroupKey, _ error) {
 	receiver, err := hpke.DHKEM(ecdh.X25519()).NewPublicKey(sealKey)
 	if err != nil {
@@ -233,8 +236,8 @@ func dealAlone(c beacon.Ceremony, sealKey []byte) (raw []byte, key beacon.GroupK
 	return wire.Encode(deal), group.Key, nil
 }
 
-// Write carries the plan out. The rosters come first: after a crash between the two steps the node knows no
-// peer and gets no leader, until it is recovered again.
+// Write applies the plan: it writes the rosters, and then appends the recovery to the Raft log. After a crash between
+// these steps, the node has no peers and elects no leader until it is recovered again.
 func (p *Plan) Write() error {
 	s := p.survivor
 	if err := members.WriteChain(s.config.Dir, p.rosters); err != nil {

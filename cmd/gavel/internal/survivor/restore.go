@@ -15,8 +15,9 @@ import (
 	"gavel/verify/keys"
 )
 
-// Restore makes a new coordinator of a backup that was unpacked into dir. c says where its files belong, and
-// its two keys are made there. No roster names them, so it cannot start before its recovery is written.
+// Restore creates a new coordinator from a backup that was unpacked into dir. It moves the files to the paths in c, and
+// generates the coordinator's two keys there. No roster contains these keys, so the coordinator cannot start before a
+// recovery is written.
 func Restore(ctx context.Context, dir string, h *backup.Head, c *coordinator.Config) (*Survivor, error) {
 	at := func(name string) string { return filepath.Join(dir, name) }
 	if err := errors.Join(move(at(backup.Node), c.Dir), move(at(backup.Store), c.StoreDir())); err != nil {
@@ -48,7 +49,8 @@ func Restore(ctx context.Context, dir string, h *backup.Head, c *coordinator.Con
 	return s, nil
 }
 
-// move moves what a directory has, if it exists, into another.
+// move moves the entries of the directory from into the directory to, and removes from. It does nothing if from does
+// not exist.
 func move(from, to string) error {
 	source, err := os.Stat(from)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -22,7 +22,7 @@ type Build struct {
 	*overview.Overview
 	ID, Verdict           string
 	Account, Pool, Worker string
-	// Submitted gives the age of a build that has no result, and so no date.
+	// Submitted is when the build was submitted. It gives the age of a build that has no result, and therefore no date.
 	Submitted time.Time
 }
 
@@ -42,13 +42,14 @@ func Builds(builds []Build) *Table {
 			cost = escrow.Credits(*b.Cost).String()
 		}
 		t.Row(b.ID[:min(len(b.ID), client.MinBuildPrefix)], b.outcome(), b.Badge(), Age(cmp.Or(b.Date, b.Submitted)), b.Account,
-			took, cost, b.Worker, b.Pool, b.what())
+			took, cost, b.Worker, b.Pool, b.nameAndCommand())
 	}
 	return t
 }
 
-// what returns the name of a build and its command. A command without outputs is its own name.
-func (b *Build) what() string {
+// nameAndCommand returns a build's name and its command line. A build without outputs is named after its command, so only the
+// command line is returned for it.
+func (b *Build) nameAndCommand() string {
 	if len(b.Command) > 0 && b.Title() != "" && b.Title() != b.Command[0] {
 		return b.Title() + ": " + b.Line()
 	}
@@ -58,7 +59,8 @@ func (b *Build) what() string {
 // namesTimeout bounds the wait for names, which a list can do without.
 const namesTimeout = 3 * time.Second
 
-// Name gives builds the names of their targets and jobs, as far as the farm tells them to the caller.
+// Name asks the farm for the Bazel targets and job names of the builds, and sets them as the builds' names. A build
+// keeps its name if the farm gives this caller none.
 func Name(ctx context.Context, f *client.Farm, builds []Build) {
 	ctx, cancel := context.WithTimeout(ctx, namesTimeout)
 	defer cancel()

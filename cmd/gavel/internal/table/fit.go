@@ -10,9 +10,11 @@ import (
 const (
 	// gap separates two columns.
 	gap = "  "
-	// narrowest is the width below which a column is hard to read. A column with shorter cells is narrower.
+	// narrowest is the preferred minimum width of a column, below which it is hard to read. A column is narrower only if
+	// all its cells are.
 	narrowest = 20
-	// tightest is the width to which columns shrink before rows become paragraphs.
+	// tightest is the smallest width to which columns shrink. If the table still does not fit, each row is printed as a
+	// paragraph.
 	tightest = 12
 )
 

@@ -1,6 +1,6 @@
-// Package table prints the lists of all commands: fitted to the width on a terminal, and one line a row in a pipe.
-// It never cuts, wraps, colours or leaves out anything in a pipe, because scripts read the fields there.
-// Control characters in a cell have no effect in either.
+// Package table prints the lists of all commands. On a terminal it fits them to the width. In a pipe it prints one line
+// for each row, and never cuts, wraps, colours or omits anything, because scripts read the fields. It neutralises
+// control characters in both cases.
 package table
 
 import (
@@ -21,23 +21,25 @@ type Column struct {
 	Right bool
 	// Cut ends a long cell with "…". Other columns wrap between words.
 	Cut bool
-	// Optional leaves the column out if the terminal is too narrow, the last such column first.
+	// Optional allows the column to be omitted if the terminal is too narrow. The rightmost optional column is omitted
+	// first.
 	Optional bool
 }
 
-// Cell is a field that looks different on a terminal.
+// Cell is a table field that can have a different text or a colour on a terminal.
 type Cell struct {
 	Text string
 	// Shown replaces Text on a terminal, unless it is empty.
 	Shown string
-	// Colour is one of package cli's, or empty.
+	// Colour is one of the colour constants of package cli, or empty.
 	Colour string
 }
 
 // Table collects rows until Print.
 type Table struct {
 	Columns []Column
-	// Bare leaves the headings out in a pipe, for lists that a release printed without them.
+	// Bare omits the headings in a pipe. It keeps the output of lists compatible with earlier releases, which printed no
+	// headings.
 	Bare bool
 	// PipedRight aligns all columns to the right in a pipe.
 	PipedRight bool
@@ -115,7 +117,8 @@ func Age(at time.Time) string {
 	return Rough(time.Since(at))
 }
 
-// Rough returns a duration in its largest unit. A negative one, from a clock that is ahead, is "0s".
+// Rough formats a duration in its largest unit, such as "5m". A negative duration, from a clock that is ahead, gives
+// "0s".
 func Rough(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {

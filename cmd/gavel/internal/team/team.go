@@ -43,7 +43,8 @@ are a team already.
 	return c
 }
 
-// aboutTeams makes c a command that has the admin's key, unless --key names another. Its first argument is a team.
+// aboutTeams sets up c as an admin command that connects to the farm and calls run. If the command has arguments, the
+// first must be a valid team name.
 func aboutTeams(c *cobra.Command, jsonUsage string, run func(context.Context, *client.Farm, *connect.Call) error) *cobra.Command {
 	return connect.Command(c, connect.Admin, jsonUsage, func(ctx context.Context, call *connect.Call) error {
 		if len(call.Args) > 0 {
@@ -113,7 +114,8 @@ func describeTeam(t client.Team) (string, string) {
 	return cmp.Or(strings.Join(members, ", "), "no members"), uploads
 }
 
-// sayTeam says how a team is after a command that returned err.
+// sayTeam prints a team's current state after a change. If err, the change's error, is not nil, it returns that error
+// instead.
 func sayTeam(ctx context.Context, f *client.Farm, term *cli.Terminal, name string, err error) error {
 	if err != nil {
 		return cli.NotDone("nothing was changed", err)

@@ -1,5 +1,6 @@
-// Package toolclass tells people which machines get builds without an image. It counts the workers that are present
-// now, for a build with the default number of validators, and takes no account of their stakes.
+// Package toolclass reports which machines get builds without an image. That depends on their tool class, the group of
+// machines with the same installed tools. It counts the workers that are present now, assumes the default number of
+// validators, and ignores stakes.
 package toolclass
 
 import (
@@ -19,14 +20,14 @@ import (
 	"gavel/verify/dossier"
 )
 
-// census counts the domains of each class of tools in a pool.
+// census counts, for each tool class in a pool, the domains (independent operators or machines) that have those tools.
 type census struct {
 	params  *build.Params
 	pool    *build.Pool
 	domains map[string]map[string]bool // by class
 	all     map[string]bool
-	// present has all domains that the odds count, also those that take no builds without an image. It is nil unless the
-	// pool is private and has build.RuleOddsKept.
+	// present is the set of all domains that count for the risk of collusion, including those that take no builds without
+	// an image. It is nil unless the pool is private and the rules have build.RuleOddsKept.
 	present map[string]bool
 }
 
@@ -54,7 +55,8 @@ func take(rules build.Rules, params *build.Params, pool *build.Pool, workers []*
 	return c
 }
 
-// validators returns how many validators a build of a class gets. ok is false if no number keeps the odds.
+// validators returns how many validators a build of a tool class gets. ok is false if no number of validators keeps the
+// risk of collusion within the farm's limit.
 func (c *census) validators(class string) (n int, ok bool) {
 	if c.present == nil {
 		return client.DefaultValidators, true
@@ -64,7 +66,8 @@ func (c *census) validators(class string) (n int, ok bool) {
 	return d.Validators(build.MaxSeats)
 }
 
-// large reports whether a class gets builds without an image. One that misses the odds does only if no class is larger.
+// large reports whether a tool class is large enough to get builds without an image. A class for which the default
+// number of validators is not safe enough qualifies only if no other class is larger.
 func (c *census) large(class string) bool {
 	size := len(c.domains[class])
 	if !c.pool.LargeEnough(c.params, client.DefaultValidators, size, len(c.all)) {
@@ -76,8 +79,8 @@ func (c *census) large(class string) bool {
 	return !slices.ContainsFunc(slices.Collect(maps.Values(c.domains)), func(other map[string]bool) bool { return len(other) > size })
 }
 
-// says returns how many domains have a class, and which work that class gets.
-func (c *census) says(class string) string {
+// describeClass returns a sentence with the number of domains that have a tool class, and the builds that this class gets.
+func (c *census) describeClass(class string) string {
 	work := "they get builds with and without an image"
 	validators, ok := c.validators(class)
 	switch {
@@ -94,7 +97,8 @@ func (c *census) says(class string) string {
 	return fmt.Sprintf("in pool %s, the tools %s are those of %d of %s: %s", c.pool.Name, cli.Visible(class), len(c.domains[class]), words.Count(len(c.all), c.pool.Domain.String()), work)
 }
 
-// censuses counts each pool that has workers of its own. It returns nothing under rules without classes.
+// censuses returns a census for each pool that has workers of its own. It returns nothing if the farm's rules have no
+// tool classes.
 func censuses(ctx context.Context, f *client.Farm, workers func(firstPool string) []*client.Worker) (all []*census, _ error) {
 	info, err := f.Info(ctx)
 	if err != nil || !build.Rules(info.Rules).Has(build.RuleOneClass) {
@@ -113,8 +117,9 @@ func censuses(ctx context.Context, f *client.Farm, workers func(firstPool string
 	return all, nil
 }
 
-// Foretell says which work a machine with the class of self gets, or returns "" under rules without classes. If the
-// farm lists a worker of that ID, this one takes its place. Without a pool it joins the default one.
+// Foretell returns a sentence about which builds a machine with self's tool class would get, or "" if the farm's rules
+// have no tool classes. If the farm already lists a worker with self's ID, self replaces it in the count. If self has
+// no pool, the default pool is assumed.
 func Foretell(ctx context.Context, f *client.Farm, self client.Worker) (string, error) {
 	workers, err := f.Workers(ctx)
 	if err != nil {
@@ -130,25 +135,26 @@ func Foretell(ctx context.Context, f *client.Farm, self client.Worker) (string, 
 		return append(workers, &self)
 	})
 	if i := slices.IndexFunc(all, func(c *census) bool { return c.pool.Name == self.Pool }); i >= 0 && len(all[i].all) > 0 {
-		return "with this machine " + all[i].says(build.ToolClass(self.Class)), nil
+		return "with this machine " + all[i].describeClass(build.ToolClass(self.Class)), nil
 	}
 	return "", err
 }
 
-// Differences returns a line for each class of tools of each pool that has several.
+// Differences returns a line for each tool class of each pool whose workers have more than one class.
 func Differences(ctx context.Context, f *client.Farm, workers []*client.Worker) (lines []string, _ error) {
 	all, err := censuses(ctx, f, func(string) []*client.Worker { return workers })
 	for _, c := range all {
 		for _, class := range slices.Sorted(maps.Keys(c.domains)) {
 			if len(c.domains) > 1 {
-				lines = append(lines, c.says(class))
+				lines = append(lines, c.describeClass(class))
 			}
 		}
 	}
 	return lines, err
 }
 
-// getsBuilds reports whether a class has a part in builds without an image. If no class is large enough, all have.
+// getsBuilds reports whether a tool class gets any builds without an image. If no class is large enough, all classes
+// share these builds.
 func (c *census) getsBuilds(class string) bool {
 	return c.large(class) || !slices.ContainsFunc(slices.Collect(maps.Keys(c.domains)), c.large)
 }

@@ -34,7 +34,7 @@ func TestSays(t *testing.T) {
 			}
 			workers = append(workers, w)
 		}
-		if got := take(build.NewestRules, new(build.DefaultParams()), &build.Pool{Lane: c.lane}, workers).says("linux/amd64/host-b"); !strings.Contains(got, c.want) {
+		if got := take(build.NewestRules, new(build.DefaultParams()), &build.Pool{Lane: c.lane}, workers).describeClass("linux/amd64/host-b"); !strings.Contains(got, c.want) {
 			t.Errorf("%v, %s: %s", c.lane, c.tools, got)
 		}
 	}

@@ -1,5 +1,5 @@
-// Package uncancelled says when a build that the farm refuses to cancel will end. It never changes a farm. Its error keeps
-// the exit status of the farm's refusal.
+// Package uncancelled explains why the farm refuses to cancel a build, and when that build will end. It never changes a
+// farm. Its error has the same exit status as the farm's refusal.
 package uncancelled
 
 import (
@@ -22,7 +22,8 @@ type Error struct {
 	nowMillis int64 // farm time
 }
 
-// Explain replaces the farm's refusal of a build in the wrong state by one that says when the build will end.
+// Explain turns the farm's refusal to cancel a build in its current state into an *Error that tells when the build will
+// end. It returns other errors unchanged.
 func Explain(ctx context.Context, farm gavelv1.FarmClient, id [32]byte, err error) error {
 	no, refused := errors.AsType[*api.RefusedError](err)
 	if !refused || no.Code != build.CodeWrongState {
@@ -38,7 +39,7 @@ func Explain(ctx context.Context, farm gavelv1.FarmClient, id [32]byte, err erro
 
 func (e *Error) Unwrap() error { return e.refusal }
 
-// BuilderFinished reports whether only the check of the build is left, or nothing.
+// BuilderFinished reports whether the builder has finished, so that at most the verification remains.
 func (e *Error) BuilderFinished() bool {
 	return e.build.Verdict != "" || e.build.CommittedMillis > 0
 }
@@ -61,8 +62,8 @@ func (e *Error) Error() string {
 		words.Lasting(max(took, time.Second)), e.latest(), unless)
 }
 
-// latest returns the time, in whole minutes, in which the workers that check the build now must have finished.
-// A worker that has not started counts as if it started now.
+// latest returns the longest time, rounded up to minutes, that the workers now checking the build can still take. It
+// counts a worker that has not started as if it started now.
 func (e *Error) latest() string {
 	b := e.build
 	var leftMillis int64
