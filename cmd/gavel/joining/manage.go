@@ -13,8 +13,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Manage drains or removes a worker with the admin's key, for a caller that lacks the worker's own. If the caller is
-// not the admin of such a worker either, it returns notOwner.
+// Manage drains, undrains or removes a worker with the admin's key. It is the fallback for a caller that lacks the
+// worker's own key. It returns notOwner, the error of that first attempt, if it cannot connect as the admin or find the
+// worker.
 func Manage(ctx context.Context, term *cli.Terminal, farm, key, name string, act build.ManageAct, wait bool, notOwner error) error {
 	if errors.Is(notOwner, api.ErrNoCluster) {
 		return notOwner

@@ -35,15 +35,15 @@ const (
 	demoWorkers      = 8
 	demoForger       = demoWorkers // the worker that forges
 	demoValidators   = 2           // how many rebuild each build
-	// DemoPatience limits the time of a demo, in case that it is stuck. On an idle machine
-	// with two cores it takes half a minute.
+	// DemoPatience is the time limit of gavel demo, in case it gets stuck. On an idle machine with two cores the demo takes
+	// half a minute.
 	DemoPatience = 10 * time.Minute
-	// forgedTries is how often the first project is submitted until the forger wins it. On a
-	// busy machine its bid can come too late.
+	// forgedTries limits how often the demo submits its first project until the forging worker wins the auction. On a busy
+	// machine that worker's bid can arrive too late.
 	forgedTries = 3
 )
 
-// demoFlags are the flags of demo.
+// demoFlags are the flags of gavel demo.
 type demoFlags struct {
 	json    bool
 	dir     string
@@ -127,7 +127,7 @@ func (f *demoFlags) root() (string, error) {
 	return f.image, nil
 }
 
-// demonstration is one run.
+// demonstration is the state of one run of gavel demo.
 type demonstration struct {
 	began  time.Time
 	root   string // where it builds: "host" or an image's digest
@@ -140,7 +140,7 @@ type demonstration struct {
 	lostLeader string
 }
 
-// demo runs from nothing to the summary.
+// demo runs the whole demo: it starts a new farm, builds the sample projects, and prints the summary.
 func demo(ctx context.Context, term *cli.Terminal, f *demoFlags) (err error) {
 	root, err := f.root()
 	if err != nil {
@@ -153,13 +153,13 @@ func demo(ctx context.Context, term *cli.Terminal, f *demoFlags) (err error) {
 	if d.place, err = newDemoPlace(f); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, d.place.leave(d.screen, err)) }()
+	defer func() { err = errors.Join(err, d.place.cleanUp(d.screen, err)) }()
 	defer d.screen.beat()()
 	if err := d.openFarm(ctx, f); err != nil {
 		return stopped(ctx, err)
 	}
 	defer d.up.stop()
-	d.screen.passing("building the first project without a farm, to compare it later …")
+	d.screen.showActivity("building the first project without a farm, to compare it later …")
 	projects, err := d.place.projects(ctx, root, d.up.verdict.Runs)
 	if err != nil {
 		return stopped(ctx, err)
@@ -181,8 +181,8 @@ func demo(ctx context.Context, term *cli.Terminal, f *demoFlags) (err error) {
 	return d.conclude(ctx, builds, term.Out, f.json)
 }
 
-// stopped explains why the demo ended early. Errors of calls after the context has ended say
-// less than the reason for its end.
+// stopped returns the error for a demo that ended early. If ctx has ended, it reports the cause of that instead of err,
+// which would be less informative.
 func stopped(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		return err
@@ -190,10 +190,11 @@ func stopped(ctx context.Context, err error) error {
 	return fmt.Errorf("the demo and its farm were stopped early: %w", context.Cause(ctx))
 }
 
-// demoTools must run in a build without an image.
+// demoTools are the programs that the demo needs in a build without an image.
 var demoTools = []string{"go", "tar"}
 
-// chooseSandbox asks the doctor before a farm is made, and returns the kind of sandbox and the line about it.
+// chooseSandbox tests the sandbox before the farm is created. It returns the kind of sandbox to use, and a line that
+// describes its isolation.
 func (d *demonstration) chooseSandbox(ctx context.Context, f *demoFlags) (kind, verdict string, _ error) {
 	if kind = typed.Word(f.sandbox); !engine.ShowsTools(kind) {
 		return kind, "", nil
@@ -213,8 +214,8 @@ func (d *demonstration) chooseSandbox(ctx context.Context, f *demoFlags) (kind, 
 	return v.Sandbox, v.Lines[0], nil
 }
 
-// openFarm makes the farm, and says what it consists of. The forger's stake covers the bond of one build only, so
-// after it was slashed it cannot bid for the others.
+// openFarm creates the demo's farm, and prints its setup. The forging worker's stake covers only one build, so it
+// cannot bid for the later builds once it is slashed.
 func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
 	stake, err := forgerStake()
 	if err != nil {
@@ -238,7 +239,7 @@ func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
 	d.screen.step("Raft", "%d coordinators store every decision, and a majority of them is enough", demoCoordinators)
 	d.screen.step("workers", "%d processes, each of which plays a separate operator", demoWorkers)
 	if verdict != "" {
-		d.screen.whole("sandbox", verdict)
+		d.screen.stepUnwrapped("sandbox", verdict)
 	}
 	d.screen.step("prices", "%s asks for %s credits a build, the next for a little more, up to %s for %s", founding.WorkerName(1), askOf(d.place.farm, s, 1), askOf(d.place.farm, s, demoForger-1), founding.WorkerName(demoForger-1))
 	d.screen.step("cheat", "%s forges every build that it wins. To win, it asks for a tenth of its price. Its stake is %s", founding.WorkerName(demoForger), stake)
@@ -247,7 +248,7 @@ func (d *demonstration) openFarm(ctx context.Context, f *demoFlags) error {
 
 // startFarm starts the farm and returns when it accepts builds.
 func (d *demonstration) startFarm(ctx context.Context) error {
-	d.screen.passing("the nodes start …")
+	d.screen.showActivity("the nodes start …")
 	if err := d.up.start(); err != nil {
 		return err
 	}
@@ -264,8 +265,8 @@ func askOf(dir farmdir.Dir, s *founding.Settings, i int) escrow.Credits {
 	return escrow.Credits(*founding.WorkerConfig(dir, s, i).Price)
 }
 
-// runAll builds one project after the other, so that people can follow. The forged one comes
-// first, so that the forger has no stake left for the others.
+// runAll builds the projects one after another, so that a viewer can follow. The forged build comes first, so that the
+// forger has no stake left for the other projects.
 func (d *demonstration) runAll(ctx context.Context, projects []*demoProject) ([]*demoBuild, error) {
 	var builds []*demoBuild
 	for i, p := range projects {
@@ -304,7 +305,7 @@ type demoBuild struct {
 
 // build submits a project, reports its events, and downloads the result.
 func (d *demonstration) build(ctx context.Context, p *demoProject) (*demoBuild, error) {
-	d.screen.passing("building it without a farm, to compare it later …")
+	d.screen.showActivity("building it without a farm, to compare it later …")
 	if err := p.ready(); err != nil {
 		return nil, err
 	}
@@ -312,7 +313,7 @@ func (d *demonstration) build(ctx context.Context, p *demoProject) (*demoBuild, 
 	if err != nil {
 		return nil, err
 	}
-	d.screen.passing("uploading the inputs …")
+	d.screen.showActivity("uploading the inputs …")
 	began := time.Now()
 	id, err := d.farm.Submit(ctx, order)
 	if err != nil {
@@ -338,7 +339,8 @@ func (d *demonstration) build(ctx context.Context, p *demoProject) (*demoBuild, 
 	return b, nil
 }
 
-// conclude prints the summary, and returns an error if something did not end as promised.
+// conclude checks a proof, the ledger and the transparency log, and prints the demo's summary. It returns an error if
+// any outcome is not the expected one.
 func (d *demonstration) conclude(ctx context.Context, builds []*demoBuild, out io.Writer, asJSON bool) error {
 	if !builds[0].view.Delivered {
 		return fmt.Errorf("%s was not delivered, so there is nothing to prove: %s", builds[0].name, builds[0].report.Reason)

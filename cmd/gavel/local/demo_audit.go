@@ -12,14 +12,15 @@ import (
 	"gavel/verify/audit"
 )
 
-// demoAuditPatience limits the wait until the log has the last build. The log's epoch ends two
+// demoAuditPatience limits the wait until the transparency log contains the last build. The log publishes an epoch two
 // seconds of farm time after it began.
 const demoAuditPatience = 15 * time.Second
 
-// audit checks the farm's log, as anybody could, as soon as it has all builds.
+// audit audits the farm's transparency log as an outsider would. It retries until the log contains the given number of
+// builds.
 func (d *demonstration) audit(ctx context.Context, builds int) (*audit.Report, error) {
 	d.screen.heading("An audit, from the transparency log alone")
-	d.screen.passing("replaying the log …")
+	d.screen.showActivity("replaying the log …")
 	for deadline := time.Now().Add(demoAuditPatience); ; {
 		r := audit.Request{Genesis: d.place.farm.Genesis(), Fresh: true, Out: io.Discard}
 		if err := proof.FindLog(ctx, d.place.farm, "", &r); err != nil {

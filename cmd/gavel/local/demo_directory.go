@@ -26,8 +26,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// demoPlace has the files of a demo: a temporary directory with the projects and downloads,
-// and the farm's directory, which is in there unless --dir named another.
+// demoPlace describes the demo's directories: a temporary one for the projects and downloads, and the farm's directory.
+// The farm's directory is inside the temporary one, unless --dir names another.
 type demoPlace struct {
 	scratch string
 	farm    farmdir.Dir
@@ -56,9 +56,9 @@ func newDemoPlace(f *demoFlags) (*demoPlace, error) {
 	return p, nil
 }
 
-// leave removes all files that nobody asked to keep. If the demo failed, it keeps them,
+// cleanUp removes the demo's temporary files, unless the user asked to keep them. It also keeps them if the demo failed,
 // because the farm's logs may show why.
-func (p *demoPlace) leave(s *screen, failure error) error {
+func (p *demoPlace) cleanUp(s *screen, failure error) error {
 	if p.keep || failure != nil && cli.StatusOf(failure) != client.ExitUsage && !errors.Is(failure, context.Canceled) {
 		s.line("")
 		s.line("  All files are in " + p.scratch)
@@ -108,13 +108,13 @@ func (p *demoPlace) download(ctx context.Context, f *client.Farm, id [32]byte, b
 		}
 		b.served[o.Path] = digest
 	}
-	b.attested(ctx, filepath.Join(to, b.output))
+	b.checkAttestations(ctx, filepath.Join(to, b.output))
 	return nil
 }
 
-// attested checks the attestations of all workers whose result was delivered, without asking
-// the farm.
-func (b *demoBuild) attested(ctx context.Context, file string) {
+// checkAttestations verifies offline the attestation of each worker that got the delivered result. It records the outcomes in
+// b.proven and b.doubts.
+func (b *demoBuild) checkAttestations(ctx context.Context, file string) {
 	for _, path := range b.report.Attestations {
 		name := strings.TrimSuffix(filepath.Base(path), ".sigstore.json")
 		agreed := func(a *gavelv1.Attempt) bool {
@@ -151,8 +151,8 @@ func fileDigest(path string) (digest.Digest, error) {
 	return client.SHA256(h.Sum(nil)), nil
 }
 
-// forgerStake returns the bond of one build on a farm with all its workers. After the forger
-// was slashed, it has nothing left for another bid.
+// forgerStake returns the stake that a worker must lock for one build on the demo's farm. The forger gets exactly that,
+// so it cannot bid again after it is slashed.
 func forgerStake() (escrow.Credits, error) {
 	others := demoWorkers - 1
 	p := build.DefaultParams()

@@ -11,7 +11,7 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// leaderPoll is the time between two questions for the leader.
+// leaderPoll is the interval at which the demo asks the farm for its Raft leader.
 const leaderPoll = 50 * time.Millisecond
 
 // killLeader kills the coordinator that leads Raft, and returns when the others have elected a new one.
@@ -28,7 +28,7 @@ func (d *demonstration) killLeader(ctx context.Context, during *gavelv1.Build) e
 	<-p.ended
 	died := time.Now()
 	d.screen.painted(cli.Red, "crash", fmt.Sprintf("the demo kills %s, the leader of Raft, while the build is %s", old, during.State))
-	d.screen.passing("the other two coordinators elect a leader …")
+	d.screen.showActivity("the other two coordinators elect a leader …")
 	next, err := d.leader(ctx, old)
 	if err != nil {
 		return err
@@ -39,9 +39,9 @@ func (d *demonstration) killLeader(ctx context.Context, during *gavelv1.Build) e
 	return nil
 }
 
-// reviveLeader starts the killed coordinator again, and returns when it does its part.
+// reviveLeader restarts the killed coordinator, and waits until it is ready.
 func (d *demonstration) reviveLeader(ctx context.Context) error {
-	d.screen.passing(d.lostLeader + " starts again …")
+	d.screen.showActivity(d.lostLeader + " starts again …")
 	if err := d.up.startAgain(d.node(d.lostLeader)); err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// verdict says how a build was decided and what follows from it.
+// verdict prints a build's verdict, its meaning, and the workers that were slashed.
 func (s *story) verdict(b *gavelv1.Build) {
 	if s.told["verdict"] {
 		return
@@ -42,7 +42,8 @@ var purposes = map[string]string{
 	"escrow": "set aside", "supplement": "for a long build, or a stake that was held", "risk": "for the fine that its value at risk caused",
 }
 
-// payments shows all transfers except the first, which began the story.
+// payments prints the build's transfers of credits, except the initial one into escrow, which was shown when the build
+// began.
 func (s *story) payments(b *gavelv1.Build) {
 	label := "paid"
 	for _, t := range b.Transfers {
@@ -59,7 +60,7 @@ func (s *story) payments(b *gavelv1.Build) {
 	}
 }
 
-// end says what the requester got.
+// end prints the output that the requester received, whether it equals a local build, and which workers attested it.
 func (s *story) end(b *demoBuild) {
 	if b.report.Verdict != build.Agreed.String() {
 		s.screen.step("differ", "%s", b.report.Reason)

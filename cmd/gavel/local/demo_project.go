@@ -23,7 +23,7 @@ import (
 // thirty times as much is enough on a busy machine.
 const demoTimeout = 5 * time.Minute
 
-// demoProject is one of the sample projects, with the result that the demo promises.
+// demoProject is one of the demo's sample projects, with its expected verdict.
 type demoProject struct {
 	name, title string
 	dir         string // a copy of the project
@@ -39,8 +39,8 @@ type demoProject struct {
 	reference digest.Digest
 }
 
-// projects returns the three projects in their order. The forged one comes first, because it
-// is built eleven times. tools are those that run in a build without an image.
+// projects returns the demo's three projects in the order in which they are built. The forged one comes first, because
+// it is built eleven times. tools lists the programs that work in a build without an image.
 func (p *demoPlace) projects(ctx context.Context, root string, tools []string) ([]*demoProject, error) {
 	all := []*demoProject{
 		{name: "hello-c", title: "a C program, with make", command: []string{"make"}, output: "hello", verdict: build.Judged},
@@ -71,9 +71,9 @@ func (p *demoPlace) projects(ctx context.Context, root string, tools []string) (
 	return all, nil
 }
 
-// compileForImage fills the cache of a Go project if this machine has Go. This helps if the
-// image has the same Go release, and an error does not matter. The result is not a reference
-// for what the image's tools build.
+// compileForImage fills a Go project's build cache in the background, if this machine has Go. That saves time if the
+// image has the same Go release, so errors are ignored. The local output is not used as a reference, because the
+// image's tools may differ.
 func (p *demoPlace) compileForImage(ctx context.Context, project *demoProject) {
 	if hostgo.Root() == "" {
 		return
@@ -90,7 +90,7 @@ func (p *demoPlace) compileForImage(ctx context.Context, project *demoProject) {
 	}
 }
 
-// tiny returns a project that replaces the C program on a machine that cannot build it.
+// tiny returns a small Go project that replaces the C program on a machine that cannot build C.
 func (p *demoPlace) tiny(ctx context.Context) (*demoProject, error) {
 	tiny := &demoProject{
 		name: "tiny-go", title: "a small Go program, because there is no C compiler", command: []string{"sh", "build.sh"}, output: "tiny",

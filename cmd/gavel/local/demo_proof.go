@@ -26,9 +26,10 @@ type demoProof struct {
 	report    *check.Report
 }
 
-// prove has the farm pack the program of a build, writes the archive's proof, and checks it as a stranger would.
+// prove has the farm pack a build's program into an archive. It then writes the archive's proof, and verifies it
+// offline as an outside user would.
 func (d *demonstration) prove(ctx context.Context, b *demoBuild) (*demoProof, error) {
-	d.screen.passing("packing " + b.output + " …")
+	d.screen.showActivity("packing " + b.output + " …")
 	archive, err := d.pack(ctx, b)
 	if err != nil {
 		return nil, fmt.Errorf("packing %s: %w", b.output, err)
@@ -55,7 +56,8 @@ func (d *demonstration) prove(ctx context.Context, b *demoBuild) (*demoProof, er
 	return p, err
 }
 
-// pack is a fourth build, whose inputs are the output of another one and a file of its project.
+// pack runs a fourth build, which packs the output of b and its project's README into an archive. It returns the path
+// of the downloaded archive.
 func (d *demonstration) pack(ctx context.Context, b *demoBuild) (archive string, _ error) {
 	dir, to := filepath.Join(d.place.scratch, "downloads", b.report.Build), filepath.Join(d.place.scratch, "release")
 	readme, err := os.ReadFile(filepath.Join(b.dir, "README.md"))
@@ -89,7 +91,7 @@ func commitAll(ctx context.Context, dir string) error {
 	return err
 }
 
-// broken lists what is wrong with the proof.
+// broken returns a message for each failure of the proof's check, and for an unexpected number of steps.
 func (p *demoProof) broken() (broken []string) {
 	for _, failure := range p.report.Failures {
 		broken = append(broken, demoArchive+": "+failure)

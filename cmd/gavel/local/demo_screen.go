@@ -11,8 +11,8 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// screen shows the demo: lines that stay, and on a terminal one more line at the end that says
-// what happens now.
+// screen prints the demo's output. It writes permanent lines and, on a terminal, a temporary last line with the current
+// activity.
 type screen struct {
 	w      io.Writer
 	colour bool
@@ -36,7 +36,7 @@ func newScreen(term *cli.Terminal, asJSON bool) *screen {
 	return &screen{w: w, colour: live && os.Getenv("NO_COLOR") == "", live: live, width: cli.Columns(w)}
 }
 
-// labelWidth is that of the longest label.
+// labelWidth is the width of the longest label in the demo's output.
 const labelWidth = 9
 
 func (s *screen) paint(colour, text string) string {
@@ -46,8 +46,7 @@ func (s *screen) paint(colour, text string) string {
 	return "\x1b[" + colour + "m" + text + "\x1b[0m"
 }
 
-// line writes a line that stays. Errors of the terminal are ignored, because the exit status
-// says how the demo went.
+// line writes a permanent line. It ignores write errors, because the exit status reports the demo's outcome.
 func (s *screen) line(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,10 +68,12 @@ func (s *screen) clear() {
 	}
 }
 
-// longestSilence is after how long the demo says again what it waits for, if it cannot keep that on the last line.
+// longestSilence is how long the demo may print nothing before it repeats its current activity. It applies only if the
+// output cannot show a temporary last line.
 const longestSilence = 4 * time.Second
 
-// beat repeats the last text of passing after each silence, until stop is called.
+// beat repeats the current activity whenever nothing was printed for longestSilence, until stop is called. It does
+// nothing on a terminal that keeps the activity on its last line.
 func (s *screen) beat() (stop func()) {
 	if s.live {
 		return func() {}
@@ -104,8 +105,9 @@ func (s *screen) remind(now time.Time) {
 	}
 }
 
-// passing says what happens now. A terminal shows it in a line that the next one replaces.
-func (s *screen) passing(text string) {
+// showActivity sets the text for the demo's current activity. A terminal shows it in a temporary line, which the next output
+// replaces.
+func (s *screen) showActivity(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.now = text
@@ -139,21 +141,21 @@ func (s *screen) painted(colour, label, text string) {
 	}
 }
 
-// whole is a step in one line, however long, because it may end with a command to copy.
-func (s *screen) whole(label, text string) {
+// stepUnwrapped prints a labelled step without wrapping it, because the text may end with a command to copy.
+func (s *screen) stepUnwrapped(label, text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.write("  " + s.paint(cli.Blue, label) + spaces(labelWidth-len(label)) + "  " + text)
 }
 
-// because explains the step above it.
+// because prints an explanation of the previous step, in dim text.
 func (s *screen) because(text string) {
 	for _, line := range s.wrap(text) {
 		s.painted("", "", s.paint(cli.Dim, line))
 	}
 }
 
-// textWidth is the most that a line has beside its label.
+// textWidth is the maximum width of the text beside a label, in columns.
 const textWidth = 100
 
 // wrap breaks text between words, to fit beside a label.

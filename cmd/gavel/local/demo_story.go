@@ -10,9 +10,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// story reports the events of one build after another, each event once, and explains each kind
-// of event the first time. The farm may skip states between two views of a build, so story
-// compares views and does not count them.
+// story narrates the demo's builds, one at a time. It reports each event once, and explains each kind of event the
+// first time that it occurs. It derives the events from the content of each snapshot of a build, because the farm may
+// skip states between two snapshots.
 type story struct {
 	screen    *screen
 	explained map[string]bool // for good
@@ -21,10 +21,11 @@ type story struct {
 
 func newStory(s *screen) *story { return &story{screen: s, explained: make(map[string]bool)} }
 
-// begin starts the next build's.
+// begin resets the reported events for the next build.
 func (s *story) begin() { s.told = make(map[string]bool) }
 
-// once reports an event, and explains it if this explanation was not given yet.
+// once prints the event with the given key, unless it was already printed for this build. It adds the explanation
+// because, the first time that this text occurs.
 func (s *story) once(key, label, because, format string, args ...any) {
 	if s.told[key] {
 		return
@@ -42,7 +43,7 @@ func (s *story) showNewEvents(b *gavelv1.Build) {
 	s.auction(b)
 	s.firstBuild(b)
 	s.rebuilds(b)
-	s.passing(b)
+	s.showActivity(b)
 	if b.Verdict != "" {
 		s.openings(b)
 		s.verdict(b)
@@ -106,15 +107,15 @@ func (s *story) rebuilds(b *gavelv1.Build) {
 	}
 }
 
-// passing says what the build waits for.
-func (s *story) passing(b *gavelv1.Build) {
+// showActivity shows which step the build is waiting for.
+func (s *story) showActivity(b *gavelv1.Build) {
 	switch b.State {
 	case build.Queued.String():
-		s.screen.passing("waiting for the auction …")
+		s.screen.showActivity("waiting for the auction …")
 	case build.Bidding.String():
-		s.screen.passing(fmt.Sprintf("%s %d sealed bids", strings.Repeat("▪", int(b.Bids)), b.Bids))
+		s.screen.showActivity(fmt.Sprintf("%s %d sealed bids", strings.Repeat("▪", int(b.Bids)), b.Bids))
 	case build.Revealing.String():
-		s.screen.passing(fmt.Sprintf("%d of %d bids are opened …", b.Reveals, b.Bids))
+		s.screen.showActivity(fmt.Sprintf("%d of %d bids are opened …", b.Reveals, b.Bids))
 	case build.Settled.String():
 	default:
 		var busy []string
@@ -124,9 +125,9 @@ func (s *story) passing(b *gavelv1.Build) {
 			}
 		}
 		if len(busy) > 0 {
-			s.screen.passing(enumerate(busy) + " building …")
+			s.screen.showActivity(enumerate(busy) + " building …")
 		} else {
-			s.screen.passing("waiting for the workers …")
+			s.screen.showActivity("waiting for the workers …")
 		}
 	}
 }
@@ -174,8 +175,8 @@ func anyState(*gavelv1.Attempt) bool { return true }
 
 func committed(a *gavelv1.Attempt) bool { return a.CommittedMillis > 0 }
 
-// members returns the workers that build in a round and pass a test, without the builder. A
-// worker that gave up its seat is left out, because another one has the seat now.
+// members returns the workers of a round whose attempts satisfy test, without the builder. It omits a worker that went
+// silent, because another worker has replaced it.
 func members(b *gavelv1.Build, round build.Round, test func(*gavelv1.Attempt) bool) (names []string) {
 	for _, a := range b.Attempts {
 		builder := round == build.RoundFirst && a.Seat == 0
@@ -186,7 +187,7 @@ func members(b *gavelv1.Build, round build.Round, test func(*gavelv1.Attempt) bo
 	return names
 }
 
-// enumerate is a list for people.
+// enumerate joins names as in "a, b and c".
 func enumerate(names []string) string {
 	if len(names) < 2 {
 		return strings.Join(names, "")

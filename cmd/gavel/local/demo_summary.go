@@ -40,8 +40,7 @@ func newDemoSummary(builds []*demoBuild, ledger *market.LedgerReport, audited bo
 	return s
 }
 
-// owes reports whether any credits are still held. After all builds have settled, there must
-// be none.
+// owes reports whether any credits are still reserved or in escrow. There must be none after all builds have settled.
 func owes(r *market.LedgerReport) bool {
 	return slices.ContainsFunc(r.Accounts, func(a market.AccountReport) bool {
 		return a.Held != 0 || a.Role == escrow.Escrow.String() && a.Available != 0
@@ -55,7 +54,7 @@ func (s *demoSummary) encode(w io.Writer) error {
 	return nil
 }
 
-// broken lists everything that did not end as the demo promised.
+// broken returns a message for each outcome of the demo that is not the expected one.
 func (s *demoSummary) broken(builds []*demoBuild) (broken []string) {
 	forger := founding.WorkerName(demoForger)
 	for _, b := range builds {
@@ -75,7 +74,7 @@ func (s *demoSummary) broken(builds []*demoBuild) (broken []string) {
 	return broken
 }
 
-// broken lists what did not end as promised in one build.
+// broken returns a message for each outcome of this build that is not the expected one.
 func (b *demoBuild) broken() (broken []string) {
 	want := func(ok bool, format string, args ...any) {
 		if !ok {
@@ -119,7 +118,7 @@ func agreeing(seats []client.Seat) (n int) {
 	return n
 }
 
-// disputed is what a requester paid because the results of its build differed, in micro-credits.
+// disputed returns the extra amount that a requester paid because the results of its build differed, in micro-credits.
 func disputed(b *gavelv1.Build) (sum int64) {
 	for _, t := range b.Transfers {
 		if t.From == "escrow" && (t.Purpose == "recheck" || t.Purpose == "panel") {
@@ -129,7 +128,7 @@ func disputed(b *gavelv1.Build) (sum int64) {
 	return sum
 }
 
-// cost is what a build cost its requester, in micro-credits.
+// cost returns the net amount that a build's requester paid, in micro-credits.
 func cost(b *gavelv1.Build) (sum int64) {
 	for _, t := range b.Transfers {
 		if t.From == b.RequesterName {

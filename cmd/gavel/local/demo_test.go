@@ -309,7 +309,7 @@ func TestDemoIsNotSilentForLong(t *testing.T) {
 	s := &screen{w: &out}
 	s.line("first")
 	s.began = s.wrote
-	s.passing("building …")
+	s.showActivity("building …")
 	s.remind(s.began.Add(longestSilence - 1))
 	if out.String() != "first\n" {
 		t.Errorf("before the silence is over: %q", &out)

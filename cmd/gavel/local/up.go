@@ -177,7 +177,8 @@ says which it is. It looks again at each start.
 	return c
 }
 
-// firstCredits tells the founder of a farm with a treasurer what comes before the first build.
+// firstCredits is the message that tells the creator of a farm with a treasurer how to fund the accounts before the
+// first build.
 const firstCredits = `this farm has a treasurer, so all accounts are empty. The requester needs credits, and each worker a stake:
   gavel account deposit requester 100 --reference first --farm %[1]s
   for i in $(seq %[2]d); do gavel account deposit worker-$i 100 --reference stake-$i --farm %[1]s && gavel worker stake worker-$i 100 --farm %[1]s; done`
@@ -240,7 +241,8 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	return nil
 }
 
-// parseMisbehave reads N=KIND, repeated.
+// parseMisbehave parses the N=KIND values of --misbehave into a map from a worker's number to the way in which it
+// cheats.
 func parseMisbehave(list []string) (map[int]string, error) {
 	out := make(map[int]string)
 	for _, text := range list {

@@ -60,7 +60,7 @@ type upFarm struct {
 	stopOnce  sync.Once
 }
 
-// nodeProcess is one child.
+// nodeProcess is the child process of one coordinator or worker.
 type nodeProcess struct {
 	farmdir.Node
 	command *exec.Cmd
@@ -73,7 +73,7 @@ type nodeProcess struct {
 }
 
 const (
-	// orphanPatience is how long nodes of an `up` that was killed may take to stop.
+	// orphanPatience is how long to wait for the nodes of an earlier, killed gavel up to stop.
 	orphanPatience = 20 * time.Second
 	// stopPatience is how long a node may take to stop before it is killed.
 	stopPatience = 5 * time.Second
@@ -141,13 +141,13 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 			return nil, err
 		}
 	}
-	return f, errors.Join(farmdir.WriteJSON(dir.Settings(), f.settings), founding.WriteConfigs(dir, f.settings), f.closeRooms())
+	return f, errors.Join(farmdir.WriteJSON(dir.Settings(), f.settings), founding.WriteConfigs(dir, f.settings), f.makeDirsPrivate())
 }
 
-// closeRooms closes private directories to other users of the machine: keys, blobs,
-// attestations (they have commands with their environment), and the nodes' directories. Other
-// users can read the rest, to use the farm with keys of their own.
-func (f *upFarm) closeRooms() error {
+// makeDirsPrivate denies other users of the machine access to the keys, the blobs, the nodes' directories and the
+// attestations, which contain commands with their environment. Other users can read the rest, to use the farm with
+// their own keys.
+func (f *upFarm) makeDirsPrivate() error {
 	rooms := []string{f.dir.Keys(), f.dir.Store(), filepath.Join(string(f.dir), "attestations")}
 	for i := 1; i <= f.settings.Coordinators; i++ {
 		rooms = append(rooms, f.dir.Node(founding.CoordinatorName(i)))
@@ -308,7 +308,7 @@ func (f *upFarm) waitReady(ctx context.Context) error {
 					left = append(left, p)
 					return
 				}
-				if !f.doesWithout(p) {
+				if !f.canStartWithout(p) {
 					cancel(fmt.Errorf("%s ended while the farm was starting (%s). The farm's earlier data is safe in %s. The node's log ends with:\n%s", p.Name, p.how(), f.dir, f.lastWords(p)))
 					return
 				}
@@ -332,9 +332,9 @@ func (f *upFarm) waitReady(ctx context.Context) error {
 // key was revoked never does.
 const workersPatience = 15 * time.Second
 
-// awaitWorkers returns when every worker has registered since it was started. A farm that was
-// there before counts its workers as present at once, and the first build would go to the
-// few that are.
+// awaitWorkers waits until every worker process has registered since it started, for at most workersPatience. A
+// restarted farm counts its old workers as present at once, so without this wait the first build would go to the few
+// that have really started.
 func (f *upFarm) awaitWorkers(ctx context.Context) error {
 	late := time.After(workersPatience)
 	for _, p := range f.nodes {
@@ -354,10 +354,10 @@ func (f *upFarm) awaitWorkers(ctx context.Context) error {
 	return nil
 }
 
-// doesWithout reports whether an existing farm can start without a node that ended. If a
-// worker's key was revoked, the farm must start so that it can get a new key. If a coordinator
-// has lost its disk, the majority goes on without it.
-func (f *upFarm) doesWithout(p *nodeProcess) bool {
+// canStartWithout reports whether the farm can start although the node p has ended. An existing farm can lose a worker,
+// because a worker with a revoked key needs the running farm to get a new key. It can also lose a minority of its
+// coordinators, for example after a disk failure.
+func (f *upFarm) canStartWithout(p *nodeProcess) bool {
 	if p.Role == "coordinator" {
 		return coordinator.Removed(f.dir.Node(p.Name)) || f.made && 2*int(f.lost.Add(1)) < f.settings.Coordinators
 	}
@@ -384,8 +384,9 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 	return f.awaitFarm(ctx, c.Farm())
 }
 
-// awaitFarm returns when the farm takes builds and its workers are back. It counts the pool last: a farm that was there
-// before still has the workers' old states, and a worker that was stopping then takes no work until it has registered.
+// awaitFarm waits until the farm accepts builds and its workers have registered. It reads the pool's counts last,
+// because a restarted farm still has the workers' old states. A worker that was stopping at that time takes no work
+// until it has registered again.
 func (f *upFarm) awaitFarm(ctx context.Context, farm gavelv1.FarmClient) error {
 	if err := poll(ctx, func() bool { return f.isReady(ctx, farm) }); err != nil {
 		return err
@@ -422,8 +423,8 @@ func (f *upFarm) readPool(ctx context.Context, farm gavelv1.FarmClient) bool {
 	return true
 }
 
-// allIn reports whether every running worker is in the pool with which the farm was made, also
-// those that take no new work. The admin may have made other pools later.
+// allIn reports whether every running worker is present in the farm's initial pool. Workers that take no new work count
+// too. Pools that the admin created later are ignored.
 func (f *upFarm) allIn(workers []*gavelv1.Worker) bool {
 	in := 0
 	for _, w := range workers {
@@ -463,7 +464,7 @@ func (f *upFarm) lastWords(p *nodeProcess) string {
 	return "  (none)"
 }
 
-// stop stops every node by its pid, and releases the directory.
+// stop stops all node processes, kills those that take longer than stopPatience, and unlocks the farm's directory.
 func (f *upFarm) stop() {
 	f.stopOnce.Do(func() {
 		if f.leash != nil {

@@ -9,17 +9,16 @@ import (
 	"gavel/coordinator"
 )
 
-// A node that dies is started again at once. One that dies soon after its start waits, each time
-// longer, so that a node that cannot run does not keep the machine busy.
+// Restart delays. A node that dies is normally restarted at once. If it dies within soon of its start, the delay begins
+// at firstPause and doubles up to longestPause, so that a broken node does not keep the machine busy.
 const (
 	soon         = time.Minute
 	firstPause   = time.Second
 	longestPause = time.Minute
 )
 
-// watch reports each node that ends, until ctx ends. It starts those again that died, if the farm
-// was started so. A node that was told to stop stays stopped. It passes SIGHUP on, so that the
-// nodes open their logs again.
+// watch reports each node that ends, until ctx ends. With --restart it restarts the nodes that crashed, but not a node
+// that exited normally. It also forwards SIGHUP, so that the nodes reopen their logs.
 func (f *upFarm) watch(ctx context.Context) {
 	due := make(chan *nodeProcess, cap(f.deaths))
 	for {
@@ -60,8 +59,8 @@ func (f *upFarm) later(due chan<- *nodeProcess, p *nodeProcess, pause time.Durat
 	time.AfterFunc(pause, func() { due <- p }) // has room for all
 }
 
-// pauseAfter returns how long a node waits that died after it ran for some time. Before that it
-// had waited too.
+// pauseAfter returns the delay before a node is restarted. ran is how long the node ran before it died, and before is
+// the previous delay.
 func pauseAfter(before, ran time.Duration) time.Duration {
 	if ran >= soon {
 		return 0

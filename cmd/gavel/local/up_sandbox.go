@@ -11,9 +11,11 @@ import (
 	"gavel/worker/engine"
 )
 
-// trySandbox has the doctor try the workers' sandbox. A new farm gets the sandbox process if the native one does not
-// start, unless the user has chosen one or other machines reach the farm. An existing farm keeps its own, and starts
-// whatever the verdict is, because its coordinators must also start on a full disk.
+// trySandbox tests the workers' sandbox.
+//
+// If the native sandbox does not start, a new farm falls back to the weak sandbox "process", unless the user has chosen
+// a sandbox or other machines can reach the farm. An existing farm keeps its sandbox and starts even if the test fails,
+// because its coordinators must also start on a full disk.
 func (f *upFarm) trySandbox(ctx context.Context, chosen bool) error {
 	kind := typed.Word(f.settings.Sandbox)
 	if !engine.ShowsTools(kind) {

@@ -24,7 +24,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// MaxMembers is how many keys an operator can have.
+// MaxMembers is the most keys that an operator can have.
 const MaxMembers = admission.MaxKeys
 
 // LedgerReport is what account prints as JSON, in micro-credits.
@@ -33,7 +33,8 @@ type LedgerReport struct {
 	Minted   int64           `json:"minted"`
 	Burned   int64           `json:"burned"`
 	Total    int64           `json:"total"`
-	// Treasurer is the name of its account. In a farm that has one, Minted are the deposits and Burned the payouts.
+	// Treasurer is the name of the treasurer's account, if the farm has one. Minted is then the sum of the deposits, and
+	// Burned the sum of the payouts.
 	Treasurer string `json:"treasurer,omitempty"`
 }
 
@@ -43,7 +44,7 @@ type AccountReport struct {
 	Available int64  `json:"available"`
 	Held      int64  `json:"held"`
 	Stake     int64  `json:"stake"`
-	// Loan is what a worker has yet to repay to Sponsor, who lent it its stake.
+	// Loan is the amount that a worker still owes to Sponsor, the account that lent it its stake.
 	Loan    int64  `json:"loan,omitempty"`
 	Sponsor string `json:"sponsor,omitempty"`
 }
@@ -82,8 +83,8 @@ func accountName(a *gavelv1.Account) string {
 	return a.Role + "-" + hex.EncodeToString(a.Id[:min(4, len(a.Id))])
 }
 
-// Balanced checks that no account is below zero, and that all accounts together have what was
-// minted minus what was burned.
+// Balanced reports whether no balance is negative, and the sum of all accounts equals the credits minted minus the
+// credits burned.
 func (r *LedgerReport) Balanced() bool {
 	var sum int64
 	for _, a := range r.Accounts {
@@ -219,8 +220,8 @@ func moneyCommand(name, short string, kind build.Type) *cobra.Command {
 	})
 }
 
-// findAccount finds an account by its name. If there is none, the error says undone, which is
-// what was not done.
+// findAccount returns the id of the named account. If there is none, the error includes undone, a phrase such as
+// "nothing was moved".
 func findAccount(ctx context.Context, f *client.Farm, name, undone string) ([32]byte, error) {
 	_, answer, err := ReadLedger(ctx, f)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// openCommand opens a requester's account.
+// openCommand returns the command gavel account open, which opens a requester's account.
 func openCommand() *cobra.Command {
 	role := connect.Requester.WithKeyUsage("your key, a `FILE`; a line of gavel keys export belongs in $GAVEL_KEY, because other users see what is given here (default: $GAVEL_KEY, else that of gavel login)")
 	return connect.Subcommand(&cobra.Command{

@@ -56,7 +56,7 @@ to the bank, and at last paid or returned. gavel statement has all that were pai
   gavel account payout list --farm gavel-worker` + ofOwner,
 		Args: cli.Wants(),
 	}, connect.Requester, func(ctx context.Context, call *connect.Call) error {
-		return o.with(ctx, call, func(_ *client.Farm, own *gavelv1.BooksResponse) error {
+		return o.withBooks(ctx, call, func(_ *client.Farm, own *gavelv1.BooksResponse) error {
 			return writePayouts(call.Term, own, call.JSON)
 		})
 	})
@@ -75,7 +75,7 @@ its reference, or the beginning of that.
   gavel account payout cancel gv3fa85f64 --farm gavel-worker` + ofOwner,
 		Args: cli.Wants("PAYOUT"),
 	}, connect.Requester, func(ctx context.Context, call *connect.Call) error {
-		return o.with(ctx, call, func(f *client.Farm, own *gavelv1.BooksResponse) error {
+		return o.withBooks(ctx, call, func(f *client.Farm, own *gavelv1.BooksResponse) error {
 			return stepPayout(ctx, call.Term, f, own, call.Args[0], build.PayoutCancelled, call.JSON)
 		})
 	})
@@ -122,10 +122,10 @@ func writePayouts(term *cli.Terminal, own *gavelv1.BooksResponse, asJSON bool) e
 	return t.Print(term)
 }
 
-// leastReference is how much of a payout's reference must be given.
+// leastReference is the minimum number of characters that must be given of a payout's reference.
 const leastReference = 6
 
-// stepPayout brings the listed payout whose reference begins with name into a state.
+// stepPayout moves a payout to the state to. It selects the open payout in own whose reference begins with name.
 func stepPayout(ctx context.Context, term *cli.Terminal, f *client.Farm, own *gavelv1.BooksResponse, name string, to build.PayoutState, asJSON bool) error {
 	found := slices.DeleteFunc(own.Payouts, func(p *gavelv1.Payout) bool { return !strings.HasPrefix(p.Reference, strings.ToLower(name)) })
 	switch {

@@ -20,7 +20,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// owner says for which account a command acts.
+// owner holds the flag --from, which selects the account for which a command acts.
 type owner struct {
 	from string
 }
@@ -35,7 +35,8 @@ func (o *owner) flags(c *cobra.Command) {
 	c.Flags().StringVar(&o.from, "from", "", "act for the account of this `NAME`, with its key in the farm's directory")
 }
 
-// dial connects, with the key that --from names.
+// dial connects to the farm. If --from is set and the farm's directory has that account's key, it uses that key, unless
+// another is given.
 func (o *owner) dial(ctx context.Context, farm, key string) (*client.Farm, error) {
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -54,8 +55,8 @@ func (o *owner) dial(ctx context.Context, farm, key string) (*client.Farm, error
 	return client.ConnectAt(ctx, at, key)
 }
 
-// with calls do with a connection and the account's books as they are now.
-func (o *owner) with(ctx context.Context, call *connect.Call, do func(*client.Farm, *gavelv1.BooksResponse) error) error {
+// withBooks connects to the farm, and calls do with the connection and the account's current balances and payouts.
+func (o *owner) withBooks(ctx context.Context, call *connect.Call, do func(*client.Farm, *gavelv1.BooksResponse) error) error {
 	f, err := call.Keep(o.dial(ctx, call.Farm, call.Key))
 	if err != nil {
 		return err
@@ -94,7 +95,7 @@ type moneyReport struct {
 	Before    bool   `json:"done_before"` // an earlier command has moved the credits, and this one nothing
 }
 
-// spending has the flags of transfer and payout.
+// spending holds the flags of gavel account transfer and gavel account payout.
 type spending struct {
 	owner
 	number uint64
@@ -118,7 +119,7 @@ func (s *spending) spend(ctx context.Context, call *connect.Call, to, amount str
 			return err
 		}
 	}
-	return s.with(ctx, call, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
+	return s.withBooks(ctx, call, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
 		if to != "" {
 			if order.To, err = findAccount(ctx, f, to, "nothing was moved"); err != nil {
 				return err
@@ -231,7 +232,8 @@ reference: leave bank details out of it.
 	return c
 }
 
-// notRepeated is cli.NotDone for a command that is safe to repeat.
+// notRepeated is like cli.NotDone, but for a command that is safe to repeat. If the outcome is unknown, its error
+// advises running the command again.
 func notRepeated(what string, err error) error {
 	if errors.Is(err, api.ErrOutcomeUnknown) {
 		return &cli.Exit{Code: client.ExitNoFarm, Err: errors.New("the farm has not answered, so it is unknown whether it accepted the request. It is safe to run the command again")}

@@ -20,12 +20,14 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// errWorthless means that no bid which can win would leave anything of the periods' value.
+// errWorthless reports that every bid that could win costs at least as much as the lease is worth to the bidder.
 var errWorthless = errors.New("every bid that could win costs more than the lease is worth to you")
 
-// worthwhile returns what to bid for a period that is worth value, when the best bid for the same
-// periods is best: best + α·value. The more one bids above the others, the earlier one leads, and the
-// likelier the closing time is later than that. samples are the times at which the auction may close.
+// worthwhile returns the bid for a lease period in a candle auction: best + α·value. value is the period's worth to
+// the bidder, best is the best bid so far, and samples is the number of times at which the auction may close.
+//
+// In the model that gives α, a higher bid takes the lead earlier, and so is more likely to lead at the random closing
+// time.
 func worthwhile(value, best escrow.Credits, samples uint32) (escrow.Credits, error) {
 	c := lab.Candle{Bidders: int(samples), Value: credits(value), Rival: credits(best)}
 	if samples < 2 { // the last bid wins, so the lowest that is taken is best
@@ -46,7 +48,8 @@ func worthwhile(value, best escrow.Credits, samples uint32) (escrow.Credits, err
 
 func credits(x escrow.Credits) float64 { return float64(x) / float64(escrow.One) }
 
-// bidFor returns the bid for a range of periods by the strategy, in the auction that takes bids now.
+// bidFor returns the bid that worthwhile recommends for the periods first to last in the current auction, raised to the
+// minimum bid if necessary.
 func (v *PoolView) bidFor(value escrow.Credits, first, last uint8) (escrow.Credits, error) {
 	if v.rules.Lease.Deposit {
 		return 0, fmt.Errorf("no bid was made: bids in pool %s are refundable deposits, so gavel cannot derive a bid from --value. Give --price or --up-to", v.rules.Name)
@@ -74,30 +77,32 @@ func (v *PoolView) bestBid(first, last uint8) escrow.Credits {
 	return 0
 }
 
-// leastAnyBid is the pool's least bid for a period. Coordinators of earlier releases tell only the reserve.
+// leastAnyBid returns the pool's minimum bid for one period. Coordinators of earlier releases do not report it, so it
+// is then the reserve price.
 func (v *PoolView) leastAnyBid() escrow.Credits {
 	return max(v.rules.Lease.Reserve, escrow.Credits(v.GetLeastLeaseBid()))
 }
 
-// leastBid is the least that the auction takes for these periods.
+// leastBid returns the lowest bid that the auction currently accepts for the periods first to last.
 func (v *PoolView) leastBid(first, last uint8) escrow.Credits {
 	return max(1, v.leastAnyBid(), v.Market.Candle.LeastRaise(v.bestBid(first, last)))
 }
 
 const (
-	// rebidPause is the time between two looks at the auction. It is short beside a sample of the usual candle.
+	// rebidPause is the interval at which the auction is polled. It is short compared with the usual time between two
+	// possible closing times.
 	rebidPause = 200 * time.Millisecond
-	// rebidPatience is how long the farm may be silent. An election takes seconds.
+	// rebidPatience is how long to keep polling a farm that does not answer. A leader election takes only seconds.
 	rebidPatience = 2 * time.Minute
 )
 
-// poolReader reads one pool again and again.
+// poolReader polls the state of one pool.
 type poolReader interface {
 	look(ctx context.Context) (*PoolView, error)
 	pause(ctx context.Context) error
 }
 
-// auctionHouse is the farm as a rebidder uses it.
+// auctionHouse is the interface through which a rebidder reads a pool and places bids.
 type auctionHouse interface {
 	poolReader
 	bid(ctx context.Context, m *build.LeaseBid) error
@@ -127,15 +132,15 @@ func (farmAuction) pause(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// rebidder follows one auction, and bids whenever its account does not lead.
+// rebidder follows one candle auction, and raises its bid whenever its account is not leading.
 //
-// It takes all that it knows from the farm's record. So a bid whose answer was lost needs no care: if it
-// arrived, the record has it, and the farm refuses the same amount a second time.
+// It takes the auction's state only from the farm's record, so a bid whose answer was lost needs no special handling.
+// If the bid arrived, the record shows it, and the farm refuses the same amount a second time.
 type rebidder struct {
 	house auctionHouse
 	term  *cli.Terminal
 	me    build.ID
-	// want has pool, auction and periods. Its amount is the least that the user wants to bid.
+	// want names the pool, the auction and the periods to bid for. Its amount is the user's minimum bid.
 	want  build.LeaseBid
 	limit escrow.Credits
 
@@ -144,14 +149,15 @@ type rebidder struct {
 	refused escrow.Credits // the last amount that the farm refused
 	refusal error          // its reason
 	stopped string         // why it made no bid when it was last behind
-	// waited counts the pauses since the refusal. Its cause may pass, so the amount is tried again now and then.
+	// waited counts the polls since the farm refused a bid. The refused amount is retried after pausesAfterRefusal polls,
+	// because the cause may be temporary.
 	waited int
 }
 
-// pausesAfterRefusal is how long a refused amount is not sent again.
+// pausesAfterRefusal is the number of polls to wait before a refused amount is bid again.
 const pausesAfterRefusal = 10
 
-// follow bids until the auction is over, and returns the pool as it is then. v is the pool as it is now.
+// follow bids until the auction is over, and returns the pool's final state. v is the pool's current state.
 func (r *rebidder) follow(ctx context.Context, v *PoolView) (*PoolView, error) {
 	a := &v.Market.Candle
 	next := a.Number
@@ -170,18 +176,19 @@ func (r *rebidder) follow(ctx context.Context, v *PoolView) (*PoolView, error) {
 		if last := v.Market.Candle.Last; last != nil && last.Number >= r.want.Auction {
 			return v, nil
 		}
-		if err := r.answer(ctx, v); err != nil {
+		if err := r.bidIfBehind(ctx, v); err != nil {
 			return nil, err
 		}
 		var err error
-		if v, err = lookAgain(ctx, r.house, r.term); err != nil {
+		if v, err = pollPool(ctx, r.house, r.term); err != nil {
 			return nil, fmt.Errorf("stopped following auction %d. Your bids stay valid, and gavel lease list shows who wins: %w", r.want.Auction, err)
 		}
 	}
 }
 
-// lookAgain pauses and reads the pool. It goes on trying while coordinators change.
-func lookAgain(ctx context.Context, pool poolReader, term *cli.Terminal) (*PoolView, error) {
+// pollPool pauses, and then reads the pool. It retries for up to rebidPatience while the farm does not answer, as
+// during a leader election.
+func pollPool(ctx context.Context, pool poolReader, term *cli.Terminal) (*PoolView, error) {
 	for began, said := time.Now(), false; ; said = true {
 		if err := pool.pause(ctx); err != nil {
 			return nil, err
@@ -196,9 +203,9 @@ func lookAgain(ctx context.Context, pool poolReader, term *cli.Terminal) (*PoolV
 	}
 }
 
-// answer bids if that is needed and possible. It returns an error only if the account has no bid in the
-// auction and can make none.
-func (r *rebidder) answer(ctx context.Context, v *PoolView) error {
+// bidIfBehind places a new bid if the account is not leading and can lead within its limit. It returns an error only if the
+// account has no bid in the auction and can make none.
+func (r *rebidder) bidIfBehind(ctx context.Context, v *PoolView) error {
 	a := &v.Market.Candle
 	running := a.Number == r.want.Auction && (a.State == build.CandleOpening || a.State == build.CandleEnding)
 	if !running && (a.Number+1 != r.want.Auction || a.State != build.CandleIdle) {
@@ -216,7 +223,7 @@ func (r *rebidder) answer(ctx context.Context, v *PoolView) error {
 		err = r.refusal
 	}
 	if err == nil {
-		r.place(ctx, price)
+		r.sendBid(ctx, price)
 		return nil
 	}
 	if r.taken == 0 && r.unsure == 0 && !slices.ContainsFunc(a.Bids, func(b build.HeldBid) bool { return b.Bid.Bidder == r.me }) {
@@ -229,8 +236,8 @@ func (r *rebidder) answer(ctx context.Context, v *PoolView) error {
 	return nil
 }
 
-// place sends a bid. After a refusal the next look tells whether a rival was faster.
-func (r *rebidder) place(ctx context.Context, price escrow.Credits) {
+// sendBid sends a bid and records the outcome. After a refusal, the next poll shows whether a rival was faster.
+func (r *rebidder) sendBid(ctx context.Context, price escrow.Credits) {
 	m := r.want
 	m.PerPeriod = price
 	switch err := r.house.bid(ctx, &m); {
@@ -245,7 +252,7 @@ func (r *rebidder) place(ctx context.Context, price escrow.Credits) {
 	}
 }
 
-// covered reports whether the account's bids among these have all periods that it wants.
+// covered reports whether the account's bids among winners cover all the periods that it wants.
 func (r *rebidder) covered(winners []auction.CandleBid) bool {
 	for period := r.want.First; period <= r.want.Last; period++ {
 		if !slices.ContainsFunc(winners, func(b auction.CandleBid) bool { return b.Bidder == r.me && b.First <= period && period <= b.Last }) {
@@ -255,8 +262,9 @@ func (r *rebidder) covered(winners []auction.CandleBid) bool {
 	return true
 }
 
-// leastWinning returns the lowest amount from want's up to limit that the auction takes, and with which the
-// bid would win now. It may have to beat bids for other periods, which together pay more.
+// leastWinning returns the lowest amount, at least that of want, that the auction accepts and that would win now. It
+// returns an error if that amount exceeds limit. The bid may have to beat bids for other ranges of periods, which
+// together pay more.
 func (v *PoolView) leastWinning(me build.ID, want build.LeaseBid, limit escrow.Credits) (escrow.Credits, error) {
 	a := &v.Market.Candle
 	if !a.MayBid(me) {
@@ -280,21 +288,22 @@ func (v *PoolView) leastWinning(me build.ID, want build.LeaseBid, limit escrow.C
 	return low, err
 }
 
-// rebidReport is how a followed auction ended for the account, by the farm's record.
+// rebidReport is the outcome of a lease auction for the bidding account, according to the farm's record.
 type rebidReport struct {
 	Pool    string `json:"pool"`
 	Auction uint64 `json:"auction"`
 	Won     bool   `json:"won"` // all periods that were wanted
-	// Stopped says why no bid answered the last rival, if there was a reason.
+	// Stopped is the reason why the account did not outbid the last rival, or empty.
 	Stopped string `json:"stopped,omitempty"`
-	// Bids are the account's, and Leases are what it won with them.
+	// Bids are the account's bids, and Leases are the leases that it won.
 	Bids   []timedReport       `json:"bids"`
 	Leases []reservationReport `json:"leases"`
 	Closed *closedReport       `json:"closed"`
 }
 
-// account tells how the auction ended. Its error has exit status 1 unless all wanted periods were won.
-func (r *rebidder) account(v *PoolView, asJSON bool) error {
+// printOutcome prints how the auction ended for the account. It returns an error with exit status 1 unless the account won
+// all the periods that it wanted.
+func (r *rebidder) printOutcome(v *PoolView, asJSON bool) error {
 	last := v.Market.Candle.Last
 	if last.Number != r.want.Auction {
 		return fmt.Errorf("auction %d is over, and a later auction has replaced its record: gavel lease list shows whether you hold a lease", r.want.Auction)
@@ -343,7 +352,7 @@ func (r *rebidder) account(v *PoolView, asJSON bool) error {
 	return &cli.Exit{Code: client.ExitFailed, Err: errors.New(text)}
 }
 
-// rebid follows an auction of a real farm.
+// rebid bids in a lease auction, up to limit, until the auction ends, and then prints the outcome.
 func rebid(ctx context.Context, f *client.Farm, term *cli.Terminal, v *PoolView, want *build.LeaseBid, limit escrow.Credits, asJSON bool) error {
 	me, err := f.Account(ctx)
 	if err != nil {
@@ -353,5 +362,5 @@ func rebid(ctx context.Context, f *client.Farm, term *cli.Terminal, v *PoolView,
 	if v, err = r.follow(ctx, v); err != nil {
 		return err
 	}
-	return r.account(v, asJSON)
+	return r.printOutcome(v, asJSON)
 }

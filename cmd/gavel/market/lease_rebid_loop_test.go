@@ -98,7 +98,7 @@ func (a *fakeAuction) run(limit escrow.Credits) (int, string) {
 	v, _ := a.view(a.before)
 	v, err := r.follow(context.Background(), v)
 	if err == nil {
-		err = r.account(v, false)
+		err = r.printOutcome(v, false)
 	}
 	if err != nil {
 		return cli.StatusOf(err), out.String() + err.Error()

@@ -11,7 +11,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// LeaseReport is a lease pool's market.
+// LeaseReport describes the auctions, leases and resale offers of a lease pool.
 type LeaseReport struct {
 	Pool         string              `json:"pool"`
 	Auction      uint64              `json:"auction"`
@@ -38,8 +38,8 @@ type RangeReport struct {
 	PerPeriod int64  `json:"per_period"`
 }
 
-// closedReport is an auction that is over. Its ending period is divided into samples, and the
-// auction closed at the beginning of one of them, which was drawn after the period.
+// closedReport describes a finished candle auction. The auction's ending period is divided into samples. After that
+// period one sample is drawn at random, and its beginning counts as the closing time.
 type closedReport struct {
 	Auction  uint64        `json:"auction"`
 	EndingAt int64         `json:"ending_at"` // farm time
@@ -52,7 +52,7 @@ type closedReport struct {
 	Worker   string        `json:"worker,omitempty"`
 }
 
-// timedReport is a bid that was taken at a farm time.
+// timedReport is a bid with the farm time at which it was accepted.
 type timedReport struct {
 	RangeReport
 	At   int64 `json:"at"`

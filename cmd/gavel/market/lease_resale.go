@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// offerReport is a lease or some tickets that a holder offers.
+// offerReport describes an offer to resell a lease or tickets.
 type offerReport struct {
 	Offer   uint64 `json:"offer"`
 	Seller  string `json:"seller"`
@@ -27,8 +27,8 @@ type offerReport struct {
 	Lease   string `json:"lease,omitempty"`
 	Periods uint64 `json:"periods,omitempty"` // that have not ended
 	Tickets uint64 `json:"tickets,omitempty"`
-	// Rent and Deposit are reserved of the buyer beside the price. Rent is paid for each period, or for each
-	// ticket that is drawn.
+	// Rent and Deposit are amounts that are reserved from the buyer's account in addition to the price. Rent is paid for
+	// each period, or for each ticket that is drawn.
 	Rent    int64 `json:"rent"`
 	Deposit int64 `json:"deposit,omitempty"`
 }
@@ -68,8 +68,8 @@ func writeOffers(term *cli.Terminal, pool string, offers []offerReport) {
 	}
 }
 
-// leaseName is how users name an auctioned lease: by its auction and the second of farm time at which it ends.
-// A period lasts at least a second, so no two leases have the same name.
+// leaseName returns the name by which users refer to an auctioned lease: its auction's number, and the second of farm
+// time at which it ends. The name is unique, because a period lasts at least a second.
 func leaseName(r *build.Reservation) string { return fmt.Sprintf("%d-%d", r.Auction, r.Until/1000) }
 
 func leaseCosts(rent, deposit escrow.Credits) string {
@@ -79,26 +79,27 @@ func leaseCosts(rent, deposit escrow.Credits) string {
 	return fmt.Sprintf("a rent of %s a period", rent)
 }
 
-// trade has the flags that all commands of resale share.
+// trade holds the flags that all resale commands share.
 type trade struct {
 	lane build.Lane
 	pool string
 }
 
-// command gives c these flags, and makes run its work.
+// command adds --pool and the connection flags to c, sets run as its implementation, and returns c.
 func (t *trade) command(c *cobra.Command, run connect.Run) *cobra.Command {
 	c.Flags().StringVar(&t.pool, "pool", "", fmt.Sprintf("the %s pool (default: the only one)", t.lane))
 	return connect.Command(c, connect.Requester, "print the pool as JSON", run)
 }
 
-// deal is a command for the farm, with what to say once it is done.
+// deal is a resale command for the farm, with the message to print once the farm has accepted it.
 type deal struct {
 	kind    build.Type
 	payload wire.Record
 	done    string
 }
 
-// run sends the deal that plan makes of the pool, and shows the pool afterwards.
+// run reads the pool, calls plan to create a deal, sends the deal, and prints the pool afterwards. notDone is the
+// prefix of its error messages.
 func (t *trade) run(ctx context.Context, call *connect.Call, notDone string, plan func(v *PoolView, me build.ID) (deal, error)) error {
 	f, v, err := lanePool(ctx, call, t.pool, t.lane)
 	if err != nil {
@@ -126,7 +127,8 @@ func (t *trade) run(ctx context.Context, call *connect.Call, notDone string, pla
 	return showPools(ctx, f, call.Term, v.rules.Name, call.JSON)
 }
 
-// checkPrice demands --price. Without it a mistyped number of an offer would spend credits.
+// checkPrice returns an error if --price is missing or out of range. The flag is required so that a mistyped offer
+// number cannot spend credits.
 func checkPrice(price cli.Credits) error {
 	if !price.Given {
 		return cli.Usage("the price is missing: give --price CREDITS")
@@ -279,7 +281,7 @@ func (t *trade) buyTickets(ctx context.Context, call *connect.Call, n uint64, of
 	})
 }
 
-// withdrawCommand is a subcommand of group, which is lease or ticket.
+// withdrawCommand returns the subcommand withdraw for gavel lease or gavel ticket. group is "lease" or "ticket".
 func withdrawCommand(group string, lane build.Lane) *cobra.Command {
 	t := &trade{lane: lane}
 	return t.command(&cobra.Command{

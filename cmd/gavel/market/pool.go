@@ -52,13 +52,13 @@ The lanes:
 	return c
 }
 
-// PoolView is a pool as the farm shows it.
+// PoolView is a pool's state as the farm reports it, with its rules and its market decoded.
 type PoolView struct {
 	*gavelv1.PoolView
 	rules  build.Pool
 	Market build.Market
 	now    int64
-	// justMade says that this command has made the pool.
+	// justMade is true if the running command has just created the pool.
 	justMade bool
 }
 
@@ -89,7 +89,8 @@ func ReadPools(ctx context.Context, f *client.Farm, name string) ([]*PoolView, e
 	return readPools(ctx, f, name, false)
 }
 
-// readPools is ReadPools. For the slots that are wanted, the coordinator waits for all others.
+// readPools implements ReadPools. With slotsWanted it also asks how many slots each pool could use, for which the
+// coordinator must wait for all other coordinators.
 func readPools(ctx context.Context, f *client.Farm, name string, slotsWanted bool) ([]*PoolView, error) {
 	answer, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: name, ReadsRules: uint32(build.NewestRules), SlotsWanted: slotsWanted})
 	if err != nil {

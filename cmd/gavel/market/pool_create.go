@@ -39,7 +39,7 @@ type poolFlags struct {
 	settings                    settingFlags
 }
 
-// laneFlags says for which lanes a flag has an effect.
+// laneFlags maps each flag of gavel pool create to the lanes (kinds of pool) in which it has an effect.
 var laneFlags = map[string][]build.Lane{
 	"epoch": {build.LaneBatch, build.LaneRate}, "pricing": {build.LaneBatch}, "metered": {build.LaneBatch}, "reserve": {build.LaneBatch, build.LaneLease},
 	"period": {build.LaneLease}, "opening": {build.LaneLease}, "ending": {build.LaneLease}, "samples": {build.LaneLease}, "slots": {build.LaneLease}, "deposit": {build.LaneLease},
@@ -169,7 +169,7 @@ const (
 	maxUnitReserve = escrow.Credits(1) << 48
 )
 
-// pool reads the flags. Its errors have exit status 2.
+// pool returns the pool that the flags describe. Its errors have exit status 2.
 func (f *poolFlags) pool(name string, given func(string) bool) (*build.Pool, error) {
 	for _, word := range []*string{&f.lane, &f.domain, &f.pricing, &f.rule} {
 		*word = typed.Word(*word)

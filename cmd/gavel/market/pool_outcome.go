@@ -48,7 +48,7 @@ func awaitOutcome(ctx context.Context, pool poolReader, term *cli.Terminal) erro
 	}
 	name, before := v.rules.Name, v.lastOutcome()
 	for v.underWay() != "" && v.lastOutcome() <= before {
-		if v, err = lookAgain(ctx, pool, term); err != nil {
+		if v, err = pollPool(ctx, pool, term); err != nil {
 			return fmt.Errorf("stopped waiting for the outcome in pool %s: %w", name, err)
 		}
 	}

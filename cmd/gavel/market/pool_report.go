@@ -24,16 +24,18 @@ type poolReport struct {
 	Shares    string   `json:"shares,omitempty"`
 	Default   bool     `json:"default,omitempty"`
 	Closed    bool     `json:"closed,omitempty"`
-	// Profile is the sandbox profile, since rules 11. ProfileOpen says that the first workers may still change it.
+	// Profile is the pool's sandbox profile, which exists from rules version 11 on. ProfileOpen is true while the pool's
+	// first workers may still change it.
 	Profile     string `json:"sandbox_profile,omitempty"`
 	ProfileOpen bool   `json:"sandbox_profile_open,omitempty"`
 	Workers     uint32 `json:"workers"`
 	Domains     uint32 `json:"domains"`
-	// SlotsWanted is how many slots its builds, and the actions that wait at front ends, could use now.
+	// SlotsWanted is how many worker slots the pool could use now, for its builds and for the actions that wait at front
+	// ends.
 	SlotsWanted uint64 `json:"slots_wanted"`
-	// Rules are the lane's.
+	// Rules are the rules that are specific to the pool's lane.
 	Rules map[string]any `json:"rules"`
-	// Settings are those that the pool has in place of the farm's.
+	// Settings are the pool's overrides of the farm's defaults, such as fees.
 	Settings map[string]any `json:"settings,omitempty"`
 	// FarmMillis is farm time now, to compare deadlines with.
 	FarmMillis int64                `json:"farm_millis"`
@@ -51,7 +53,7 @@ type quoteReport struct {
 	Units  uint64 `json:"units"`
 }
 
-// epochReport is a batch pool's market.
+// epochReport describes the current and the last epoch (auction round) of a batch pool.
 type epochReport struct {
 	Number   uint64          `json:"number"`
 	State    string          `json:"state"`
@@ -60,7 +62,7 @@ type epochReport struct {
 	Last     *clearingReport `json:"last,omitempty"`
 }
 
-// clearingReport is a cleared epoch.
+// clearingReport is the outcome of a finished epoch of a batch pool.
 type clearingReport struct {
 	Number   uint64      `json:"number"`
 	ClosedAt int64       `json:"closed_at"`
@@ -85,7 +87,7 @@ type lotReport struct {
 	Builds   []string          `json:"builds"`
 }
 
-// unit returns for what a batch pool's prices are.
+// unit returns the unit to which a batch or rate pool's prices apply: "a core-second" or "an action".
 func (v *PoolView) unit() string {
 	if v.rules.Batch.Metered || v.rules.Lane == build.LaneRate {
 		return "a core-second"
@@ -93,7 +95,7 @@ func (v *PoolView) unit() string {
 	return "an action"
 }
 
-// unitOf returns for what an amount in the price index is.
+// unitOf returns the unit to which an amount in the price index applies, such as "a ticket" or "a build".
 func (v *PoolView) unitOf(kind build.QuoteKind) string {
 	switch kind {
 	case build.QuoteTickets:
@@ -193,7 +195,7 @@ func (v *PoolView) epoch() *epochReport {
 	return r
 }
 
-// MarketCase is a lot in the format of gavel lab clear.
+// MarketCase describes one lot of a batch auction, in the input format of gavel lab clear.
 type MarketCase struct {
 	ID      string       `json:"id"`
 	Rule    string       `json:"rule"`
@@ -216,7 +218,7 @@ type marketExpect struct {
 	Payments   map[string]int64  `json:"payments"`
 }
 
-// lotCase returns a lot of the last cleared epoch as a case.
+// lotCase returns a lot of the last finished epoch in the input format of gavel lab clear.
 func (v *PoolView) lotCase(lot int) (*MarketCase, error) {
 	last := v.Market.Epoch.Last
 	switch {
@@ -245,7 +247,7 @@ func (v *PoolView) lotCase(lot int) (*MarketCase, error) {
 	return c, nil
 }
 
-// write shows a pool to a person.
+// write prints the pool as text.
 func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 	term.Print("pool %s, lane %s: %s", r.Name, r.Lane, v.sentence())
 	term.Print("  %s present, %s", words.Count(r.Workers, "worker"), words.Count(r.Domains, r.Domain))
@@ -284,11 +286,11 @@ func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 	v.writeNext(term)
 }
 
-// shownQuotes is how many entries of the price index people see. The JSON has all.
+// shownQuotes is how many entries of the price index the text output shows. The JSON output has all.
 const shownQuotes = 10
 
-// asksMissing says that no worker has an ask for the next epoch of a batch pool. It returns ""
-// if one has, or if the current epoch has the asks.
+// asksMissing returns a message if no worker has offered a price (an ask) for the next epoch of a batch pool. It
+// returns "" if one has, or if an epoch is already under way with its asks.
 func (v *PoolView) asksMissing() string {
 	p := &v.Market.Epoch
 	if v.rules.Lane != build.LaneBatch || len(p.Next) > 0 || p.State != build.EpochIdle && p.State != build.EpochGathering {
@@ -297,7 +299,7 @@ func (v *PoolView) asksMissing() string {
 	return fmt.Sprintf("no worker asks at or below %s %s in pool %s yet", v.rules.Batch.Reserve, v.unit(), v.rules.Name)
 }
 
-// writeEpochs shows the epoch that comes or runs, and the outcome of the last one.
+// writeEpochs prints the state of the upcoming or running epoch, and the outcome of the last one.
 func (v *PoolView) writeEpochs(term *cli.Terminal) {
 	e := &v.Market.Epoch
 	state := poolwords.Epoch(e, v.now)

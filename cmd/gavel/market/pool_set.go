@@ -19,7 +19,7 @@ import (
 	"gavel/verify/dossier"
 )
 
-// The ranges of build.RateRules and build.Settings (a test compares).
+// The limits of build.RateRules and build.Settings. A test checks that they match.
 const (
 	maxRate      = escrow.Credits(1) << 36
 	maxFixed     = time.Minute
@@ -74,7 +74,7 @@ func (f *rateFlags) set(r *build.RateRules, epoch time.Duration) error {
 // feeLanes are the lanes whose builds pay the three fees.
 var feeLanes = []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery}
 
-// settingFlags are the flags for what a pool has in place of the farm's constants.
+// settingFlags are the flags with which a pool overrides the farm's defaults, such as fees and bidding time.
 type settingFlags struct {
 	auctioneer, validator, upload cli.Credits
 	bidding                       time.Duration
@@ -94,7 +94,8 @@ func (f *settingFlags) add(c *cobra.Command) {
 	}
 }
 
-// set writes the settings that were given. Those at their defaults stay zero, so that older rules take the pool.
+// set writes the given flags into s. Settings at their defaults stay zero, so that a farm with older rules still
+// accepts the pool.
 func (f *settingFlags) set(s *build.Settings, given func(string) bool) error {
 	*s = build.Settings{
 		OwnFees:       f.auctioneer.Given || f.validator.Given || f.upload.Given,
@@ -110,8 +111,8 @@ func (f *settingFlags) set(s *build.Settings, given func(string) bool) error {
 		client.CheckAmount("upload-fee", s.UploadFee, 0, maxFee))
 }
 
-// complete checks that the farm's rules know a pool. If the pool has fees of its own, those that were not given
-// become the farm's.
+// complete checks that the farm's rules version supports the pool. If the pool has its own fees, it fills in the farm's
+// value for each fee that was not given.
 func (f *settingFlags) complete(p *build.Pool, info *gavelv1.InfoResponse) error {
 	if !p.KnownTo(build.Rules(info.Rules)) {
 		return cli.Refused(fmt.Errorf("no pool was made: rate pools and per-pool settings need rules version %d, but the farm uses version %d. The admin can switch with gavel cluster rules newest",

@@ -17,7 +17,7 @@ import (
 	"gavel/verify/market"
 )
 
-// PoolCheck is one check of pool verify.
+// PoolCheck is the result of one check of gavel pool verify.
 type PoolCheck struct {
 	What   string `json:"what"`
 	OK     bool   `json:"ok"`
@@ -65,7 +65,7 @@ Exit status: 0 if everything is as recorded, 3 if anything differs.`,
 	}))
 }
 
-// verifyPool recomputes a pool's market.
+// verifyPool recomputes the outcomes in a pool's market, and returns the result of each check.
 func verifyPool(ctx context.Context, f *client.Farm, name string) ([]PoolCheck, error) {
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -86,7 +86,8 @@ func verifyPool(ctx context.Context, f *client.Farm, name string) ([]PoolCheck, 
 	return out, nil
 }
 
-// groupsOf returns the keys with which draws are checked, beginning with the current one.
+// groupsOf returns the coordinators' group keys, with which random draws are verified, and the cluster's id. The
+// current key comes first.
 func groupsOf(info *gavelv1.InfoResponse) (keys []beacon.GroupKey, cluster build.ID, err error) {
 	for _, raw := range append([][]byte{info.GroupKey}, info.FormerGroupKeys...) {
 		var key beacon.GroupKey

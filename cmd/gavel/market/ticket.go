@@ -41,7 +41,7 @@ when you buy it, in a winner-pays pool when it is drawn.`,
 	return c
 }
 
-// lotteryReport is the market of a lottery pool.
+// lotteryReport describes the tickets, draws and resale offers of a lottery pool.
 type lotteryReport struct {
 	Pool     string            `json:"pool"`
 	Sold     uint64            `json:"sold"`     // tickets, ever
@@ -134,7 +134,7 @@ func (r *lotteryReport) write(term *cli.Terminal, v *PoolView) {
 	writeOffers(term, r.Pool, r.Offers)
 }
 
-// MaxTickets is how many tickets the farm sells at once (a test compares).
+// MaxTickets is the most tickets that the farm sells in one purchase. A test checks that it matches the farm's limit.
 const MaxTickets = 1000
 
 func ticketBuyCommand() *cobra.Command {

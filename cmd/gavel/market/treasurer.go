@@ -54,10 +54,11 @@ docs/guides/MARKET.md is the manual.`,
 	return c
 }
 
-// treasurerRole describes --key for the commands that call asTreasurer.
+// treasurerRole is the connect.Role, with its help text for --key, of the commands that call asTreasurer.
 var treasurerRole = connect.Requester.WithKeyUsage("the treasurer's key, a `FILE` (default: $GAVEL_KEY, else keys/treasurer in the farm's directory, else that of gavel login)")
 
-// asTreasurer calls do with a connection and the books as they are now, if the key is the treasurer's.
+// asTreasurer connects to the farm, and calls do with the connection and the current books. It fails unless the key is
+// the treasurer's.
 func asTreasurer(ctx context.Context, call *connect.Call, do func(*client.Farm, *gavelv1.BooksResponse) error) error {
 	at, err := access.Locate(call.Farm)
 	if err != nil {
@@ -66,7 +67,7 @@ func asTreasurer(ctx context.Context, call *connect.Call, do func(*client.Farm, 
 	if _, err := os.Stat(at.Dir.Key(books.TreasurerName)); err == nil && call.Key == "" && at.Dir != "" && os.Getenv(access.KeyVariable) == "" {
 		call.Key = at.Dir.Key(books.TreasurerName)
 	}
-	return new(owner).with(ctx, call, func(f *client.Farm, own *gavelv1.BooksResponse) error {
+	return new(owner).withBooks(ctx, call, func(f *client.Farm, own *gavelv1.BooksResponse) error {
 		if err := books.MustBeTreasurer(own); err != nil {
 			return err
 		}
@@ -196,7 +197,8 @@ something needs a person.`,
 	return c
 }
 
-// bank checks the flags. dash is how many arguments stand before --, or -1.
+// bank validates the flags, and returns the bank program that they select. dash is the number of arguments before "--",
+// or -1.
 func (r *treasurerRun) bank(args []string, dash int) (p bank.Program, err error) {
 	p.Timeout = r.timeout
 	switch {
@@ -242,7 +244,8 @@ func (r *treasurerRun) loop(ctx context.Context, term *cli.Terminal, t *books.Tr
 	}
 }
 
-// report prints what the round before has not printed too.
+// report prints the events and problems of a round of the treasurer's work, except those that the previous round also
+// had.
 func (r *treasurerRun) report(term *cli.Terminal, round books.Round) error {
 	was := r.said
 	r.said = map[string]bool{}
@@ -318,7 +321,7 @@ folder, and incoming shows how its files are read.
 	}
 }
 
-// maxPaidBytes is enough for build.MaxLostPayouts lines.
+// maxPaidBytes limits the size of the list of paid payouts. It is enough for build.MaxLostPayouts lines.
 const maxPaidBytes = 1 << 20
 
 func treasurerReconcileCommand() *cobra.Command {

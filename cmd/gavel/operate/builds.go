@@ -86,7 +86,7 @@ func showBuilds(ctx context.Context, f *client.Farm, term *cli.Terminal, list []
 	return err
 }
 
-// outcome says in a few words how a build ended, or what happens to it.
+// outcome returns a short description of how a build ended, or of its current activity.
 func outcome(l *client.Listed) string {
 	if l.Verdict == "" {
 		return cmp.Or(l.Doing, l.State)

@@ -33,44 +33,46 @@ import (
 const (
 	// startPatience is how long cluster status --wait gives a coordinator that was just started to open its port.
 	startPatience = 30 * time.Second
-	// connectPause is the time between two tries.
+	// connectPause is the time between two attempts to connect to a starting coordinator.
 	connectPause = 200 * time.Millisecond
 )
 
 // ClusterReport is what cluster status prints as JSON.
 type ClusterReport struct {
 	Cluster string `json:"cluster"` // its id, the digest of its genesis, in hex
-	// GroupKey is the coordinators', 96 bytes in hex; empty until it is made.
+	// GroupKey is the coordinators' threshold public key, 96 bytes in hex. It is empty until they have generated it.
 	GroupKey string              `json:"group_key"`
 	LogURL   string              `json:"log_url"` // where the transparency log is served; empty where it is not
 	Leader   string              `json:"leader"`
 	Term     uint64              `json:"term"`
 	Rules    uint32              `json:"rules"` // of the market, by number
 	Nodes    []clusterNodeReport `json:"nodes"`
-	// Changing says what a change of members waits for; empty if none is under way.
+	// Changing is the reason why a change of the cluster's members is not complete. It is empty if no change is under way.
 	Changing string `json:"changing"`
-	// Pools says for each pool whether it can build, and why not.
+	// Pools reports for each pool whether it can run builds and, if not, why.
 	Pools []poolsize.Ability `json:"pools"`
-	// Decides says for each pool what it can decide if results differ.
+	// Decides reports for each pool whether it has enough workers to settle a dispute when results differ.
 	Decides []poolsize.Decides `json:"decides"`
-	// StatesDiffer says that two coordinators have different state hashes after the same entry.
+	// StatesDiffer is true if two coordinators have different state hashes after the same Raft entry.
 	StatesDiffer bool `json:"states_differ"`
 	// Faults has a sentence for each fault of a coordinator; --check fails if there is one.
 	Faults []string `json:"faults"`
-	// Warnings has a sentence for each unsafe setting of a coordinator, and for a certificate that ends. They do not fail --check.
+	// Warnings has a sentence for each unsafe setting of a coordinator, and for an expiring certificate. Warnings do not
+	// fail --check.
 	Warnings []string `json:"warnings,omitempty"`
-	// Unadmitted is left out unless a member asks, and if the coordinator runs an earlier release. It is no fault.
+	// Unadmitted lists the accounts that are not admitted, which is not a fault. It is omitted if the caller is not a
+	// member, or if the coordinator runs an earlier release.
 	Unadmitted *unadmittedReport `json:"unadmitted,omitempty"`
 }
 
-// unadmittedReport names the accounts that are no members, on a farm with a private pool. The counts include the
-// accounts that a very long list leaves out.
+// unadmittedReport lists the accounts that are not admitted to a farm with a private pool. A very long list is cut, but
+// the counts include all accounts.
 type unadmittedReport struct {
 	Strangers     []string `json:"strangers"`
 	StrangerCount uint32   `json:"stranger_count"`
 	Customers     []string `json:"customers"`
 	CustomerCount uint32   `json:"customer_count"`
-	// Workers are registered, but their operators do not list them.
+	// Workers lists the registered workers that are missing from their operators' key lists.
 	Workers []string `json:"workers"`
 	lines   []string
 }
@@ -94,7 +96,7 @@ type clusterNodeReport struct {
 	StateHash string `json:"state_hash"`
 	Standing  string `json:"standing"` // candidate, ready, member, removing, leaving
 	Address   string `json:"address"`
-	// StoreTrouble says why its store does not work; empty if it does.
+	// StoreTrouble is the reason why the coordinator's store does not work, or empty if it works.
 	StoreTrouble string `json:"store_trouble"`
 }
 
@@ -123,7 +125,8 @@ the group key, or switches the farm to newer market rules.
 	return c
 }
 
-// observerRole is for commands that only look at the farm, also from the directory of a coordinator that joined.
+// observerRole is the connect.Role of commands that only read the farm's status. It also works in the directory of a
+// coordinator that joined later, which has no requester's key.
 var observerRole = connect.Role{KeyFlag: cli.KeyFlag, Dial: cluster.Connect}
 
 func clusterStatusCommand() *cobra.Command {
@@ -210,7 +213,8 @@ and as long again for these checks to pass.`,
 	return c
 }
 
-// askCluster asks for Info first, because the coordinator catches up with the leader for that.
+// askCluster fetches the cluster's status. It calls Info first, because that call makes the coordinator catch up with
+// the leader.
 func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -237,8 +241,8 @@ func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
 	return r, nil
 }
 
-// addPools fills Pools and Decides, in the same order. A coordinator of an earlier release sends no abilities, and
-// its counts are no evidence that a pool can build.
+// addPools fills Pools and Decides, in the same order. A coordinator of an earlier release sends no abilities. Whether
+// a pool can build is then reported as unknown, because its number of workers does not prove it.
 func (r *ClusterReport) addPools(info *gavelv1.InfoResponse, abilities []*gavelv1.PoolAbility) {
 	for _, p := range info.Pools {
 		a := &gavelv1.PoolAbility{
@@ -256,7 +260,8 @@ func (r *ClusterReport) addPools(info *gavelv1.InfoResponse, abilities []*gavelv
 	}
 }
 
-// cannotBuild returns why --can-build fails for a pool. It is nil if the pool can build, or if none is named.
+// cannotBuild returns the error of --can-build for the named pool. It returns nil if the pool can build, or if pool is
+// empty.
 func (r *ClusterReport) cannotBuild(pool string) error {
 	if pool == "" {
 		return nil
@@ -274,7 +279,8 @@ func (r *ClusterReport) cannotBuild(pool string) error {
 	return cli.Usage("there is no pool %q on this farm: the pools are %s", pool, cli.Visible(strings.Join(names, ", ")))
 }
 
-// failure returns why the command ends with 1, or nil.
+// failure returns an error with exit status 1 if the coordinators' states differ, or if check is set and the farm has a
+// fault.
 func (r *ClusterReport) failure(check bool) error {
 	switch {
 	case r.StatesDiffer:
@@ -285,7 +291,8 @@ func (r *ClusterReport) failure(check bool) error {
 	return nil
 }
 
-// leadership says who leads. Followers go on naming a dead leader until they begin an election.
+// leadership returns a sentence that names the Raft leader and its term. It notes if that leader does not answer,
+// because followers keep naming a dead leader until they start an election.
 func (r *ClusterReport) leadership() string {
 	if slices.ContainsFunc(r.Nodes, func(n clusterNodeReport) bool { return n.Name == r.Leader && n.State == "unreachable" }) {
 		return fmt.Sprintf("%s was elected in term %d and does not answer", r.Leader, r.Term)

@@ -88,10 +88,10 @@ stays.`,
 	return c
 }
 
-// handoverPause is the time between two questions to the farm about a handover.
+// handoverPause is the interval at which the farm is polled during a handover to a new group key.
 const handoverPause = 200 * time.Millisecond
 
-// awaitHandover follows a handover to its end.
+// awaitHandover prints the progress of a handover to a new group key, until it succeeds or fails.
 func awaitHandover(ctx context.Context, f *client.Farm, term *cli.Terminal, before *gavelv1.InfoResponse) (*gavelv1.InfoResponse, error) {
 	begun, last := false, ""
 	for {

@@ -27,7 +27,8 @@ import (
 type RulesReport struct {
 	Rules  uint32 `json:"rules"`  // that builds are submitted under now
 	Newest uint32 `json:"newest"` // that this gavel knows
-	// WorkerTimeoutMillis is how long a worker may be silent. Coordinators of earlier releases do not say it.
+	// WorkerTimeoutMillis is how long a worker may be silent before it loses its work. Coordinators of earlier releases do
+	// not report it.
 	WorkerTimeoutMillis int64 `json:"worker_timeout_millis,omitempty"`
 }
 
@@ -141,7 +142,7 @@ func parseRules(text string) (build.Rules, error) {
 	return build.Rules(n), nil
 }
 
-// switchRules switches the farm to other rules, unless it has them.
+// switchRules switches the farm to the rules version want. It does nothing if the farm already uses that version.
 func switchRules(ctx context.Context, f *client.Farm, want build.Rules, reason string) error {
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -174,8 +175,8 @@ func setWorkerTimeout(ctx context.Context, f *client.Farm, millis int64, reason 
 	return sendRules(ctx, f, &build.SetRules{Rules: rules, Reason: reason, LeaseMillis: millis})
 }
 
-// sendRules collects a signature of every coordinator that it knows the rules, and has the
-// admin sign the change.
+// sendRules sends a change of the rules, signed by the admin. It first collects from each coordinator a signed
+// statement that it supports the rules version.
 func sendRules(ctx context.Context, f *client.Farm, m *build.SetRules) error {
 	want := m.Rules
 	cluster, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})

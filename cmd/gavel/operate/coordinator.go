@@ -18,7 +18,7 @@ import (
 	"gavel/internal/node/budget"
 )
 
-// machineCommands are the commands below gavel cluster that make this machine a coordinator.
+// machineCommands returns the subcommands of gavel cluster that make this machine a coordinator.
 func machineCommands() []*cobra.Command {
 	return []*cobra.Command{cluster.InitCommand(), cluster.JoinCommand(), cluster.PrepareCommand()}
 }
@@ -102,7 +102,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 			if err := given.apply(c, &cfg.LogFormat, &cfg.LogLevel, &cfg.MetricsListen, &cfg.MetricsRemote); err != nil {
 				return err
 			}
-			return host(ctx, tethered, func(ctx context.Context, h daemon.Host) error {
+			return hostNode(ctx, tethered, func(ctx context.Context, h daemon.Host) error {
 				cfg.Host = h
 				return coordinator.RunIn(ctx, cfg, coordinator.Surroundings{OpenBucket: s3.Open})
 			})

@@ -15,14 +15,15 @@ import (
 	"gavel/daemon/systemd"
 )
 
-// host runs a node until it is told to stop. SIGHUP makes the node open its log file again.
-// systemd, or the `gavel up` that the node is tethered to, hears how it is.
-func host(ctx context.Context, tethered bool, run func(context.Context, daemon.Host) error) error {
-	return hostUntil(ctx, ctx, tethered, run)
+// hostNode runs a node until it is told to stop. SIGHUP makes the node reopen its log file. The node's condition is
+// reported to systemd or, if tethered is true, to the gavel up that started it.
+func hostNode(ctx context.Context, tethered bool, run func(context.Context, daemon.Host) error) error {
+	return hostNodeUntil(ctx, ctx, tethered, run)
 }
 
-// hostUntil is host for a node that winds down when told has ended, and stops at once when ctx or its tether has.
-func hostUntil(ctx, told context.Context, tethered bool, run func(context.Context, daemon.Host) error) error {
+// hostNodeUntil is like hostNode, but with two ways to stop. The node shuts down gracefully when told ends. It stops at
+// once when ctx ends, or when the gavel up that started it exits.
+func hostNodeUntil(ctx, told context.Context, tethered bool, run func(context.Context, daemon.Host) error) error {
 	manager := systemd.Take()
 	var up *os.File
 	if tethered {
@@ -36,7 +37,7 @@ func hostUntil(ctx, told context.Context, tethered bool, run func(context.Contex
 	defer context.AfterFunc(ctx, sayStopping)()
 	defer context.AfterFunc(told, sayStopping)()
 	started := false
-	return withRoom(func() error {
+	return withBallast(func() error {
 		return run(ctx, daemon.Host{Version: cli.ReadVersion().Version, Reopen: reopen, Leave: told.Done(), Tell: func(c daemon.Condition, sentence string) {
 			if up != nil && c == daemon.Starting {
 				fmt.Fprintln(up, sentence) // fails if up has ended, and then this node ends too

@@ -10,13 +10,14 @@ import (
 	"gavel/sandbox/slack"
 )
 
-// heapRoom is how much a node allocates before its memory is collected, however little it uses.
+// heapRoom is the size of a node's heap ballast. The node can allocate that much between garbage collections, however
+// little memory it uses.
 const heapRoom = 24 << 20
 
-// withRoom calls run with a large block that is never written to. It takes no memory of the
-// machine, but the collector counts it. Nodes use some megabytes and would otherwise spend a tenth
-// of their time on collecting them again and again.
-func withRoom(run func() error) error {
+// withBallast calls run while it keeps a large unused block of memory alive. The block uses no physical memory, but the
+// garbage collector counts it and so runs less often. Nodes use only a few megabytes, and would otherwise spend a tenth
+// of their time in garbage collection.
+func withBallast(run func() error) error {
 	block := make([]byte, heapRoom)
 	defer runtime.KeepAlive(block)
 	askForLargePages()
@@ -24,8 +25,8 @@ func withRoom(run func() error) error {
 	return run()
 }
 
-// askForLargePages has the kernel give the next part of the heap pages of 2 MiB, where it does so only on request.
-// A fault for each small page would take a third of the time of a build with many files.
+// askForLargePages asks the kernel to back the next part of the heap with 2 MiB pages, for systems that do so only on
+// request. With small pages, page faults would take a third of the time of a build with many files.
 func askForLargePages() {
 	_ = unix.Madvise(make([]byte, 2*heapRoom), unix.MADV_HUGEPAGE) // the kernel may have none
 	runtime.GC()                                                   // frees the block, whose addresses keep the advice

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	if plays == "" {
 		os.Exit(m.Run())
 	}
-	_ = host(context.Background(), plays == "tethered", func(ctx context.Context, h daemon.Host) error {
+	_ = hostNode(context.Background(), plays == "tethered", func(ctx context.Context, h daemon.Host) error {
 		h.Tell(daemon.Ready, "it plays")
 		fmt.Println("runs")
 		for {

@@ -16,7 +16,7 @@ import (
 // nodes, so a new `up` waits until the last of them has ended. Through another pipe it says
 // that it is ready.
 
-// These are the file descriptors that a tethered node inherits.
+// The file descriptors that a node inherits from the gavel up that starts it.
 const (
 	nodesLockFD = 3 // the lock
 	readyFD     = 4 // the pipe, to which it writes a byte; an older gavel up has none

@@ -172,7 +172,7 @@ func (r ImageReport) write(term *cli.Terminal, asJSON bool) error {
 	return nil
 }
 
-// foreign returns a remark if this machine cannot run an image's platform.
+// foreign returns a remark if an image's platform is not this machine's, and otherwise "".
 func foreign(platform string) string {
 	if platform == "linux/"+runtime.GOARCH {
 		return ""

@@ -126,7 +126,8 @@ func tryUnpacking(ctx context.Context, img sandbox.Image) error {
 	return errors.Join(rootfs.Unpack(ctx, img, filepath.Join(dir, "root"), rootfs.Options{}), rootfs.Remove(dir))
 }
 
-// describeSurroundings says which variables and which directory builds in the image will have.
+// describeSurroundings prints which of an image's environment variables builds get, and which of its settings, such as
+// the working directory, they do not get.
 func describeSurroundings(term *cli.Terminal, s ociimage.Surroundings) {
 	var names []string
 	for _, kv := range s.Env {

@@ -53,7 +53,8 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 	})
 }
 
-// allowing completes a command that changes the list of allowed registries.
+// allowing sets up c as a command that adds a registry to the farm's list of allowed registries or, with withdraw,
+// removes it.
 func allowing(withdraw bool, c *cobra.Command) *cobra.Command {
 	c.Args = cli.Wants("REGISTRY")
 	return connect.Command(c, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {

@@ -127,7 +127,7 @@ all of them.`,
 	}))
 }
 
-// keyOwner returns the account to which the key of a name belongs.
+// keyOwner returns the current key and the key history of the named account.
 func keyOwner(ctx context.Context, f *client.Farm, name string) (*gavelv1.KeyHistory, error) {
 	answer, err := f.Farm().Keys(ctx, &gavelv1.KeysRequest{Name: name})
 	if err != nil {
@@ -139,7 +139,7 @@ func keyOwner(ctx context.Context, f *client.Farm, name string) (*gavelv1.KeyHis
 	return answer.Keys[0], nil
 }
 
-// warnOfWorker warns if a key is that of a worker without which a pool falls below its minimum.
+// warnOfWorker prints a warning if the key belongs to a worker whose loss would leave a pool with too few workers.
 func warnOfWorker(ctx context.Context, f *client.Farm, term *cli.Terminal, h *gavelv1.KeyHistory) {
 	if h.Role == escrow.Worker.String() {
 		departure.Warn(ctx, f, term, h.Name, build.Departure{Worker: build.ID(h.Account)})
@@ -279,7 +279,7 @@ and each coordinator signs on its own machine.`,
 	return c
 }
 
-// rotateKey replaces the key of an account by fresh.
+// rotateKey replaces an account's key with fresh. with lists the key files of the coordinators that co-sign the change.
 func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *keys.Signer, with []string) error {
 	name, oldKey := call.Args[0], call.Key
 	cluster := name == ClusterName

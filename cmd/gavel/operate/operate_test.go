@@ -41,7 +41,7 @@ func TestNoStakeForARefusedUndo(t *testing.T) {
 		{refusing{stakes: no}, []string{"undo", "deposit"}},
 		{refusing{}, []string{"undo", "deposit"}},
 	} {
-		err := letWork(t.Context(), &c.farm, &client.Worker{Name: "worker-1"}, cli.Credits{Given: true, Value: 5})
+		err := undrainAndStake(t.Context(), &c.farm, &client.Worker{Name: "worker-1"}, cli.Credits{Given: true, Value: 5})
 		if refused := c.farm.drains != nil || c.farm.stakes != nil; (err != nil) != refused || !slices.Equal(c.farm.asked, c.want) {
 			t.Errorf("asked for %q, want %q: %v", c.farm.asked, c.want, err)
 		}

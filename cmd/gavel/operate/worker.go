@@ -104,7 +104,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 			if !tethered && cfg.LogFile != daemon.Stderr {
 				cli.NewTerminal(c).Say("%s is running. Its log is in %s", cfg.Name, cmp.Or(cfg.LogFile, filepath.Join(cfg.Dir, "worker.log")))
 			}
-			err := hostUntil(context.WithoutCancel(ctx), ctx, tethered, func(ctx context.Context, h daemon.Host) error {
+			err := hostNodeUntil(context.WithoutCancel(ctx), ctx, tethered, func(ctx context.Context, h daemon.Host) error {
 				cfg.Host = h
 				if !tethered {
 					cfg.Host.Tell = sayWhyItWaits(h.Tell, func(why string) { cli.NewTerminal(c).Say("%s waits: %s", cfg.Name, why) })
@@ -125,7 +125,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 	return c
 }
 
-// workerFlags are the flags for the keys of the configuration.
+// workerFlags are the flags of gavel worker, which override the keys of its configuration file.
 type workerFlags struct {
 	worker.Config
 	price                               signedCredits
@@ -223,7 +223,7 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 		cfg.Rate, cfg.MachineCost = w.rate.Amount(), nil
 	}
 	var err error
-	if cfg.MachineCost, err = w.cost.over(cfg.MachineCost); err != nil {
+	if cfg.MachineCost, err = w.cost.applyTo(cfg.MachineCost); err != nil {
 		return err
 	}
 	if cfg.MachineCost != nil {
@@ -238,8 +238,9 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 	return nil
 }
 
-// sayWhyItWaits wraps tell. Each worker waits once at its start. If it then waits for another reason, such as a
-// proxy that refuses, the person who has just started it hears that reason.
+// sayWhyItWaits wraps the condition callback tell so that it also calls say if the worker has to wait again before it
+// is first ready. Every worker waits once at its start. A further wait has a cause that the user should see, such as a
+// proxy that refuses the connection.
 func sayWhyItWaits(tell func(daemon.Condition, string), say func(why string)) func(daemon.Condition, string) {
 	waited, ready := false, false
 	return func(c daemon.Condition, sentence string) {

@@ -14,7 +14,7 @@ import (
 	"gavel/cmd/gavel/internal/connect"
 )
 
-// noKind is the KIND that takes a worker's kind away.
+// noKind is the value of the KIND argument that removes a worker's kind.
 const noKind = "none"
 
 func workerKindCommand() *cobra.Command {
@@ -76,7 +76,8 @@ func setKind(ctx context.Context, f *client.Farm, term *cli.Terminal, names []st
 	return nil
 }
 
-// saySmallKinds names each kind that takes no staked work in a pool.
+// saySmallKinds prints each kind of worker hardware that has too few operators or machines in a pool to take builds
+// with a stake.
 func saySmallKinds(term *cli.Terminal, workers []*client.Worker) {
 	var lines []string
 	for _, w := range workers {

@@ -30,7 +30,7 @@ import (
 	"gavel/verify/dossier"
 )
 
-// workerCommands are the commands below gavel worker that only talk to a farm.
+// workerCommands returns the subcommands of gavel worker that only talk to a farm, and run no worker.
 func workerCommands() []*cobra.Command {
 	return []*cobra.Command{workerListCommand(), workerDrainCommand(), workerRemoveCommand(), workerStakeCommand(), workerUnstakeCommand(), workerKindCommand(), workerReinstateCommand()}
 }
@@ -116,7 +116,7 @@ operator and the build's requester see that work here.
 	return c
 }
 
-// sickLine says why a sick worker takes no work, and what to do.
+// sickLine returns a message that explains why a sick (faulty) worker takes no work, and how it recovers.
 func sickLine(w *client.Worker) string {
 	return cli.Visible(fmt.Sprintf("%s is sick: %s. Its log says why. It comes back by itself after the repair", w.Name, sickness.Says(w.Sick)))
 }
@@ -162,7 +162,7 @@ warning. It drains the worker all the same.`,
 		}
 		term := call.Term
 		if undo {
-			if err := letWork(ctx, f, w, stake); err != nil {
+			if err := undrainAndStake(ctx, f, w, stake); err != nil {
 				return err
 			}
 			if w.Sick != "" {
@@ -194,7 +194,7 @@ warning. It drains the worker all the same.`,
 	return c
 }
 
-// drainItself drains the worker whose key f has.
+// drainItself makes the worker w take no new work. f must be connected with that worker's own key.
 func drainItself(ctx context.Context, f *client.Farm, term *cli.Terminal, w *client.Worker) error {
 	id, err := f.Account(ctx)
 	if err == nil {
@@ -207,9 +207,9 @@ func drainItself(ctx context.Context, f *client.Farm, term *cli.Terminal, w *cli
 	return nil
 }
 
-// letWork has a worker take work again, and then puts up more stake: if the former is refused, nothing
-// was deposited, and the command can be repeated.
-func letWork(ctx context.Context, f interface {
+// undrainAndStake lets a drained worker take work again, and then adds the stake if one is given. In this order, a refused
+// first step has moved no credits, so the command can be repeated.
+func undrainAndStake(ctx context.Context, f interface {
 	Drain(ctx context.Context, w *client.Worker, drain bool) error
 	Do(ctx context.Context, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error)
 }, w *client.Worker, stake cli.Credits) error {
@@ -288,7 +288,8 @@ func awaitIdle(ctx context.Context, f *client.Farm, term *cli.Terminal, w *clien
 	return err
 }
 
-// howToStop says which process is the worker's, if gavel up of this machine has started it.
+// howToStop returns advice on stopping a worker's process. It includes the process id if a gavel up on this machine
+// started the worker.
 func howToStop(f *client.Farm, w *client.Worker) string {
 	for _, n := range f.File.Nodes {
 		if n.Name == w.Name {
@@ -298,7 +299,8 @@ func howToStop(f *client.Farm, w *client.Worker) string {
 	return ". You can stop its process"
 }
 
-// afterUnbonding says how long stake takes to come back.
+// afterUnbonding returns a phrase with the time that withdrawn stake takes to become available, or "" if the farm's
+// genesis cannot be read.
 func afterUnbonding(f *client.Farm) string {
 	raw, err := farmdir.ReadFile(f.Dir.Genesis(), raftfsm.MaxGenesisBytes)
 	if err != nil {
@@ -311,7 +313,7 @@ func afterUnbonding(f *client.Farm) string {
 	return " in " + words.Lasting(time.Duration(genesis.Params.UnbondMillis)*time.Millisecond) + " of farm time"
 }
 
-// workerRole describes --key for the commands that call connectWorker.
+// workerRole is the connect.Role, with its help text for --key, of the commands that call connectWorker.
 var workerRole = connect.Requester.WithKeyUsage("the worker's signing key, a `FILE` (default: that in the directory of --farm, else $GAVEL_KEY, else that of gavel login)")
 
 // connectWorker connects as the worker that the first argument names.

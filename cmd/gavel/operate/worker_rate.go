@@ -15,7 +15,7 @@ import (
 	"gavel/worker"
 )
 
-// costFlags say what a machine costs.
+// costFlags are the flags that describe a machine's running cost, from which a worker computes its rate.
 type costFlags struct {
 	perHour    cli.Credits
 	cores, use uint32
@@ -29,8 +29,8 @@ func (m *costFlags) add(c *cobra.Command) {
 	f.Lookup("cores").DefValue, f.Lookup("use-percent").DefValue = "", ""
 }
 
-// over returns the cost of a configuration, which may be nil, with the flags that were given.
-func (m *costFlags) over(configured *worker.Machine) (*worker.Machine, error) {
+// applyTo returns the machine cost from a configuration, overridden by the flags that were given. configured may be nil.
+func (m *costFlags) applyTo(configured *worker.Machine) (*worker.Machine, error) {
 	if configured == nil && !m.perHour.Given {
 		if m.cores+m.use > 0 {
 			return nil, cli.Usage("--cores and --use-percent need --cost-per-hour")
@@ -78,7 +78,7 @@ build in each slot, so give it enough --slots to use its cores.`,
 			if !cost.perHour.Given {
 				return cli.Usage("the machine's cost is missing: give --cost-per-hour, in credits")
 			}
-			given, err := cost.over(nil)
+			given, err := cost.applyTo(nil)
 			if err != nil {
 				return err
 			}

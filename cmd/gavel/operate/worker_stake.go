@@ -66,7 +66,8 @@ This needs the worker's key, as gavel worker drain does.`,
 	return c
 }
 
-// restake brings a worker's stake between two amounts. So a command that is repeated moves nothing more.
+// restake raises or lowers a worker's stake just enough to bring it between least and most. Repeating the command
+// therefore moves no further credits.
 func restake(ctx context.Context, call *connect.Call, least, most escrow.Credits) error {
 	term, name := call.Term, call.Args[0]
 	f, _, err := connectWorker(ctx, call)

@@ -147,7 +147,8 @@ func auditFlags(c *cobra.Command, r *audit.Request, farm, key *string, asJSON *b
 	c.Flags().BoolVar(asJSON, "json", false, "print JSON")
 }
 
-// auditSource decides which log is audited. Without --url and --dir it is the log of a farm.
+// auditSource sets the log that r audits: that of --url or --dir if one is given, and otherwise that of the selected
+// farm.
 func auditSource(ctx context.Context, r *audit.Request, farm, key string) (err error) {
 	if r.Cluster, err = proving.WholeCluster(r.Cluster, farm); err != nil {
 		return err
@@ -181,7 +182,7 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) (err e
 	}
 	switch {
 	case r.Cluster != "":
-		if err := isCluster(dir, r.Cluster); err != nil {
+		if err := checkCluster(dir, r.Cluster); err != nil {
 			return err
 		}
 	case r.Genesis == "":
@@ -190,7 +191,8 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) (err e
 	return FindLog(ctx, dir, key, r)
 }
 
-// checkCopy refuses a directory of --dir that has no log at all. The audit itself reports a damaged or missing copy.
+// checkCopy returns a usage error if the directory of --dir exists but contains no log at all. The audit itself reports
+// a damaged log or a missing directory.
 func checkCopy(dir string) error {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() || holdsLog(dir) {
 		return nil
@@ -212,8 +214,8 @@ func holdsLog(dir string) bool {
 	})
 }
 
-// servedLog finds the log of a farm that was named by its address. The audit trusts the genesis of
-// that farm only.
+// servedLog makes r read the log of a farm that was named by its address. Unless the user gave a genesis, the audit
+// then trusts only that farm's cluster id.
 func servedLog(ctx context.Context, r *audit.Request, farm, key string) error {
 	f, err := connectAccepting(ctx, farm, key, r)
 	if err != nil {
@@ -241,7 +243,7 @@ func connectAccepting(ctx context.Context, farm, key string, r *audit.Request) (
 	return client.ConnectAt(ctx, at, key)
 }
 
-// logOf has an audit read the log from a running farm, and closes the connection when ctx ends.
+// logOf makes r read the transparency log from the running farm f. It closes the connection when ctx ends.
 func logOf(ctx context.Context, f *client.Farm, r *audit.Request) (err error) {
 	context.AfterFunc(ctx, func() { _ = f.Close() })
 	r.Recoveries = append(r.Recoveries, f.Rosters().RecoveryID(f.Cluster()))
@@ -254,9 +256,9 @@ func logOf(ctx context.Context, f *client.Farm, r *audit.Request) (err error) {
 	return nil
 }
 
-// isCluster refuses a farm if its genesis on this machine is of another cluster than --cluster
-// names. If there is no genesis here, the audit itself checks the cluster.
-func isCluster(d farmdir.Dir, named string) error {
+// checkCluster returns an error if the genesis in the farm's directory belongs to a different cluster than --cluster
+// names. If there is no genesis, the audit itself checks the cluster.
+func checkCluster(d farmdir.Dir, named string) error {
 	if _, err := os.Stat(d.Genesis()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -270,9 +272,11 @@ func isCluster(d farmdir.Dir, named string) error {
 	return nil
 }
 
-// FindLog finds a farm's log. It takes the longest log of the coordinators on this machine,
-// and the audit checks that the others are consistent with it. If there is none, or members have
-// changed, or bundles have moved to a bucket, it reads the log from the farm, as the owner of key, until ctx ends.
+// FindLog makes r read the transparency log of the farm in d.
+//
+// It prefers the longest log among the coordinators on this machine, and the audit checks that their other logs are
+// consistent with it. It reads from the running farm instead if there is no local log, if the coordinators have
+// changed, or if parts of the log have moved to a bucket. That connection uses key, and lasts until ctx ends.
 func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) error {
 	f, err := d.Read()
 	if err != nil {
@@ -307,7 +311,8 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 	return cli.Refused(fmt.Errorf("no coordinator of %s has a log on this machine: %w", d, unreached))
 }
 
-// longestLog has an audit read the longest log that these coordinators have in a directory, if there is one.
+// longestLog makes r read the longest log of the named coordinators in d, if any has one. It adds all their checkpoints
+// to r for a consistency check.
 func longestLog(d farmdir.Dir, r *audit.Request, names ...string) error {
 	longest := uint64(0)
 	for _, name := range names {
@@ -334,13 +339,15 @@ func longestLog(d farmdir.Dir, r *audit.Request, names ...string) error {
 	return nil
 }
 
-// journalLooks and journalPause give a running coordinator the time to end a write to its log.
+// checkJournal polls journalLooks times, journalPause apart, so that a running coordinator can finish a write to its
+// log.
 const (
 	journalLooks = 20
 	journalPause = 100 * time.Millisecond
 )
 
-// checkJournal refuses a coordinator's log that lacks what the coordinator has signed, as a power cut leaves it.
+// checkJournal returns an error if a coordinator's log lacks entries that the coordinator has already signed, as can
+// happen after a power cut.
 func checkJournal(dir string) error {
 	for range journalLooks {
 		ahead, err := tlog.JournalIsAhead(dir)

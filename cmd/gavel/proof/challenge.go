@@ -60,7 +60,7 @@ func newChallengeReport(b *gavelv1.Build) *ChallengeReport {
 	return r
 }
 
-// challengeFlags are the flags of challenge.
+// challengeFlags are the flags of gavel challenge.
 type challengeFlags struct {
 	reason, transcript, log string
 	detach                  bool
@@ -111,7 +111,8 @@ Exit status:
 	return c
 }
 
-// run challenges, and waits for the verdict.
+// run challenges a build's result, and waits for the verdict unless --detach is given. path is an attestation file or a
+// build's id.
 func (f *challengeFlags) run(ctx context.Context, call *connect.Call, path string) error {
 	if !build.ValidReason(f.reason) {
 		return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
@@ -164,7 +165,7 @@ func (f *challengeFlags) run(ctx context.Context, call *connect.Call, path strin
 	return f.show(call, newChallengeReport(last))
 }
 
-// bondOf returns the farm's bond for a challenge, or 0 if the farm does not say it.
+// bondOf returns the deposit (bond) that the farm demands for a challenge, or 0 if the farm does not answer.
 func bondOf(ctx context.Context, f *client.Farm) int64 {
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -272,7 +273,8 @@ func (f *challengeFlags) source(ctx context.Context, farm *client.Farm) (tlog.So
 // errNoLog is returned if a file is missing and there is no log to fetch it from.
 var errNoLog = errors.New("the farm serves no log: give --log DIR, or give the verification summary together with --transcript FILE")
 
-// challenge makes the farm command from a statement. It fetches what is missing from the log.
+// challenge builds the farm's Challenge command from an attestation's statement. It fetches a missing summary or
+// transcript from the log.
 func (f *challengeFlags) challenge(ctx context.Context, log tlog.Source, path string, statement []byte) (*build.Challenge, error) {
 	summary, err := attest.ParseSummary(statement)
 	if err != nil {

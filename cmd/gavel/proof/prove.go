@@ -90,10 +90,10 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 	if s.to == "" {
 		s.to = filepath.Base(s.File) + ".proof"
 	}
-	if err := replaceable(s.to, "proof", lineage.IsProof); err != nil {
+	if err := checkReplaceable(s.to, "proof", lineage.IsProof); err != nil {
 		return cli.Refused(fmt.Errorf("%w: nothing was written. Name another file with -o", err))
 	}
-	if err := replaceable(s.provenance, "statement", isBundle); err != nil {
+	if err := checkReplaceable(s.provenance, "statement", isBundle); err != nil {
 		return cli.Refused(fmt.Errorf("%w: nothing was written. Name another file with --provenance", err))
 	} else if filepath.Clean(s.provenance) == filepath.Clean(s.to) {
 		return cli.Usage("the proof and the provenance must be written to different files")
@@ -117,8 +117,10 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 	return proving.Show(t, s.File, g.Report, s.verbose, s.asJSON)
 }
 
-// replaceable returns an error if a file is in the way that is neither empty nor of a kind, such as FILE itself.
-func replaceable(path, kind string, is func(start []byte) bool) error {
+// checkReplaceable returns an error unless path may be overwritten: it must be absent, empty, or a regular file whose first
+// bytes satisfy is. kind names such files in the error. The check protects other files, such as the FILE that is being
+// proved.
+func checkReplaceable(path, kind string, is func(start []byte) bool) error {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil: // writing reports all but a new name
@@ -133,7 +135,7 @@ func replaceable(path, kind string, is func(start []byte) bool) error {
 	return err
 }
 
-// startOf returns enough of a file to tell its kind.
+// startOf returns the first 64 bytes of a file, which are enough to recognise its format.
 func startOf(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -143,7 +145,7 @@ func startOf(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, 64))
 }
 
-// isBundle reports whether a file begins as the farm's statements do.
+// isBundle reports whether start, the beginning of a file, looks like a Sigstore bundle that the farm wrote.
 func isBundle(start []byte) bool { return bytes.HasPrefix(start, []byte(`{"dsseEnvelope":`)) }
 
 // writeStatement is gavel prove --statement.
@@ -151,7 +153,7 @@ func (s *proveSettings) writeStatement(ctx context.Context, t *cli.Terminal) err
 	if s.Source != "" || s.provenance != "" || s.Provenances || s.verbose {
 		return cli.Usage("--statement writes no proof, so it cannot be used with --source, --provenance, --builders or -v")
 	}
-	if err := replaceable(s.to, "statement", isBundle); err != nil {
+	if err := checkReplaceable(s.to, "statement", isBundle); err != nil {
 		return cli.Refused(fmt.Errorf("%w: nothing was written. Name another file with -o", err))
 	}
 	got, err := s.Statement(ctx, t)
@@ -169,7 +171,8 @@ func (s *proveSettings) writeStatement(ctx context.Context, t *cli.Terminal) err
 	return nil
 }
 
-// writeProvenance is gavel prove --provenance. Other tools would accept the bundle, so a file that fails gets none.
+// writeProvenance writes the file that gavel prove --provenance asks for. It writes nothing if the file is not
+// verified, because other tools would accept the bundle anyway.
 func (s *proveSettings) writeProvenance(t *cli.Terminal, g *proving.Gathered) error {
 	switch {
 	case s.provenance == "":

@@ -39,7 +39,7 @@ import (
 	"gavel/worker/rebuild"
 )
 
-// LocalFlags say how a build runs on this machine, without a farm.
+// LocalFlags are the flags for running a build on this machine, without a farm.
 type LocalFlags struct {
 	Sandbox string
 	runtime string
@@ -57,7 +57,7 @@ func (f *LocalFlags) add(c *cobra.Command) {
 	flags.StringVarP(&f.output, "output", "o", "", "keep the outputs in `DIR`, which must be new or empty")
 }
 
-// bench has the sandbox and the directories in which a build runs on this machine.
+// bench holds the sandbox and the directories in which a build runs on this machine.
 type bench struct {
 	runner sandbox.Runner
 	dir    string // its work directory
@@ -89,7 +89,7 @@ func (f *LocalFlags) Open(ctx context.Context) (_ *bench, err error) {
 			err = errors.Join(err, b.Close())
 		}
 	}()
-	if err := b.places(f); err != nil {
+	if err := b.makeDirs(f); err != nil {
 		return nil, err
 	}
 	b.log = b.Tail
@@ -112,9 +112,9 @@ func (f *LocalFlags) Open(ctx context.Context) (_ *bench, err error) {
 	return b, nil
 }
 
-// places makes the directories. The sandbox runs as another user, who must be able to pass
-// through them.
-func (b *bench) places(f *LocalFlags) error {
+// makeDirs creates the work directory and chooses the output directory. The sandbox runs as another user, who must be
+// able to traverse them.
+func (b *bench) makeDirs(f *LocalFlags) error {
 	dir := f.work
 	if dir == "" {
 		temp, err := os.MkdirTemp("", "gavel-rebuild-")
@@ -158,7 +158,7 @@ func (b *bench) Close() error {
 	return errors.Join(errs...)
 }
 
-// rebuildFlags are the flags of rebuild.
+// rebuildFlags are the flags of gavel rebuild.
 type rebuildFlags struct {
 	LocalFlags
 	farm         string
@@ -365,7 +365,7 @@ func rebuildBundle(ctx context.Context, term *cli.Terminal, f *rebuildFlags, bun
 		return unusable(err)
 	}
 	report := newRebuildReport(plan, built, compared)
-	report.machine(ctx, f.Sandbox, recipe)
+	report.noteHostTools(ctx, f.Sandbox, recipe)
 	if !known && !report.Equal {
 		report.Notes = append(report.Notes, "the build's sandbox profile is unknown, because its "+dossier.FileTranscript+" is not beside the bundle. Another profile can be the reason for a difference")
 	}
@@ -425,8 +425,8 @@ func ReadRecipe(bundle, key string) (*attest.Recipe, error) {
 	return recipe, nil
 }
 
-// findInputs returns the directory that was given, or else the nearest one to the bundle that
-// has inputs.
+// findInputs returns the directory with a build's inputs. Unless one is given, it tries the bundle's directory, its
+// parent, and the working directory.
 func findInputs(given, bundle string) (string, error) {
 	if given != "" {
 		return given, nil

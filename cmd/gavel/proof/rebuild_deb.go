@@ -114,10 +114,10 @@ func rebuildDeb(ctx context.Context, term *cli.Terminal, f *debFlags, text strin
 	if f.local {
 		return f.buildHere(ctx, term, b, apt, p, source)
 	}
-	return f.buildThere(ctx, term, apt, p, source)
+	return f.buildOnFarm(ctx, term, apt, p, source)
 }
 
-// root opens the root in which the package is built. If --image names none, it makes one.
+// root opens the root file system in which the package is built. It creates one unless --image names one.
 func (f *debFlags) root(ctx context.Context, term *cli.Terminal, apt *deb.Apt, p *deb.Package) (*image.Source, error) {
 	from := f.Image
 	if from == "" {
@@ -138,8 +138,8 @@ func (f *debFlags) root(ctx context.Context, term *cli.Terminal, apt *deb.Apt, p
 	return src, nil
 }
 
-// madeOf returns the source of a new root with the package's build dependencies, as for gavel
-// image add.
+// madeOf returns an image source, in the form that gavel image add takes, for a new root file system with the package's
+// build dependencies.
 func madeOf(ctx context.Context, apt *deb.Apt, p *deb.Package) (string, error) {
 	packages, err := apt.BuildDependencies(ctx, p)
 	if err != nil {
@@ -179,7 +179,7 @@ func (f *debFlags) buildHere(ctx context.Context, term *cli.Terminal, b *bench, 
 	return r.exit()
 }
 
-// adviseDeb adds notes about reasons for a difference that are not the package's fault.
+// adviseDeb adds notes to the report about possible causes of a difference that are not the package's fault.
 func adviseDeb(r *PublishedReport) {
 	switch {
 	case r.Equal:
@@ -190,8 +190,8 @@ func adviseDeb(r *PublishedReport) {
 	}
 }
 
-// explain fetches the archive's package and says how it differs. If it cannot, it prints why
-// and returns nil.
+// explain downloads the package from the Debian archive, and compares it with the local build. If that fails, it prints
+// the reason and returns nil.
 func (f *debFlags) explain(ctx context.Context, term *cli.Terminal, b *bench, apt *deb.Apt, p *deb.Package) *diff.Report {
 	archives, err := os.MkdirTemp("", "gavel-archive-") // --work may have another package's files
 	if err == nil {
@@ -210,8 +210,8 @@ func (f *debFlags) explain(ctx context.Context, term *cli.Terminal, b *bench, ap
 	return report
 }
 
-// buildThere has a farm build the package, with the archive's digest as --expect.
-func (f *debFlags) buildThere(ctx context.Context, term *cli.Terminal, apt *deb.Apt, p *deb.Package, source string) error {
+// buildOnFarm builds the package on a farm, and expects the digest that the Debian archive publishes.
+func (f *debFlags) buildOnFarm(ctx context.Context, term *cli.Terminal, apt *deb.Apt, p *deb.Package, source string) error {
 	farm, err := client.ConnectKey(ctx, f.Farm, f.Key)
 	if err != nil {
 		return err

@@ -60,11 +60,11 @@ func (f *publishedFlags) submitPublished(ctx context.Context, term *cli.Terminal
 	return f.CarryOut(ctx, term, farm, order)
 }
 
-// PublishedReport is what rebuild deb and rebuild gotoolchain print as JSON for a build on
-// this machine: the result, and how it compares with what somebody else published.
+// PublishedReport is the JSON output of gavel rebuild deb and gavel rebuild gotoolchain for a build on this machine. It
+// compares the result with the published files.
 type PublishedReport struct {
 	What string `json:"what"` // in words, such as "base-files 12.4 from its source"
-	// Equal says that every published digest is met.
+	// Equal is true if the outputs match every published digest.
 	Equal     bool             `json:"equal"`
 	Published []publishedEntry `json:"published"`
 	Status    string           `json:"status"`
@@ -195,7 +195,7 @@ func (r *PublishedReport) print(term *cli.Terminal, log *client.Tail, asJSON boo
 	return nil
 }
 
-// exit is the exit status: 0 equal, 1 not.
+// exit returns nil if the files are equal, and otherwise an error with exit status 1.
 func (r *PublishedReport) exit() error {
 	if !r.Equal {
 		return &cli.Exit{Code: client.ExitFailed}

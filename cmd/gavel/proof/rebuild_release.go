@@ -80,7 +80,7 @@ func rebuildPublished(ctx context.Context, c *cobra.Command, f *rebuildFlags, pa
 	return answer.Show(term, f.json)
 }
 
-// BuildRemaining is the builder of gavel diff --release. It runs jobs in the default sandbox.
+// BuildRemaining is the diffrelease.Builder for Linux. It runs the jobs for gavel diff --release in the native sandbox.
 func BuildRemaining(ctx context.Context, term *cli.Terminal, l *accounting.Ledger, jobFile, imageSource string) (err error) {
 	b, err := (&LocalFlags{Sandbox: engine.Native}).Open(ctx)
 	if err != nil {

@@ -27,8 +27,8 @@ import (
 // RebuildReport is what rebuild prints as JSON.
 type RebuildReport struct {
 	Build string `json:"build"`
-	// Equal says that the whole result is the stated one: paths, types, executable
-	// bits, links, content and how the command ended.
+	// Equal is true if the rebuilt result equals the attested one in paths, types, executable bits, links, content and the
+	// command's exit status.
 	Equal bool `json:"equal"`
 	// Key is the fingerprint of the key that signed the attestation. It is empty if no key was
 	// given.
@@ -36,7 +36,7 @@ type RebuildReport struct {
 	Worker string        `json:"worker"` // who made the attestation, as it says itself
 	Result changedReport `json:"result"`
 	Image  string        `json:"image"` // where it was built: "host" or a digest
-	// InputRoot is the tree it was built from: want and got differ only with --allow-changed.
+	// InputRoot is the digest of the input tree, as attested and as used here. The two differ only with --allow-changed.
 	InputRoot     changedReport     `json:"input_root"`
 	ChangedInputs []changedReport   `json:"changed_inputs"`
 	Status        string            `json:"status"`
@@ -45,12 +45,11 @@ type RebuildReport struct {
 	Differences   []differenceEntry `json:"differences"`
 	Notes         []string          `json:"notes"`
 	RunMillis     int64             `json:"run_millis"`
-	// Explained says why the outputs differ, with --outputs.
+	// Explained describes why the outputs differ. It is set only with --outputs.
 	Explained *diff.Report `json:"explained,omitempty"`
 }
 
-// changedReport is a digest as it should be and as it is. A digest is "" if the file does not
-// exist.
+// changedReport is an expected and an actual digest. A digest is "" if the file does not exist.
 type changedReport struct {
 	Path string        `json:"path,omitempty"`
 	Want digest.Digest `json:"want"`
@@ -65,7 +64,7 @@ type rebuiltOutput struct {
 	Equal  bool          `json:"equal"`
 }
 
-// differenceEntry is one difference: of the stated result (want) and the rebuilt one (got), in words.
+// differenceEntry describes, in words, one difference between the attested result (Want) and the rebuilt one (Got).
 type differenceEntry struct {
 	Path string `json:"path"` // empty: of the result as a whole
 	Why  string `json:"why"`
@@ -121,9 +120,8 @@ func (r *RebuildReport) explain(p *rebuild.Plan, b *rebuild.Built) {
 	}
 }
 
-// machine adds a note if the build used the machine's own tools and this machine may have
-// others than the worker.
-func (r *RebuildReport) machine(ctx context.Context, kind string, recipe *attest.Recipe) {
+// noteHostTools adds a note if the build used the machine's own tools, and these may differ from the worker's.
+func (r *RebuildReport) noteHostTools(ctx context.Context, kind string, recipe *attest.Recipe) {
 	if recipe.Platform != sandbox.HostRoot {
 		return
 	}

@@ -25,7 +25,7 @@ import (
 	"gavel/internal/protocol/remote"
 )
 
-// recallFlags are the flags of recall.
+// recallFlags are the flags of gavel recall.
 type recallFlags struct {
 	farm, key                   string
 	worker, image, digest, purl string
@@ -108,7 +108,8 @@ func (f *recallFlags) recall(ctx context.Context, term *cli.Terminal) error {
 	return err
 }
 
-// request returns the request as far as no farm is needed for it.
+// request validates the flags and returns the recall request. It leaves out the worker or image, which recallAs fills
+// in.
 func (f *recallFlags) request() (*gavelv1.RecallRequest, error) {
 	given := slices.DeleteFunc([]string{f.worker, f.image, f.digest, f.purl}, func(s string) bool { return s == "" })
 	in := &gavelv1.RecallRequest{}
@@ -128,14 +129,14 @@ func (f *recallFlags) request() (*gavelv1.RecallRequest, error) {
 	return in, nil
 }
 
-// hexSum reads a SHA-256 or an id as people copy it: bare, after "sha256:", or as HASH/SIZE.
+// hexSum parses a SHA-256 or an id in the forms in which people copy it: bare, after "sha256:", or as HASH/SIZE.
 func hexSum(text string) ([]byte, bool) {
 	hash, size, _ := strings.Cut(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(text)), "sha256:"), "/")
 	sum, err := hex.DecodeString(hash)
 	return sum, err == nil && len(sum) == sha256.Size && strings.Trim(size, "0123456789") == ""
 }
 
-// digestOf returns the SHA-256 that the text is, or that of the file which it names.
+// digestOf parses text as a SHA-256. If it is none, digestOf treats it as a path and hashes that file.
 func digestOf(text string) ([]byte, error) {
 	if sum, ok := hexSum(text); ok {
 		return sum, nil
@@ -155,7 +156,7 @@ func digestOf(text string) ([]byte, error) {
 	return h.Sum(nil), nil
 }
 
-// recallAs adds what the account of a key sees.
+// recallAs queries the farm as the account that owns key, and adds the steps that this account may see to found.
 func (f *recallFlags) recallAs(ctx context.Context, at *access.Place, key string, in *gavelv1.RecallRequest, found *recallReport) error {
 	farm, err := client.ConnectAt(ctx, at, key)
 	if err != nil {
@@ -191,8 +192,8 @@ func (f *recallFlags) recallAs(ctx context.Context, at *access.Place, key string
 	return nil
 }
 
-// imageDigests returns the config digest of an image, and for a name also those that it had before. A whole digest
-// need not be in the farm any more.
+// imageDigests returns an image's config digest. For an image's name it also returns the digests that the name had
+// before. It accepts a full digest even if the farm has deleted that image.
 func imageDigests(ctx context.Context, farm *client.Farm, ref string) ([]string, error) {
 	image, err := farm.FindImage(ctx, ref)
 	var refused *refusal.Error

@@ -20,11 +20,12 @@ import (
 type recallReport struct {
 	Of    string         `json:"of"`
 	Steps []recalledStep `json:"steps"`
-	// Unsettled is how many builds are under way, and so were not looked at.
+	// Unsettled is the number of builds that were not searched because they are still running.
 	Unsettled uint64 `json:"unsettled"`
-	// Since is the day before which steps that may belong to the list have left the farm's index. It is empty if none has.
+	// Since is the date before which matching steps may be missing, because the farm's index has dropped them. It is empty
+	// if no such step was dropped.
 	Since string `json:"since,omitempty"`
-	// Lacks says why the list may lack steps. It is empty if the list is whole.
+	// Lacks lists the reasons why Steps may be incomplete. It is empty if the list is complete.
 	Lacks []string `json:"lacks"`
 }
 
@@ -35,7 +36,7 @@ type recalledStep struct {
 	Through   string `json:"through,omitempty"`
 	Requester string `json:"requester,omitempty"`
 	Settled   string `json:"settled,omitempty"` // RFC 3339
-	// Confirmations is how many other machines got its result. Doubt is empty if the result passes --strict.
+	// Confirmations is how many other machines got the step's result. Doubt is empty if the result passes --strict.
 	Confirmations int            `json:"confirmations"`
 	Refuted       bool           `json:"refuted"`
 	Doubt         string         `json:"doubt,omitempty"`
@@ -48,7 +49,8 @@ type recalledFile struct {
 	SHA256 string `json:"sha256"`
 }
 
-// add takes the answer for one account. Two accounts of a team see the same steps, which are listed once.
+// add merges the farm's answer for one account into the report. It removes duplicates, because accounts of one team see
+// the same steps.
 func (r *recallReport) add(answer *gavelv1.RecallResponse) {
 	for _, m := range answer.Steps {
 		r.Steps = append(r.Steps, recalledStepOf(m))

@@ -76,7 +76,7 @@ type statementReport struct {
 	*statement.Invoice
 	StatementFile string `json:"statement_file"`
 	InvoiceFile   string `json:"invoice_file"`
-	// ReplayedFrom says where the audit began.
+	// ReplayedFrom is the point in the log at which the audit began.
 	ReplayedFrom *audit.Start `json:"replayed_from"`
 	Warnings     []string     `json:"warnings"`
 }
@@ -145,7 +145,7 @@ func startWords(s *audit.Start) string {
 	return "replayed from the genesis: no usable state from before the month was found"
 }
 
-// checked checks the flags and returns the month.
+// checked validates the flags, and returns the statement's month. It defaults to the month of now.
 func (s *statementSettings) checked(now time.Time) (month statement.Month, err error) {
 	if s.all && len(s.accounts) > 0 {
 		return month, cli.Usage("--all and --account cannot be used together")
@@ -162,7 +162,8 @@ func (s *statementSettings) checked(now time.Time) (month statement.Month, err e
 	return month, nil
 }
 
-// chosen returns the accounts of the statement, or none for all, and the index of the farm's newest entry.
+// chosen returns the ids of the accounts that the statement covers; no ids means all accounts. It also returns the
+// index of the farm's newest entry.
 func (s *statementSettings) chosen(ctx context.Context, f *client.Farm, own raftfsm.ID) (ids []raftfsm.ID, newest uint64, err error) {
 	known, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 	if err != nil {
@@ -188,14 +189,16 @@ func (s *statementSettings) chosen(ctx context.Context, f *client.Farm, own raft
 	return ids, known.Index, nil
 }
 
-// The log publishes an entry a few seconds after it was applied. A short audit is repeated for so long, so that a
-// statement has the build that has just ended.
+// The transparency log publishes an entry a few seconds after it was applied. An audit that does not reach the newest
+// entry is repeated every publishingPause, for up to publishingPatience, so that a statement includes a build that has
+// just ended.
 const (
 	publishingPatience = 10 * time.Second
 	publishingPause    = time.Second
 )
 
-// keepBooks audits the farm's log, if it can up to the entry newest.
+// keepBooks audits the farm's log, and records its payments in books. It retries for up to publishingPatience until the
+// log reaches the entry newest.
 func keepBooks(ctx context.Context, call *connect.Call, newest uint64, books *statement.Books, states tlog.Source) (*audit.Report, error) {
 	for until := time.Now().Add(publishingPatience); ; {
 		r := audit.Request{Period: books.Period(states), Observe: books.Observe, Out: call.Term.Err, Live: call.Term.Live}

@@ -19,7 +19,7 @@ import (
 // verifySettings are the flags of gavel verify.
 type verifySettings struct {
 	request    dossier.Request
-	further    further
+	further    sourceChecks
 	invoice    invoiceSettings
 	proof      string // the only one of proofs, unless the check is of a release
 	proofs     []string

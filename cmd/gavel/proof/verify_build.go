@@ -34,7 +34,7 @@ func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id s
 	if n != nil {
 		defer n.Farm.Close()
 		s.today, s.refuted = n.Today(), n.Report.WithdrawnBy
-		if s.further != (further{}) { // --open and --source read a worker's attestation
+		if s.further != (sourceChecks{}) { // --open and --source read a worker's attestation
 			if s.request.Bundle, err = n.Attestation(filepath.Dir(s.request.Bundle)); err != nil {
 				return err
 			}
@@ -57,8 +57,8 @@ func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id s
 	return weakest.Show(t, s.verbose, s.asJSON)
 }
 
-// checkOutputs returns the check of the output with the worst result. If a build has no output, its summary is
-// about its manifest.
+// checkOutputs downloads and verifies all outputs of a build, and returns the check with the worst result. For a build
+// without outputs it verifies the manifest, which the summary then covers.
 func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir string) (weakest *proving.Bundle, err error) {
 	name, outputs := "build "+client.ShortID(n.Report.Build), n.Report.Outputs
 	if len(outputs) == 0 {

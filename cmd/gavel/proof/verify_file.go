@@ -20,7 +20,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// verifyFile checks all steps below a file, with a proof or by asking the farm. It never looks at what the file holds.
+// verifyFile verifies all build steps that led to a file, using a proof file or the farm. It uses only the file's
+// digest, and never interprets its content.
 func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file string) error {
 	needBundle, needFarm := []string{"with", "alone", "open", "url", "dir"}, []string{"farm", "key"}
 	if i := slices.IndexFunc(needBundle, c.Flags().Changed); i >= 0 {
@@ -45,8 +46,8 @@ func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file 
 	return proving.Show(t, file, report, s.verbose, s.asJSON)
 }
 
-// ask checks the proof that the farm has for a file. If it has none, a proof or a file that is named like a bundle
-// was probably meant to be checked with another file.
+// ask fetches a file's proof from the farm and checks it. If there is no proof and the file itself is a proof or is
+// named like a bundle, it returns a usage error, because the user probably left out the file to check.
 func (s *verifySettings) ask(ctx context.Context, t *cli.Terminal, r check.Request) (*check.Report, error) {
 	q := proving.Question{
 		Request: r, Farm: s.invoice.farm, Account: s.request.Key, Provenances: r.Policy != "",

@@ -21,7 +21,7 @@ import (
 	"gavel/verify/dossier"
 )
 
-// invoiceSettings are the flags of gavel verify that say where an invoice's log is.
+// invoiceSettings are the flags of gavel verify that locate the transparency log against which an invoice is checked.
 type invoiceSettings struct {
 	farm string
 	log  audit.Request
@@ -33,14 +33,15 @@ func (s *invoiceSettings) flags(f *pflag.FlagSet) {
 	f.StringVar(&s.log.Dir, "dir", "", "for an invoice: read the copy of a log in `DIR`, offline")
 }
 
-// onlyForInvoices and alsoForInvoices are the flags of gavel verify that an invoice takes.
+// onlyForInvoices lists the flags of gavel verify that, beside a bundle argument, are valid only for an invoice.
+// alsoForInvoices lists the flags that are valid for both invoices and attestations.
 var (
 	onlyForInvoices = map[string]bool{"farm": true, "url": true, "dir": true}
 	alsoForInvoices = map[string]bool{"cluster": true, "genesis": true, "key": true, "json": true, "strict": true}
 )
 
-// readInvoice returns the invoice in a file, or nil if the file is something else. It refuses flags that do not fit,
-// because a check that was asked for must not be left out.
+// readInvoice returns the invoice in a file, or nil if the file is not an invoice. It refuses flags that do not apply
+// to that kind of file, so that a requested check is never silently skipped.
 func readInvoice(c *cobra.Command, path string) (v *statement.Signed, err error) {
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
 		if raw, err := farmdir.ReadFile(path, attest.MaxBundleBytes); err == nil {
@@ -71,7 +72,7 @@ type invoiceReport struct {
 	Warnings []string           `json:"warnings"`
 }
 
-// verifyInvoice computes an invoice and its lines again from the log.
+// verifyInvoice recomputes an invoice and its statement from the transparency log, and checks that they match.
 func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *statement.Signed) error {
 	lines, err := farmdir.ReadFile(s.request.File, 2*statement.MaxBytes) // UTF-16 doubles it
 	if err != nil {
@@ -128,7 +129,8 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	return err
 }
 
-// namesFarmOf reports whether the user has named the farm of an audited log. A log's own genesis names no farm.
+// namesFarmOf reports whether the user has explicitly chosen the farm that the audited log belongs to. The genesis
+// inside the log does not count as such a choice.
 func (s *verifySettings) namesFarmOf(audited *audit.Report) bool {
 	byFarm := s.invoice.log.Dir == "" && s.invoice.log.URL == "" && !proving.FoundHere(s.invoice.farm)
 	trust := dossier.Trust{Pinned: s.request.Cluster != "" || s.request.Genesis != "" || byFarm, Known: s.request.Known}

@@ -21,7 +21,7 @@ import (
 	"gavel/verify/dossier"
 )
 
-// proofsFlag is --proof. It can be repeated, and has the type under which it was released.
+// proofsFlag is the value of the repeatable flag --proof. It reports the same flag type as in earlier releases.
 type proofsFlag struct{ paths *[]string }
 
 func (f proofsFlag) Type() string   { return "string" }
@@ -35,7 +35,8 @@ func (f proofsFlag) Set(path string) error {
 	return nil
 }
 
-// isDownload reports whether a file lies beside the proof of a release, and nothing else says how to check it.
+// isDownload reports whether a file should be verified as part of a downloaded release. That is the case if a release's
+// proof lies beside it, and no flag or configured farm selects another check.
 func (s *verifySettings) isDownload(c *cobra.Command, file string) bool {
 	if slices.ContainsFunc(append(notForReleases, "proof"), c.Flags().Changed) || proving.NamesBuild(file) || isProof(file) {
 		return false
@@ -44,7 +45,7 @@ func (s *verifySettings) isDownload(c *cobra.Command, file string) bool {
 	return unnamed != nil && farmdir.Named("") == "" && verifying.InFolder(file)
 }
 
-// notForReleases are the flags that the check of a release has no use for.
+// notForReleases lists the flags of gavel verify that do not apply to a release.
 var notForReleases = []string{"with", "alone", "open", "url", "dir", "farm", "key"}
 
 // verifyRelease checks that the recipe of a tag's commit made a file, or all files of a folder.
@@ -83,7 +84,8 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	return proving.Show(cli.NewTerminal(c), checked.Report.OfTag(r.File), checked.Report, s.verbose, s.asJSON)
 }
 
-// verifyWorkflow checks that a CI job of the policy's workflow had a file, in a run for the tag.
+// verifyWorkflow verifies that a file was received by a CI job of the workflow that the policy names, in a run for the
+// release's tag.
 func (s *verifySettings) verifyWorkflow(ctx context.Context, t *cli.Terminal, file string) error {
 	if len(s.proofs) != 1 || s.proofs[0] == "" {
 		return cli.Usage("a policy with release_workflow needs one --proof: the one that the job wrote with gavel prove")

@@ -19,15 +19,15 @@ import (
 	"gavel/verify/source"
 )
 
-// further are checks of a provenance against files that its requester has, or against a
-// repository.
-type further struct {
+// sourceChecks holds the flags --open and --source. They ask for further checks of a provenance, against its requester's
+// files or against a repository.
+type sourceChecks struct {
 	open   string // a file that opens a withheld command
 	source string // a clone that has the commit
 }
 
 // check runs the checks that were asked for and adds their results to the report.
-func (f *further) check(ctx context.Context, report *dossier.Report) error {
+func (f *sourceChecks) check(ctx context.Context, report *dossier.Report) error {
 	if f.open == "" && f.source == "" {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (f *further) check(ctx context.Context, report *dossier.Report) error {
 	return nil
 }
 
-func (f *further) checkOpen(report *dossier.Report, recipe *attest.Recipe) error {
+func (f *sourceChecks) checkOpen(report *dossier.Report, recipe *attest.Recipe) error {
 	raw, err := farmdir.ReadFile(f.open, attest.MaxWithheldBytes)
 	if err != nil {
 		return cli.Refused(fmt.Errorf("reading the --open file: %w", err))
@@ -83,7 +83,7 @@ func (f *further) checkOpen(report *dossier.Report, recipe *attest.Recipe) error
 	return nil
 }
 
-func (f *further) checkSource(ctx context.Context, report *dossier.Report, recipe *attest.Recipe) error {
+func (f *sourceChecks) checkSource(ctx context.Context, report *dossier.Report, recipe *attest.Recipe) error {
 	if recipe.Source == "" {
 		return cli.Usage("this attestation records no source commit: leave --source out")
 	}

@@ -58,7 +58,7 @@ The protocol is C2SP tlog-witness.`,
 				return cli.Refused(fmt.Errorf("creating the witness directory: %w", err))
 			}
 			self := tlog.Cosigner{Name: name, PKIX: signer.Public}
-			if err := timestamps(term, self, dir); err != nil {
+			if err := checkTimestampedKey(term, self, dir); err != nil {
 				return err
 			}
 			lock, err := LockWitness(dir)
@@ -87,9 +87,9 @@ The protocol is C2SP tlog-witness.`,
 	return c
 }
 
-// timestamps refuses a key whose signatures have no time. A witness that has signed with such
-// a key before may go on, because readers already trust it.
-func timestamps(term *cli.Terminal, self tlog.Cosigner, dir string) error {
+// checkTimestampedKey returns an error if a witness's key cannot put a timestamp into its signatures. It only warns if the
+// witness's directory is already in use, because readers already trust that key.
+func checkTimestampedKey(term *cli.Terminal, self tlog.Cosigner, dir string) error {
 	if self.Timestamped() {
 		return nil
 	}
@@ -104,8 +104,8 @@ func timestamps(term *cli.Terminal, self tlog.Cosigner, dir string) error {
 	return nil
 }
 
-// LockWitness ensures that only one witness uses dir. Each remembers in its own memory what it
-// signed last, so two of them could sign two different logs.
+// LockWitness locks dir, so that only one witness uses it. Each witness remembers its last signed checkpoint in its own
+// memory, so two of them could sign conflicting logs.
 func LockWitness(dir string) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(dir, farmdir.LockName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -118,7 +118,8 @@ func LockWitness(dir string) (*os.File, error) {
 	return lock, nil
 }
 
-// watch makes w watch one farm, by its genesis and newer cluster keys.
+// watch makes the witness w accept the checkpoints of one farm. farm is the path of its genesis, optionally followed by
+// comma-separated paths of newer cluster keys.
 func watch(w *tlog.Witness, farm string) error {
 	path, later, _ := strings.Cut(farm, ",")
 	raw, err := farmdir.ReadFile(path, farmdir.MaxGenesisBytes)

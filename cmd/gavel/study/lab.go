@@ -52,10 +52,10 @@ out-of-range, overflow, duplicate, unknown-rule or no-stake) and exit status 2.`
 	return c
 }
 
-// labRefused returns the error for numbers to which the laboratory has no answer.
+// labRefused returns the error for input values that a gavel lab command cannot compute with.
 func labRefused(err error) error { return cli.Refused(cases.RefusalOf(err)) }
 
-// labOut are the flags for the output of a laboratory's subcommand.
+// labOut holds the output flags of a gavel lab subcommand, --json and --plot.
 type labOut struct {
 	json bool
 	plot string
@@ -98,7 +98,7 @@ func (o *labOut) draw(c *cobra.Command, figure func() (*chart.Figure, error)) er
 	return nil
 }
 
-// print writes v as JSON, or a table whose cells are separated by tabs.
+// print writes v as JSON if --json is given. Otherwise it calls table to write tab-separated cells.
 func (o *labOut) print(c *cobra.Command, v any, table func(w *tabwriter.Writer)) error {
 	if o.json {
 		return json.NewEncoder(c.OutOrStdout()).Encode(v)
@@ -108,7 +108,7 @@ func (o *labOut) print(c *cobra.Command, v any, table func(w *tabwriter.Writer))
 	return w.Flush()
 }
 
-// Amounts is a flag of numbers, such as 4,2.
+// Amounts is a flag value that holds a comma-separated list of numbers, such as 4,2.
 type Amounts []float64
 
 // String, Set and Type implement pflag's Value.
@@ -128,7 +128,7 @@ func (a *Amounts) Set(text string) error {
 	return nil
 }
 
-// Type names the value in the manual.
+// Type returns the placeholder for the flag's value in the help text.
 func (a *Amounts) Type() string { return "NUMBERS" }
 
 func plainNumber(x float64) string { return strconv.FormatFloat(x, 'g', -1, 64) }

@@ -21,7 +21,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// attackFlags are what the command was asked for.
+// attackFlags are the flags of gavel lab attack.
 type attackFlags struct {
 	lanes      []string
 	workers    int
@@ -122,7 +122,7 @@ A strategy is a list of commands, separated by semicolons, with these arguments:
 	return c
 }
 
-// campaign checks the flags.
+// campaign validates the flags, and returns the search for attack strategies that they describe.
 func (f *attackFlags) campaign(c *cobra.Command) (*attack.Campaign, error) {
 	p := &attack.Campaign{Workers: f.workers, Rules: build.Rules(f.rules), Seed: f.seed, For: f.span, Trials: f.trials}
 	if f.span <= 0 || f.trials < 0 {
@@ -166,7 +166,7 @@ func (f *attackFlags) campaign(c *cobra.Command) (*attack.Campaign, error) {
 	return p, nil
 }
 
-// replay plays one strategy on one farm.
+// replay simulates the strategy of --play on one farm, and prints its course and its outcome.
 func (f *attackFlags) replay(c *cobra.Command, out *labOut, p *attack.Campaign) error {
 	m, err := attack.ParseStrategy(f.play)
 	if err != nil {
@@ -203,12 +203,13 @@ func (f *attackFlags) replay(c *cobra.Command, out *labOut, p *attack.Campaign) 
 	})
 }
 
-// credits is the mean of a sum with its error.
+// credits formats the mean of s over a number of simulated plays as credits, with its margin of error.
 func credits(s *attack.Sum, plays int) string {
 	return fmt.Sprintf("%s ± %s", chart.Short(s.Mean(plays)/float64(escrow.One)), chart.Short(s.Err(plays)/float64(escrow.One)))
 }
 
-// harm is what honest parties lose, and the griefing factor.
+// harm formats the loss of the honest parties, and the griefing factor: their loss for each credit that the attackers
+// spend.
 func harm(t *attack.Tally, g attack.Goal) string {
 	lost := t.Lost(g)
 	switch factor, ok := t.Griefing(g); {
@@ -221,7 +222,7 @@ func harm(t *attack.Tally, g attack.Goal) string {
 	}
 }
 
-// passing is the share of forged results that ended as verified.
+// passing formats how many forged results passed as verified, with a confidence interval for that share.
 func passing(t *attack.Tally) string {
 	if t.Forged == 0 {
 		return "none made"
@@ -246,7 +247,8 @@ var attackGoals = map[attack.Goal]string{
 	attack.HurtRequesters: "the most harm to honest requesters", attack.Forge: "the most forgeries that pass",
 }
 
-// writeStrategies prints what the largest coalition of each lane does.
+// writeStrategies prints the strategies found for the largest coalition in each lane, with the commands that replay
+// them.
 func writeStrategies(w io.Writer, p *attack.Campaign, results []attack.Result) error {
 	var text strings.Builder
 	for i := range results {
@@ -270,7 +272,8 @@ func writeStrategies(w io.Writer, p *attack.Campaign, results []attack.Result) e
 	return err
 }
 
-// writeBreaches lists the strategies that break a bound, and what the search took.
+// writeBreaches prints the strategies that exceed one of the farm's promised limits, and then the search's seed, number
+// of plays and processor time.
 func writeBreaches(text *strings.Builder, p *attack.Campaign, results []attack.Result) {
 	var plays int64
 	for _, r := range results {

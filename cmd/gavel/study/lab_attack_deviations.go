@@ -14,7 +14,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// rolePlays is in how many plays of each cell the deviator has its role.
+// rolePlays is the number of simulated plays, for each cell of the table, in which the deviating operator has the role
+// under test.
 const rolePlays = 8
 
 // deviationsReport is what gavel lab attack --deviations prints with --json.
@@ -25,7 +26,8 @@ type deviationsReport struct {
 	Cells   []deviationCell `json:"cells"`
 }
 
-// deviationCell is one deviation in one scene. Amounts are micro-credits, summed over the plays.
+// deviationCell is the measured gain of one deviation from honest behaviour in one scenario. Amounts are micro-credits,
+// summed over the simulated plays.
 type deviationCell struct {
 	Pool      string  `json:"pool"` // the lane, or "metered"
 	Deviation string  `json:"deviation"`
@@ -74,7 +76,8 @@ func (r *deviationsReport) fill(ctx context.Context, p *attack.Campaign) error {
 	return nil
 }
 
-// write prints the largest gain of each deviation for each length of builds, and how to repeat those above 1 %.
+// write prints the largest gain of each deviation for each build duration. For gains above 1 % it also prints the
+// command that replays them.
 func (r *deviationsReport) write(w *tabwriter.Writer) {
 	var rows []string
 	best, worst, lengths := map[string]map[int64]float64{}, map[string]deviationCell{}, map[int64]bool{}

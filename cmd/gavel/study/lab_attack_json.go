@@ -7,8 +7,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// attackReport is what gavel lab attack prints with --json. Amounts are micro-credits a play: the
-// total is exact, and errors are half of 95 % confidence intervals.
+// attackReport is the output of gavel lab attack --json. Amounts are micro-credits per simulated play. Totals are
+// exact, and errors are the half-widths of 95 % confidence intervals.
 type attackReport struct {
 	Workers int          `json:"workers"`
 	Rules   build.Rules  `json:"rules"`
@@ -22,7 +22,7 @@ type attackFarm struct {
 	Colluders int          `json:"colluders"`
 	Plays     int64        `json:"plays"`
 	Finds     []attackFind `json:"finds"`
-	// Breaches are the strategies that break a bound, one of each kind.
+	// Breaches are the strategies that exceed one of the farm's promised limits, one strategy of each kind.
 	Breaches []attackFind `json:"breaches,omitempty"`
 }
 
@@ -34,10 +34,10 @@ type attackFind struct {
 	Profit     attackAmount `json:"profit"`
 	Workers    attackAmount `json:"workers_lost"`
 	Requesters attackAmount `json:"requesters_lost"`
-	// Income is what honest play pays the coalition's workers in a play, before their costs.
+	// Income is the amount that the coalition's workers earn in one play if they are honest, before their costs.
 	Income int64 `json:"honest_income"`
-	// Griefing is what the victims of the goal lose for each credit that the coalition spends. It is
-	// missing where the coalition spends nothing.
+	// Griefing is the victims' loss for each credit that the coalition spends. It is omitted if the coalition spends
+	// nothing.
 	Griefing *float64 `json:"griefing,omitempty"`
 	Forged   int      `json:"forged"`
 	Passed   int      `json:"passed"`

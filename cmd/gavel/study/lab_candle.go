@@ -13,7 +13,7 @@ import (
 	"gavel/lab/chart"
 )
 
-// candleReport has a bidder's problem and its answers. The names alpha, pr and eu are those of
+// candleReport holds a bidder's problem in a candle auction, and its solutions. The JSON names alpha, pr and eu match
 // the test vectors.
 type candleReport struct {
 	lab.Candle
@@ -106,7 +106,8 @@ bid.`,
 	return c
 }
 
-// solve computes the answers.
+// solve computes the bidder's chance to win and expected utility, for the documented α and for the best α. own is
+// true if the user gave --alpha.
 func (r *candleReport) solve(own bool) error {
 	if err := r.Validate(); err != nil {
 		return err
@@ -140,8 +141,8 @@ func (r *candleReport) notes() (notes []string) {
 // least returns the smallest α with a chance to win.
 func (r *candleReport) least() float64 { return 1 / float64(r.Bidders+1) }
 
-// figure draws the utility from the smallest α that can win to the α at which winning earns
-// nothing.
+// figure returns the chart of the expected utility over α, from the smallest α that can win to the α at which
+// winning earns nothing.
 func (r *candleReport) figure(own bool) *chart.Figure {
 	const points = 400
 	least := r.least()

@@ -16,7 +16,7 @@ import (
 	"gavel/lab/chart"
 )
 
-// compareRow is a mechanism's equilibrium, or why there is none.
+// compareRow is one row of gavel lab compare: a mechanism's equilibrium, or the error from solving it.
 type compareRow struct {
 	Mechanism string `json:"mechanism"`
 	*lab.Outcome
@@ -102,9 +102,9 @@ equilibrium for these numbers, its "error" says so.`,
 	return c
 }
 
-// compare solves the mechanisms that are named in only, or else all mechanisms in which the
-// same side bids, and for several units only those that trade several. It returns an error
-// only if none has a solution, or if a name is not a mechanism.
+// compare computes the equilibrium of each mechanism named in only. If only is empty, it takes all solvable mechanisms
+// that fit the game: sellers bid if reverse is true, and a game with several units needs a multi-unit mechanism. It
+// returns an error only if a name is unknown, or if no mechanism has a solution.
 func compare(g lab.Game, reverse bool, only []string) ([]compareRow, error) {
 	var names, fitting []string
 	for _, m := range lab.Mechanisms() {
@@ -152,7 +152,7 @@ func unknownMechanism(name string, want []string) error {
 	return &cases.Refusal{Code: "unknown-rule", Detail: fmt.Sprintf("--mechanism %q: want one of %s", name, strings.Join(want, ", "))}
 }
 
-// finiteOutcome reports whether all numbers are finite. JSON and charts cannot show others.
+// finiteOutcome reports whether all numbers in o are finite. JSON and charts cannot show NaN or infinity.
 func finiteOutcome(o *lab.Outcome) bool {
 	all := slices.Concat(o.Bids, o.Allocations, o.Payments, o.Utilities, []float64{o.Revenue, o.Efficiency, o.Fairness, o.Gini, o.Entropy})
 	return !slices.ContainsFunc(all, func(x float64) bool { return math.IsNaN(x) || math.IsInf(x, 0) })

@@ -35,7 +35,7 @@ var mechanismColumns = []struct {
 // metricsWidth is the width of the text about the metrics, in letters.
 const metricsWidth = 80
 
-// explainMetrics explains the last two columns.
+// explainMetrics returns the legend for the columns FAIRNESS and GRIEFING.
 func explainMetrics() string {
 	return strings.Join(wrapped("FAIRNESS is the geometric mean of the bidders' chances in a round: "+
 		"0 if one of them has none, and 0.25 if 4 bidders have equal chances of 1 unit.", metricsWidth), "\n") + "\n\n" +
@@ -92,16 +92,15 @@ gavel lab compare solves those that are solvable. gavel lab simulate plays most.
 			if err != nil {
 				return err
 			}
-			return out.print(c, list, func(w *tabwriter.Writer) { writeFamily(w, list) })
+			return out.print(c, list, func(w *tabwriter.Writer) { writeMechanisms(w, list) })
 		}),
 	}
 	out.define(c, "")
 	return c
 }
 
-// writeFamily writes the table. It aligns the columns itself, because cells can have several
-// lines.
-func writeFamily(w io.Writer, list []lab.Measured) {
+// writeMechanisms writes the table of mechanisms. It aligns the columns itself, because cells can have several lines.
+func writeMechanisms(w io.Writer, list []lab.Measured) {
 	writeCells(w, func(i int) string { return mechanismColumns[i].title })
 	for i := range list {
 		m := &list[i]

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/auction"
 )
 
-// oddsFlags are the flags about a pool, for odds and stake.
+// oddsFlags are the flags that describe a pool, for gavel lab odds and gavel lab stake.
 type oddsFlags struct {
 	workers, colluders, validators, panel int
 	sample                                string
@@ -59,8 +59,8 @@ func (f *oddsFlags) at(colluders int) (auction.Odds, error) {
 	return o, nil
 }
 
-// ends are the ways a forger's build can end, with their chances.
-func ends(o auction.Odds) []chance {
+// outcomes returns the four possible outcomes of a forged build, with their probabilities.
+func outcomes(o auction.Odds) []chance {
 	return []chance{
 		{"all", "forgery agreed", "all validators collude, and the forgery is accepted", o.PAll},
 		{"flip", "honest convicted", "an honest validator objects, and the panel judges it wrong", o.PFlip},
@@ -83,7 +83,7 @@ func (f *oddsFlags) report(o auction.Odds) (cases.Result, error) {
 		return nil, cli.Refused(err)
 	}
 	r["workers"], r["colluders"], r["validators"], r["panel"] = f.workers, f.colluders, f.validators, f.panel
-	for _, x := range ends(o) {
+	for _, x := range outcomes(o) {
 		r["p_"+x.name] = cases.Fraction(x.p)
 	}
 	return r, nil
@@ -126,7 +126,7 @@ all_colluding_numerator and denominator.`,
 			var samples []map[string]any
 			for _, rate := range f.rates {
 				s := map[string]any{"sample_ppm": rate, "p_unseen": cases.Fraction(unseen(rate))}
-				for _, x := range ends(o) {
+				for _, x := range outcomes(o) {
 					s["p_"+x.name] = cases.Fraction(sampled(x.p, rate))
 				}
 				samples = append(samples, s)
@@ -170,7 +170,7 @@ func parseRates(text string) ([]uint32, error) {
 	return out, nil
 }
 
-// sampled returns the chance of an end if only a share of the builds is validated.
+// sampled scales the probability p of an outcome by the share of builds that are validated, given in parts per million.
 func sampled(p *big.Rat, ppm uint32) *big.Rat {
 	return new(big.Rat).Mul(p, big.NewRat(int64(ppm), auction.PPM))
 }
@@ -178,13 +178,13 @@ func sampled(p *big.Rat, ppm uint32) *big.Rat {
 // unseen returns the chance that a build is not validated.
 func unseen(ppm uint32) *big.Rat { return big.NewRat(auction.PPM-int64(ppm), auction.PPM) }
 
-// percentOf shows a chance for people.
+// percentOf formats a probability as a percentage.
 func percentOf(p *big.Rat) string {
 	x, _ := new(big.Rat).Mul(p, big.NewRat(100, 1)).Float64()
 	return chart.Short(x) + " %"
 }
 
-// rateText is a sampling rate, exact.
+// rateText formats a sampling rate, given in parts per million, as a percentage.
 func rateText(ppm uint32) string { return percentOf(big.NewRat(int64(ppm), auction.PPM)) }
 
 func (f *oddsFlags) sentence() string {
@@ -195,7 +195,7 @@ func (f *oddsFlags) write(w *tabwriter.Writer, o auction.Odds) {
 	fmt.Fprintf(w, "%s\n\n", f.sentence())
 	if len(f.rates) == 0 {
 		fmt.Fprintln(w, "END\tCHANCE\tWHAT HAPPENS")
-		for _, x := range ends(o) {
+		for _, x := range outcomes(o) {
 			fmt.Fprintf(w, "%s\t%s\t%s\n", x.name, percentOf(x.p), x.sentence)
 		}
 		return
@@ -213,16 +213,16 @@ func (f *oddsFlags) write(w *tabwriter.Writer, o auction.Odds) {
 		fmt.Fprintf(w, "\t%s\n", sentence)
 	}
 	row("unseen", "nobody builds it again, and the forgery is not noticed", unseen)
-	for _, x := range ends(o) {
+	for _, x := range outcomes(o) {
 		row(x.name, x.sentence, func(ppm uint32) *big.Rat { return sampled(x.p, ppm) })
 	}
 }
 
-// figurePoints limits the points of a line, because exact chances of large pools take long to
-// compute.
+// figurePoints limits the number of points of a line in a chart, because the exact probabilities for large pools take
+// long to compute.
 const figurePoints = 51
 
-// spread returns at most figurePoints whole numbers from low to high.
+// spread returns at most figurePoints evenly spaced integers from low to high.
 func spread(low, high int) []int {
 	n := min(high-low+1, figurePoints)
 	out := make([]int, n)
@@ -232,7 +232,8 @@ func spread(low, high int) []int {
 	return out
 }
 
-// endLines draws the four ends over x.
+// endLines returns one chart line for each of the four outcomes of a forged build, with its probability at each value
+// of x.
 func endLines(x []int, at func(int) (auction.Odds, error)) ([]chart.Series, error) {
 	var out []chart.Series
 	for _, v := range x {
@@ -240,7 +241,7 @@ func endLines(x []int, at func(int) (auction.Odds, error)) ([]chart.Series, erro
 		if err != nil {
 			return nil, err
 		}
-		for i, e := range ends(o) {
+		for i, e := range outcomes(o) {
 			if i == len(out) {
 				out = append(out, chart.Series{Name: e.name + ": " + e.title})
 			}

@@ -89,19 +89,19 @@ numbers on every machine.`,
 	return c
 }
 
-// line is an estimate with its name.
+// line is a named estimate in the report of a simulation.
 type line struct {
 	name string
 	of   lab.Estimate
 }
 
-// sellersBid says whether a mechanism is one in which sellers bid to be paid.
+// sellersBid reports whether the named mechanism is a reverse auction, in which sellers bid to be paid.
 func sellersBid(mechanism string) bool {
 	return slices.ContainsFunc(lab.Mechanisms(), func(m lab.Mechanism) bool { return m.Name == mechanism && m.Reverse })
 }
 
-// lines returns the estimates of a report: of all money, of the cheater's result, and of how
-// units are distributed. If sellers bid, the money is what the buyer pays.
+// lines returns a report's estimates in three groups: the total payments, the cheater's utility, and the distribution
+// of units. If sellers bid, the payments are those that the buyer makes.
 func lines(r *lab.Report) (money, deviator, allocation []line) {
 	paid := "revenue"
 	if sellersBid(r.Mechanism) {
@@ -143,7 +143,7 @@ func writeReport(w *tabwriter.Writer, r *lab.Report) {
 	}
 }
 
-// simulation draws a report.
+// simulation returns the chart of a simulation's report.
 func simulation(r *lab.Report) *chart.Figure {
 	panel := func(title, x string, lines []line) chart.Panel {
 		p := chart.Panel{Title: title, X: x, Series: make([]chart.Series, 1)}

@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// stakeFlags are the flags of stake: those of odds, and two amounts.
+// stakeFlags are the flags of gavel lab stake: those of gavel lab odds, a build's price, and the value at risk.
 type stakeFlags struct {
 	oddsFlags
 	price, risk cli.Credits
@@ -95,7 +95,8 @@ func (f *stakeFlags) stake(colluders int, ppm uint32) (escrow.Credits, error) {
 	return auction.Stake(f.workers, colluders, f.validators, f.panel, f.price.Value, f.risk.Value, uint64(ppm))
 }
 
-// samples returns the stakes for all rates. If there is no stake for a rate, it says why.
+// samples returns the required stake for each sampling rate, as JSON objects. If no stake suffices for a rate, its
+// object has the error instead.
 func (f *stakeFlags) samples() []map[string]any {
 	var out []map[string]any
 	for _, rate := range f.rates {
@@ -170,5 +171,5 @@ func (f *stakeFlags) figure() (*chart.Figure, error) {
 	}, nil
 }
 
-// inCredits is an amount for paper.
+// inCredits converts micro-credits to credits, for a chart.
 func inCredits(x escrow.Credits) float64 { return float64(x) / float64(escrow.One) }

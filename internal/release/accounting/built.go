@@ -19,7 +19,8 @@ type Output struct {
 	Local        string // on this machine; it is read only during Offer
 }
 
-// counterpart is the one built file with which a published file is compared. Members of several built files cannot be mixed.
+// counterpart is the single built file with which a published file is compared. A published archive cannot be explained
+// by members from several built files.
 type counterpart struct {
 	*listing
 	job     string
@@ -30,8 +31,8 @@ type counterpart struct {
 	judged  map[string]ecosystem.Verdict // the published metadata, in the light of this build
 }
 
-// Offer compares a job's output with each published file that has members left. The output becomes the file's counterpart if it fits
-// better than the earlier ones.
+// Offer compares a job's output with each published file that still has unexplained members. If the output fits a file
+// better than all earlier outputs, it becomes the built file against which that file is judged.
 func (l *Ledger) Offer(ctx context.Context, o Output) error {
 	built, err := list(ctx, path.Base(o.Placed), o.Local, &l.commit, l.Release.Commit)
 	if err != nil {
@@ -42,7 +43,7 @@ func (l *Ledger) Offer(ctx context.Context, o Output) error {
 		if !a.Remains() {
 			continue
 		}
-		c := a.weigh(o, built)
+		c := a.newCounterpart(o, built)
 		if c == nil || a.built != nil && slices.Compare(c.rank(), a.built.rank()) <= 0 {
 			continue
 		}
@@ -67,8 +68,10 @@ func (l *Ledger) Offer(ctx context.Context, o Output) error {
 
 func (c *counterpart) rank() []int { return []int{c.fit, c.cleared, c.shared} }
 
-// weigh returns nil unless a built file is the published one's kind of file, and has its name or many of its paths.
-func (a *Account) weigh(o Output, built *listing) *counterpart {
+// newCounterpart compares a built file with the published file, and returns it as a candidate counterpart. It returns nil unless
+// both are archives or both are plain files. The built file must also have the same name, or be the same kind of
+// package and share many paths.
+func (a *Account) newCounterpart(o Output, built *listing) *counterpart {
 	theirs := a.listing
 	c := &counterpart{listing: built, job: o.Job, fit: a.File.Fit(o.Path, o.Placed)}
 	if (theirs.archive == nil) != (built.archive == nil) {
@@ -102,7 +105,8 @@ func (c *counterpart) pathOf(member string) string {
 	return member
 }
 
-// clears reports whether the build accounts for a published member. c may be nil.
+// clears reports whether the built file explains the published member p, because it has an equal member or equivalent
+// metadata. c may be nil.
 func (c *counterpart) clears(published *listing, p string) bool {
 	if c == nil {
 		return false
@@ -117,12 +121,13 @@ func (c *counterpart) clears(published *listing, p string) bool {
 	return theirs.Kind != archive.File || published.layout.IgnoresModes || !theirs.HasMode || theirs.Executable == ours.Executable
 }
 
-// hasSameMembers reports whether the build has chosen the same files. c may be nil.
+// hasSameMembers reports whether the built file has exactly the same paths as the published one. c may be nil.
 func (c *counterpart) hasSameMembers(published *listing) bool {
 	return c != nil && slices.Equal(c.paths, published.paths)
 }
 
-// generates reports whether the build has made other files than metadata. Other versions of its tools may then make others.
+// generates reports whether the built file has members, other than metadata, that the commit lacks. With other versions
+// of its tools, such a build may generate different files.
 func (c *counterpart) generates() bool {
 	for _, r := range c.made {
 		if r.reason == absent {

@@ -140,7 +140,7 @@ func (c *commit) addSubmodule(in *repository, name, id string) error {
 	return c.add(r)
 }
 
-// follow returns the path to which the commit's links lead p, or "" if they leave the commit.
+// follow resolves the commit's symbolic links in the path p. It returns "" if a link leads out of the commit.
 func (c *commit) follow(p string) string {
 	if e := c.files[p]; e != nil && !e.link {
 		return p
@@ -174,7 +174,7 @@ func (c *commit) lackingSubmodule(p string) string {
 	return ""
 }
 
-// hash sets the digests of files.
+// hash computes the SHA-256 of each of the files that has none yet.
 func (c *commit) hash(files []*entry) error {
 	by := map[*repository][]*entry{}
 	for _, e := range files {
@@ -214,7 +214,8 @@ func (c *commit) Read(p string) (content []byte, ok bool) {
 	return content, err == nil
 }
 
-// ignored reports whether the commit's .gitignore files name a path. A project ignores the files that it generates.
+// ignored reports whether the commit's .gitignore files match a path. That suggests a generated file, because a project
+// ignores the files that it generates.
 func (c *commit) ignored(p string) bool {
 	for at := p; at != "." && at != "/"; at = path.Dir(at) {
 		if rules := c.ignoresIn(path.Dir(at)); rules != nil && rules.Ignored(at, at != p) {

@@ -15,7 +15,7 @@ import (
 	"gavel/internal/release/ecosystem"
 )
 
-// Report judges all files. It reads an archive again if a diff needs that.
+// Report returns the final verdict on all published files. It reads an archive again if a diff needs its content.
 func (l *Ledger) Report() (*Report, error) {
 	r := &Report{Release: l.Release.Name, Commit: l.Release.Commit, Result: Accounted, Build: l.Build}
 	for _, a := range l.Accounts {
@@ -107,7 +107,7 @@ type side struct {
 	read func() ([]byte, bool)
 }
 
-// judgement decides about the members of one file that nothing accounts for.
+// judgement decides the status of the unexplained members of one published file.
 type judgement struct {
 	*Ledger
 	*Account
@@ -117,7 +117,8 @@ type judgement struct {
 // rewrittenByDist matches the committed files that make dist writes anew: gettext merges the translations, and a hook often writes the log.
 var rewrittenByDist = regexp.MustCompile(`(\.pot?|^ChangeLog)$`)
 
-// member applies the table of statuses in docs/guides/PROJECTS.md.
+// member returns the status of the unexplained member p, and the file against which its diff is shown. It implements
+// the table of statuses in docs/guides/PROJECTS.md.
 func (j judgement) member(p string) (*Member, side) {
 	r, built := j.left[p], j.built
 	verdict := r.Verdict
@@ -195,7 +196,8 @@ func (m *Member) addDiff(published *listing, other side) {
 	}
 }
 
-// byGravity sorts by class and then by directory. Macros of m4 come first, because configure is made from them.
+// byGravity orders members by severity: first by class, and then by directory. Within a class, m4 macros come first,
+// because the configure script is generated from them.
 func byGravity(a, b *Member) int {
 	order := func(m *Member) int {
 		if m.isMacro() {
@@ -210,10 +212,11 @@ func (m *Member) isMacro() bool {
 	return path.Ext(m.Path) == ".m4" && path.Base(m.Path) != "aclocal.m4"
 }
 
-// checksumOrSignature matches the usual names of such files.
+// checksumOrSignature matches the usual names of checksum and signature files.
 var checksumOrSignature = regexp.MustCompile(`(?i)((sha\d+|md5|check)sums?(\.txt)?|\.(sha\d+|md5|asc|sig|minisig))$`)
 
-// describe adds the facts that change no status.
+// describe adds information to f that does not affect its result, such as notes and the commit's files that the archive
+// omits.
 func (l *Ledger) describe(a *Account, f *File) {
 	listed := a.listing
 	if a.built != nil {

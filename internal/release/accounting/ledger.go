@@ -1,6 +1,8 @@
-// Package accounting says where each member of a published file comes from: the commit has it at that path, or it is metadata that
-// means what the commit says, or a job has built the same bytes at that path. It builds nothing, and runs nothing of the published
-// file or of the clone. Every other member is in its report, and a member is never matched by its content alone.
+// Package accounting determines where each member of a published file comes from. A member is accounted for if the
+// commit has it at that path, if it is metadata equivalent to the commit's manifest, or if a job has built the same
+// bytes at that path. The report lists every other member. Equal content at another path is never enough.
+//
+// The package builds nothing, and runs no code from the published file or the clone.
 package accounting
 
 import (
@@ -14,27 +16,27 @@ import (
 	"gavel/internal/release/published"
 )
 
-// The origins of the jobs.
+// The possible sources of the jobs: the commit's gavel.toml, the user's own file, or a guess.
 const (
 	OfCommit = "commit"
 	OfReader = "reader"
 	Guessed  = "guess"
 )
 
-// Ledger holds the accounts of some published files against one commit. It is not safe for concurrent use.
+// Ledger tracks the comparison of several published files with one commit. It is not safe for concurrent use.
 type Ledger struct {
 	Release  *checkout.Tag
 	Accounts []*Account
-	// Build is filled by the caller, if it runs jobs or cannot run them.
+	// Build describes the jobs that ran, or why none could run. The caller sets it.
 	Build Build
 
 	commit commit
 }
 
-// Account is the state of one published file.
+// Account tracks which members of one published file are still unexplained.
 type Account struct {
 	File *published.File
-	// Exhausted says that each job which could make the file has succeeded. The caller sets it.
+	// Exhausted is true if every job that could make the file has run successfully. The caller sets it.
 	Exhausted bool
 
 	listing  *listing // nil if the file cannot be read
@@ -105,7 +107,7 @@ func (l *Ledger) account(ctx context.Context, f *published.File) (_ *Account, er
 // Has reports whether the commit has a file.
 func (l *Ledger) Has(p string) bool { return l.commit.files[path.Join(l.Release.Prefix, p)] != nil }
 
-// Remains reports whether a build could account for more of the file.
+// Remains reports whether the file has unexplained members or hazards that a build could still explain.
 func (a *Account) Remains() bool {
 	if a.listing == nil {
 		return false
@@ -118,10 +120,10 @@ func (a *Account) Remains() bool {
 	return len(a.listing.layout.Hazards) > 0 && !a.built.hasSameMembers(a.listing)
 }
 
-// MetByName reports whether a job has made a file of this one's name.
+// MetByName reports whether a job has made a file with the published file's name.
 func (a *Account) MetByName() bool { return a.built != nil && a.built.fit > 0 }
 
-// buildFiles show that an archive holds a project's sources, and not its programs.
+// buildFiles are the names of build files whose presence marks an archive as a source archive.
 var buildFiles = []string{"configure.ac", "configure.in", "Makefile.am", "Makefile", "CMakeLists.txt", "meson.build", "go.mod"}
 
 // The kinds of file that belong to no ecosystem.
@@ -131,7 +133,7 @@ const (
 	kindPlain   = "file"
 )
 
-// Kind returns what the file is, such as "crate" or KindSources.
+// Kind returns the kind of the published file, such as "crate" or KindSources.
 func (a *Account) Kind() string {
 	switch l := a.listing; {
 	case l == nil || l.archive == nil:

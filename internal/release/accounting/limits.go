@@ -3,8 +3,8 @@ package accounting
 const (
 	// maxTextBytes limits a file that is read into memory, for its metadata or for a diff. A large configure has 2 MiB.
 	maxTextBytes = 16 << 20
-	// keptBytes limits the content that the first pass over an archive keeps, once for metadata and once for other files. Most
-	// packages are smaller, and so need no second pass.
+	// keptBytes limits the content that the first pass over an archive keeps in memory. The limit applies separately to
+	// metadata and to other files. Most packages are smaller, and so need no second pass.
 	keptBytes = 16 << 20
 	// diffBytes limits the content that one pass keeps for diffs.
 	diffBytes = 48 << 20
@@ -12,8 +12,8 @@ const (
 	maxPasses = 8
 	// maxLinks is how many links Linux follows in one path.
 	maxLinks = 40
-	// pathsAtOnce keeps a command line of git below the 32,000 characters of Windows.
+	// pathsAtOnce limits the paths in one git command line, to stay below Windows' limit of 32,000 characters.
 	pathsAtOnce = 100
-	// headNames is how many files a line at the head of a report names. The list below it is whole.
+	// headNames is how many files a summary line at the top of a report names. The list below the summary has all of them.
 	headNames = 8
 )

@@ -35,7 +35,7 @@ type listing struct {
 	err         error // the first failure of Read
 }
 
-// metadataName matches the files that the layouts are likely to read.
+// metadataName matches the paths of the metadata files that the rules for crates, npm and Python are likely to read.
 var metadataName = regexp.MustCompile(`^[^/]+/(package\.json|Cargo\.[a-z.]+|\.cargo_vcs_info\.json|PKG-INFO|setup\.cfg|pyproject\.toml)$`)
 
 func isMetadata(p string) bool {
@@ -131,7 +131,7 @@ func (l *listing) below(p string) string {
 	return strings.TrimPrefix(p, l.top+"/")
 }
 
-// countIn counts the members whose paths the commit has in dir.
+// countIn counts the members that exist in the commit below dir.
 func (l *listing) countIn(c *commit, dir string) (n int) {
 	for _, p := range l.paths {
 		if c.files[path.Join(dir, p)] != nil {
@@ -171,7 +171,7 @@ func (l *listing) Read(p string) (content []byte, ok bool) {
 	return l.content(p)
 }
 
-// content returns a file that is in memory.
+// content returns the content of the member p. ok is false unless the whole content is in memory.
 func (l *listing) content(p string) (_ []byte, ok bool) {
 	m := l.members[p]
 	if m == nil || m.Kind != archive.File {

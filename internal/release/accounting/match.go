@@ -18,7 +18,7 @@ import (
 	"gavel/internal/release/ecosystem"
 )
 
-// reason says why the commit does not account for a member.
+// reason is the reason why the commit does not explain an archive member.
 type reason uint8
 
 const (
@@ -28,7 +28,7 @@ const (
 	undecided                   // the clone cannot tell
 )
 
-// remainder is a member for which the commit does not account.
+// remainder is an archive member that the commit does not explain, with the reason.
 type remainder struct {
 	reason reason
 	ecosystem.Verdict
@@ -43,7 +43,7 @@ func unread(r reason, format string, args ...any) *remainder {
 	return &remainder{reason: r, Verdict: ecosystem.Verdict{Outcome: ecosystem.Unread, Why: fmt.Sprintf(format, args...)}}
 }
 
-// match returns the members of l for which the commit does not account.
+// match compares the members of l with the commit, and returns the members that the commit does not explain.
 func (c *commit) match(l *listing) (map[string]*remainder, error) {
 	var files []*entry
 	for _, p := range l.paths {
@@ -74,7 +74,8 @@ func (c *commit) match(l *listing) (map[string]*remainder, error) {
 	return left, c.err
 }
 
-// compare returns nil if a member is what the commit has at source.
+// compare compares a member with the commit's entry at the path source. It returns nil if they are equal, and otherwise
+// the reason why not.
 func (c *commit) compare(m *archive.Member, source string, anyMode bool) *remainder {
 	followed := c.follow(source)
 	exact, e := c.files[source], c.files[followed]
@@ -122,7 +123,8 @@ func compareMode(m *archive.Member, e *entry, anyMode bool) *remainder {
 // lfsPointer matches a pointer of Git LFS, which is smaller than 1,024 bytes.
 var lfsPointer = regexp.MustCompile(`\Aversion https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize \d+\n\z`)
 
-// compareLFS judges a member whose bytes are not those of the commit's blob. The blob may be a pointer to them.
+// compareLFS judges a member whose bytes differ from the commit's blob. The member still matches if the blob is a Git
+// LFS pointer to its bytes.
 func (c *commit) compareLFS(m *archive.Member, e *entry, anyMode bool) *remainder {
 	var pointer [][]byte
 	if c.attributes && e.sizeBytes < 1024 {
@@ -143,7 +145,8 @@ func (c *commit) compareLFS(m *archive.Member, e *entry, anyMode bool) *remainde
 	return compareMode(m, e, anyMode)
 }
 
-// matchExports compares the changed members with what git archive makes of the commit's files.
+// matchExports compares the changed members again, with the commit's files as git archive exports them under
+// .gitattributes.
 func (c *commit) matchExports(l *listing, left map[string]*remainder) error {
 	if !c.attributes {
 		return nil
@@ -199,7 +202,8 @@ func (c *commit) matchExports(l *listing, left map[string]*remainder) error {
 // byClone matches the placeholders of export-subst whose values depend on the clone.
 var byClone = regexp.MustCompile(`\$Format:[^$]*%[-+ ]?([dDhtp]|\(describe|\(decorate)[^$]*\$`)
 
-// differsOnlyInRefs reports whether each line in which published differs from exported has such a placeholder in the blob.
+// differsOnlyInRefs reports whether published differs from exported only in lines where blob has an export-subst
+// placeholder whose value depends on the clone.
 func differsOnlyInRefs(blob, exported, published []byte) bool {
 	newline := []byte("\n")
 	raw, ours, theirs := bytes.Split(blob, newline), bytes.Split(exported, newline), bytes.Split(published, newline)
@@ -215,7 +219,7 @@ func differsOnlyInRefs(blob, exported, published []byte) bool {
 	return true
 }
 
-// containerFindings returns what is wrong with an archive as a whole.
+// containerFindings returns the problems of an archive as a whole, such as ambiguous entries or colliding names.
 func (c *commit) containerFindings(l *listing) (found []ecosystem.Verdict) {
 	add := func(o ecosystem.Outcome, why string) { found = append(found, ecosystem.Verdict{Outcome: o, Why: why}) }
 	for _, fault := range l.archive.Faults {
@@ -246,7 +250,8 @@ func (c *commit) containerFindings(l *listing) (found []ecosystem.Verdict) {
 	return found
 }
 
-// leftOut returns the commit's files below the root that an archive lacks. beside has the ones in folders from which it has files.
+// leftOut returns the commit's files below the package's root that the archive lacks. beside is the subset that lies in
+// folders from which the archive has other files.
 func (c *commit) leftOut(l *listing) (all, beside []string) {
 	shipped, folders := make(map[string]bool, len(l.paths)), map[string]bool{}
 	for _, p := range l.paths {

@@ -2,7 +2,7 @@ package accounting
 
 import "slices"
 
-// Result is the answer for a member, a file or a whole report.
+// Result is the verdict on a member, a published file or a whole report.
 type Result string
 
 // The results. Their exit statuses are 0, 1 and 2.
@@ -12,7 +12,7 @@ const (
 	Unchecked   Result = "unchecked"
 )
 
-// rank is smaller for a graver result.
+// rank orders results by severity. The most severe result has the lowest rank.
 func (r Result) rank() int { return slices.Index([]Result{Contradicts, Unchecked, Accounted}, r) }
 
 // Report is what gavel diff --release prints as JSON.
@@ -24,12 +24,12 @@ type Report struct {
 	Build   Build   `json:"build"`
 }
 
-// Build says which jobs ran. It is empty if the commit accounts for everything.
+// Build describes the jobs that ran for the check. It is empty if the commit alone explains all files.
 type Build struct {
 	Recipe   string    `json:"recipe,omitempty"` // OfCommit, OfReader or Guessed
 	Jobs     []string  `json:"jobs,omitempty"`
 	Failures []Failure `json:"failures,omitempty"`
-	// OwnTools says that a job has no image, so it ran with this machine's tools.
+	// OwnTools is true if a job has no image, and therefore ran with this machine's tools.
 	OwnTools bool `json:"own_tools,omitempty"`
 	// Obstacle says why jobs could not run.
 	Obstacle string `json:"obstacle,omitempty"`
@@ -42,19 +42,20 @@ type Failure struct {
 	LogEnd []string `json:"log_end"`
 }
 
-// File is the account of a published file.
+// File is the report on one published file.
 type File struct {
 	Name   string `json:"name"`
 	Kind   string `json:"kind"`
 	Result Result `json:"result"`
-	// Top is the archive's top folder, and Root the commit's directory that it stands for.
+	// Top is the archive's top folder. Root is the directory of the commit that corresponds to it.
 	Top  string `json:"top,omitempty"`
 	Root string `json:"root,omitempty"`
-	// FromCommit, Metadata and Built count the members that are accounted for.
+	// FromCommit, Metadata and Built count the members that are explained by the commit, as equivalent metadata, and by a
+	// build.
 	FromCommit int `json:"from_commit"`
 	Metadata   int `json:"metadata"`
 	Built      int `json:"built"`
-	// Counterpart is the output of Job with which the file was compared.
+	// Counterpart is the built file with which the published file was compared. Job is the job that made it.
 	Job         string    `json:"job,omitempty"`
 	Counterpart string    `json:"counterpart,omitempty"`
 	Findings    []Finding `json:"findings,omitempty"`
@@ -73,13 +74,13 @@ func (f *File) worsen(r Result) {
 	}
 }
 
-// Finding concerns a file as a whole.
+// Finding is a problem of a published file as a whole, not of one member.
 type Finding struct {
 	Result Result `json:"result"`
 	Why    string `json:"why"`
 }
 
-// Member is a member for which nothing accounts.
+// Member is an archive member that neither the commit nor a build explains.
 type Member struct {
 	Path   string `json:"path"` // below the top folder
 	Result Result `json:"result"`
@@ -89,7 +90,7 @@ type Member struct {
 	class class
 }
 
-// class groups the remaining members in a report, from the gravest on.
+// class is the category under which a report lists an unexplained member. Lower values are more severe.
 type class uint8
 
 const (

@@ -99,8 +99,9 @@ func (r *repository) blob(e *entry, use func(*entry, io.Reader) error) error {
 	return err
 }
 
-// export passes files to use as git archive writes them, with eol=crlf and export-subst applied. git runs in an empty repository that
-// borrows the clone's objects. That repository has no settings, so no filter can run.
+// export calls use for each of the paths, with the content that git archive writes: eol=crlf and export-subst are
+// applied. It runs git in an empty repository that borrows the clone's objects. That repository has none of the clone's
+// settings, so no filter program can run.
 func (r *repository) export(ctx context.Context, paths []string, use func(path string, content io.Reader) error) error {
 	objects, err := output(checkout.Git(ctx, r.dir, "rev-parse", "--git-path", "objects"))
 	if err != nil {

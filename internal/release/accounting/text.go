@@ -13,7 +13,8 @@ import (
 	"gavel/api/words"
 )
 
-// Text writes the report for a terminal: the answer, the gravest files, the whole list, and then the diffs.
+// Text writes the report for a terminal: the overall result, the most severe findings, the full list, and then the
+// diffs.
 func (r *Report) Text(w io.Writer) error {
 	lines := r.head()
 	for _, f := range r.Files {
@@ -41,7 +42,7 @@ func quote(name string) string {
 	return name
 }
 
-// visible escapes all that would control a terminal, end the line or be invisible.
+// visible escapes all characters that would control a terminal, end the line or be invisible.
 func visible(line string) string {
 	var out strings.Builder
 	for len(line) > 0 {
@@ -77,7 +78,8 @@ func (r *Report) head() []string {
 	return append([]string{fmt.Sprintf("%s  %s, commit %.12s: %s", r.Result, quote(r.Release), r.Commit, answer)}, gravest...)
 }
 
-// gravest returns a line for the first finding, and one for each class of members. It names every macro of m4.
+// gravest returns the summary lines for a file: one for its first finding, and one for each class of unexplained
+// members. It shortens long lists, but names every m4 macro.
 func (f *File) gravest() (lines []string) {
 	for c := contradicting; c <= notCompared; c++ {
 		var names []string

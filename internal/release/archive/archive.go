@@ -1,5 +1,6 @@
-// Package archive lists the members of a published tar or zip file. It accounts for every byte of the container, because an archive that
-// two programs read in two ways can show a checker one file and install another. It writes no file and runs nothing.
+// Package archive lists the members of a published tar or zip file. It checks every byte of the container, because an
+// archive that two programs read differently can show one file to a checker and install another. It writes no file and
+// runs nothing.
 package archive
 
 import "errors"
@@ -36,15 +37,16 @@ type Archive struct {
 	Members []Member // in the archive's order
 	// Faults has a sentence for each way in which programs may unpack the archive differently or dangerously. Its names are quoted.
 	Faults []string
-	// Ambiguous says that some fault leaves open what is unpacked. It is false if all faults are hard links, devices or setuid bits.
+	// Ambiguous is true if, because of some fault, different programs may unpack different content. It is false if the only
+	// faults are hard links, devices or setuid bits.
 	Ambiguous bool
 	// Twins lists the groups of paths that differ only by case or by their Unicode form. Some file systems keep only one of each group.
 	Twins [][]string
 }
 
 var (
-	// ErrNoArchive says that a file is no tar, no compressed tar and no zip.
+	// ErrNoArchive reports that a file is neither a tar, a compressed tar nor a zip.
 	ErrNoArchive = errors.New("it is no archive")
-	// ErrLimit says that an archive is larger than gavel reads.
+	// ErrLimit reports that an archive exceeds one of the size limits of this package.
 	ErrLimit = errors.New("the archive exceeds a limit")
 )

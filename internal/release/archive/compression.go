@@ -28,7 +28,8 @@ func compressionOf(head []byte) string {
 	return ""
 }
 
-// decompress calls use with the plain content of the file. use reads it to its end, so that checksums are checked, or records a fault.
+// decompress calls use with the decompressed content of the file. use must either read it to its end, so that the
+// checksums are verified, or record a fault.
 func (r *reader) decompress(raw *bufio.Reader, use func(*bufio.Reader) error) error {
 	head, _ := raw.Peek(blockBytes) // a short file has a short head
 	var plain io.Reader = raw
@@ -57,7 +58,8 @@ func (r *reader) decompress(raw *bufio.Reader, use func(*bufio.Reader) error) er
 	return use(bufio.NewReaderSize(&bounded{r, plain, r.allowedBytes}, bufferBytes))
 }
 
-// gzipStreams reads the streams of a gzip file. cargo reads only the first, and tar reads all.
+// gzipStreams reads all concatenated streams of a gzip file. A second stream is a fault, because cargo reads only the
+// first and tar reads all.
 type gzipStreams struct {
 	r       *reader
 	raw     *bufio.Reader
@@ -87,7 +89,8 @@ func (g *gzipStreams) Read(p []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// next begins the next stream, or reads what follows the last. bsdtar pads a file with zeros.
+// next begins the next gzip stream. After the last stream it checks that only zeros follow, which bsdtar writes as
+// padding.
 func (g *gzipStreams) next() error {
 	if head, _ := g.raw.Peek(2); compressionOf(head) == "gzip" { // the end of the file has no head
 		if g.streams++; g.streams == 2 {

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// pathOf counts an entry, checks its name, and returns its clean path. That never leaves the folder, whatever the name.
+// pathOf counts an entry, checks its name, and returns its clean path. The returned path never leads out of the
+// archive's folder, whatever the name is.
 func (r *reader) pathOf(name string, kind Kind) (string, error) {
 	r.entries++
 	r.textBytes += len(name)
@@ -39,7 +40,8 @@ func (r *reader) pathOf(name string, kind Kind) (string, error) {
 	return clean, r.checkLimits()
 }
 
-// add lists a member. The entry "./" is none, but its mode is applied to the folder into which the archive is unpacked.
+// add appends a member to the listing. It does not list the entry "./", but checks its mode, because that mode is
+// applied to the folder into which the archive is unpacked.
 func (r *reader) add(m Member) {
 	r.textBytes += len(m.Target)
 	if m.Kind == Link && (m.Target == "" || strings.Contains(m.Target, "\x00")) {
@@ -52,7 +54,8 @@ func (r *reader) add(m Member) {
 	}
 }
 
-// checkNames finds the members that get in each other's way.
+// checkNames finds members whose names conflict: duplicates, paths below a non-directory, and names that differ only in
+// case or Unicode form.
 func (r *reader) checkNames() {
 	if r.dotted != "" && r.undotted != "" {
 		r.fault("%q begins with ./ and %q does not, so a program that strips the top folder puts them at different depths", r.dotted, r.undotted)
@@ -100,7 +103,8 @@ func (r *reader) checkNames() {
 
 func parent(name string) string { return name[:max(0, strings.LastIndexByte(name, '/'))] }
 
-// foldedPath is the same for paths that macOS or Windows takes for one.
+// foldedPath folds the case and the Unicode form of a path, so that paths that macOS or Windows treats as equal give
+// the same result.
 func foldedPath(name string) string {
 	if isASCII(name) {
 		return strings.ToLower(name)

@@ -9,14 +9,15 @@ import (
 	"strings"
 )
 
-// extension is what pax headers and GNU long names say about the next entry.
+// extension holds the values that pax headers and GNU long names set for the next tar entry.
 type extension struct {
 	flags              string // of the headers so far
 	name, target, size string
 	unknown            []string // keys of pax records
 }
 
-// harmlessRecords change no name, content or permission. Old versions of npm also write records that begin with NODETAR.
+// harmlessRecords lists the pax records that change no name, content or permission. Records that begin with NODETAR,
+// which old versions of npm write, are harmless too.
 var harmlessRecords = []string{
 	"comment", "mtime", "atime", "ctime", "uid", "gid", "uname", "gname", "hdrcharset",
 	"SCHILY.dev", "SCHILY.ino", "SCHILY.nlink", "LIBARCHIVE.creationtime",

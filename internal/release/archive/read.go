@@ -12,14 +12,17 @@ import (
 	"strings"
 )
 
-// Read lists the archive in a file. keep, unless nil, sees the Path, Kind and SizeBytes of each file, and says whether the member gets its
-// Content. The caller bounds the size of that. A damaged archive gives a fault or an error.
+// Read lists the archive in the named file. A damaged archive gives a fault or an error.
+//
+// If keep is not nil, it is called for each file with Path, Kind and SizeBytes set, and decides whether the member's
+// Content is kept. The caller must limit the total size that it keeps.
 func Read(ctx context.Context, name string, keep func(Member) bool) (*Archive, error) {
 	return readFile(ctx, name, keep, (*reader).archive)
 }
 
-// ReadCompressed lists a compressed file that is no tar, such as a program in gzip. Its one member has the path "content". keep does not
-// see its size, and Content is nil if that exceeds maxBytes. A file that is not compressed gives ErrNoArchive.
+// ReadCompressed lists a compressed file that is not a tar, such as a gzipped program, as one member with the path
+// "content". keep is called without the member's size, and Content is nil if the size exceeds maxBytes. It returns
+// ErrNoArchive for a file that is not compressed.
 func ReadCompressed(ctx context.Context, name string, keep func(Member) bool, maxBytes int64) (*Archive, error) {
 	return readFile(ctx, name, keep, func(r *reader) error { return r.compressedFile(maxBytes) })
 }
@@ -58,7 +61,7 @@ func read(ctx context.Context, file *io.SectionReader, keep func(Member) bool, l
 
 const bufferBytes = 128 << 10
 
-// reader is the state of one reading.
+// reader holds the state for reading one archive.
 type reader struct {
 	Archive
 	ctx    context.Context
@@ -115,13 +118,14 @@ func (r *reader) compressedFile(maxBytes int64) error {
 	})
 }
 
-// fault records a way in which the archive can be read differently.
+// fault records a fault that may make different programs unpack different content, and marks the archive as ambiguous.
 func (r *reader) fault(format string, args ...any) {
 	r.Ambiguous = true
 	r.danger(format, args...)
 }
 
-// danger records a fault that all programs read alike. The sentence says all that matters of the entry.
+// danger records a fault that is dangerous but not ambiguous, such as a hard link. The message must describe the entry
+// completely.
 func (r *reader) danger(format string, args ...any) {
 	if r.textBytes > maxTextBytes { // the reading ends with ErrLimit
 		return
@@ -188,12 +192,12 @@ func (r *reader) setMode(m *Member, mode int64) {
 	}
 }
 
-// section returns a part of the file, whose reading ends with the context.
+// section returns a reader for a part of the file. Its reads fail once the context has ended.
 func (r *reader) section(at, size int64) io.Reader {
 	return &bounded{r, io.NewSectionReader(r.file, at, size), size}
 }
 
-// bounded ends a stream at a limit, and when the context ends.
+// bounded is a reader that fails when it exceeds a byte limit, or when the context ends.
 type bounded struct {
 	r         *reader
 	in        io.Reader
@@ -211,7 +215,7 @@ func (b *bounded) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// onlyZeros reads a stream up to its end, or to its first byte that is not zero.
+// onlyZeros reports whether the rest of a stream consists of zero bytes.
 func (r *reader) onlyZeros(in io.Reader) (bool, error) {
 	for {
 		n, err := in.Read(r.buffer)

@@ -25,7 +25,8 @@ func (h *header) prefix() []byte { return h[345:500] }
 func (h *header) isUstar() bool  { return string(h[257:265]) == "ustar\x0000" }
 func (h *header) isGNU() bool    { return string(h[257:265]) == "ustar  \x00" }
 
-// isTarHeader reports whether a block has its own checksum. The v7 format has no other mark.
+// isTarHeader reports whether a block contains its own valid tar checksum. The v7 format has no magic number by which
+// it could be recognised.
 func isTarHeader(block []byte) bool {
 	if len(block) < blockBytes {
 		return false
@@ -64,7 +65,8 @@ func number(field []byte) (n int64, ok bool) {
 	return n, true
 }
 
-// hasNumbers reports whether all numeric fields are numbers. Python ends an archive in silence at a header with another.
+// hasNumbers reports whether all numeric fields of the header are valid. Python silently ends an archive at a header
+// with an invalid number.
 func (h *header) hasNumbers() bool {
 	for _, field := range [][]byte{h.mode(), h.size(), h[108:116], h[116:124], h[329:337], h[337:345]} {
 		if _, ok := number(field); !ok {
@@ -159,7 +161,8 @@ func (r *reader) tarName(h *header) string {
 	return name
 }
 
-// resolve returns the name or target that an extended header gives in place of the short one.
+// resolve returns long, the name or link target from an extended header, or short, the one from the plain header, if
+// long is empty. It records a fault if long would have fitted into the plain header but differs from short.
 func (r *reader) resolve(short, long string) string {
 	if long == "" {
 		return short

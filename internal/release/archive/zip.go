@@ -19,7 +19,8 @@ const (
 	stored, deflated = 0, 8 // methods
 
 	encryptedFlags, descriptorFlag, utf8Flag = 0x2041, 0x8, 0x800
-	// usualFlags also has the two bits that say how hard deflate has tried.
+	// usualFlags are the zip flags that an ordinary entry may have. They include the two bits for deflate's compression
+	// level.
 	usualFlags = descriptorFlag | utf8Flag | 0x6
 
 	madeOnUnix                   = 3
@@ -62,7 +63,8 @@ func (r *reader) zip() error {
 	return nil
 }
 
-// checkGap records bytes that belong to no entry of the index. A program that reads the zip as a stream unpacks an entry there.
+// checkGap records a fault if there are bytes between from and to, which belong to no entry in the zip's index. A
+// program that reads the zip as a stream could unpack a hidden entry from there.
 func (r *reader) checkGap(from, to int64) {
 	if from >= to {
 		return
@@ -74,7 +76,7 @@ func (r *reader) checkGap(from, to int64) {
 	r.fault("its %d bytes from byte %d on belong to no entry", to-from, from)
 }
 
-// entry reads an entry, and returns the place of its end.
+// entry reads a zip entry, and returns the file offset of its end.
 func (z *zipReader) entry(e zipEntry) (end int64, _ error) {
 	at, zip64, err := z.checkLocalHeader(e)
 	if err != nil {
@@ -102,7 +104,7 @@ func (z *zipReader) entry(e zipEntry) (end int64, _ error) {
 	return end, nil
 }
 
-// checkLocalHeader compares an entry's header with the index, and returns the place of its data.
+// checkLocalHeader compares an entry's local header with the zip's index, and returns the file offset of its data.
 func (z *zipReader) checkLocalHeader(e zipEntry) (dataAt int64, zip64 bool, _ error) {
 	h := z.recordAt(e.localHeaderAt, localBytes, localMagic)
 	if h == nil {
@@ -200,7 +202,8 @@ func (z *zipReader) readData(m *Member, e zipEntry, at int64) error {
 	return nil
 }
 
-// checkedData computes the checksum of an entry. It also searches one whose end only a descriptor marks.
+// checkedData is a reader that computes the CRC of a zip entry's data. If only a data descriptor marks the entry's end,
+// it also searches the data for a false descriptor.
 type checkedData struct {
 	in                      io.Reader
 	crc                     uint32

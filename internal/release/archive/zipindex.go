@@ -35,12 +35,13 @@ type zipEntry struct {
 	system, attributes, localHeaderAt int64
 }
 
-// zipEnd is what the last records of a zip say about its index.
+// zipEnd holds the number of entries, and the size and offset of the index, from the end records of a zip.
 type zipEnd struct{ entries, indexSize, indexAt, at int64 }
 
 var errDamagedIndex = errors.New("the index of the zip is damaged")
 
-// lastEndRecord returns the place of the last end record and the bytes from there on, or nil.
+// lastEndRecord returns the offset of the zip's last end record, and the bytes from there to the end of the file.
+// record is nil if there is none.
 func (r *reader) lastEndRecord() (at int64, record []byte, _ error) {
 	tail := make([]byte, min(r.file.Size(), math.MaxUint16+1+endBytes))
 	at = r.file.Size() - int64(len(tail))
@@ -58,7 +59,7 @@ func (r *reader) lastEndRecord() (at int64, record []byte, _ error) {
 	return at + int64(i), tail[i:], nil
 }
 
-// recordAt returns the bytes at a place if they begin with a magic, or nil.
+// recordAt returns size bytes from the offset at if they begin with magic, and otherwise nil.
 func (r *reader) recordAt(at, size int64, magic string) []byte {
 	record := make([]byte, size)
 	if _, err := r.file.ReadAt(record, at); err != nil || !bytes.HasPrefix(record, []byte(magic)) {
@@ -143,7 +144,7 @@ func (r *reader) readZipIndex(end zipEnd) (entries []zipEntry, _ error) {
 	return entries, nil
 }
 
-// sharedFields reads a header from its flags on.
+// sharedFields parses the fields that a local header and an index entry share. h must begin at the flags field.
 func sharedFields(h, name []byte) zipEntry {
 	return zipEntry{name: string(name), flags: u16(h), method: u16(h[2:]), crc: u32(h[8:]), packedBytes: u32(h[12:]), sizeBytes: u32(h[16:])}
 }
@@ -180,8 +181,9 @@ func (r *reader) readExtra(e *zipEntry, extra []byte) (zip64 bool) {
 	return zip64
 }
 
-// checkHiddenZip looks for a zip at the end of a tar's file. pip and unzip would read that in place of the tar. A member that is a zip is
-// a fault only if pip could install it, because the caller accounts for its bytes.
+// checkHiddenZip records a fault if a tar file ends with a zip, which pip and unzip would read instead of the tar. If
+// that zip is a regular member of the tar, it is a fault only if pip could install it, because the caller checks the
+// member's bytes anyway.
 func (r *reader) checkHiddenZip() error {
 	at, record, err := r.lastEndRecord()
 	if record == nil {

@@ -8,10 +8,12 @@ import (
 	"gavel/internal/ociimage"
 )
 
-// localForms begin the sources of gavel image add that look like NAME:TAG, and name no registry.
+// localForms are the prefixes of local sources for gavel image add. Such a source looks like NAME:TAG, but names no
+// registry.
 var localForms = []string{"docker-archive", "oci", "dir", "debootstrap"}
 
-// Addresses returns where others get an image that the farm has from a registry. img may be nil.
+// Addresses returns the registry address from which other people can get a farm's image, or nil if the image did not
+// come from a registry. img may be nil.
 func Addresses(img *gavelv1.Image) []string {
 	ref, err := ociimage.ParseReference(img.GetSource())
 	if err != nil || ref.Registry == "" {

@@ -1,5 +1,5 @@
-// Package drafting turns what package project has found out about a directory into the jobs of a gavel.toml. gavel init
-// writes them, and gavel rebuild runs them for a tag that has no such file. It talks to no farm.
+// Package drafting turns a project, as package project has detected it, into the jobs of a gavel.toml. gavel init
+// writes these jobs, and gavel rebuild runs them for a tag that has no such file. It contacts no farm.
 package drafting
 
 import (
@@ -40,7 +40,7 @@ func Jobs(p *project.Project, image string) (jobs []*jobfile.Draft, released []s
 	return jobs, released
 }
 
-// sharedOptions returns the flags of the project's gavel submit, but for its outputs.
+// sharedOptions returns the flags of the gavel submit command for the project, except --output.
 func sharedOptions(p *project.Project, image string) (options []jobfile.Option) {
 	for args := p.Submit(".", image); strings.HasPrefix(args[0], "--"); args = args[2:] { // each flag has a value, and the directory follows
 		if args[0] != "--output" {

@@ -1,5 +1,5 @@
-// Package ecosystem has the types with which the rules for crates, npm and Python say how a package relates to a commit. Each package below
-// this one has a function Lay of the type Rules. The rules read text, and run nothing.
+// Package ecosystem defines the types that describe how a published package relates to a commit. Its subpackages for
+// crates, npm and Python each have a function Lay of the type Rules. These functions only read text, and run nothing.
 package ecosystem
 
 import "crypto/sha256"
@@ -18,7 +18,7 @@ type Package struct {
 	Files
 	Name string // of the archive's file, without its directory
 	Zip  bool
-	// Top is the one folder that holds all members. It is "" if there is no such folder, and always for a wheel.
+	// Top is the single folder that contains all members. It is "" if there is no such folder, and always for a wheel.
 	Top string
 	// Digests, unless nil, returns a member's digest without its content. isFile is false for a link.
 	Digests func(member string) (d Digest, isFile bool)
@@ -48,47 +48,49 @@ type Commit struct {
 // Rules returns the layout of a package, or nil if the package is of another kind.
 type Rules func(Package, Commit) *Layout
 
-// Layout says where the members of a package come from.
+// Layout describes how the members of a package map to a commit, and the verdicts on its metadata.
 type Layout struct {
 	Kind string // such as "crate" or "npm package"
 	// Root is the directory of the commit whose manifest has the package's name and version. It is "" for the top.
 	Root string
 	// Source, unless nil, returns the path that a member must have in the commit. Otherwise that is the member's path below Root.
 	Source func(member string) string
-	// Metadata has the verdict on each member that a packer writes. No such member is compared with a file of the commit by its bytes.
+	// Metadata has the verdict on each member that the packaging tool generates. These members are not compared byte for
+	// byte with the commit.
 	Metadata map[string]Verdict
-	// Findings concern the package as a whole, such as a name that fits two manifests.
+	// Findings are problems of the package as a whole, such as a name that two manifests have.
 	Findings []Verdict
-	// Hazards are files that run unasked, and omissions that change what an import finds. A build that has the same members clears them.
+	// Hazards are files that run automatically, and omitted files that change the result of an import. They are cleared if
+	// a build from the commit has the same members.
 	Hazards []Verdict
-	// Notes are facts for the reader that change no status, such as that a library's lock file was generated.
+	// Notes are remarks for the user that do not affect the result, such as that a library's lock file was generated.
 	Notes []string
-	// IgnoresModes says that the packer sets the execute bits by itself, so that they say nothing.
+	// IgnoresModes is true if the packaging tool sets the execute bits by itself, so that they are not compared.
 	IgnoresModes bool
 	// WithBuild, unless nil, judges the metadata again, with a package that this machine has built from the commit.
 	WithBuild func(built Package) map[string]Verdict
 }
 
-// Outcome says what a reader must do about a member.
+// Outcome is the result of comparing a package's member with the commit.
 type Outcome uint8
 
 // The outcomes, from the best to the worst.
 const (
-	// Agrees says that the member means what the commit says.
+	// Agrees means that the member is equivalent to its source in the commit.
 	Agrees Outcome = iota + 1
-	// NeedsBuild says that the commit computes the member, so that only a build can tell.
+	// NeedsBuild means that the commit's build computes the member, so that only a build can check it.
 	NeedsBuild
-	// Unread says that a person must read the member.
+	// Unread means that gavel cannot judge the member, and a person must read it.
 	Unread
-	// Contradicts says that the member means something else than the commit says.
+	// Contradicts means that the member's meaning differs from its source in the commit.
 	Contradicts
 )
 
 // Verdict is the judgement of a member or of a package.
 type Verdict struct {
 	Outcome Outcome
-	// Why is a sentence without its full stop. Text from a package is quoted in it.
+	// Why is the reason, as a sentence without a full stop. Any text from the package in it is quoted.
 	Why string
-	// Against, unless empty, is the commit's file from which the report shows a diff.
+	// Against is the path of the commit's file against which the report shows a diff, or empty.
 	Against string
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// shape is what the value of a field looks like.
+// shape is the type of a field's value in gavel.toml, such as a single value or a list of paths.
 type shape int
 
 const (
@@ -31,10 +31,10 @@ var fields = []field{
 	{"max-price", "max-price", one}, {"budget", "budget", one}, {"expect-time", "expect-time", one}, {"cache", "cache", yesOrNo},
 }
 
-// ownKeys are the keys of a job that are no flags.
+// ownKeys are the keys of a job that do not correspond to a flag of gavel submit.
 var ownKeys = []string{"command", "dir", "needs", "matrix", "exclude", "manual"}
 
-// alsoCalled has what other CI systems call our keys.
+// alsoCalled maps key names that other CI systems use to the equivalent keys of gavel.toml.
 var alsoCalled = map[string]string{
 	"run": "command", "script": "command", "steps": "command", "cmd": "command", "artifacts": "outputs", "output": "outputs", "report": "reports", "locks": "lock",
 	"depends": "needs", "depends_on": "needs", "dependencies": "needs", "variables": "env", "environment": "env", "container": "image", "working-directory": "dir",
@@ -58,8 +58,9 @@ func Flags() (flags []string) {
 
 var flagInText = regexp.MustCompile("`[^`]*`|\"[^\"]*\"|gavel [a-z]+ --|--[a-z][a-z-]*")
 
-// SpellFields writes the flags in a message as the fields of a job, such as "timeout" for --timeout. Quoted text and
-// commands stay. It is only for display: released coordinators and workers name flags in their advice.
+// SpellFields replaces the flags in a message with the corresponding keys of gavel.toml, such as "timeout" for
+// --timeout. It leaves quoted text and commands unchanged. It is only for display, and is needed because released
+// coordinators and workers name flags in their advice.
 func SpellFields(message string) string {
 	return flagInText.ReplaceAllStringFunc(message, func(word string) string {
 		if f, ok := fieldOf(strings.TrimPrefix(word, "--")); ok {

@@ -1,6 +1,6 @@
-// Package jobfile reads and writes gavel.toml, in which a project names its jobs. It turns each job into a command and
-// options of gavel submit, and never judges their values or talks to a farm. The jobs that it returns have different
-// names, need each other without a cycle, and leave their results at different paths inside the project.
+// Package jobfile reads and writes gavel.toml, in which a project defines its jobs. It turns each job into a command
+// and options for gavel submit. It does not validate the options' values, and never contacts a farm. The jobs that it
+// returns have unique names and no dependency cycle, and their results have distinct paths inside the project.
 package jobfile
 
 import (
@@ -18,16 +18,16 @@ import (
 	"gavel/verify/typed"
 )
 
-// Name is the name of the file, at the top of a project or in its directory aside.
+// Name is the name of the job file. The file lies at the top of a project, or in the subdirectory aside.
 const (
 	Name  = "gavel.toml"
 	aside = ".ci"
 )
 
-// Aside is the file's other path, from the top of a project.
+// Aside is the alternative path of the job file, relative to the top of a project.
 const Aside = aside + "/" + Name
 
-// Top returns the directory that the paths of a file are relative to.
+// Top returns the top directory of the project that a job file belongs to. All paths in the file are relative to it.
 func Top(file string) string {
 	dir := filepath.Dir(file)
 	if abs, err := filepath.Abs(dir); err == nil && filepath.Base(abs) == aside {
@@ -36,7 +36,8 @@ func Top(file string) string {
 	return dir
 }
 
-// Job is one submit. A matrix makes one for each combination.
+// Job is one job of gavel.toml, which corresponds to one gavel submit. A job with a matrix gives one Job for each
+// combination of values.
 type Job struct {
 	Name    string // with the values of its matrix, as in cross/linux/arm64
 	Dir     string // that is uploaded, relative to Top
@@ -57,7 +58,7 @@ type Option struct {
 	key         place // of the field, which is on another line if a list has several
 }
 
-// place is a field of the file.
+// place is the position of a field in gavel.toml: its line and its dotted name.
 type place struct {
 	line  int
 	field string // such as jobs.test.command
@@ -76,8 +77,8 @@ func (j *Job) WrongDir(format string, args ...any) error {
 // Wrong returns the error for a mistake in the job as a whole.
 func (j *Job) Wrong(format string, args ...any) error { return j.at.Wrong(format, args...) }
 
-// Locate returns the error for a refused option at the line of the refused value, or else of the option's field.
-// text is the whole message. Locate returns nil if the job does not set the option.
+// Locate returns an error with the message text, at the line of gavel.toml that has the refused option's value, or else
+// the option's key. It returns nil if the job does not set that option.
 func (j *Job) Locate(refused *refusal.OptionError, text string) error {
 	var at *place
 	for _, o := range j.Options {
@@ -110,7 +111,8 @@ func (j *Job) values(flag string) (all []string) {
 	return all
 }
 
-// Sees returns where the job sees a path of another job, or false if that is outside of its Dir.
+// Sees converts p, a path relative to the directory of the job other, into a path relative to j's directory. It returns
+// false if the path is outside j's directory.
 func (j *Job) Sees(other *Job, p string) (string, bool) {
 	p = path.Join(other.Dir, p)
 	if j.Dir == "." {
@@ -119,7 +121,8 @@ func (j *Job) Sees(other *Job, p string) (string, bool) {
 	return strings.CutPrefix(p, j.Dir+"/")
 }
 
-// Find returns the path of the file in dir, or in the nearest directory above it, up to the top of a git checkout.
+// Find returns the path of the gavel.toml in dir or in the nearest directory above it. It does not search above the top
+// of a git checkout.
 func Find(dir string) (string, error) {
 	for {
 		entries, err := os.ReadDir(dir)
@@ -164,7 +167,8 @@ func Load(name string) ([]*Job, *Release, error) {
 	return jobs, release, nil
 }
 
-// Content returns as much of a file as Read needs.
+// Content returns the content of a job file. It reads only slightly more than the size limit, so that Read can detect a
+// file that is too large.
 func Content(name string) ([]byte, error) {
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a file", name)
@@ -208,7 +212,7 @@ func Select(jobs []*Job, names []string) ([]*Job, error) {
 	return slices.DeleteFunc(slices.Clone(jobs), func(j *Job) bool { return !chosen[j] }), nil
 }
 
-// Named returns the jobs with some names, without those that they need.
+// Named returns the jobs with the given names, without their dependencies.
 func Named(jobs []*Job, names []string) (all []*Job, _ error) {
 	for _, name := range names {
 		found, err := named(jobs, name)
@@ -241,7 +245,7 @@ func named(jobs []*Job, name string) (found []*Job, err error) {
 	return nil, fmt.Errorf("there is no job %.100q%s", name, advice(name, known))
 }
 
-// advice names the word that was probably meant, or else the known ones.
+// advice returns a hint for an unknown word: the known word that was probably meant, or else a list of the known words.
 func advice(word string, known []string) string {
 	const shown = 30
 	if len(word) <= maxNameBytes {

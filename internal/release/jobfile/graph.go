@@ -46,7 +46,7 @@ func (j *Job) findNeeds(jobs []*Job) error {
 	return nil
 }
 
-// checkCycles follows the needs of j. way has the names of the jobs that led to it.
+// checkCycles returns an error if the dependencies of j form a cycle. way lists the names of the jobs on the path to j.
 func checkCycles(j *Job, way []string, done map[*Job]bool) error {
 	if done[j] {
 		return nil

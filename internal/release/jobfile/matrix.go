@@ -98,7 +98,7 @@ func (c combination) name(job string) string {
 	return job
 }
 
-// placeholder finds {matrix.NAME}, and what users of other CI systems write for it.
+// placeholder matches {matrix.NAME}, and similar spellings from other CI systems, such as ${{ matrix.NAME }}.
 var placeholder = regexp.MustCompile(`\$?\{\{? *matrix\.([\w-]*) *\}\}?`)
 
 // fill replaces each {matrix.NAME} in the text of a field.

@@ -12,9 +12,10 @@ import (
 var (
 	nameField  = regexp.MustCompile(`\{[^{}]*\}`)
 	nameFields = []string{"{name}", "{stem}", "{ext}", "{path}", "{job}", "{tag}"}
-	// unsafeInName finds what the release pages of GitHub and GitLab change or refuse in a name.
+	// unsafeInName matches the characters that the release pages of GitHub and GitLab change or refuse in a file name.
 	unsafeInName = regexp.MustCompile(`[^A-Za-z0-9._+-]+`)
-	// extension includes the .tar of a compressed archive. A version such as 1.2 is no extension.
+	// extension matches a file name's extension, including the .tar of a compressed archive. It does not match the end of a
+	// version such as 1.2.
 	extension = regexp.MustCompile(`(\.tar)?\.[A-Za-z][A-Za-z0-9]*$`)
 )
 

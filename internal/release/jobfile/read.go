@@ -198,7 +198,8 @@ func (r *reader) command(v *value) (words []string, err error) {
 	return words, nil
 }
 
-// field returns the options of a job's field, or else those of the defaults. Variables come from both.
+// field returns the options for the field f of a job's table, or those of [defaults] if the job does not set it.
+// Environment variables are merged from both.
 func (r *reader) field(f field, table *value) ([]Option, error) {
 	own, err := r.options(f, table.byKey[f.key])
 	rival := map[string]string{"verify": "validators", "validators": "verify"}[f.key] // submit takes only one of them
@@ -254,7 +255,7 @@ func (r *reader) options(f field, v *value) (options []Option, err error) {
 	return options, nil
 }
 
-// text returns a value with the values of the matrix in it.
+// text returns a value as text, with each {matrix.NAME} replaced.
 func (r *reader) text(v *value) (string, error) {
 	text, err := v.single()
 	if err == nil {

@@ -12,30 +12,34 @@ import (
 	"gavel/internal/ociimage"
 )
 
-// Release is the table [release]: which jobs make a release, on which farm, and who may order them.
+// Release is the table [release] of gavel.toml. It specifies which jobs make a release, on which farm, and who may
+// submit them.
 type Release struct {
 	Jobs []*Job // whose outputs are published
 	Farm [32]byte
-	// Account orders the jobs. If it is zero, a CI job of Repository and Workflow does, for the release's tag.
+	// Account is the account that must submit the release's jobs. If it is zero, a CI job of Repository and Workflow must
+	// submit them, in a run for the release's tag.
 	Account              [32]byte
 	Repository, Workflow string
 	// Images are addresses in registries. A rebuild looks there for the images that the jobs pin.
 	Images []string
 	// Recipe is the only version of the recipe that the commit accepts. Zero accepts all.
 	Recipe uint8
-	// Flat says that the folder has no directories. Names is the pattern of its files' names, or empty.
+	// Flat is true if the release's folder has no subdirectories. Names is the pattern for the file names in such a folder,
+	// or empty.
 	Flat  bool
 	Names string
 	// VaryClock says that validators must build each job once more with another clock.
 	VaryClock bool
-	// Log is the address at which the farm serves its log, or empty. Recoveries are those of the farm that readers accept.
+	// Log is the URL at which the farm serves its transparency log, or empty. Recoveries are the ids of the farm's
+	// recoveries that verifiers accept.
 	Log        string
 	Recoveries [][32]byte
 }
 
 var releaseKeys = []string{"jobs", "farm", "account", "repository", "workflow", "images", "recipe", "flat", "names", "vary-clock", "log", "recoveries"}
 
-// readRelease returns nil if the file has no such table.
+// readRelease parses the table [release]. It returns nil if the file has no such table.
 func readRelease(table *value, jobs []*Job) (*Release, error) {
 	parts, err := table.table("[release]")
 	if table == nil || err != nil {
@@ -135,8 +139,9 @@ func logHost(text string) string {
 	return u.Hostname()
 }
 
-// Describe sets Log and Recoveries to what a farm says: the address of its log, and its newest recovery or zeros. That
-// recovery covers all earlier ones. An address that only leads to the reader's own machine is left out.
+// Describe sets Log and Recoveries from a farm's log address and the id of its newest recovery. That recovery covers
+// all earlier ones, and is zero if there was none. A loopback address is left out, because other people could not use
+// it.
 func (r *Release) Describe(log string, recovery [32]byte) {
 	host := strings.ToLower(logHost(log))
 	if ip, _ := netip.ParseAddr(host); host != "" && !strings.HasSuffix("."+host, ".localhost") && !ip.IsLoopback() && !ip.IsUnspecified() {
@@ -171,7 +176,7 @@ func parseID(text string) (id [32]byte, _ error) {
 	return id, nil
 }
 
-// Text returns the table of a release that an account orders.
+// Text formats the table [release] for a release that an account, and not a CI job, submits.
 func (r *Release) Text() string {
 	var names []string
 	for _, j := range r.Jobs {

@@ -15,8 +15,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// value is a value of the file. The library's decoder knows neither lines nor the order of keys, and reads 1.20 as
-// 1.2, so values come from its parser.
+// value is a TOML value with its position in the file. Values are built from the TOML library's parser, because its
+// decoder reports neither lines nor the order of keys, and reads 1.20 as 1.2.
 type value struct {
 	place
 	key   string
@@ -61,7 +61,7 @@ func parse(raw []byte) (*value, error) {
 	return b.document(text)
 }
 
-// mistakes are lines that are no TOML, with their causes.
+// mistakes matches common kinds of lines that are not valid TOML, each with an explanation for the user.
 var mistakes = []struct {
 	line  *regexp.Regexp
 	cause string
@@ -81,7 +81,8 @@ var mistakes = []struct {
 
 var keyOfLine = regexp.MustCompile(`^\s*([\w.-]{1,100})\s*=`)
 
-// explain gives an error of the library its line, its field and, if the line shows it, its cause.
+// explain adds the line and the field to an error of the TOML library. If the line shows a common mistake, it also
+// replaces the message with an explanation.
 func explain(err error, lines [][]byte) error {
 	what := strings.TrimPrefix(err.Error(), "toml: ")
 	decoding, ok := errors.AsType[*toml.DecodeError](err)
@@ -104,7 +105,7 @@ func explain(err error, lines [][]byte) error {
 	return place{line: row}.Wrong("%.200s", what)
 }
 
-// builder makes values of a text that the library has found valid.
+// builder builds the tree of values from a text that the TOML library has already validated.
 type builder struct {
 	ends []uint32 // the offsets of its line ends
 	err  error
@@ -129,7 +130,7 @@ func (b *builder) document(text []byte) (*value, error) {
 	return top, errors.Join(b.err, p.Error())
 }
 
-// descend returns the value with the key of e, and makes tables on the way.
+// descend returns the value below v at the dotted key of the node e. It creates missing tables on the way.
 func (b *builder) descend(v *value, e *unstable.Node) *value {
 	for keys := e.Key(); b.err == nil && keys.Next(); {
 		if v.kind == unstable.Array && len(v.parts) > 0 {
@@ -176,7 +177,8 @@ func (b *builder) fill(v *value, n *unstable.Node) {
 	}
 }
 
-// line returns the line of a node. The parser gives some kinds no position.
+// line returns the line number of a node. It returns otherwise for the kinds of node to which the parser gives no
+// position.
 func (b *builder) line(n *unstable.Node, otherwise int) int {
 	if n.Raw.Length == 0 {
 		return otherwise
@@ -196,7 +198,7 @@ func (v *value) single() (string, error) {
 	return v.text, nil
 }
 
-// list returns the parts of a list. One value counts as a list.
+// list returns the elements of a list. A single value counts as a list of one.
 func (v *value) list() []*value {
 	if v.kind == unstable.Array {
 		return v.parts
@@ -204,7 +206,8 @@ func (v *value) list() []*value {
 	return []*value{v}
 }
 
-// table returns the parts of a table, or none of a missing one. example shows what belongs there.
+// table returns the entries of a table, or nil if v is nil. If v is not a table, the error shows example as the
+// expected form.
 func (v *value) table(example string) ([]*value, error) {
 	switch {
 	case v == nil:

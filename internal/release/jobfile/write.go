@@ -15,7 +15,8 @@ type Draft struct {
 	Options []Option
 	Needs   []string
 	Manual  bool
-	// Variables are the names of a matrix, and Values has the values of each. An entry of Exclude has values of the first variables.
+	// Variables are the names of the matrix's variables, and Values has the list of values for each. Each entry of Exclude
+	// gives values for the first variables, in the same order.
 	Variables       []string
 	Values, Exclude [][]string
 }
@@ -137,7 +138,8 @@ func quoteList(values []string) string {
 	return "[" + strings.Join(quoted, ", ") + "]"
 }
 
-// quote writes a string of TOML. The library's encoder prefers single quotes and sorts keys, unlike people.
+// quote formats text as a TOML string in the style that people write. The TOML library's encoder is not used, because
+// it prefers single quotes and sorts keys.
 func quote(text string) string {
 	if strings.HasSuffix(text, "\n") && !strings.Contains(text, "'''") && !strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && unicode.IsControl(r) }) {
 		return "'''\n" + text + "'''"

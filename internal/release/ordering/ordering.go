@@ -75,8 +75,8 @@ func (all Options) Fill(o *client.Order) error {
 	return nil
 }
 
-// set writes one value into an order. A refusal is a whole message; Fill puts the option and the value before any
-// other error.
+// set writes one value of an option into an order. A *refusal.Error that it returns is a complete message. Fill
+// prefixes any other error with the option and the value.
 func set(o *client.Order, option, text string) (err error) {
 	if text == "" && slices.Contains([]string{"memory", "disk", "cpus", "pids"}, option) {
 		return nil // an empty limit keeps the default, as when a script passes an unset variable

@@ -1,6 +1,8 @@
-// Package published compares a file that somebody has published with the file that a job has built. It says whether they have
-// the same bytes, the same contents in another packing, or other contents, and then which files, functions or lines differ. It runs
-// nothing that it reads. Only equal bytes count as equal: the rest is an explanation, within the bounds of limits.go.
+// Package published compares a published file with the file that a job has built. It reports whether they have the same
+// bytes, the same contents packed differently, or different contents. For different contents it names the files,
+// functions or lines that differ, within the limits in limits.go.
+//
+// Only equal bytes count as equal; everything else is just an explanation. The package runs nothing that it reads.
 package published
 
 import (
@@ -33,7 +35,7 @@ const (
 // Comparison is the result for one file.
 type Comparison struct {
 	Result Result `json:"result"`
-	// Causes are sentences, the gravest first. Their text from the files is quoted.
+	// Causes are sentences that explain the differences, the most severe first. Any text from the files is quoted.
 	Causes []string `json:"causes,omitempty"`
 }
 
@@ -72,7 +74,8 @@ func sumOf(name string) ([32]byte, error) {
 	return attest.DigestOf(f)
 }
 
-// listings are the files of packages that follow from the others, so that they differ whenever another does.
+// listings are the names of index files in packages, such as a wheel's RECORD. They are derived from the other files,
+// so they differ whenever another file does.
 var listings = []string{"RECORD", "SOURCES.txt", "MANIFEST.MF", "md5sums"}
 
 // compareContents returns a sentence for each kind of difference between the files of two archives, and for each changed file.
@@ -95,7 +98,7 @@ func compareContents(ctx context.Context, theirs, ours *contents) (causes []stri
 		}
 	}
 	if len(added) > 0 {
-		causes = append(causes, "only the published archive has "+all(added))
+		causes = append(causes, "only the published archive has "+quoteAll(added))
 	}
 	causes = append(causes, compareFaults(theirs, ours)...)
 	changed = append(changed, derived...)
@@ -105,15 +108,16 @@ func compareContents(ctx context.Context, theirs, ours *contents) (causes []stri
 	}
 	causes = append(causes, explained...)
 	if len(changed) > maxExplained {
-		causes = append(causes, "these files differ too: "+all(changed[maxExplained:]))
+		causes = append(causes, "these files differ too: "+quoteAll(changed[maxExplained:]))
 	}
 	if len(lacking) > 0 {
-		causes = append(causes, "the published archive lacks "+all(lacking))
+		causes = append(causes, "the published archive lacks "+quoteAll(lacking))
 	}
 	return causes, nil
 }
 
-// compareFaults returns the faults that set two archives apart. Both may have the same hard link or setuid bit.
+// compareFaults returns a sentence for each fault that only one of two archives has. A fault that both share, such as a
+// hard link, is reported only if the published archive is ambiguous.
 func compareFaults(theirs, ours *contents) (causes []string) {
 	added := theirs.faults
 	if !theirs.ambiguous {
@@ -159,8 +163,8 @@ func explainMember(ctx context.Context, theirs, ours member, dir string) (string
 	return cause, err
 }
 
-// all lists the names of files, quoted. A planted file may be the last of many, so the list is never shortened.
-func all(names []string) string {
+// quoteAll quotes and joins file names. It never shortens the list, because a planted file may be the last of many.
+func quoteAll(names []string) string {
 	var shown []string
 	for _, name := range names {
 		shown = append(shown, diff.QuoteWhole(name))
@@ -168,8 +172,9 @@ func all(names []string) string {
 	return strings.Join(shown, ", ")
 }
 
-// some lists the first names of functions or settings, quoted, and counts the others.
-func some(names []string) string {
+// quoteSome quotes and joins the first maxNamed names of functions or settings, and appends the number of the remaining
+// ones.
+func quoteSome(names []string) string {
 	var shown []string
 	for _, name := range names[:min(len(names), maxNamed)] {
 		shown = append(shown, diff.Quote(name))
@@ -180,7 +185,8 @@ func some(names []string) string {
 	return strings.Join(shown, ", ")
 }
 
-// comparePacking explains two archives that have the same files. Data that hides between the files makes them different.
+// comparePacking explains why two archives with the same files have different bytes. The result is Different, not
+// SameContents, if data is hidden between the files.
 func comparePacking(ctx context.Context, published, built string, files int) (Comparison, error) {
 	report, err := diffOf(ctx, published, built)
 	if err != nil {

@@ -22,7 +22,7 @@ type contents struct {
 	ambiguous bool
 }
 
-// member is one file. Two members are equal if they unpack to the same.
+// member is one file of an archive. Two members compare equal if they unpack to the same file.
 type member struct {
 	kind      string // in words, such as "an executable file"
 	isFile    bool
@@ -66,7 +66,8 @@ func contentsOf(ctx context.Context, name string) (*contents, error) {
 	return c, nil
 }
 
-// kindOf names what matters of a file's mode. The other bits follow from a usual umask.
+// kindOf describes the significant bits of a file's mode in words: executable and world-writable. The other bits depend
+// only on the umask.
 func kindOf(m archive.Member) string {
 	kind := "a file that is not executable"
 	if m.Executable {

@@ -19,7 +19,7 @@ const maxFiles = 10_000
 
 // File is a published file, with the result of its check.
 type File struct {
-	// Name is its path in the folder that the reader named, or its own name.
+	// Name is the file's path in the folder that the user named, or its base name if the user named the file itself.
 	Name string `json:"name"`
 	Job  string `json:"job,omitempty"` // that made a file of that name
 	Comparison
@@ -28,7 +28,8 @@ type File struct {
 	fit int // of the output that it was compared with
 }
 
-// List returns the files that some paths name, and all files in the folders among them. None is built yet.
+// List returns the files that paths name, including all files below the directories among them. Each starts with the
+// result NotBuilt.
 func List(paths []string) (files []*File, _ error) {
 	add := func(name, at string) error {
 		f := &File{Name: filepath.ToSlash(name), Comparison: Comparison{Result: NotBuilt}}
@@ -65,9 +66,10 @@ func List(paths []string) (files []*File, _ error) {
 	return files, nil
 }
 
-// Fit returns how well a job's output fits the file, or 0 if it has another name. placed is the output's path in a release's
-// folder. The more of the file's directories the output has too, the better it fits. So the files of two platforms cannot
-// change places.
+// Fit scores how well a job's output matches the file by its path. It returns 0 if the output has a different name.
+// placed is the output's path in a release's folder.
+//
+// Each shared parent directory raises the score, so that the files of two platforms cannot be swapped.
 func (f *File) Fit(output, placed string) (fit int) {
 	if f.Path == "" || f.Name != placed && !strings.HasSuffix("/"+output, "/"+f.Name) {
 		return 0
@@ -75,7 +77,7 @@ func (f *File) Fit(output, placed string) (fit int) {
 	return 1 + sharedDirectories(f.Path, output)
 }
 
-// sharedDirectories counts the equal names at the end of the directories of a file and an output.
+// sharedDirectories counts how many innermost parent directories of a file and an output have the same names.
 func sharedDirectories(file, output string) (shared int) {
 	whole, _ := filepath.Abs(file) // without it, fewer directories count
 	theirs, ours := path.Dir(filepath.ToSlash(whole)), path.Dir(output)
@@ -85,8 +87,8 @@ func sharedDirectories(file, output string) (shared int) {
 	return shared
 }
 
-// Take keeps the result of a comparison with an output, unless an earlier output fits better. If two fit alike, the name does not
-// say which one the file is meant to be, and the worse result stays.
+// Take records the result of comparing the file with a job's output, unless an earlier output has a higher fit. If two
+// outputs fit equally well, it is unclear which one the file corresponds to, so the worse result is kept.
 func (f *File) Take(job string, fit int, c Comparison) {
 	if fit == f.fit && c.Result != f.Result {
 		worse := slices.MinFunc([]Comparison{c, f.Comparison}, func(a, b Comparison) int { return cmp.Compare(rank(a.Result), rank(b.Result)) })
@@ -106,7 +108,8 @@ func Sort(files []*File) {
 	slices.SortStableFunc(files, func(a, b *File) int { return cmp.Compare(rank(a.Result), rank(b.Result)) })
 }
 
-// Open reports whether one of some jobs may still change a file's result. unique says that no two outputs have the same name.
+// Open reports whether running any of the jobs could still change the file's result. unique is true if no two outputs
+// have the same name.
 func (f *File) Open(jobs []*jobfile.Job, unique bool) bool {
 	mayMake := func(j *jobfile.Job) bool {
 		if f.Likeness(j.Name) < f.Likeness(f.Job) { // the name tells the file's platform
@@ -119,12 +122,13 @@ func (f *File) Open(jobs []*jobfile.Job, unique bool) bool {
 	return f.Path != "" && (f.Result == NotBuilt || !unique && slices.ContainsFunc(jobs, mayMake))
 }
 
-// otherNames are the usual names of Go's systems and processors in the names of files.
+// otherNames translates common platform names in file names, such as x86_64, to Go's names.
 var otherNames = strings.NewReplacer("x86_64", "amd64", "aarch64", "arm64", "i386", "386", "macos", "darwin", "armv", "arm-")
 
 var nameParts = regexp.MustCompile(`[a-z0-9]+`)
 
-// Likeness counts the parts of a job's name that the file's name has too, as package/linux/amd64 has two of app_Linux_x86_64.zip.
+// Likeness counts the matrix values in a job's name that also occur in the file's name. For example, it is 2 for the
+// job package/linux/amd64 and the file app_Linux_x86_64.zip.
 func (f *File) Likeness(job string) (parts int) {
 	has := nameParts.FindAllString(otherNames.Replace(strings.ToLower(f.Name)), -1)
 	for _, part := range strings.Split(strings.ToLower(job), "/")[1:] {

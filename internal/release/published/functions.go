@@ -13,7 +13,7 @@ import (
 // functions has the code of a program's functions by their names. A function that is only inlined or imported has no code.
 type functions map[string][]byte
 
-// namesOnly returns some functions without their code.
+// namesOnly returns the functions for which wanted is true, without their code.
 func (all functions) namesOnly(wanted func(name string) bool) functions {
 	some := functions{}
 	for name := range all {
@@ -56,7 +56,8 @@ func symbolFunctions(file []byte) (found functions) {
 	return found
 }
 
-// forgetOnPanic drops the result of a decoder that has panicked. The standard library's are not hardened against hostile files.
+// forgetOnPanic, when deferred, recovers from a decoder's panic and clears its result. The standard library's decoders
+// are not hardened against hostile files.
 func forgetOnPanic(found *functions) {
 	if recover() != nil {
 		*found = nil
@@ -97,7 +98,8 @@ const (
 	goHeaderWords   = 8
 )
 
-// goTable finds the table by its header, because a program for Windows has no section for it. names is its list of the functions' names.
+// goTable returns the Go runtime's function table in a program, and the table's list of function names. It searches for
+// the table's header, because a Windows program has no separate section for it.
 func goTable(file []byte) (table, names []byte) {
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 		for _, magic := range []uint32{0xfffffff1, 0xfffffff0} {

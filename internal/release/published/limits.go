@@ -1,7 +1,8 @@
 package published
 
 const (
-	// maxFileBytes limits a program or a text that is read into memory to name its functions or lines. Kubernetes' programs have half of it.
+	// maxFileBytes limits the size of a program or a text that is read into memory to compare its functions or lines. The
+	// programs of Kubernetes are half that size.
 	maxFileBytes = 256 << 20
 	// maxTextBytes limits a text that is compared by its lines.
 	maxTextBytes = 16 << 20
@@ -9,6 +10,7 @@ const (
 	maxExplained = 20
 	// maxNamed is how many functions a sentence names, and maxQuotedLines how many lines it quotes.
 	maxNamed, maxQuotedLines = 8, 3
-	// maxRewritten is how many functions may differ only in their bytes. If more do, data has moved, and the list would say nothing.
+	// maxRewritten limits how many functions of unchanged size are listed as different. If more differ, the cause is that
+	// data has moved, and the list would be meaningless.
 	maxRewritten = 20
 )

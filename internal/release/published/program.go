@@ -12,8 +12,8 @@ import (
 	"gavel/verify/diff"
 )
 
-// explainProgram names what differs in the records of two Go programs, and then the functions that differ. It returns nothing
-// for files that are no programs.
+// explainProgram returns sentences about how two programs differ: first in their Go build information, and then in
+// their functions. It returns nothing for files that are not programs.
 func explainProgram(theirs, ours []byte) (causes []string) {
 	theirInfo, theirErr := buildinfo.Read(bytes.NewReader(theirs))
 	ourInfo, ourErr := buildinfo.Read(bytes.NewReader(ours))
@@ -35,7 +35,7 @@ func explainProgram(theirs, ours []byte) (causes []string) {
 	return append(causes, explainFunctions(theirFunctions, ourFunctions, isOwn)...)
 }
 
-// settingsOf returns the settings and the modules in a Go program's record.
+// settingsOf returns the build settings and the module versions from a Go program's build information.
 func settingsOf(info *buildinfo.BuildInfo) map[string]string {
 	all := map[string]string{"package": info.Path, "version": info.Main.Version}
 	for _, s := range info.Settings {
@@ -63,7 +63,8 @@ func differingSettings(theirs, ours *buildinfo.BuildInfo) (found []string) {
 	return found
 }
 
-// explainFunctions names the functions that only one side has, and those whose code differs. The project's own come first.
+// explainFunctions returns sentences that name the functions that only one program has, and those whose code differs.
+// The project's own functions are listed first.
 func explainFunctions(theirs, ours functions, isOwn func(name string) bool) (causes []string) {
 	if len(theirs) == 0 || len(ours) == 0 {
 		return nil
@@ -92,7 +93,7 @@ func explainFunctions(theirs, ours functions, isOwn func(name string) bool) (cau
 		slices.Sort(names)
 		others := slices.DeleteFunc(slices.Clone(names), isOwn)
 		if names = append(slices.DeleteFunc(names, func(name string) bool { return !isOwn(name) }), others...); len(names) > 0 {
-			causes = append(causes, text+some(names))
+			causes = append(causes, text+quoteSome(names))
 		}
 	}
 	say("only the published program has the functions ", added)

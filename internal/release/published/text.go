@@ -12,7 +12,8 @@ import (
 	"gavel/verify/diff"
 )
 
-// explainText quotes the lines that only one of two texts has. It returns nothing for other files, and if only blanks or the order differ.
+// explainText returns sentences that quote the lines that only one of two texts has. It returns nothing if a file is
+// not text, or if only white space or the order of lines differs.
 func explainText(theirs, ours []byte) (causes []string) {
 	if !isText(theirs) || !isText(ours) {
 		return nil
@@ -43,8 +44,9 @@ func textLines(text []byte) (lines []string) {
 	return lines
 }
 
-// jsonLines returns a line for each value of a JSON object, such as scripts.postinstall = "node setup.js". Tools such as npm
-// rewrite all lines of a file when they change one value. It returns nil for another text.
+// jsonLines flattens a JSON object into one line for each value, such as scripts.postinstall = "node setup.js". It
+// returns nil for any other text. The file's own lines are useless for a comparison, because tools such as npm reformat
+// all of them when they change one value.
 func jsonLines(text []byte) (lines []string) {
 	const maxDepth = 8 // deeper objects count as one value
 	var visit func(prefix string, raw []byte, depth int) bool
@@ -67,7 +69,7 @@ func jsonLines(text []byte) (lines []string) {
 	return lines
 }
 
-// onlyIn returns the lines that some has more often than others.
+// onlyIn returns the lines that occur more often in the slice some than in the slice others.
 func onlyIn(some, others []string) (only []string) {
 	left := map[string]int{}
 	for _, line := range others {

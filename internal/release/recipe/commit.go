@@ -145,11 +145,12 @@ func (c *Commit) readFile(r *source.Repository) ([]byte, error) {
 	return []byte(raw.String()), nil
 }
 
-// readJobs takes the jobs of a file's table [release]. Without that table it leaves c.Release nil.
+// readJobs parses the content of a gavel.toml, and sets the commit's release and jobs from its table [release]. Without
+// that table it leaves c.Release nil.
 func (c *Commit) readJobs(raw []byte) error {
 	_, release, err := jobfile.ReadRelease(raw)
 	if err == nil && release != nil {
-		err = c.take(release)
+		err = c.setRelease(release)
 	}
 	if err != nil {
 		return c.Locate(err)
@@ -157,8 +158,8 @@ func (c *Commit) readJobs(raw []byte) error {
 	return nil
 }
 
-// take makes a release the commit's.
-func (c *Commit) take(release *jobfile.Release) error {
+// setRelease sets the commit's release settings, lists its jobs in dependency order, and selects the recipe version.
+func (c *Commit) setRelease(release *jobfile.Release) error {
 	c.Release, c.All = release, nil
 	var add func(jobs []*jobfile.Job)
 	add = func(jobs []*jobfile.Job) {

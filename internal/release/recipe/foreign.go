@@ -8,8 +8,8 @@ import (
 	"gavel/internal/release/jobfile"
 )
 
-// OpenForeign is Open for a tag that gavel has not released. It also returns the commit's gavel.toml, or nil. The commit has no
-// jobs until the caller calls Adopt.
+// OpenForeign is like Open, but for a tag that was not released with gavel. It also returns the content of the commit's
+// gavel.toml, or nil. The commit has no jobs until the caller calls Adopt.
 func OpenForeign(ctx context.Context, dir, tag string) (_ *Commit, jobs []byte, _ error) {
 	t, err := checkout.FindTag(ctx, dir, tag)
 	if err != nil {
@@ -24,10 +24,10 @@ func OpenForeignAt(ctx context.Context, t *checkout.Tag) (_ *Commit, jobs []byte
 	if err != nil {
 		return nil, nil, err
 	}
-	return c, jobs, c.take(&jobfile.Release{}) // it names no recipe, so this cannot fail
+	return c, jobs, c.setRelease(&jobfile.Release{}) // it names no recipe, so this cannot fail
 }
 
-// Directory returns a temporary copy of the project's files, until the commit is closed.
+// Directory returns the path of a temporary copy of the project's files. The copy exists until the commit is closed.
 func (c *Commit) Directory(ctx context.Context) (string, error) {
 	f, err := c.filesOf(ctx, c.top)
 	if err != nil {
@@ -36,20 +36,20 @@ func (c *Commit) Directory(ctx context.Context) (string, error) {
 	return f.dir, nil
 }
 
-// Adopt gives the commit the jobs of a gavel.toml. If the file has no table [release], the named jobs are released, or without
-// names all that have outputs.
+// Adopt sets the commit's jobs from raw, the content of a gavel.toml. If the file has no table [release], the release
+// consists of the named jobs or, without names, of all jobs that have outputs.
 func (c *Commit) Adopt(raw []byte, names ...string) error {
 	jobs, release, err := jobfile.ReadRelease(raw)
 	if err != nil {
 		return err
 	}
 	if release != nil {
-		return c.take(release)
+		return c.setRelease(release)
 	}
 	if len(names) > 0 {
 		if jobs, err = jobfile.Named(jobs, names); err != nil {
 			return err
 		}
 	}
-	return c.take(&jobfile.Release{Jobs: slices.DeleteFunc(jobs, func(j *jobfile.Job) bool { return len(j.Outputs()) == 0 })})
+	return c.setRelease(&jobfile.Release{Jobs: slices.DeleteFunc(jobs, func(j *jobfile.Job) bool { return len(j.Outputs()) == 0 })})
 }

@@ -75,7 +75,7 @@ func (c *Commit) Prepare(ctx context.Context, of *jobfile.Job, config []byte) (j
 		return nil, err
 	}
 	if err = j.command(c, config); err == nil {
-		err = j.bring(ctx, c, config)
+		err = j.fetchDependencies(ctx, c, config)
 	}
 	if refused, ok := errors.AsType[*refusal.OptionError](err); ok {
 		if located := of.Locate(refused, err.Error()); located != nil {
@@ -149,9 +149,9 @@ func (j *Job) hasInput(p string) bool {
 	return slices.ContainsFunc(j.files.entries, func(e tree.Entry) bool { return e.Type != tree.Dir && leads(e.Path) })
 }
 
-// bring downloads the files in the job's fetch list and the packages in its lock files. It verifies each against the
+// fetchDependencies downloads the files in the job's fetch list and the packages in its lock files. It verifies each against the
 // hash in the commit.
-func (j *Job) bring(ctx context.Context, c *Commit, config []byte) (err error) {
+func (j *Job) fetchDependencies(ctx context.Context, c *Commit, config []byte) (err error) {
 	o, locks, toolchain := j.Order, j.Order.Locks, ""
 	if locks == nil || len(locks) > 0 {
 		toolchain = deps.Toolchain(o.Action.Env)

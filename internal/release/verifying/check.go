@@ -66,7 +66,7 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 	for _, id := range c.Recoveries {
 		w.Trust.Recoveries, about.Recoveries = append(slices.Clip(w.Trust.Recoveries), id), append(about.Recoveries, fmt.Sprintf("%x", id))
 	}
-	if err := claims(c, p); err != nil {
+	if err := checkClaims(c, p); err != nil {
 		r := check.Failed(w.File, err)
 		r.Release = about
 		return r, nil
@@ -88,8 +88,8 @@ func Check(ctx context.Context, c *recipe.Commit, p *lineage.Proof, w Wanted) (*
 	return q.report, nil
 }
 
-// claims returns an error unless the proof claims c's tag, commit and project. It switches c to the proof's recipe version.
-func claims(c *recipe.Commit, p *lineage.Proof) error {
+// checkClaims returns an error unless the proof claims c's tag, commit and project. It switches c to the proof's recipe version.
+func checkClaims(c *recipe.Commit, p *lineage.Proof) error {
 	switch r := p.Release; {
 	case r == nil:
 		return fmt.Errorf("the proof is of an older kind, which does not record the recipe: --release needs the %s that gavel release writes", ProofName)

@@ -82,7 +82,7 @@ func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.
 
 func failure(p string, wrong error) string { return fmt.Sprintf("%.400q %v", p, wrong) }
 
-// fail records an entry that is not as the release has it.
+// fail records a failure for an entry of the folder that is changed, or is not part of the release.
 func (f *folder) fail(p string, wrong error) {
 	if errors.Is(wrong, errForeign) {
 		f.tally.Foreign, f.others = append(f.tally.Foreign, p), append(f.others, failure(p, wrong))

@@ -74,7 +74,8 @@ func namedBy(layout []Placed, name string) (files []Placed) {
 	return files
 }
 
-// refuseUnknown adds the failure for a file that no released job made. named are the released files with its name.
+// refuseUnknown adds the failure for a file that no released job made. named lists the released files that have the
+// same name.
 func (q *inquiry) refuseUnknown(named []Placed) {
 	made := func(j *jobfile.Job) bool {
 		return slices.ContainsFunc(q.results[j], func(m upload.Made) bool { return m.Type == tree.File && m.Digest.Sum() == q.File })

@@ -165,7 +165,8 @@ func adviseRecipe(none error) error {
 	return fmt.Errorf("%w, so it has no recipe to compare with. To write a recipe, also for Bazel, run `gavel init --write`. If you trust the CI job that built the file, give a --policy with release_workflow", none)
 }
 
-// lacksRecipe returns an error if the user names a tag whose commit has no recipe. That error says more than "the proof is missing".
+// lacksRecipe returns an error if the user names a tag whose commit has no release recipe. That error is more helpful
+// than "the proof is missing".
 func (r *Request) lacksRecipe(ctx context.Context) error {
 	c, err := recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag)
 	if err == nil {
@@ -262,7 +263,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		}
 		p, report, err := out.checkOne(ctx, path, proof, w, farms)
 		if err == nil {
-			err = out.lists.age(report, cmp.Or(out.Report, report), out.Commit, w.Now)
+			err = out.lists.checkAge(report, cmp.Or(out.Report, report), out.Commit, w.Now)
 		}
 		if err != nil {
 			return err
@@ -336,7 +337,7 @@ func (out *Checked) checkOne(ctx context.Context, path string, proof proofFile, 
 		}
 		w.Cluster, w.Account = cmp.Or(w.Cluster, &says), farms[at].Account
 	}
-	if w.StatusLists, err = out.lists.take(ctx, out.Commit, *cmp.Or(w.Cluster, &out.Commit.Farm)); err != nil {
+	if w.StatusLists, err = out.lists.listsOf(ctx, out.Commit, *cmp.Or(w.Cluster, &out.Commit.Farm)); err != nil {
 		return nil, nil, err
 	}
 	report, err := Check(ctx, out.Commit, p, w)

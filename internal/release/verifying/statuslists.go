@@ -38,8 +38,8 @@ type statusList struct {
 	fetched, used bool
 }
 
-// of reports whether a list claims to be from this farm. The signatures are checked later.
-func (l *statusList) of(farm build.ID) bool {
+// isFrom reports whether a status list claims to be from the given farm. The signatures are checked later.
+func (l *statusList) isFrom(farm build.ID) bool {
 	f, err := statusfile.Split(l.raw)
 	return err == nil && f.Says.Origin == evidence.StatusOrigin(tlog.Origin(farm))
 }
@@ -89,29 +89,29 @@ func (s *statusLists) fetch(ctx context.Context, log string) error {
 	return nil
 }
 
-// take returns a farm's status lists, and marks them as used. In an online check, if no list of that farm has been fetched
+// listsOf returns a farm's status lists, and marks them as used. In an online check, if no list of that farm has been fetched
 // yet, it first fetches one from the log address in the commit.
-func (s *statusLists) take(ctx context.Context, c *recipe.Commit, farm build.ID) (lists [][]byte, _ error) {
-	if s.online && !slices.ContainsFunc(s.all, func(l statusList) bool { return l.fetched && l.of(farm) }) {
+func (s *statusLists) listsOf(ctx context.Context, c *recipe.Commit, farm build.ID) (lists [][]byte, _ error) {
+	if s.online && !slices.ContainsFunc(s.all, func(l statusList) bool { return l.fetched && l.isFrom(farm) }) {
 		if farm != c.Farm || c.Log == "" {
 			return nil, fmt.Errorf("%w: the commit names no log of the farm %.6x, and no --status URL serves that farm's status list. Ask the project for the log's address", ErrOffline, farm)
 		} else if err := s.fetch(ctx, c.Log); err != nil {
 			return nil, err
-		} else if !s.all[len(s.all)-1].of(farm) {
+		} else if !s.all[len(s.all)-1].isFrom(farm) {
 			return nil, fmt.Errorf("%w: %s has no status list of the farm %.6x. Name another address of its log with --status URL", ErrOffline, c.Log, farm)
 		}
 	}
 	for i := range s.all {
-		if l := &s.all[i]; l.of(farm) {
+		if l := &s.all[i]; l.isFrom(farm) {
 			l.used, lists = true, append(lists, l.raw)
 		}
 	}
 	return lists, nil
 }
 
-// age checks the age, at `now`, of the status list that report r was verified with. If the list is old or undated, an offline check adds a
+// checkAge checks the age, at `now`, of the status list that report r was verified with. If the list is old or undated, an offline check adds a
 // note to `shown`, the report that the user sees. An online check returns an error instead, because anybody can serve an old copy.
-func (s *statusLists) age(r, shown *check.Report, c *recipe.Commit, now time.Time) error {
+func (s *statusLists) checkAge(r, shown *check.Report, c *recipe.Commit, now time.Time) error {
 	if !r.Verified() || !shown.Verified() {
 		return nil
 	} else if today := time.Now(); now.After(today) { // --as-of sets `now` to the end of a day, which may be in the future

@@ -1,4 +1,5 @@
-// Package crate says how a published crate relates to a commit. It repeats what cargo package does to a manifest, and runs nothing.
+// Package crate determines how a published crate relates to a commit. It reimplements the changes that cargo package
+// makes to a manifest, and runs nothing.
 package crate
 
 import (
@@ -134,7 +135,8 @@ func (c *crate) judgeCommitID() {
 	}
 }
 
-// findOmittedModules looks for a module that the commit has in both of its places, and the crate in one.
+// findOmittedModules records a hazard if the commit has a module both as NAME.rs and as NAME/mod.rs, and the crate has
+// only one of the two.
 func (c *crate) findOmittedModules() {
 	for _, inner := range c.committed {
 		dir, ok := strings.CutSuffix(inner, "/mod.rs")

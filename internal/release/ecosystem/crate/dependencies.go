@@ -10,7 +10,8 @@ import (
 
 var dependencyKinds = []string{"dependencies", "build-dependencies", "dev-dependencies"}
 
-// normaliseDependencies gives each dependency of both manifests the form that cargo publishes.
+// normaliseDependencies rewrites the dependencies of the published manifest (theirs) and the commit's manifest (ours)
+// into the form that cargo publishes.
 func (s *source) normaliseDependencies(theirs, ours table) {
 	rewriteDependencies(theirs, func(_, _ string, d table) table { return d })
 	dropped, kept := map[string]bool{}, map[string]bool{}
@@ -49,7 +50,8 @@ func (s *source) normaliseDependencies(theirs, ours table) {
 	}
 }
 
-// rewriteDependencies replaces each dependency, also those of platforms. rewrite returns nil to drop one.
+// rewriteDependencies replaces each dependency in a manifest with the result of rewrite, including platform-specific
+// ones. A nil result drops the dependency.
 func rewriteDependencies(t table, rewrite func(kind, name string, d table) table) {
 	rewriteKinds(t, rewrite)
 	platforms := manifest.Sub(t, "target")

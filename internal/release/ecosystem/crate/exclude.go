@@ -17,7 +17,8 @@ func (s *source) excludes(file string) bool {
 	return isListed(exclude, file)
 }
 
-// isListed finds the longest part of a path that a pattern matches. The last such pattern decides.
+// isListed reports whether gitignore-style patterns match a file. It tries the file and then each parent directory. At
+// the first of these that any pattern matches, the last matching pattern decides.
 func isListed(patterns []any, file string) bool {
 	for name := file; name != ""; name = manifest.Dir(name) {
 		for _, value := range slices.Backward(patterns) {

@@ -27,7 +27,7 @@ type locked struct {
 	Dependencies                    []string
 }
 
-// readLock refuses a key that it does not know.
+// readLock parses a Cargo.lock. It returns an error for an unknown key.
 func readLock(files ecosystem.Files, name string) (l lock, _ error) {
 	t, err := readTOML(files, name)
 	if err != nil {
@@ -107,7 +107,8 @@ func (l lock) pins(p locked) bool {
 	})
 }
 
-// keepsPinsOf reports whether a lock file has all that the commit's lock file pins for a crate. cargo install resolves the rest anew.
+// keepsPinsOf reports whether l keeps every dependency version that the commit's lock file pins for the crate. cargo
+// install would resolve a missing one anew.
 func (l lock) keepsPinsOf(committed lock, crate string) bool {
 	has := map[[2]string]bool{}
 	for _, p := range l.Package {
@@ -123,7 +124,8 @@ func (l lock) keepsPinsOf(committed lock, crate string) bool {
 	return true
 }
 
-// hasEdgesOf reports whether each dependency in a part of a lock file leads to the same version in the whole.
+// hasEdgesOf reports whether each dependency in the lock file part resolves to the same version in l. It is also true
+// if l is empty.
 func (l lock) hasEdgesOf(part lock) bool {
 	edges := l.edges()
 	for edge := range part.edges() {
@@ -134,7 +136,8 @@ func (l lock) hasEdgesOf(part lock) bool {
 	return true
 }
 
-// edges returns each package's name and version with those of a dependency. A lock file omits the version if it has only one.
+// edges returns the lock file's dependency edges, each as {package, version, dependency, version}. It fills in a
+// dependency's version, which the file omits if there is only one.
 func (l lock) edges() map[[4]string]bool {
 	versions, edges := map[string]string{}, map[[4]string]bool{}
 	for _, p := range l.Package {

@@ -16,12 +16,13 @@ var (
 		lints profile hints`)
 	packageKeys = strings.Fields(`name version edition rust-version authors build metabuild links exclude include publish default-run default-target
 		forced-target description homepage documentation readme keywords categories license license-file repository resolver metadata`)
-	// entryKeys are those of a target and of a dependency.
+	// entryKeys are the keys that cargo knows in a target or a dependency.
 	entryKeys = strings.Fields(`name path crate-type proc-macro test doctest bench doc doc-scrape-examples harness required-features edition filename
 		version package features optional default-features public registry-index git branch tag rev base artifact lib target`)
 )
 
-// judgeManifest brings both manifests into one form, and compares them.
+// judgeManifest normalises the published Cargo.toml and the commit's, compares them, and records the verdict. It
+// reports whether the crate has binary targets.
 func (c *crate) judgeManifest(theirs table) (hasPrograms bool) {
 	ours := c.source.inherited()
 	c.placeDocuments(manifest.Sub(theirs, "package"), manifest.Sub(ours, "package"))
@@ -67,7 +68,8 @@ func lacksUnknownKey(d manifest.Difference) bool {
 	return d.Removed && len(keys) == 3 && (isTarget || slices.Contains(dependencyKinds, keys[0])) && !slices.Contains(entryKeys, keys[2])
 }
 
-// placeDocuments gives the README and the licence their paths in the crate. cargo copies one from outside the directory to the top.
+// placeDocuments rewrites the manifests' README and licence paths to the paths that these files have in the crate.
+// cargo copies a file from outside the package's directory to the crate's top.
 func (c *crate) placeDocuments(theirs, ours table) {
 	for _, key := range []string{"readme", "license-file"} {
 		if ours[key] == true {
@@ -135,7 +137,8 @@ func (c *crate) normaliseBuildScript(theirs, ours table) {
 	}
 }
 
-// normaliseResolver allows the workspace's resolver, which cargo writes into a member if its edition implies another.
+// normaliseResolver removes the key "resolver" where it only repeats the workspace's resolver or the edition's default.
+// cargo writes the workspace's resolver into a member whose edition implies a different one.
 func (c *crate) normaliseResolver(theirs, ours table) {
 	if _, own := ours["resolver"]; !own && theirs["resolver"] == c.source.resolver() {
 		delete(theirs, "resolver")
@@ -173,7 +176,8 @@ func normaliseLints(tools table) {
 	}
 }
 
-// respell gives the keys that once had an underscore their hyphen. A table with both spellings keeps both, so that it differs.
+// respell renames each key's old spelling with underscores to the spelling with hyphens. A table with both spellings
+// keeps both, so that the comparison reports it.
 func respell(t table, keys ...string) {
 	for _, key := range keys {
 		old := strings.ReplaceAll(key, "-", "_")

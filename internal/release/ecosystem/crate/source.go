@@ -16,8 +16,9 @@ import (
 // maxTOMLBytes limits a manifest or a lock file. The manifest of web-sys has 60 KB, and the largest lock files have 600 KB.
 const maxTOMLBytes = 2 << 20
 
-// maxTOMLMarks limits the characters that begin a value or a level. The parser recurses at each level, and its time grows with the square
-// of the number of keys. The largest lock files have 30,000.
+// maxTOMLMarks limits how many characters in a TOML file may begin a value or a nesting level. The parser recurses at
+// each level, and its time grows with the square of the number of keys. The largest real lock files have 30,000 such
+// characters.
 const maxTOMLMarks = 50_000
 
 func readTOML(files ecosystem.Files, name string) (table, error) {
@@ -37,7 +38,7 @@ func readTOML(files ecosystem.Files, name string) (table, error) {
 	return t, err
 }
 
-// source is a manifest of the commit, with that of its workspace.
+// source is a Cargo.toml of the commit, together with the Cargo.toml of its workspace.
 type source struct {
 	dir, topDir string
 	own, top    table // top is own if there is no workspace
@@ -86,7 +87,8 @@ func resolverOf(edition any) string {
 	return cmp.Or(map[string]string{"2021": "2", "2024": "3"}[manifest.Text(edition)], "1")
 }
 
-// inherited returns the manifest with the workspace's values, apart from those of dependencies.
+// inherited returns the manifest with the values that it inherits from the workspace filled in. It does not resolve
+// inherited dependencies.
 func (s *source) inherited() table {
 	out, pkg := maps.Clone(s.own), table{}
 	for key := range manifest.Sub(s.own, "package") {

@@ -10,15 +10,17 @@ import (
 	"gavel/internal/release/ecosystem/manifest"
 )
 
-// targetKind is a kind of target, the key that turns off its discovery, and the directory in which cargo discovers it.
+// targetKind describes a kind of cargo target: its key in the manifest, the key that turns off its automatic discovery,
+// and the directory in which cargo discovers it.
 type targetKind struct{ key, auto, dir string }
 
 var targetKinds = []targetKind{
 	{"lib", "autolib", ""}, {"bin", "autobins", "src/bin"}, {"example", "autoexamples", "examples"}, {"test", "autotests", "tests"}, {"bench", "autobenches", "benches"},
 }
 
-// normaliseTargets replaces the targets of both manifests by those that cargo finds, by name. A new cargo lists them all when it packs, and
-// leaves out those whose files it does not pack.
+// normaliseTargets replaces the targets of both manifests by a table, keyed by name, of all targets that cargo would
+// find. A recent cargo lists all targets when it packs, except those whose files it does not pack. It reports whether
+// the crate has binary targets.
 func (c *crate) normaliseTargets(theirs, ours table) (hasPrograms bool) {
 	for _, kind := range targetKinds {
 		published, committed := kind.targets(theirs, c.shipped), kind.targets(ours, c.committed)

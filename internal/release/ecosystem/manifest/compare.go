@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Difference is a key that two manifests do not share, or whose values differ.
+// Difference is a key that only one of two manifests has, or whose values differ.
 type Difference struct {
 	Keys           []string
 	Added, Removed bool // in the published manifest
@@ -17,7 +17,7 @@ type Difference struct {
 // Compare returns the differences of a published manifest from that of the commit, in the order of their keys.
 func Compare(published, commit Table) []Difference { return compare(published, commit, maxKeys) }
 
-// maxKeys limits the keys of a difference. A table below them counts as one value.
+// maxKeys limits how deep Compare descends into nested tables. A deeper table is compared as one value.
 const maxKeys = 6
 
 func compare(published, commit Table, keysLeft int) (all []Difference) {

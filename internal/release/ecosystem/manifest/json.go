@@ -1,5 +1,5 @@
-// Package manifest has what the rules for crates and for npm share: it decodes JSON strictly, compares decoded manifests, and finds the
-// directory of a commit that a package claims to come from.
+// Package manifest has the code that the checks for crates and for npm packages share. It decodes JSON strictly,
+// compares decoded manifests, and finds the directory of a commit that a package claims to come from.
 package manifest
 
 import (
@@ -15,7 +15,8 @@ import (
 // maxDepth limits the recursion. Real manifests have fewer than ten levels.
 const maxDepth = 64
 
-// maxJSONBytes limits the memory, which can be 30 times the text. A package.json with thousands of exports has less than 1 MiB.
+// maxJSONBytes limits the size of a JSON text, because decoding can take 30 times as much memory. A package.json with
+// thousands of exports has less than 1 MiB.
 const maxJSONBytes = 4 << 20
 
 // Table is an object of JSON or a table of TOML.
@@ -35,11 +36,11 @@ func Text(value any) string {
 	return text
 }
 
-// pairs is an object whose order matters: a key, its value, the next key, and so on.
+// pairs is a JSON object whose key order matters, stored as alternating keys and values.
 type pairs []any
 
-// DecodeJSON decodes an object, and refuses a key that stands twice. Objects below the ordered keys equal each other only if their keys have
-// the same order.
+// DecodeJSON decodes a JSON object, and refuses duplicate keys. Below the keys named in ordered it preserves the key
+// order, so that such objects are equal only if their keys have the same order.
 func DecodeJSON(text []byte, ordered ...string) (Table, error) {
 	if len(text) > maxJSONBytes {
 		return nil, fmt.Errorf("it has more than %d MiB", maxJSONBytes>>20)

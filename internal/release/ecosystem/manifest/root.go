@@ -16,8 +16,8 @@ type Candidate struct {
 	Private       bool // the manifest forbids publishing
 }
 
-// Choose returns the manifest that a package comes from. findings is empty only if there is no doubt, so that a test's fixture does not pass
-// as the package. ok is false if there is no candidate.
+// Choose returns the candidate manifest that a package comes from. It returns findings if the choice is doubtful, so
+// that a test fixture cannot pass as the package. ok is false if there is no candidate.
 func Choose(candidates []Candidate, name, version string) (chosen Candidate, findings []ecosystem.Verdict, ok bool) {
 	if len(candidates) == 0 {
 		return chosen, []ecosystem.Verdict{Judge(ecosystem.Contradicts, "no manifest of the commit has the name %q", name)}, false

@@ -9,11 +9,12 @@ import (
 	"gavel/internal/release/ecosystem/manifest"
 )
 
-// endings are what require appends to a path, in the order in which it tries them.
+// endings are the suffixes that Node.js's require appends to a path, in the order in which it tries them.
 var endings = []string{"", ".js", ".json", ".node", "/package.json", "/index.js", "/index.json", "/index.node"}
 
-// unasked returns the files that act although no script or import names them.
-func unasked(published table, shipped manifest.Paths) (hazards []ecosystem.Verdict) {
+// implicitHazards returns a hazard for each file that takes effect although no script or import names it: a top-level .gyp
+// file, or a bundled node_modules.
+func implicitHazards(published table, shipped manifest.Paths) (hazards []ecosystem.Verdict) {
 	seen := map[string]bool{}
 	for _, name := range shipped {
 		if path.Ext(name) == ".gyp" && manifest.Dir(name) == "" && published["gypfile"] != false {
@@ -27,7 +28,7 @@ func unasked(published table, shipped manifest.Paths) (hazards []ecosystem.Verdi
 	return hazards
 }
 
-// omissions returns the commit's files without which the package loads other code.
+// omissions returns a hazard for each file of the commit whose absence from the package changes which code is loaded.
 func omissions(published table, shipped, committed manifest.Paths) (hazards []ecosystem.Verdict) {
 	add := func(format string, args ...any) {
 		hazards = append(hazards, manifest.Judge(ecosystem.Unread, format, args...))
@@ -59,7 +60,8 @@ func omissions(published table, shipped, committed manifest.Paths) (hazards []ec
 	return hazards
 }
 
-// installed returns the members without the links whose absence matters, because npm unpacks no link.
+// installed returns the package's paths as npm would install them. npm unpacks no symbolic link, so installed removes
+// each link whose absence changes which code is loaded.
 func installed(pkg ecosystem.Package) manifest.Paths {
 	all := manifest.Paths(pkg.Paths())
 	return slices.DeleteFunc(slices.Clone(all), func(name string) bool {
@@ -71,7 +73,7 @@ func installed(pkg ecosystem.Package) manifest.Paths {
 	})
 }
 
-// hasFallback reports whether require would try another of the files after this one.
+// hasFallback reports whether require would find another of the files if the file name were missing.
 func hasFallback(files manifest.Paths, name string) bool {
 	for i, ending := range endings {
 		request, ok := strings.CutSuffix(name, ending)
@@ -92,7 +94,8 @@ func resolve(files manifest.Paths, request string) string {
 	return ""
 }
 
-// replacement returns the file that the package gives for a request that the commit answers with an omitted file, or "".
+// replacement returns the file that require loads from the package in place of the commit's file omitted, or "" if
+// there is none.
 func replacement(omitted string, shipped, committed manifest.Paths) string {
 	for _, ending := range endings {
 		if request, ok := strings.CutSuffix(omitted, ending); ok && resolve(committed, request) == omitted {

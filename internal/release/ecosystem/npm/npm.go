@@ -1,4 +1,5 @@
-// Package npm says how a published npm package relates to a commit. It repeats what npm, yarn and pnpm do to a package.json, and runs nothing.
+// Package npm determines how a published npm package relates to a commit. It reimplements the changes that npm, yarn
+// and pnpm make to a package.json, and runs nothing.
 package npm
 
 import (
@@ -11,7 +12,8 @@ import (
 	"gavel/internal/release/ecosystem/manifest"
 )
 
-// All packers put the files into packedTop.
+// manifestFile is the name of a package's manifest. packedTop is the top folder into which npm, yarn and pnpm put a
+// package's files.
 const manifestFile, packedTop = "package.json", "package"
 
 type table = manifest.Table
@@ -24,8 +26,10 @@ func readManifest(files ecosystem.Files, name string) (table, error) {
 	return manifest.DecodeJSON(text, "exports", "imports", "typesVersions") // the first condition that fits counts
 }
 
-// Lay returns the layout of an npm package, or nil for another package. npm installs any tar with a package.json, whatever its top folder
-// is called. So a source tarball gets the layout too if it leaves out a file that changes what require finds.
+// Lay returns the layout of an npm package, or nil for another kind of package.
+//
+// npm installs any tar with a package.json, whatever its top folder is called. So Lay also treats a source tarball as
+// an npm package if it omits a file that changes which code require loads.
 func Lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 	shipped := manifest.Paths(pkg.Paths())
 	isTgz := strings.HasSuffix(pkg.Name, ".tgz")
@@ -49,13 +53,14 @@ func Lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 		return nil // the comparison with the commit's top names the file
 	}
 	published, _ := readManifest(pkg, manifestFile) // without it, main is unknown
-	if isWhole || len(omissions(published, installed(pkg), commit.Paths())) == 0 && (!isTgz || len(unasked(published, shipped)) == 0) {
+	if isWhole || len(omissions(published, installed(pkg), commit.Paths())) == 0 && (!isTgz || len(implicitHazards(published, shipped)) == 0) {
 		return nil
 	}
 	return lay(pkg, commit)
 }
 
-// withoutTop judges a tar with several top folders. npm strips the first part of each path, so that it would merge them.
+// withoutTop returns a layout with a finding for a tar that has several top folders and that npm could install, and
+// otherwise nil. npm strips the first part of each path, so it would merge these folders.
 func withoutTop(shipped manifest.Paths) *ecosystem.Layout {
 	for _, name := range shipped {
 		if top, rest, _ := strings.Cut(name, "/"); rest == manifestFile && (top == packedTop || !shipped.Has(manifestFile)) {
@@ -87,7 +92,7 @@ func lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 	l.Root = manifest.Dir(chosen.Path)
 	l.Metadata[manifestFile] = w.judge(published, chosen.Path)
 	shipped, committed := manifest.Paths(pkg.Paths()), manifest.Below(commit.Paths(), l.Root)
-	l.Hazards = slices.Concat(unasked(published, shipped), omissions(published, installed(pkg), committed))
+	l.Hazards = slices.Concat(implicitHazards(published, shipped), omissions(published, installed(pkg), committed))
 	l.Source = func(member string) string {
 		// pnpm gives a member of a workspace the licence at the top, if it has none.
 		if l.Root == "" || isLicence(member) && !slices.ContainsFunc(committed, isLicence) {

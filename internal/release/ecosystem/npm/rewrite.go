@@ -13,13 +13,13 @@ import (
 var (
 	installScripts  = []string{"preinstall", "install", "postinstall"}
 	dependencyKinds = []string{"dependencies", "optionalDependencies", "peerDependencies", "devDependencies"}
-	// activeKeys are those that an installer, Node.js or a bundler acts on.
+	// activeKeys are the keys of a package.json that affect an installer, Node.js or a bundler.
 	activeKeys = strings.Fields(`name version type main module browser exports imports bin man directories dependencies optionalDependencies
 		peerDependencies peerDependenciesMeta dependenciesMeta bundleDependencies bundledDependencies os cpu libc engines gypfile config
 		sideEffects react-native`)
 )
 
-// packer is a way to rewrite a package.json.
+// packer describes how a packaging tool (npm, yarn or pnpm) rewrites a package.json.
 type packer struct {
 	overrides []string // the keys that publishConfig replaces
 	drops     []string // keys, or scripts after "scripts.", that some of its versions remove
@@ -37,7 +37,8 @@ var packers = []packer{
 	},
 }
 
-// judge compares a published package.json with what each packer makes of the commit's. The best verdict counts.
+// judge compares a published package.json with the commit's, as each of npm, yarn and pnpm would rewrite it. It returns
+// the best of these verdicts.
 func (w *workspace) judge(published table, against string) ecosystem.Verdict {
 	published = normalised(published)
 	committed, _ := readManifest(w.commit, against) // readWorkspace has read it
@@ -73,7 +74,8 @@ func (p packer) explains(d manifest.Difference) bool {
 	return slices.Contains(p.drops, d.Keys[0]) || slices.Contains(p.drops, strings.Join(d.Keys, "."))
 }
 
-// contradicts reports whether a difference is more than a version that was set at publishing, or a setting for developers that was removed.
+// contradicts reports whether a difference between the manifests is serious. It is not if it is only a version that was
+// set at publishing, or a removed development setting.
 func (w *workspace) contradicts(d manifest.Difference, published, committed table) bool {
 	key := d.Keys[0]
 	switch {

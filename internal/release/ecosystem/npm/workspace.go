@@ -28,7 +28,8 @@ func readWorkspace(commit ecosystem.Commit) *workspace {
 	return w
 }
 
-// publishedRange returns what yarn and pnpm write for a dependency of the package in dir. A range that the commit does not settle stays.
+// publishedRange returns the version range that yarn and pnpm publish for a "workspace:" or "catalog:" dependency of
+// the package in dir. It returns written unchanged if the commit does not determine the range.
 func (w *workspace) publishedRange(dir, name, written string) string {
 	if catalog, ok := strings.CutPrefix(written, "catalog:"); ok {
 		return cmp.Or(w.catalogRange(dir, cmp.Or(catalog, "default"), name), written)
@@ -60,7 +61,7 @@ func (w *workspace) publishedRange(dir, name, written string) string {
 	return alias + strings.TrimPrefix(wanted, "*") + w.byName[name][0].Version
 }
 
-// catalogRange looks a dependency up in the nearest settings of pnpm or yarn.
+// catalogRange returns a dependency's version range from the catalog in the nearest pnpm or yarn settings file, or "".
 func (w *workspace) catalogRange(dir, catalog, name string) string {
 	for ; ; dir = manifest.Dir(dir) {
 		for _, file := range []string{"pnpm-workspace.yaml", ".yarnrc.yml"} {

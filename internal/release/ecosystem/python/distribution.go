@@ -14,7 +14,8 @@ import (
 	"gavel/internal/release/ecosystem"
 )
 
-// aspect is a part of the metadata that an installer acts on. Its text is its name in a report.
+// aspect is a part of a package's metadata that affects an installer, such as its dependencies. The string is its name
+// in reports.
 type aspect string
 
 const (
@@ -31,7 +32,7 @@ const (
 	links          aspect = "list of dependency links"
 )
 
-// facts has a sorted list in one spelling for each aspect that is known.
+// facts maps each known aspect of a package's metadata to its values, sorted and in canonical spelling.
 type facts map[aspect][]string
 
 // distribution is an sdist or a wheel.
@@ -41,13 +42,14 @@ type distribution struct {
 	wheel         bool
 	name, version string // canonical
 	infoDir       string // of a wheel
-	// stated has the facts of each member that states some, and damaged has those members that cannot be read.
+	// stated maps each metadata file of the package to the facts in it. damaged maps each metadata file that cannot be
+	// parsed to the error.
 	stated   map[string]facts
 	damaged  map[string]error
 	findings []ecosystem.Verdict
 }
 
-// open returns nil if a package is neither an sdist nor a wheel.
+// open reads the metadata of an sdist or a wheel. It returns nil for any other package.
 func open(p ecosystem.Package) *distribution {
 	d := &distribution{Package: p, paths: p.Paths(), stated: map[string]facts{}, damaged: map[string]error{}}
 	switch {
@@ -119,7 +121,7 @@ func (d *distribution) eggInfoDirs() (dirs []string) {
 	return dirs[:min(len(dirs), maxEggInfoDirs)]
 }
 
-// readLists reads the files that .dist-info and .egg-info share.
+// readLists reads the metadata files that both .dist-info and .egg-info folders can have, such as entry_points.txt.
 func (d *distribution) readLists(dir string) {
 	d.read(dir+"/entry_points.txt", parseEntryPoints)
 	for file, a := range map[string]aspect{"top_level.txt": topLevel, "namespace_packages.txt": namespaces, "dependency_links.txt": links} {
@@ -197,7 +199,8 @@ func (d *distribution) parseMetadata(text string) (facts, error) {
 	return f, nil
 }
 
-// purelib stands among a wheel's tags if Root-Is-Purelib is true.
+// purelib is the name of the install scheme for pure Python. It is also added to a wheel's tags if Root-Is-Purelib is
+// true.
 const purelib = "purelib"
 
 func (d *distribution) parseWheel(text string) (facts, error) {
@@ -236,7 +239,8 @@ func (d *distribution) parseWheel(text string) (facts, error) {
 	return facts{wheelTags: set(tags)}, nil
 }
 
-// expandTags splits tags such as py2.py3-none-any, and those with several platforms. Some back ends write them so.
+// expandTags expands compressed wheel tags, such as py2.py3-none-any, into single tags. Some build back ends write the
+// compressed form.
 func expandTags(tags []string) (all []string) {
 	for _, tag := range tags {
 		parts := strings.Split(tag, "-")
@@ -270,7 +274,8 @@ func parseRequires(text string) (facts, error) {
 	return facts{dependencies: all}, err
 }
 
-// allFacts joins the facts of all members. An older setuptools has dependencies only in requires.txt, and writes no empty list.
+// allFacts merges the facts of all metadata files. A list that a complete package does not state counts as empty,
+// because an older setuptools has dependencies only in requires.txt, and writes no empty list.
 func (d *distribution) allFacts() facts {
 	all := facts{}
 	if len(d.damaged) == 0 && (d.wheel || len(d.eggInfoDirs()) > 0) {

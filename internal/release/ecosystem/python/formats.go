@@ -9,7 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// checkLine refuses characters at which only some of Python's readers end a line.
+// checkLine returns an error if a line has a control character or a Unicode line separator. Python's parsers disagree
+// on whether such a character ends the line.
 func checkLine(line string) error {
 	odd := func(r rune) bool { return r != '\t' && unicode.IsControl(r) || r == '\u2028' || r == '\u2029' }
 	if strings.ContainsFunc(line, odd) {
@@ -42,7 +43,8 @@ func parseLines(text string) ([]string, error) {
 	return fields(text, "\n"), nil
 }
 
-// headerKeys are the keys of a format in lower case.
+// headerKeys lists the valid keys of a metadata format, in lower case: those that may occur once, and those that may be
+// repeated.
 type headerKeys struct{ single, repeated []string }
 
 var (
@@ -53,7 +55,7 @@ var (
 			provides-extra provides-dist obsoletes-dist requires provides obsoletes import-name import-namespace`),
 	}
 	wheelKeys = headerKeys{[]string{"wheel-version", "generator", "root-is-purelib", "build"}, []string{"tag"}}
-	// proseKeys may go on in further lines. Only their first lines are kept.
+	// proseKeys are the header keys whose values may continue on further lines. Only the first line of each is kept.
 	proseKeys = strings.Fields("summary description keywords author author-email maintainer maintainer-email license")
 )
 
@@ -62,7 +64,8 @@ type headers map[string][]string
 
 func (h headers) one(key string) string { return strings.Join(h[key], "") }
 
-// parseHeaders is stricter than net/mail and than Python, which disagree about damaged lines.
+// parseHeaders parses metadata in the format of e-mail headers. It is stricter than net/mail and Python, which disagree
+// about damaged lines.
 func parseHeaders(text string, known headerKeys) (headers, error) {
 	h, last := headers{}, ""
 	for line := range strings.Lines(text) {
@@ -118,7 +121,8 @@ func parseSections(text string) (map[string][]string, error) {
 
 var entryPointParts = regexp.MustCompile(`^([^=]*[^=\s])\s*=\s*([\pL\pN_.-]+)\s*(?:(:)\s*([\pL\pN_.]+))?\s*(\[[\w\s,.-]*\])?$`)
 
-// entryPointsOf returns entry points in one spelling. Each group has lines such as "name = module:function".
+// entryPointsOf returns the entry points of all groups in canonical spelling. Each group has lines such as "name =
+// module:function".
 func entryPointsOf(groups map[string][]string) ([]string, error) {
 	var all []string
 	for group, lines := range groups {
@@ -141,7 +145,8 @@ func entryPointsOf(groups map[string][]string) ([]string, error) {
 // config is a setup.cfg by its sections and keys.
 type config map[string]map[string]string
 
-// parseConfig reads a file as Python's configparser does, whose rules for continued lines other readers of INI lack.
+// parseConfig parses a setup.cfg as Python's configparser does. Other INI parsers lack its rules for continuation
+// lines.
 func parseConfig(text string) (config, error) {
 	c := config{}
 	var section map[string]string
@@ -212,7 +217,7 @@ func configList(value, separator string) (items []string) {
 	return items
 }
 
-// table is a table of TOML. Its methods return nothing for a value of another type.
+// table is a TOML table. Its getters return the zero value if a key's value has another type.
 type table map[string]any
 
 func (t table) table(keys ...string) table {

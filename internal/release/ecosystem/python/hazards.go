@@ -13,7 +13,8 @@ import (
 // startupFile matches the paths below site-packages that Python runs at each start. Some file systems ignore case.
 var startupFile = regexp.MustCompile(`(?i)^([^/]*\.(pth|start)|(site|user)customize(/__init__)?\.([^/]*\.)?(py|pyc|so|pyd))$`)
 
-// hazards returns the files that run unasked, and the omissions that change what Python finds.
+// hazards returns a verdict for each file that Python runs automatically at its start, and for each omitted file that
+// changes an import or the build.
 func (d *distribution) hazards(m *manifest) (all []ecosystem.Verdict) {
 	for _, member := range d.paths {
 		if installed, _ := d.installation(m, member); startupFile.MatchString(installed) {
@@ -23,7 +24,8 @@ func (d *distribution) hazards(m *manifest) (all []ecosystem.Verdict) {
 	return append(all, d.omissions(m)...)
 }
 
-// omissions returns the commit's files without which Python finds other code, or builds the package in another way.
+// omissions returns a verdict for each file of the commit whose absence from the package changes which code Python
+// imports, or how the package is built.
 func (d *distribution) omissions(m *manifest) (all []ecosystem.Verdict) {
 	shipped := map[string]bool{} // the files with code that get installed, by their paths in the commit
 	for _, member := range d.paths {
@@ -83,7 +85,8 @@ func (d *distribution) installation(m *manifest, member string) (installed, sour
 	return installed, source
 }
 
-// foundBefore returns the files of the commit that an import of a module would run first, or instead.
+// foundBefore returns the paths in the commit that Python would run before, or instead of, the module in file when it
+// is imported.
 func (m *manifest) foundBefore(file string) (rivals []string) {
 	module := strings.TrimSuffix(file, ".py")
 	rivals = append(rivals, module+"/__init__.py")

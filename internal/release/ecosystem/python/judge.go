@@ -20,7 +20,7 @@ type judge struct {
 	built *distribution // nil without a build
 }
 
-// members returns the verdict on each member that a back end writes.
+// members returns a verdict for each metadata file that a build back end generates.
 func (j judge) members() map[string]ecosystem.Verdict {
 	var built facts
 	if j.built != nil {
@@ -97,7 +97,8 @@ func (j judge) aspect(member string, a aspect, stated []string, built facts) eco
 // pureTag matches the tags that a publisher can choose for pure Python, without a change in the commit.
 var pureTag = regexp.MustCompile(`^(purelib|py\d+-none-any|build .*)$`)
 
-// mayDiffer reports whether an honest package can state something else than the manifest declares.
+// mayDiffer reports whether an honestly built package can have the stated values for an aspect, although the manifest
+// declares other ones.
 func (j judge) mayDiffer(a aspect, stated, declared []string) bool {
 	switch {
 	case a == projectVersion:
@@ -165,7 +166,8 @@ func (j judge) sources(member string) ecosystem.Verdict {
 	return verdict(ecosystem.Agrees, "it lists only files of the package and of the commit")
 }
 
-// setupConfig judges an sdist's setup.cfg. setuptools writes the commit's settings again, and adds the section egg_info.
+// setupConfig judges an sdist's setup.cfg. That file differs from the commit's, because setuptools rewrites the
+// settings and adds the section egg_info.
 func (j judge) setupConfig() ecosystem.Verdict {
 	v := j.compareConfig()
 	if v.Outcome != ecosystem.Agrees && j.root.has("setup.cfg") {
@@ -200,7 +202,8 @@ func (j judge) compareConfig() ecosystem.Verdict {
 	return verdict(ecosystem.Agrees, "it has the commit's settings, and the section egg_info that setuptools adds")
 }
 
-// settingsOf lists the settings but for those that setuptools adds. Its older versions write the keys in lower case.
+// settingsOf lists the settings of a setup.cfg, except those that setuptools adds. With inLowerCase it lowers the keys,
+// as older versions of setuptools do.
 func settingsOf(c config, inLowerCase bool) (all []string) {
 	for section, values := range c {
 		for key, value := range values {
@@ -243,7 +246,8 @@ func (j judge) addWheelMembers(all map[string]ecosystem.Verdict) {
 	}
 }
 
-// choiceOfFiles confirms a guessed placement. Otherwise a file of the commit could stand in for the one that setup.py chooses.
+// choiceOfFiles checks a wheel's files against a local build, if setup.py chooses them and their origin was only
+// guessed. Without this check, any file of the commit could replace the one that setup.py chooses.
 func (j judge) choiceOfFiles() ecosystem.Verdict {
 	if !j.root.guessed {
 		return ecosystem.Verdict{Outcome: ecosystem.Agrees}

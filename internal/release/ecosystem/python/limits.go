@@ -9,6 +9,7 @@ const (
 	maxClauses = 64
 	// maxDependencies limits the alternatives of all requirements in a file. The largest real packages have a few thousand.
 	maxDependencies = 20_000
-	// maxEggInfoDirs limits the folders whose requirements stay in memory. An sdist has one. Further ones are ordinary members.
+	// maxEggInfoDirs limits how many .egg-info folders are read as metadata, because their requirements stay in memory. An
+	// sdist normally has one. Further folders are treated as ordinary members.
 	maxEggInfoDirs = 2
 )

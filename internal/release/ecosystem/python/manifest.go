@@ -12,7 +12,8 @@ import (
 	"gavel/internal/release/ecosystem"
 )
 
-// manifest is what the files of one directory of the commit say about a package.
+// manifest describes a Python package as the pyproject.toml, setup.cfg and setup.py in one directory of the commit
+// declare it.
 type manifest struct {
 	commit ecosystem.Commit
 	paths  listing // of the commit
@@ -24,13 +25,15 @@ type manifest struct {
 	script   string // setup.py, unless it only calls setup()
 	backend  string // the first part of the module's name
 
-	// name is canonical. It is "" if the commit computes it, and may be only a hint from setup.py.
+	// name is the package's canonical name. It is "" if the build computes it. If it comes from setup.py, it is only a
+	// guess.
 	name string
-	// declared lacks the aspects that the commit computes.
+	// declared holds the metadata that the manifest states literally. It lacks the aspects that the build computes.
 	declared facts
-	// rewritten has the declared aspects that the back end may spell in a way that only a build shows.
+	// rewritten marks the declared aspects that the build back end may rewrite, so that only a build shows their published
+	// form.
 	rewritten map[aspect]bool
-	// versionFromTag says that the back end asks git for the version.
+	// versionFromTag is true if the build back end takes the version from git.
 	versionFromTag bool
 	placement
 }
@@ -93,7 +96,8 @@ func findRoot(c ecosystem.Commit, name, version string) (*manifest, []ecosystem.
 // emptyScript matches a setup.py that leaves everything to the other files.
 var emptyScript = regexp.MustCompile(`^(?:\s|#.*\n|import setuptools|from setuptools import setup|if __name__ == ["']__main__["']:|(?:setuptools\.)?setup\(\))*$`)
 
-// readManifest leaves file empty if the directory has only the settings of other tools.
+// readManifest reads the Python manifest in a directory of the commit. The result's file is empty if the directory
+// defines no package, for example because it has only settings for other tools.
 func readManifest(c ecosystem.Commit, paths listing, dir string) *manifest {
 	m := &manifest{commit: c, paths: paths, dir: dir, declared: facts{}, rewritten: map[aspect]bool{}}
 	text := m.text("pyproject.toml")
@@ -327,7 +331,8 @@ func literal(code, variable string) string {
 
 var excludesPython2 = regexp.MustCompile(`^(>=?|~=|==)3`)
 
-// declareTags declares the tags of a wheel whose back end runs no code of the project.
+// declareTags records the tags that the wheel must have. It does so only if the build back end runs no code of the
+// project, which could change them.
 func (m *manifest) declareTags() {
 	tool := m.settings.table("tool")
 	universal := !slices.ContainsFunc(m.declared[pythonVersions], excludesPython2.MatchString)

@@ -9,16 +9,18 @@ import (
 	"strings"
 )
 
-// placement says which files of the root a wheel installs, and where. It has only what the settings choose, so a test's mock of
-// another package cannot pass as a part of this one.
+// placement maps the paths that a wheel installs to their sources in the package's root directory. It contains only the
+// files that the build settings select, so a test's mock of another package cannot pass as a part of this one.
 type placement struct {
-	// modules, data and scripts have a file or directory of the root for a path below site-packages, the prefix and bin.
+	// modules, data and scripts each map an installed path to a file or directory below the package's root. The installed
+	// paths are relative to site-packages, the installation prefix and bin, respectively.
 	modules, data, scripts map[string]string
-	// guessed says that setup.py chooses the files, so a build must confirm them.
+	// guessed is true if setup.py chooses the files, so that only a build can confirm the mapping.
 	guessed bool
 }
 
-// lookUp returns the source of an installed path by the longest prefix that places has, or "".
+// lookUp returns the source of an installed path, using the longest prefix of that path that is a key of places. It
+// returns "" if there is none.
 func lookUp(places map[string]string, installed string) string {
 	for prefix := installed; ; prefix = clean(path.Dir(prefix)) {
 		if source, ok := places[prefix]; ok {
@@ -31,12 +33,13 @@ func lookUp(places map[string]string, installed string) string {
 	}
 }
 
-// locate returns the path below the root from which a module's file is installed, or "".
+// locate returns the source path, below the package's root, of an installed module file, or "".
 func (p placement) locate(installed string) string { return lookUp(p.modules, installed) }
 
 var licenceName = regexp.MustCompile(`(?i)^(licen[cs]e|copying|copyright|notice|authors|unlicense)[^/]*$`)
 
-// dataPath splits a member of a wheel's .data folder. Each other member has the scheme purelib.
+// dataPath returns the install scheme of a wheel's member, such as "scripts", and its path within that scheme. A member
+// outside the .data folder has the scheme purelib.
 func (d *distribution) dataPath(member string) (scheme, rest string) {
 	inside, ok := strings.CutPrefix(member, strings.TrimSuffix(d.infoDir, ".dist-info")+".data/")
 	if !ok {
@@ -105,7 +108,8 @@ func (m *manifest) flitModule() string {
 	return cmp.Or(flit.table("module").text("name"), flit.table("metadata").text("module"), strings.ReplaceAll(m.settings.table("project").text("name"), "-", "_"))
 }
 
-// placeModule adds a package or a module from the first of some directories that has it.
+// placeModule adds a package or a module to the placement. Its source is the first of the directories in bases that
+// contains it.
 func (m *manifest) placeModule(module string, bases ...string) {
 	if module == "" {
 		return
@@ -123,7 +127,8 @@ func (m *manifest) placeModule(module string, bases ...string) {
 	}
 }
 
-// placePattern adds the part of a pattern before its first wildcard. The pattern and the installed path begin at base.
+// placePattern adds the part of a glob pattern before its first wildcard to the placement. The pattern is relative to
+// base, which corresponds to site-packages.
 func (m *manifest) placePattern(base, pattern string) {
 	if fixed := fixedPart(pattern); fixed != "" {
 		m.modules[fixed] = clean(base, fixed)
@@ -231,7 +236,8 @@ func (m *manifest) placePDM(build table) {
 
 var scriptPackageDir = regexp.MustCompile(`package_dir\s*=\s*\{\s*(?:""|'')\s*:\s*["']([\w./-]+)["']`)
 
-// setuptoolsSettings returns the settings of setup.cfg in the form of [tool.setuptools], with those of that table over them.
+// setuptoolsSettings returns the settings of setup.cfg in the form of the table [tool.setuptools]. Values in tool,
+// which is that table, override them.
 func (m *manifest) setuptoolsSettings(tool table) table {
 	s := table{}
 	put := func(into map[string]any, key, value string) {

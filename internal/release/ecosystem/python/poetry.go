@@ -44,8 +44,8 @@ func (m *manifest) readPoetry() {
 	m.declareEntryPoints(points)
 }
 
-// poetryRequirement returns a dependency in the notation of PEP 508. If only Poetry can translate it, the result has the name,
-// and a range that no release has.
+// poetryRequirement returns a Poetry dependency in the notation of PEP 508. If only Poetry itself can translate it, the
+// result has the dependency's name and a placeholder range that matches no release.
 func poetryRequirement(needs table, name string) string {
 	unknown := name + " ===as-poetry-writes-it"
 	details := needs.table(name)

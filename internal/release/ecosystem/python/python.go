@@ -1,5 +1,6 @@
-// Package python says how an sdist or a wheel relates to a commit. It compares the metadata that an installer acts on with the commit's
-// manifest, or with a package that this machine has built. It reads text, and runs nothing.
+// Package python determines how an sdist or a wheel relates to a commit. It compares the metadata that affects an
+// installer with the commit's manifest, or with a package that this machine has built. It only reads text, and runs
+// nothing.
 package python
 
 import (
@@ -12,7 +13,8 @@ import (
 	"gavel/internal/release/ecosystem"
 )
 
-// Lay returns the layout of an sdist or a wheel. It returns nil for any other package, unless pip would install that with other code.
+// Lay returns the layout of an sdist or a wheel. For any other archive it returns nil, unless the archive omits files
+// so that pip would install different code than the commit has.
 func Lay(p ecosystem.Package, c ecosystem.Commit) *ecosystem.Layout {
 	d := open(p)
 	if d == nil || !d.wheel && sameFile(p, "PKG-INFO", c, "PKG-INFO") { // a plain archive of a commit that has this file
@@ -38,7 +40,8 @@ func Lay(p ecosystem.Package, c ecosystem.Commit) *ecosystem.Layout {
 	return l
 }
 
-// layPlain returns a layout without a kind if a source archive has a hazardous omission. pip installs it without a PKG-INFO too.
+// layPlain checks a plain source archive, which pip can install even without a PKG-INFO. It returns a layout with only
+// hazards if the archive omits a file that changes the installed code, and otherwise nil.
 func layPlain(p ecosystem.Package, c ecosystem.Commit) *ecosystem.Layout {
 	d := &distribution{Package: p, paths: p.Paths()}
 	if !d.paths.has("pyproject.toml") && !d.paths.has("setup.py") {
@@ -97,7 +100,7 @@ func clean(parts ...string) string {
 	return ""
 }
 
-// below returns the rest of a path in a directory, or "" for the directory itself.
+// below returns the path of file relative to dir, which is "" for dir itself. ok is false if file is not in dir.
 func below(file, dir string) (rest string, ok bool) {
 	switch dir {
 	case "":

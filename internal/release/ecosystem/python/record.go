@@ -17,7 +17,8 @@ import (
 
 var recordHashes = map[string]func() hash.Hash{"sha256": sha256.New, "sha384": sha512.New384, "sha512": sha512.New}
 
-// record judges a wheel's RECORD. A line too many matters too, because pip deletes each listed file when it uninstalls.
+// record checks that a wheel's RECORD lists exactly the wheel's members, with their hashes and sizes. An extra line is
+// a fault too, because pip deletes each listed file when it uninstalls.
 func (d *distribution) record(member string) ecosystem.Verdict {
 	content, ok := d.Read(member)
 	if !ok {

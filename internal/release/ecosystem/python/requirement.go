@@ -58,8 +58,9 @@ func canonicalSpecifiers(text string) ([]string, error) {
 	return set(all), nil
 }
 
-// dependencyList collects requirements in one spelling. It has an entry for each alternative of a marker, because back ends
-// join and split those as they like. An entry is the package's name, and then a space if more follows.
+// dependencyList collects requirements in canonical spelling. A requirement gets one entry for each alternative of its
+// environment marker, because build back ends join and split alternatives freely. Each entry begins with the package's
+// name, followed by a space if there is more.
 type dependencyList []string
 
 // add adds a requirement of PEP 508. group is "", "EXTRA", ":MARKER" or "EXTRA:MARKER", as setuptools writes it.
@@ -113,7 +114,8 @@ func (l *dependencyList) add(text, group string) error {
 	return nil
 }
 
-// dependenciesOf returns the entries for requirements by their groups.
+// dependenciesOf returns the sorted dependencyList entries for all requirements in groups. A key of groups has the form
+// that dependencyList.add takes.
 func dependenciesOf(groups map[string][]string) ([]string, error) {
 	var l dependencyList
 	for group, requirements := range groups {
@@ -133,7 +135,8 @@ func canonicalNames(names []string) (all []string) {
 	return set(all)
 }
 
-// clauses is a marker in disjunctive normal form. It holds if all comparisons of one clause hold.
+// clauses is an environment marker in disjunctive normal form. It is true if all comparisons of at least one clause are
+// true.
 type clauses [][]string
 
 var (
@@ -153,7 +156,7 @@ func (a clauses) and(b clauses) (both clauses, err error) {
 	return both, nil
 }
 
-// markerParser has the tokens that are still to be read.
+// markerParser parses an environment marker. It is the list of tokens that are still to be read.
 type markerParser []string
 
 func parseMarker(text string) (clauses, error) {
@@ -227,7 +230,7 @@ func (p *markerParser) comparison() (clauses, error) {
 	return clauses{{left + " " + operator + " " + right}}, nil
 }
 
-// operand returns a text or a variable in one spelling, and "" for another token.
+// operand returns the canonical spelling of a marker's string or variable token, and "" for any other token.
 func operand(token string) string {
 	switch {
 	case token[0] == '"', token[0] == '\'':
