@@ -25,5 +25,5 @@
 //	internal/store        store
 //	internal/doctor       doctor
 //
-// Package cli has what all commands share, and package founding makes a new farm's directory.
+// Package cli has the code that all commands share, and package founding creates a new farm's directory.
 package main

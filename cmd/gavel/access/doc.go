@@ -1,6 +1,5 @@
-// Package access has the commands by which a user says which farm to use and with which key: login,
-// logout and keys export. Package gavel/api/client/access does the work. It never prints a key but
-// the one that keys export was asked for.
+// Package access has the commands with which a user selects a farm and a key: login, logout and keys export. Package
+// gavel/api/client/access implements them. No command prints a key, except the one that keys export was asked for.
 //
 // The files:
 //

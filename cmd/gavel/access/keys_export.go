@@ -12,7 +12,7 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// ExportCommand makes gavel keys export.
+// ExportCommand returns the command gavel keys export.
 func ExportCommand() *cobra.Command {
 	var farm, cluster string
 	c := &cobra.Command{

@@ -24,7 +24,7 @@ import (
 	"gavel/cmd/gavel/internal/admission"
 )
 
-// LoginCommand makes gavel login.
+// LoginCommand returns the command gavel login.
 func LoginCommand() *cobra.Command {
 	var key, cluster, farm string
 	var web, noLogs bool
@@ -175,7 +175,7 @@ func usableRemotely(address string) bool {
 	return err == nil && host != "localhost" && (ip == nil || !ip.IsLoopback() && !ip.IsUnspecified())
 }
 
-// LogoutCommand makes gavel logout.
+// LogoutCommand returns the command gavel logout.
 func LogoutCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "logout",

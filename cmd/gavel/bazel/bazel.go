@@ -36,7 +36,7 @@ type runFlags struct {
 	accept    []string
 }
 
-// Command makes gavel bazel.
+// Command returns the command gavel bazel.
 func Command() *cobra.Command {
 	f := runFlags{proxyFlags: proxyFlags{orderFlags: orderFlags{verify: "100%", lasts: 12 * time.Hour}, renews: true, onlyMe: runtime.GOOS == "linux"}}
 	c := &cobra.Command{

@@ -43,7 +43,7 @@ type bazelrcFlags struct {
 	helper, noBES, proxy bool
 }
 
-// BazelrcCommand makes gavel bazelrc.
+// BazelrcCommand returns the command gavel bazelrc.
 func BazelrcCommand() *cobra.Command {
 	var f bazelrcFlags
 	c := connect.Command(&cobra.Command{

@@ -41,7 +41,7 @@ type confirmFlags struct {
 	source string
 }
 
-// ConfirmCommand makes gavel confirm.
+// ConfirmCommand returns the command gavel confirm.
 func ConfirmCommand() *cobra.Command {
 	var f confirmFlags
 	c := &cobra.Command{

@@ -31,7 +31,7 @@ import (
 // forFiles are the flags of confirm that need a FILE.
 var forFiles = []string{"pool", "max-price", "budget", "total", "source"}
 
-// fileReport is what gavel confirm FILE prints as JSON.
+// fileReport is the JSON output of gavel confirm FILE.
 type fileReport struct {
 	SHA256     string            `json:"sha256"`
 	Confirmed  bool              `json:"confirmed"`

@@ -32,7 +32,7 @@ const (
 	maxHelperInputBytes = 64 << 10
 )
 
-// HelperCommand makes gavel credential-helper. Bazel's side is specified in
+// HelperCommand returns the command gavel credential-helper. Bazel's side is specified in
 // https://github.com/EngFlow/credential-helper-spec.
 func HelperCommand() *cobra.Command {
 	c := &cobra.Command{

@@ -6,7 +6,7 @@ import (
 	"gavel/cmd/gavel/internal/team"
 )
 
-// TeamCommand returns gavel team.
+// TeamCommand returns the command gavel team.
 //
 // Deprecated: the command is no longer part of this package. Use commands.Root.
 func TeamCommand() *cobra.Command { return team.Command() }

@@ -1,16 +1,16 @@
-// Package bazel has the commands for people whose builds are made of many small actions, as
-// Bazel's are. They let Bazel build on a farm, check what it has built, and list what does not reproduce.
-// It submits nothing itself; internal/reapi does. It keeps nothing between two runs.
+// Package bazel has the commands for Bazel and other tools whose builds consist of many small actions. They let Bazel
+// build on a farm, check its results, and list the actions that are not reproducible. Package internal/reapi submits
+// the actions. This package keeps no build state between two runs.
 //
 // The files:
 //
 //	bazel.go             gavel bazel: its flags, its proxy and the run of Bazel
-//	bazel_gate.go        the gate after that run, and the repairs of a red gate
+//	bazel_gate.go        the check after that run (the gate), and the repairs if it fails
 //	bazelrc.go           gavel bazelrc
-//	confirm.go           gavel confirm: its flags, and the question for the gate
+//	confirm.go           gavel confirm: its flags, and its query to the farm
 //	confirm_file.go      gavel confirm FILE
-//	confirm_report.go    the report of a gate
-//	confirm_advice.go    the next steps that a red gate suggests
+//	confirm_report.go    the report of that check
+//	confirm_advice.go    the advice after a failed check
 //	credentialhelper.go  gavel credential-helper, which gives Bazel a token
 //	flaky.go             gavel flaky
 //	platform.go          gavel platform: what Bazel's platform properties select

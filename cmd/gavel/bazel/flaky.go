@@ -17,7 +17,7 @@ import (
 	"gavel/cmd/gavel/internal/table"
 )
 
-// FlakyCommand makes gavel flaky.
+// FlakyCommand returns the command gavel flaky.
 func FlakyCommand() *cobra.Command {
 	return connect.Command(&cobra.Command{
 		Use:   "flaky",

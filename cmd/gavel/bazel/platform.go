@@ -23,7 +23,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// PlatformCommand makes gavel platform.
+// PlatformCommand returns the command gavel platform.
 func PlatformCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "platform",

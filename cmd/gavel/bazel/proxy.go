@@ -43,7 +43,7 @@ type proxyFlags struct {
 	renews bool // --for was not given
 }
 
-// ProxyCommand makes gavel proxy.
+// ProxyCommand returns the command gavel proxy.
 func ProxyCommand() *cobra.Command {
 	var f proxyFlags
 	var c *cobra.Command

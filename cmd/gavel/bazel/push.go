@@ -21,7 +21,7 @@ import (
 	"gavel/cmd/gavel/internal/connect"
 )
 
-// PushCommand makes gavel push.
+// PushCommand returns the command gavel push.
 func PushCommand() *cobra.Command {
 	var instance string
 	c := connect.Command(&cobra.Command{

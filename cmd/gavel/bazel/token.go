@@ -19,7 +19,7 @@ import (
 // tokenLife is the default lifetime of a token (--for). A laptop then needs a new token once a month.
 const tokenLife = 30 * 24 * time.Hour
 
-// TokenCommand makes gavel keys token.
+// TokenCommand returns the command gavel keys token.
 func TokenCommand() *cobra.Command {
 	var flags orderFlags
 	var name string

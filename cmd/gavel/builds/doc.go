@@ -1,5 +1,5 @@
 // Package builds has the commands about builds: submit, quote, init, wait, status, logs, download, cancel and diff. It
-// owns their flags and prints their reports. It decides nothing about a build: gavel/api/client does the work.
+// defines their flags and prints their reports. The logic is in gavel/api/client.
 //
 // The files:
 //

@@ -14,7 +14,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// QuoteCommand makes gavel quote.
+// QuoteCommand returns the command gavel quote.
 func QuoteCommand() *cobra.Command {
 	return new(SubmitFlags).command(&cobra.Command{
 		Use:   "quote --output PATH… DIR -- COMMAND…",

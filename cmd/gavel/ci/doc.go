@@ -1,5 +1,6 @@
-// Package ci has the commands with which jobs of GitHub and GitLab use a farm without a secret: the
-// admin's rules, and a job's login. It never prints a token or a key. A login that fails leaves no file.
+// Package ci has the commands that let GitHub and GitLab jobs use a farm without a stored secret. The admin manages the
+// rules for which jobs may log in, and a job logs in and out. It never prints a token or a key. A failed login leaves
+// no file.
 //
 // The files:
 //

@@ -17,7 +17,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Command makes gavel ci.
+// Command returns the command gavel ci.
 func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ci",

@@ -1,7 +1,6 @@
-// Package cli is what all commands of gavel share: how they end, take amounts and flags, and
-// speak to a terminal. It never talks to a farm, but for showing what one tells it. Texts of
-// strangers pass through it on their way to a terminal, and it makes their control characters
-// visible.
+// Package cli has the code that all gavel commands share: exit statuses, common flags and flag types, and terminal
+// output. It contacts a farm only to show progress. Untrusted text passes through it on the way to a terminal, and it
+// escapes the control characters in that text.
 //
 // The files:
 //

@@ -1,6 +1,6 @@
-// Package cluster has the commands that found a farm of several machines and change its coordinators:
-// gavel cluster init, join, prepare and remove. It starts no node. A coordinator's keys are made on its machine
-// and never leave it.
+// Package cluster has the commands that create a farm of several machines and change its coordinators: gavel cluster
+// init, join, prepare and remove. It starts no node. A coordinator's keys are generated on its machine and never leave
+// it.
 //
 // The files:
 //

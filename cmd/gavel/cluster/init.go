@@ -14,7 +14,7 @@ import (
 	"gavel/cmd/gavel/internal/workertimeout"
 )
 
-// InitCommand makes gavel cluster init.
+// InitCommand returns the command gavel cluster init.
 func InitCommand() *cobra.Command {
 	var m founding.Machine
 	var private, keyless bool

@@ -33,7 +33,7 @@ import (
 	"gavel/verify/keys"
 )
 
-// JoinCommand makes gavel cluster join.
+// JoinCommand returns the command gavel cluster join.
 func JoinCommand() *cobra.Command {
 	var n newcomer
 	c := &cobra.Command{

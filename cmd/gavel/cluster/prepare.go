@@ -37,7 +37,7 @@ type preparer struct {
 	private              bool
 }
 
-// PrepareCommand makes gavel cluster prepare.
+// PrepareCommand returns the command gavel cluster prepare.
 func PrepareCommand() *cobra.Command {
 	var p preparer
 	c := &cobra.Command{

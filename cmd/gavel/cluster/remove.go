@@ -17,7 +17,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// RemoveCommand makes gavel cluster remove.
+// RemoveCommand returns the command gavel cluster remove.
 func RemoveCommand() *cobra.Command {
 	var reason string
 	var detach bool

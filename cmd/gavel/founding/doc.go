@@ -1,6 +1,6 @@
-// Package founding makes the directory of a farm on one machine, or of one coordinator of a farm
-// of several: keys, genesis, and what each node is told at its start. It never starts a node. A directory that it did not finish is
-// made anew, and one that holds something else is left alone.
+// Package founding creates the directory of a new farm on one machine, or of one coordinator in a farm of several
+// machines. It writes the keys, the genesis and each node's configuration, and never starts a node. It recreates a
+// directory whose creation was interrupted, and does not touch a directory with other content.
 //
 // The files:
 //

@@ -18,7 +18,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// InviteCommand makes gavel cluster invite.
+// InviteCommand returns the command gavel cluster invite.
 func InviteCommand() *cobra.Command {
 	var worker, reusable bool
 	var revoke string

@@ -56,7 +56,7 @@ type newcomer struct {
 	runs               bool // this process goes on as the worker
 }
 
-// WorkerCommand makes gavel worker join.
+// WorkerCommand returns the command gavel worker join.
 func WorkerCommand() *cobra.Command {
 	var n newcomer
 	c := &cobra.Command{

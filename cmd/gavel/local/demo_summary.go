@@ -18,7 +18,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// demoSummary is what demo --json prints.
+// demoSummary is the JSON output of gavel demo.
 type demoSummary struct {
 	Builds    []*client.Report `json:"builds"`
 	Slashed   []string         `json:"slashed"`

@@ -1,6 +1,6 @@
-// Package local is a farm on one machine: gavel up starts its nodes, each a process of its
-// own, and gavel demo plays a story on one. It owns the processes and ends each that it
-// started. What a farm's directory holds is made by package founding.
+// Package local runs a farm on one machine. gavel up starts each node as a separate process, and gavel demo shows
+// sample builds on such a farm. The package stops every process that it has started. Package founding creates the
+// farm's directory.
 //
 // The files:
 //
@@ -14,7 +14,7 @@
 //	demo_story.go      the narration of its builds
 //	demo_leader.go     the leader is killed and restarted
 //	demo_payments.go   the verdict and the payments
-//	demo_proof.go      the proof, and a tampered copy
+//	demo_proof.go      the proof of an archive, and its offline check
 //	demo_audit.go      the audit of its log
 //	demo_screen.go     its output in a terminal
 //	demo_summary.go    its JSON summary, and the check of its own claims

@@ -27,7 +27,7 @@ import (
 // MaxMembers is the most keys that an operator can have.
 const MaxMembers = admission.MaxKeys
 
-// LedgerReport is what account prints as JSON, in micro-credits.
+// LedgerReport is the JSON output of gavel account, in micro-credits.
 type LedgerReport struct {
 	Accounts []AccountReport `json:"accounts"`
 	Minted   int64           `json:"minted"`

@@ -85,7 +85,7 @@ func parseAmount(text string) (escrow.Credits, error) {
 	return amount, nil
 }
 
-// moneyReport is what deposit, transfer and payout print as JSON, in micro-credits.
+// moneyReport is the JSON output of gavel account deposit, transfer and payout, in micro-credits.
 type moneyReport struct {
 	From      string `json:"from,omitempty"`
 	To        string `json:"to,omitempty"`

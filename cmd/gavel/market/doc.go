@@ -1,6 +1,6 @@
-// Package market has the commands about credits and about how a farm gives work out: account,
-// pool, lease and ticket. It owns their flags and tables. It never computes a price that
-// counts; the farm does, and raftfsm/auction has the rules.
+// Package market has the commands about credits and about how a farm assigns work: account, treasurer, pool, lease and
+// ticket. It defines their flags and their output. It never computes a binding price: the farm does that, with the
+// rules in raftfsm/auction.
 //
 // The files:
 //

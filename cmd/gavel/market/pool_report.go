@@ -13,7 +13,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// poolReport is what pool prints as JSON: amounts in micro-credits, times in
+// poolReport is the JSON output of gavel pool: amounts in micro-credits, times in
 // milliseconds of farm time.
 type poolReport struct {
 	Name      string   `json:"name"`

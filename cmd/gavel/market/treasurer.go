@@ -26,7 +26,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// TreasurerCommand makes gavel treasurer.
+// TreasurerCommand returns the command gavel treasurer.
 func TreasurerCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "treasurer",

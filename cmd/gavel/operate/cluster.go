@@ -37,7 +37,7 @@ const (
 	connectPause = 200 * time.Millisecond
 )
 
-// ClusterReport is what cluster status prints as JSON.
+// ClusterReport is the JSON output of gavel cluster status.
 type ClusterReport struct {
 	Cluster string `json:"cluster"` // its id, the digest of its genesis, in hex
 	// GroupKey is the coordinators' threshold public key, 96 bytes in hex. It is empty until they have generated it.

@@ -20,7 +20,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// HandoverReport is what cluster handover prints as JSON.
+// HandoverReport is the JSON output of gavel cluster handover.
 type HandoverReport struct {
 	Old   string `json:"old"` // the group key before, in hex
 	New   string `json:"new"` // the one in use now

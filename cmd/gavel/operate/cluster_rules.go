@@ -23,7 +23,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// RulesReport is what cluster rules prints as JSON.
+// RulesReport is the JSON output of gavel cluster rules.
 type RulesReport struct {
 	Rules  uint32 `json:"rules"`  // that builds are submitted under now
 	Newest uint32 `json:"newest"` // that this gavel knows

@@ -1,6 +1,6 @@
-// Package operate has the commands of those who run a farm: builds, cluster, keys, image, and
-// the nodes themselves, coordinator and worker. It owns their flags and what they print. It never
-// starts a node by itself; package local does that for gavel up.
+// Package operate has the commands for people who run a farm: builds, cluster, keys and image, and the commands
+// coordinator and worker, which run a node. It defines their flags and their output. It never starts a node as a
+// separate process; package local does that for gavel up.
 //
 // The files:
 //

@@ -44,7 +44,7 @@ Each account belongs to a key: its id is the SHA-256 of its first public key.`,
 	return c
 }
 
-// shownKey is what keys prints as JSON.
+// shownKey is the JSON output of gavel keys.
 type shownKey struct {
 	Path        string `json:"path"`
 	Account     string `json:"account,omitempty"` // hex, of signing keys

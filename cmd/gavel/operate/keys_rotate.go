@@ -23,7 +23,7 @@ import (
 	"gavel/verify/keys"
 )
 
-// KeyHistoryReport is what keys history prints as JSON, one for each account.
+// KeyHistoryReport is the JSON output of gavel keys history, one for each account.
 type KeyHistoryReport struct {
 	Account string           `json:"account"` // hex
 	Name    string           `json:"name"`

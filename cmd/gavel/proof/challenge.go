@@ -29,7 +29,7 @@ import (
 	"gavel/verify/tlog"
 )
 
-// ChallengeReport is what challenge prints as JSON. Amounts are micro-credits.
+// ChallengeReport is the JSON output of gavel challenge. Amounts are micro-credits.
 type ChallengeReport struct {
 	Challenge  string        `json:"challenge"` // the id of the build that the panel makes
 	Build      string        `json:"build"`     // whose result is in doubt

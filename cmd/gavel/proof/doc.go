@@ -1,6 +1,6 @@
-// Package proof has the commands that take nobody's word: verify, prove, audit, statement, rebuild,
-// challenge and witness. It owns their flags and what they print; verify/ and worker/rebuild do the
-// work. A command that checks something ends with an exit status that a script can rely on.
+// Package proof has the commands that check a farm's results without trusting the farm: verify, prove, audit,
+// statement, rebuild, challenge and witness. It defines their flags and their output; the checks are in verify/ and
+// worker/rebuild. Each checking command has an exit status that a script can rely on.
 //
 // The files:
 //

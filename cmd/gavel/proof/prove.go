@@ -29,7 +29,7 @@ type proveSettings struct {
 	statement, verbose, asJSON bool
 }
 
-// ProveCommand makes gavel prove.
+// ProveCommand returns the command gavel prove.
 func ProveCommand() *cobra.Command {
 	var s proveSettings
 	c := &cobra.Command{

@@ -24,7 +24,7 @@ import (
 	"gavel/worker/rebuild"
 )
 
-// RebuildReport is what rebuild prints as JSON.
+// RebuildReport is the JSON output of gavel rebuild.
 type RebuildReport struct {
 	Build string `json:"build"`
 	// Equal is true if the rebuilt result equals the attested one in paths, types, executable bits, links, content and the

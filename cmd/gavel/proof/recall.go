@@ -32,7 +32,7 @@ type recallFlags struct {
 	asJSON                      bool
 }
 
-// RecallCommand makes gavel recall.
+// RecallCommand returns the command gavel recall.
 func RecallCommand() *cobra.Command {
 	var f recallFlags
 	c := &cobra.Command{

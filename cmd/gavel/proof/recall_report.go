@@ -16,7 +16,7 @@ import (
 	"gavel/internal/protocol/remote"
 )
 
-// recallReport is what gavel recall --json prints.
+// recallReport is the JSON output of gavel recall.
 type recallReport struct {
 	Of    string         `json:"of"`
 	Steps []recalledStep `json:"steps"`

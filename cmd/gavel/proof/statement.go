@@ -71,7 +71,7 @@ Exit status:
 	return c
 }
 
-// statementReport is what gavel statement prints as JSON.
+// statementReport is the JSON output of gavel statement.
 type statementReport struct {
 	*statement.Invoice
 	StatementFile string `json:"statement_file"`

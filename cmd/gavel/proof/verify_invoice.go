@@ -63,7 +63,7 @@ func readInvoice(c *cobra.Command, path string) (v *statement.Signed, err error)
 	return v, err
 }
 
-// invoiceReport is what gavel verify prints as JSON for an invoice.
+// invoiceReport is the JSON output of gavel verify for an invoice.
 type invoiceReport struct {
 	Verified bool   `json:"verified"`
 	Failure  string `json:"failure,omitempty"`

@@ -1,6 +1,5 @@
-// Package study has the commands of gavel lab, which compute and simulate markets without a
-// farm. It owns their flags, tables and charts; package lab has the mathematics. It never
-// changes anything but the files that it is told to write.
+// Package study has the commands of gavel lab, which compute and simulate markets without a farm. It defines their
+// flags, tables and charts; the mathematics is in package lab. It writes only the files that the user names.
 //
 // The files:
 //

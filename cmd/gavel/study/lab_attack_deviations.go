@@ -18,7 +18,7 @@ import (
 // under test.
 const rolePlays = 8
 
-// deviationsReport is what gavel lab attack --deviations prints with --json.
+// deviationsReport is the JSON output of gavel lab attack --deviations.
 type deviationsReport struct {
 	Workers int             `json:"workers"`
 	Rules   build.Rules     `json:"rules"`

@@ -15,7 +15,7 @@ const (
 // rank orders results by severity. The most severe result has the lowest rank.
 func (r Result) rank() int { return slices.Index([]Result{Contradicts, Unchecked, Accounted}, r) }
 
-// Report is what gavel diff --release prints as JSON.
+// Report is the JSON output of gavel diff --release.
 type Report struct {
 	Release string  `json:"release"`
 	Commit  string  `json:"commit"`

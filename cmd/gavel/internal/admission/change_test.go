@@ -66,7 +66,7 @@ func sampleRoll(t *testing.T, acme *build.Admit) *snapshot {
 	if acme != nil {
 		accounts.Admissions = &gavelv1.Admissions{Operators: [][]byte{wire.Encode(acme), wire.Encode(listOf("beta", "bea"))}}
 	}
-	r, err := newRoll(accounts, workers, changed)
+	r, err := newSnapshot(accounts, workers, changed)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 // MaxKeys is how many keys fit into one command of the farm (a test compares).
 const MaxKeys = 512
 
-// AdmitCommand makes gavel account admit, which changes which keys may act for an operator.
+// AdmitCommand returns the command gavel account admit, which changes which keys may act for an operator.
 func AdmitCommand() *cobra.Command {
 	var flags admitFlags
 	c := connect.Subcommand(&cobra.Command{

@@ -15,7 +15,7 @@ import (
 	"gavel/internal/base/recoveryids"
 )
 
-// AcceptCommand makes gavel cluster accept.
+// AcceptCommand returns the command gavel cluster accept.
 func AcceptCommand() *cobra.Command {
 	var dir string
 	c := &cobra.Command{

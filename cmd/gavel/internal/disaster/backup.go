@@ -28,7 +28,7 @@ import (
 	"gavel/verify/keys"
 )
 
-// BackupCommand makes gavel backup.
+// BackupCommand returns the command gavel backup.
 func BackupCommand() *cobra.Command {
 	var withAdmin, check bool
 	c := connect.Command(&cobra.Command{

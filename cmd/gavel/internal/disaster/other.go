@@ -8,8 +8,8 @@ import (
 	"gavel/cmd/gavel/internal/linuxonly"
 )
 
-// RestoreCommand makes gavel restore.
+// RestoreCommand returns the command gavel restore.
 func RestoreCommand() *cobra.Command { return linuxonly.Command("restore") }
 
-// RecoverCommand makes gavel cluster recover.
+// RecoverCommand returns the command gavel cluster recover.
 func RecoverCommand() *cobra.Command { return linuxonly.Command("recover") }

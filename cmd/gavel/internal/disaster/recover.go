@@ -125,7 +125,7 @@ func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	return nil
 }
 
-// RecoverCommand makes gavel cluster recover.
+// RecoverCommand returns the command gavel cluster recover.
 func RecoverCommand() *cobra.Command {
 	var o common
 	var config string

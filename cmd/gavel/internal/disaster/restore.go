@@ -27,7 +27,7 @@ import (
 	"gavel/internal/node/backup"
 )
 
-// RestoreCommand makes gavel restore.
+// RestoreCommand returns the command gavel restore.
 func RestoreCommand() *cobra.Command {
 	r := restoration{common: common{restored: true}}
 	c := &cobra.Command{

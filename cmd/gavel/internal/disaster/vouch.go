@@ -26,7 +26,7 @@ import (
 	"gavel/verify/keys"
 )
 
-// VouchCommand makes gavel keys vouch.
+// VouchCommand returns the command gavel keys vouch.
 func VouchCommand() *cobra.Command {
 	var reason string
 	role := connect.Requester.WithKeyUsage("the key `FILE` that signs: the new one, or a coordinator's (default: keys/coordinator in the farm's directory)")

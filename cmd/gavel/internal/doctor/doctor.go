@@ -58,7 +58,7 @@ type report struct {
 	toolFailures []string // those of Problems and Notes that are about tools
 }
 
-// Command makes gavel doctor. dial connects to the farm of --farm.
+// Command returns the command gavel doctor. dial connects to the farm of --farm.
 func Command(dial func(ctx context.Context, farm, key string) (*client.Farm, error)) *cobra.Command {
 	var config engine.RunnerConfig
 	c := connect.Command(&cobra.Command{

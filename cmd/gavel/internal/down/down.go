@@ -31,7 +31,7 @@ const (
 	pollEvery = 20 * time.Millisecond
 )
 
-// Command makes gavel down.
+// Command returns the command gavel down.
 func Command() *cobra.Command {
 	var dir string
 	c := &cobra.Command{

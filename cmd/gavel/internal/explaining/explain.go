@@ -35,7 +35,7 @@ import (
 // has more.
 const shownChanges = 6
 
-// Command returns gavel explain.
+// Command returns the command gavel explain.
 func Command() *cobra.Command {
 	return connect.Command(&cobra.Command{
 		Use:   "explain [INVOCATION [TARGET] | BUILD | JOB | LINK]",

@@ -16,7 +16,7 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// Command makes gavel manuals. It is not listed, because only people who package gavel need it.
+// Command returns the command gavel manuals. It is not listed, because only people who package gavel need it.
 func Command() *cobra.Command {
 	return &cobra.Command{
 		Use:    "manuals DIR",

@@ -13,7 +13,7 @@ import (
 	"gavel/verify/diff"
 )
 
-// Answer is what gavel rebuild --published prints as JSON.
+// Answer is the JSON output of gavel rebuild --published.
 type Answer struct {
 	Tag    string `json:"tag"`
 	Commit string `json:"commit"`

@@ -18,7 +18,7 @@ import (
 	"gavel/worker/rebuild"
 )
 
-// Rebuilt is what gavel rebuild --release prints as JSON.
+// Rebuilt is the JSON output of gavel rebuild --release.
 type Rebuilt struct {
 	Tag    string `json:"tag"`
 	Commit string `json:"commit"`

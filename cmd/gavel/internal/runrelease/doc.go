@@ -1,6 +1,7 @@
-// Package runrelease is gavel run and gavel release: it submits the jobs of gavel.toml in the order of their needs, and puts their outputs in
-// place. It never judges an option: package ordering does, as for gavel submit. Nothing is submitted unless all chosen
-// jobs are valid, and the project's files change only after the last job has ended.
+// Package runrelease implements gavel run and gavel release. It submits the jobs of gavel.toml in dependency order, and
+// writes their outputs into the project or the release's folder. Package ordering validates the jobs' options, as for
+// gavel submit. Nothing is submitted unless all chosen jobs are valid, and the project's files change only after the
+// last job has ended.
 //
 // The files:
 //

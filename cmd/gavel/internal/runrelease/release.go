@@ -37,7 +37,7 @@ type release struct {
 	result    *ReleaseResult           // nil until the proof is written
 }
 
-// ReleaseCommand makes gavel release.
+// ReleaseCommand returns the command gavel release.
 func ReleaseCommand() *cobra.Command {
 	s, rel := &settings{atOnce: usualAtOnce}, &release{}
 	c := &cobra.Command{

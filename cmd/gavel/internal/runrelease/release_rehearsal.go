@@ -17,7 +17,7 @@ import (
 	"gavel/sandbox"
 )
 
-// rehearse makes gavel run a trial of the release. At a tag without uncommitted changes, the release's jobs get the
+// rehearse turns a plain run into a release trial. At a tag without uncommitted changes, the release's jobs get the
 // same actions that gavel release would submit. Otherwise it lists the uncommitted files. The caller must call done
 // after the run.
 func (r *run) rehearse(ctx context.Context) (done func()) {

@@ -41,7 +41,7 @@ type settings struct {
 	releases                         bool // the file has a table [release]
 }
 
-// Command makes gavel run.
+// Command returns the command gavel run.
 func Command() *cobra.Command {
 	s := &settings{}
 	c := &cobra.Command{

@@ -26,7 +26,7 @@ const (
 	leastLogRows    = 5 // of a failed job, however many there are
 )
 
-// Result is what gavel run --json prints.
+// Result is the JSON output of gavel run.
 type Result struct {
 	ExitStatus int         `json:"exit_status"`
 	Jobs       []JobResult `json:"jobs"`

@@ -19,7 +19,7 @@ import (
 	"gavel/cmd/gavel/internal/table"
 )
 
-// Report is what gavel store status and gc print as JSON.
+// Report is the JSON output of gavel store status and gc.
 type Report struct {
 	Stores []Store `json:"stores"`
 }
@@ -46,7 +46,7 @@ type Store struct {
 	Retention map[string]string `json:"retention,omitempty"`
 }
 
-// Command makes gavel store.
+// Command returns the command gavel store.
 func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "store",

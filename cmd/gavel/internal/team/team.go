@@ -20,7 +20,7 @@ import (
 	"gavel/cmd/gavel/internal/table"
 )
 
-// Command returns gavel team.
+// Command returns the command gavel team.
 func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "team",

@@ -45,10 +45,10 @@ func readSnapshot(ctx context.Context, f *client.Farm) (*snapshot, error) {
 	if err != nil {
 		return nil, refusal.Plain(err)
 	}
-	return newRoll(accounts, workers.Workers, changed.Keys)
+	return newSnapshot(accounts, workers.Workers, changed.Keys)
 }
 
-func newRoll(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, changed []*gavelv1.KeyHistory) (*snapshot, error) {
+func newSnapshot(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, changed []*gavelv1.KeyHistory) (*snapshot, error) {
 	r := &snapshot{
 		accounts: map[build.ID]*gavelv1.Account{}, workers: map[build.ID]*gavelv1.Worker{}, owners: map[build.ID]build.ID{},
 		revoked: map[build.ID]bool{}, lists: map[string]*build.Admit{}, admissions: accounts.Admissions,

@@ -218,10 +218,10 @@ func afterDrop(a *gavelv1.Account, r *snapshot, hasPrivate bool) (standing strin
 
 // Revocation holds the data for a message about the effects of revoking an account's key.
 type Revocation struct {
-	id   build.ID
-	name string
-	held *holdings
-	roll *snapshot // nil unless the admin revokes
+	id       build.ID
+	name     string
+	held     *holdings
+	snapshot *snapshot // nil unless the admin revokes
 }
 
 // BeforeRevocation reads an account's team, tokens, CI rules and images. Call it before the revocation, which ends the
@@ -234,7 +234,7 @@ func BeforeRevocation(ctx context.Context, f *client.Farm, account *gavelv1.KeyH
 	ctx, cancel := context.WithTimeout(ctx, holdingsTimeout)
 	defer cancel()
 	v.held = readHoldings(ctx, f)
-	v.roll, _ = readSnapshot(ctx, f) // without it, Say gives the advice that is true for every account
+	v.snapshot, _ = readSnapshot(ctx, f) // without it, Say gives the advice that is true for every account
 	return v
 }
 
@@ -243,8 +243,8 @@ func (v *Revocation) Say(term *cli.Terminal) { say(term, v.lines()) }
 
 func (v *Revocation) lines() []string {
 	var a *gavelv1.Account
-	if v.roll != nil {
-		a = v.roll.accounts[v.id]
+	if v.snapshot != nil {
+		a = v.snapshot.accounts[v.id]
 	}
 	f := fates{
 		team:   "the account stays, but this key reads nothing",
@@ -261,7 +261,7 @@ func (v *Revocation) lines() []string {
 	case a.GetAdmission() == raftfsm.AdmissionCustomer.String():
 		next = append(next, handOver)
 	case a.GetAdmission() == raftfsm.AdmissionMember.String() && a.Operator != "" && !a.Founder:
-		if !v.roll.admissions.ServesCustomers && a.Available+a.Held == 0 {
+		if !v.snapshot.admissions.ServesCustomers && a.Available+a.Held == 0 {
 			f.rules = "jobs still log in, until the account is dropped"
 		}
 		next = append(next, fmt.Sprintf("the account is still admitted, so that gavel keys rotate can give it a new key. If its owner leaves: gavel account admit %s --drop %s", a.Operator, v.name))
