@@ -61,7 +61,8 @@ func (b *logStore) open(l assignment) (s *logStream, again bool, err error) {
 	return b.send(spool, l.logBytes), again, nil
 }
 
-// send starts a stream that sends a log's spool file to the farm. kept is the value of assignment.logBytes.
+// send starts a stream that sends a log's spool file to the farm. `kept` is how many bytes of the log the farm keeps,
+// or 0 for the default.
 func (b *logStore) send(spool *logSpool, kept int64) *logStream {
 	h := spool.head
 	s := startLog(b.ctx, spool, kept,

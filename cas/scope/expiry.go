@@ -15,8 +15,8 @@ import (
 type Expiry struct {
 	// Unneeded reports whether a grant may be removed once it is old enough.
 	Unneeded func(account [32]byte, d cas.Digest) bool
-	// Remove is the time before which unneeded grants are removed. Hide is a later time, before which Accounts.Each omits
-	// unneeded grants. Without Hide, coordinators that sweep at different times would keep copying removed grants from each
+	// An unneeded grant is removed if it was made before Remove. Accounts.Each omits it if it was made before Hide, which
+	// is a later time. Without Hide, coordinators that sweep at different times would keep copying removed grants from each
 	// other.
 	Remove, Hide time.Time
 }

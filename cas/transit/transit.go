@@ -49,8 +49,8 @@ type packer struct {
 	untried  int // chunks since compression was tried last
 }
 
-// Pack returns a reader of r's content, compressed with zstd. If r fails, the reader returns that error before the last
-// bytes of the affected data.
+// Pack returns a reader of r's content, compressed with zstd. If r fails, the reader drops the incomplete chunk and
+// returns r's error.
 func Pack(r io.Reader) io.Reader { return &packer{from: r, chunk: make([]byte, chunkBytes)} }
 
 // Read implements io.Reader.

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ShownIn returns an error unless process pid sees the file system that Fill mounted at the path target.
+// ShownIn returns an error unless the process pid sees the build directory that Fill mounted. target is the path at
+// which the process must see it.
 func (s Scratch) ShownIn(pid int, target string) error {
 	var filled unix.Stat_t
 	if err := unix.Stat(s.path(slotDir), &filled); err != nil {

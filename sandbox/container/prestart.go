@@ -14,8 +14,8 @@ import (
 // mounts the overlay on the slot, the overlay appears in the container, too, if runtime and
 // kernel pass mounts on. ShownIn checks that.
 
-// MakeAhead is like Make, for a container that starts before its inputs are known. It uses only t.Bytes, t.Hostname and
-// t.Root. Call Fill later to add the inputs.
+// MakeAhead is like Make, for a container that starts before its inputs are known. It does not read t.InputDir. Call
+// Fill later to add the inputs.
 func (s Scratch) MakeAhead(t Tree) error {
 	t.Copied = false
 	if err := s.mount(t); err != nil {

@@ -19,9 +19,9 @@ const (
 	keptEach = 4
 )
 
-// kind identifies the commands that may run one after another in the same box. Such commands differ only in the steps
-// of their plans. Accounts never share a box, because nobody can prove that a command left nothing in the kernel's
-// memory.
+// kind identifies the commands that may run one after another in the same box. Such commands have the same account,
+// image, cgroup limits and room (the shared part of a sandbox). Accounts never share a box, because nobody can prove
+// that a command left nothing in the kernel's memory.
 type kind struct {
 	account           string
 	image             imageID // zero for HostRoot

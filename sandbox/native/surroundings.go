@@ -83,7 +83,7 @@ func (r *Runner) cpusFor(s sandbox.Spec) (taken []int, n int, err error) {
 	return taken, n, unavailable(err)
 }
 
-// cpuSteps returns the steps that mount the simulated /proc and /sys files from cpuDir.
+// cpuSteps returns the steps that mount the simulated /proc and /sys files in dir, which Runner.cpuDir returns.
 func cpuSteps(dir string) []box.Step {
 	return []box.Step{
 		directory(cpuTree), tree(dir, cpuTree), directory(cpus.SysDir),

@@ -150,8 +150,8 @@ func (p *process) open(uid int) (theirs [3]*os.File, err error) {
 	return theirs, nil
 }
 
-// openPidfd opens a pidfd for the container's PID 1. It returns -1 if that process has already ended, because its PID may
-// then belong to another process.
+// openPidfd opens a pidfd for the container's PID 1. It returns -1 if no process has that PID any more, or if the PID
+// now belongs to a process outside the container.
 func (p *process) openPidfd(pid int) (fd int, err error) {
 	fd, err = unix.PidfdOpen(pid, 0)
 	if errors.Is(err, unix.ESRCH) {

@@ -30,8 +30,8 @@ const (
 
 const special = `*?[\`
 
-// compile parses a glob. As in git, "**" matches across directories only if it is between slashes, or if everything
-// before it is literal. Git compares such a literal prefix separately.
+// compile parses a glob. As in git, "**" matches across directories only if a slash or the end of the glob follows it.
+// It must also come after a slash, or be the first special character, because git compares a literal prefix separately.
 func compile(text string) glob {
 	if !strings.ContainsAny(text, special) {
 		return glob{literal: text}

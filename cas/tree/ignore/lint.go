@@ -92,8 +92,8 @@ func interpretations(line string) (all []string, cause string) {
 
 const quotationMarks = "\"'`“”„‟‘’‚«»"
 
-// unquoted removes the quotation marks around a pattern, and a trailing comma. ok is false if the pattern is not
-// quoted.
+// unquoted removes the quotation marks around a pattern, and any trailing commas, semicolons and spaces. ok is false if
+// the pattern is not quoted.
 func unquoted(line string) (inner string, ok bool) {
 	line, again := strings.CutPrefix(line, "!")
 	line = strings.TrimRight(line, ",; ")

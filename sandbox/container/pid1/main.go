@@ -28,8 +28,9 @@ import (
 // worker reads the report and not the code.
 const exitFault = 125
 
-// MaybeRun calls Main if this process was started as a container's PID 1, and otherwise does nothing. A binary that may
-// be mounted at Path must call it first in main.
+// MaybeRun calls Main if this process was started as a container's PID 1, and clock.Main if it was started as the
+// launcher for a simulated clock. Otherwise it does nothing. A binary that may be mounted at Path must call it first in
+// main.
 func MaybeRun() {
 	if clock.IsRole() {
 		clock.Main()
