@@ -18,8 +18,8 @@ import (
 // The sizes of a sandbox's own file systems that Limits do not set.
 const (
 	sharedMemoryBytes = 64 << 20 // of /dev/shm, the same as in container engines
-	// These constants limit the number of files in each tmpfs to one for every four kilobytes. Each file takes a kilobyte
-	// of kernel memory.
+	// These constants limit the number of files in each tmpfs: one for every four kilobytes, within the bounds minFiles and
+	// maxFiles. Each file takes a kilobyte of kernel memory.
 	bytesPerFile       = 4 << 10
 	minFiles, maxFiles = 64 << 10, 1 << 20
 )
