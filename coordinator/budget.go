@@ -162,8 +162,8 @@ func (n *node) limitCopies(s *stores, m *mirror.Mirror) {
 	}
 }
 
-// copyEvidence repeats a candidate's copy of the members' stores if the first copy skipped blobs for lack of space.
-// Some of those blobs may be old evidence, which the file index had not listed yet.
+// copyEvidence makes a joining coordinator copy the members' stores again, if the first copy skipped blobs for lack of
+// space. Some of those blobs may be old evidence, which the file index had not listed yet.
 func (n *node) copyEvidence(ctx context.Context) error {
 	if !n.stores.evictor.LeftOut() {
 		return nil
@@ -262,8 +262,9 @@ type upToDateTime struct {
 	at time.Time // guarded by mu
 }
 
-// forgetKnown removes the saved time. Call it before an empty file index gets its first item. An empty index
-// lists no blob as evidence, so no blob may be evicted until the index has caught up.
+// forgetKnown removes the file that stores budget.Needs.Known, the time at which the list of needed blobs was complete.
+// Call it before an empty file index gets its first item. An empty index lists no blob as evidence, so no blob may be
+// evicted until the index has caught up.
 func (c *Config) forgetKnown() error {
 	err := os.Remove(filepath.Join(c.Dir, knownName))
 	if errors.Is(err, fs.ErrNotExist) {

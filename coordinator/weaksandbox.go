@@ -16,8 +16,8 @@ import (
 	"gavel/raftfsm"
 )
 
-// ownerOnlyOptions returns the gRPC server options for a farm that uses the weak sandbox. They restrict the farm to the user
-// who started it. For any other farm admission returns nil.
+// ownerOnlyOptions returns the gRPC server options for a farm that uses the weak sandbox. They restrict the farm to the
+// user who started it. For any other farm it returns nil.
 func ownerOnlyOptions(g *raftfsm.Genesis) []grpc.ServerOption {
 	if !trial.Founded(g) {
 		return nil

@@ -213,7 +213,7 @@ func (r *Registry) put(ctx context.Context, n string, img *Image, by [32]byte, a
 	})
 }
 
-// printable removes the characters from a text that could disturb a terminal.
+// printable cuts a text to maxSourceBytes, and replaces each character that could disturb a terminal with "?".
 func printable(text string) string {
 	text = strings.ToValidUTF8(text[:min(len(text), maxSourceBytes)], "")
 	return strings.Map(func(c rune) rune {

@@ -63,7 +63,8 @@ func roundStep(most int64) int64 {
 	}
 }
 
-// scaled returns length × n ÷ whole, clamped between 0 and length.
+// scaled returns length × n ÷ whole, clamped between 0 and length. If whole is not positive, it returns half of
+// length.
 func scaled(n, whole, length int64) int64 {
 	if whole <= 0 {
 		return length / 2

@@ -106,8 +106,7 @@ func (w *Window) identify(r *http.Request) reader {
 	return w.readerFor(r, l, who)
 }
 
-// readerOf returns the account to which a login's key currently belongs. A private farm returns an error for an unknown
-// key.
+// readerOf returns the account to which a login's key currently belongs. It returns an error if the key has no account.
 func (w *Window) readerOf(ctx context.Context, l *login) (who reader, err error) {
 	account, err := w.Farm.Caller(service.As(ctx, l.key))
 	if err != nil {

@@ -77,8 +77,8 @@ func (w *Window) allWorkers(v *visit) ([]shownWorker, error) {
 	return all, err
 }
 
-// findWorker returns the first worker whose id begins with text, or else the first whose name is text. It includes
-// workers that have left.
+// findWorker returns the first worker whose id begins with text, or else the first whose name is text. A prefix of an
+// id needs at least uniqueDigits digits. Workers that have left are included.
 func (w *Window) findWorker(v *visit, text string) (shownWorker, error) {
 	all, err := w.allWorkers(v)
 	if err != nil {

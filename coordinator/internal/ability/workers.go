@@ -28,7 +28,8 @@ func Sick(st *raftfsm.State, w *build.Worker) string {
 }
 
 // Working returns a function that reports whether a worker accepts at least some builds of the pool. The function
-// ignores a build's terms, and therefore stakes. That makes it cheap enough to call whenever the farm is described.
+// ignores a build's terms, so it does not check the worker's stake. That makes it cheap enough to call whenever the
+// farm is described.
 func Working(st *raftfsm.State, pool *build.Pool) func(*build.Worker) bool {
 	profile, _ := st.Profile(pool.Name)
 	return func(w *build.Worker) bool {

@@ -30,7 +30,8 @@ func partsOf(r *repb.ActionResult) []part {
 }
 
 // inline adds the contents that a request wants inlined, if they fit and can be read. REAPI treats that wish only as a
-// hint. Output streams that are already inline stay so, because programs of earlier releases look for them only there.
+// hint. Output streams that are already inline stay so unless the response is too large, because programs of earlier
+// releases look for them only there.
 func inline(ctx context.Context, from cas.Store, in *repb.GetActionResultRequest, r *repb.ActionResult) {
 	const fieldBytes = 16 // for its tag, its length, and the longer length of its file
 	wanted, named := []bool{in.InlineStdout, in.InlineStderr}, map[string]bool{}

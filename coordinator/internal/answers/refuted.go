@@ -12,8 +12,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxFallen limits how many unconfirmed direct answers Fallen returns. It returns the newest ones. More would not fit
-// into a message.
+// maxFallen limits how many direct answers Fallen returns. It returns the newest ones. More would not fit into a
+// message.
 const maxFallen = 1000
 
 // ErrUntended means that an earlier process gave provisional answers, and nothing has resumed confirming them.

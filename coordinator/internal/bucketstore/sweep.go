@@ -67,7 +67,8 @@ func (s *Store) Lacked(d cas.Digest, after time.Time) bool {
 	return l != nil && l.began.After(after) && !l.has(key(d.Hash)) && !s.has(d)
 }
 
-// Size returns the total size of the bucket's blobs at the last measurement.
+// Size returns the total size of the bucket's blobs at the last measurement. It measures again first if that is due
+// (see measureEvery).
 func (s *Store) Size(ctx context.Context) (bytes int64, err error) {
 	s.measuring.Lock()
 	defer s.measuring.Unlock()

@@ -45,8 +45,8 @@ func (d *Workers) Fallen(ctx context.Context, in *gavelv1.FallenRequest) (*gavel
 	return out, nil
 }
 
-// askPeer asks another coordinator for its unconfirmed direct answers. It returns nil for a coordinator of an earlier
-// release, which has given no direct answers.
+// askPeer asks another coordinator for its direct answers whose confirmation has failed. It returns nil for a
+// coordinator of an earlier release, which has given no direct answers.
 func askPeer(ctx context.Context, conn grpc.ClientConnInterface, in *gavelv1.FallenRequest) (out *gavelv1.FallenAnswers, err error) {
 	err = members.Patiently(ctx, func() (err error) {
 		out, err = gavelv1.NewDirectClient(conn).FallenHere(ctx, in)

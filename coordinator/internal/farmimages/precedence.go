@@ -33,8 +33,10 @@ func (f *Finder) Stored(account [32]byte, ref ociimage.Reference) (Stored, error
 }
 
 // byTag chooses among the stored images that have a tag as their name. It prefers images of the account itself, the
-// admin and members. Next comes the image pulled from the registry, and last the images of other accounts. allowed is
-// true if the farm may pull the tag.
+// admin and members. Next comes the image pulled from the registry, and last the images of other accounts.
+//
+// `allowed` is true if the farm may pull the tag. The images of other accounts are then never chosen. If ref also names
+// its registry, other members count as such accounts.
 func (f *Finder) byTag(account [32]byte, ref ociimage.Reference, allowed bool) (Stored, error) {
 	all, err := f.Registry.Tagged(ref)
 	if err != nil {

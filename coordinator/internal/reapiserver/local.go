@@ -95,8 +95,8 @@ func (d *Service) localCaller(ctx context.Context) (*caller, error) {
 	return c, nil
 }
 
-// terms returns the terms for an action of a keyless local program. They ask for as many validators as a pool with the
-// given number of domains allows, up to localValidators.
+// terms returns the terms for an action of a keyless local program. They ask for as many validators as the pool allows,
+// up to localValidators. domains is the number of independent parties among the pool's workers.
 func (l *Local) terms(pool string, domains uint32) *build.Terms {
 	return &build.Terms{Pool: pool, Validators: validatorsAmong(domains), SamplePPM: cmp.Or(l.VerifyPPM, draw.PPM)}
 }

@@ -98,8 +98,8 @@ func (s *Server) jobsWith(ctx context.Context, caller build.ID, commit string, s
 	return jobs, err
 }
 
-// ownHits returns the steps that the caller got from a cache, if the caller is a CI job. It retries briefly, because
-// another coordinator may not have written a hit yet.
+// ownHits returns the steps that the caller got from a cache, if the caller is a CI job that is not isolated. It
+// retries briefly, because another coordinator may not have written a hit yet.
 func (s *Server) ownHits(ctx context.Context, caller build.ID, steps []lineage.Step) ([]*provenance.Job, error) {
 	var job raftfsm.Job
 	var alone bool

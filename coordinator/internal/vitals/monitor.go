@@ -152,7 +152,7 @@ func (m *Monitor) handOver(ctx context.Context) {
 	}
 }
 
-// report logs each fault once when it appears, and once when it ends.
+// report logs each fault once when it appears. It also logs when no fault is left.
 func (m *Monitor) report(ctx context.Context) {
 	var before []string
 	for retry.Pause(ctx, lookEvery) {
