@@ -67,11 +67,11 @@ type Settings struct {
 	// VerifyPPM is the chance, in millionths, that actions of the Remote Execution API are built again
 	// in a private pool. 0 means always.
 	VerifyPPM uint32 `json:"verify_ppm,omitempty"`
-	// TestsOnce says that nobody runs the tests among those actions again.
+	// TestsOnce runs the tests of Bazel and other clients of the Remote Execution API only once, without validators.
 	TestsOnce bool `json:"tests_once,omitempty"`
 	// Early gives clients of the Remote Execution API results that have no verdict yet.
 	Early bool `json:"early,omitempty"`
-	// Direct gives them results of short actions straight from an idle worker. It includes Early.
+	// Direct gives clients of the Remote Execution API the results of short actions straight from an idle worker. It includes Early.
 	Direct bool `json:"direct,omitempty"`
 	// Keyless says when programs of this machine may build without a key: "always", "never", or "loopback" while no
 	// other machine reaches the farm. A farm of an earlier release lacks it, and serves them.
@@ -84,7 +84,7 @@ type Settings struct {
 	// MetricsRemote allows an address that other machines reach.
 	MetricsListen string `json:"metrics_listen,omitempty"`
 	MetricsRemote bool   `json:"metrics_remote,omitempty"`
-	// Secure has other machines speak TLS with the coordinators. Without it they also take plain text.
+	// Secure requires TLS of other machines. Without it, the coordinators also accept unencrypted connections.
 	Secure bool `json:"secure,omitempty"`
 	// TLSCertificate and TLSKey are the files of the operator's certificate for Bazel on other machines.
 	TLSCertificate string `json:"tls_certificate,omitempty"`

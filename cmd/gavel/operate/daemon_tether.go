@@ -19,7 +19,7 @@ import (
 // The file descriptors that a node inherits from the gavel up that starts it.
 const (
 	nodesLockFD = 3 // the lock
-	readyFD     = 4 // the pipe, to which it writes a byte; an older gavel up has none
+	readyFD     = 4 // the pipe on which a node reports that it is ready; an older gavel up has none
 )
 
 func tetherFlag(c *cobra.Command, on *bool) {
