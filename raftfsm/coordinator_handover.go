@@ -228,8 +228,8 @@ func (g *groupKeys) nextKeyGenerated() bool {
 // handover. If so, a handover does not delay any build.
 func (g *groupKeys) oldGroupsContinue() bool { return g.rules.stored().Has(build.RuleOldGroupsGoOn) }
 
-// draining reports whether new builds must wait until a handover's new group key is in use. They wait because a build's
-// draws and its certificate must use the same key.
+// draining reports whether new builds must wait until a handover's new group key is in use. They wait only before
+// build.RuleOldGroupsGoOn, because a build's draws and its certificate must use the same key.
 func (g *groupKeys) draining() bool { return g.nextKeyGenerated() && !g.oldGroupsContinue() }
 
 // drained reports whether every build that has begun is settled and has its certificate.

@@ -182,7 +182,8 @@ func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
 	}
 }
 
-// checkProfile refuses a sandbox profile that would leave a pool with too few workers for a build with two validators.
+// checkProfile refuses a sandbox profile that would leave a pool with too few parties (domains) for a build with two
+// validators. If the pool already has too few, it refuses a profile that would leave even fewer, or none.
 func (s *State) checkProfile(pool *build.Pool, p build.Profile) build.Outcome {
 	names, left := s.workersWithoutProfile(pool, p)
 	now, _ := s.Profile(pool.Name)

@@ -111,7 +111,7 @@ func compareRanked(a, b Ranked) int {
 }
 
 // secondScore returns the best score of an independent party (domain) other than the winner's. It is 0 if no such bid
-// could have won, and the winner is then paid the build's whole value.
+// could have won. The winner is then paid the build's whole value, up to the highest price allowed.
 func secondScore(ranking []Ranked) escrow.Credits {
 	for _, r := range ranking {
 		if r.Domain != ranking[0].Domain {

@@ -141,8 +141,9 @@ func (b *Build) CountedFinish(bid *Bid) int64 {
 // higher costs.
 const ceilingTimes = 2
 
-// setCeilingIfCrowded gives the auction a price ceiling if too few workers are free for real competition. A build that has
-// already waited long gets no ceiling, because it may really cost more than most builds.
+// setCeilingIfCrowded gives the auction a price ceiling if too few workers are free for real competition. It applies
+// only under RuleCeiling. A build that has already waited long gets no ceiling, because it may really cost more than
+// most builds.
 func (b *Build) setCeilingIfCrowded(e *Env) {
 	if !b.Rules.Has(RuleCeiling) || b.Ceiling > 0 || b.OpenedAt >= b.overdueAt() || !b.crowded(e) {
 		return

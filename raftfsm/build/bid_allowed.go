@@ -14,7 +14,8 @@ const (
 	barredAsAuctioneer     // the worker's operator also runs the auctioneer, which could favour it
 )
 
-// barOf returns the bar that applies to a worker now. Leases and auctioneers change, so no bar is stored with the invitation.
+// barOf returns the reason why a worker may not bid now, or notBarred. The reason is not stored with the invitation,
+// because leases and auctioneers change.
 func (b *Build) barOf(e *Env, w *Worker) bar {
 	if b.Rules.Has(RuleLeasedValidateForAll) && !w.Serves(b.Requester) {
 		return barredByLease

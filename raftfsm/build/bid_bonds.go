@@ -49,7 +49,8 @@ func (b *Build) forfeitBid(e *Env, bid *Bid) {
 }
 
 // lateFine returns the fine for revealing a bid afterMillis after the bidding closed. The whole auction has waited for
-// the bidder, so it pays the same as a worker that is silent for that time.
+// the bidder, so it pays the same as a worker that is silent for that time. The first patienceMillis are free. Before
+// RuleLateBidFined there is no fine.
 func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
 	p := e.Params
 	late := afterMillis - patienceMillis
@@ -64,9 +65,9 @@ func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
 	return min(b.Stake, fine)
 }
 
-// AskBond returns how much of a worker's free stake is locked as the bond for its ask (its price offer). The bond is
-// the pool's reserve. Since RulesGuarded, a worker whose whole stake covers the reserve locks only the part that is
-// free.
+// AskBond returns how much of a worker's free stake is locked as the bond for its ask (its price offer). The full bond
+// is the reserve of a batch pool, or the price of bondSeconds core-seconds in a rate pool. Since RulesGuarded, a worker
+// whose whole stake covers the full bond locks only the part that is free.
 func (e *Env) AskBond(w *Worker) escrow.Credits {
 	reserve := e.Pool.askStake()
 	if e.Rules.Has(RuleAskBondsFreeStake) && e.wholeStake(w) >= reserve {

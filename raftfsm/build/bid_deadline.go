@@ -156,9 +156,9 @@ func (b *Build) hasBid(worker ID) bool {
 	return slices.ContainsFunc(b.Bids, func(bid Bid) bool { return bid.Worker == worker })
 }
 
-// endBidding ends the bidding period, or extends it if too few parties have bid. An auction without any bid is repeated
-// anyway, so only the build's first such auction is extended, and only while the queue is empty. Otherwise builds that
-// nobody wants could delay the queue ten times as long.
+// endBidding ends the bidding period. Under RuleBiddingWaits it extends the period instead if too few parties have bid.
+// An auction without any bid is repeated anyway, so it is extended only if it is the build's first auction and the
+// queue is empty. Otherwise builds that nobody wants could delay the queue ten times as long.
 func (b *Build) endBidding(e *Env) {
 	if b.Rules.Has(RuleBiddingWaits) && (len(b.Bids) > 0 || b.AuctionNumber == 0 && len(e.Waiting()) == 0) {
 		if deadline, ok := b.answersByDomain(e).extend(e, b.OpenedAt); ok {
@@ -180,8 +180,8 @@ func (p *Epoch) startGathering(e *Env) {
 }
 
 // extendGathering extends the period in which a batch pool accepts asks, if too few parties have sent one, and reports
-// whether it did so. It does not wait for a worker that had no ask in the last epoch, because that worker has had a
-// whole epoch to send one.
+// whether it did so. It applies only under RuleBiddingWaits. It does not wait for a worker that had no ask in the last
+// epoch, because that worker has had a whole epoch to send one.
 func (p *Epoch) extendGathering(e *Env) bool {
 	if !e.Rules.Has(RuleBiddingWaits) || e.Pool.Lane != LaneBatch {
 		return false

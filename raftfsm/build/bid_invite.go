@@ -42,9 +42,9 @@ func (b *Build) codeInvitation(c *wire.Coder) {
 // drawnToBid is how many workers are drawn as candidates, from which the invited bidders are chosen.
 const drawnToBid = 2 * MaxInvited
 
-// invite draws the workers that may bid, if the build has more than MaxInvited eligible workers. From the drawn
-// candidates it takes the idle workers, or the first busy ones if none is idle. It passes over the workers of the
-// auctioneer's operator, which may not bid, and workers that are leased to another account.
+// invite draws the workers that may bid, under RuleInvitedBidders, if the build has more than MaxInvited eligible
+// workers. From the drawn candidates it takes the idle workers, or the first busy ones if none is idle. Workers that
+// may not bid now (see barOf) are invited only if no other worker was drawn.
 func (b *Build) invite(e *Env) {
 	b.Invitation = nil
 	if !b.Rules.Has(RuleInvitedBidders) || len(b.Eligible) <= MaxInvited {

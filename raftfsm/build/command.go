@@ -121,8 +121,8 @@ type Command struct {
 	// Request is a random number that the sender chooses. Sender and Request together identify the command.
 	Request [16]byte
 	Sender  ID
-	// ValidUntilMillis is the farm time after which the command is refused. It may be at most three hours ahead. The expiry
-	// prevents anybody from replaying a recorded command later.
+	// ValidUntilMillis is the farm time after which the command is refused. It may be at most one hour ahead, or three
+	// hours under RuleQuietTime. The expiry prevents anybody from replaying a recorded command later.
 	ValidUntilMillis int64
 	Payload          []byte
 	Signature        []byte

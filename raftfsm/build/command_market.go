@@ -11,8 +11,8 @@ type MakePool struct{ Pool Pool }
 // Code encodes or decodes the value in its canonical form.
 func (m *MakePool) Code(c *wire.Coder) { m.Pool.Code(c) }
 
-// PlaceAsk is a worker's sealed ask (its price offer) for one epoch of a batch pool. Until the epoch opens, a second
-// ask for the same epoch replaces the first.
+// PlaceAsk is a worker's sealed ask (its price offer) for one epoch of a batch pool or a rate pool. Until the epoch
+// opens, a second ask for the same epoch replaces the first.
 type PlaceAsk struct {
 	Pool       string
 	Epoch      uint64

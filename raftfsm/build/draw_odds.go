@@ -71,8 +71,8 @@ func (o *Odds) asDraw(t *Terms) assurance.Draw {
 	return assurance.Draw{Parties: int(o.Parties), Accomplices: int(o.Accomplices), AllowedPPM: int(o.AllowedPPM), Ordered: int(t.Validators), Others: int(o.Others)}
 }
 
-// classTooSmall reports whether a private pool gives no builds to a tool class of n parties (domains). That is so if
-// the class is too small for the required odds against collusion, and a larger class exists.
+// classTooSmall reports whether a private pool gives no builds to a tool class of n parties (domains). Under
+// RuleOddsKept that is so if the class is too small for the required odds against collusion, and a larger class exists.
 func (e *Env) classTooSmall(rules Rules, t *Terms, f *Field, n, largest int) bool {
 	if !rules.Has(RuleOddsKept) || !e.house() || n == largest {
 		return false
@@ -134,9 +134,9 @@ func (b *Build) noteAsked() {
 	}
 }
 
-// addSeats adds validators to a build of a private pool, to make up for drawn workers that were skipped. Otherwise
-// colluders could validate each other wherever honest workers cannot run a build. It never goes beyond the assumed
-// number of accomplices plus one, which is always enough.
+// addSeats adds validators to a build of a private pool under RuleOddsKept, to make up for drawn workers that were
+// skipped. Otherwise colluders could validate each other wherever honest workers cannot run a build. It never goes
+// beyond the assumed number of accomplices plus one, which is always enough.
 func (b *Build) addSeats(e *Env) {
 	if !b.Rules.Has(RuleOddsKept) || !e.house() {
 		return

@@ -79,9 +79,9 @@ func (b *Build) trySeat(e *Env, round Round, seat uint32, c Candidate) bool {
 	return true
 }
 
-// seatHold locks b.Stake of a worker's stake for its work as a validator or panel member. It fails if less than half of
-// the worker's stake would stay free, because the worker needs free stake to win builds. Otherwise a rival could order
-// cheap builds until their validation has locked all of that stake.
+// seatHold locks b.Stake of a worker's stake for its work as a validator or panel member. Under RuleSeatsLeaveHalf it
+// fails if less than half of the worker's stake would stay free, because the worker needs free stake to win builds.
+// Otherwise a rival could order cheap builds until their validation has locked all of that stake.
 func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, bool) {
 	if b.Rules.Has(RuleSeatsLeaveHalf) && b.Stake > 0 && e.FreeStake(w)-b.Stake < e.wholeStake(w)/2 {
 		return noHold, false
@@ -91,7 +91,8 @@ func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, boo
 
 // seatUnstaked lets a drawn worker validate without locking stake, if it has enough stake but other builds have locked
 // it. Otherwise a forger could lock the honest workers' stake with builds of its own, and their seats would pass to its
-// accomplices. If the worker is fined in this build, the fine becomes a debt.
+// accomplices. If the worker is fined in this build, the fine becomes a debt. Before RuleHeldStakeCounts, seatUnstaked
+// always returns false.
 func (b *Build) seatUnstaked(e *Env, w *Worker) bool {
 	if !b.Rules.Has(RuleHeldStakeCounts) || e.wholeStake(w) < b.Stake {
 		return false

@@ -109,7 +109,8 @@ func (e *Env) stakeAmong(rules Rules, t *Terms, n, c int, by margin) (escrow.Cre
 }
 
 // leastStake returns the minimum stake for a build, which is the cost of the rechecks and a full panel. No fine exceeds
-// the stake, so with a smaller stake the requester would pay for a dispute that a forger caused.
+// the stake, so with a smaller stake the requester would pay for a dispute that a forger caused. The minimum is 0
+// before RuleLeastStake.
 func (t *Terms) leastStake(p *Params, rules Rules) escrow.Credits {
 	if !rules.Has(RuleLeastStake) {
 		return 0

@@ -284,8 +284,9 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 	}
 }
 
-// fineLeaver fines a worker that cannot begin a build that its ask promised, because it has left or has reduced its offer.
-// The fine equals that of a builder that falls silent, and is charged at most once per epoch.
+// fineLeaver fines a worker that cannot begin a build that its ask promised, because it has left or has reduced its
+// offer. The fine equals that of a builder that falls silent. It is paid from the ask's bond, so it is charged at most
+// once per epoch, and only under RuleAskBondKept.
 func (m *Market) fineLeaver(e *Env, b *Build, w *Worker) {
 	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.supportsProfile(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.stakeLimit(w.ID) >= e.wholeStake(w) &&
 		(!b.Rules.Has(RuleRoom) || !e.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes)) {

@@ -96,8 +96,9 @@ func (a *Ask) codeFlags(c *wire.Coder) {
 	}
 }
 
-// overflowsToAuction reports whether a lease holder's build goes to the auction, because the holder's leased workers are busy and
-// another worker is free. A build with a maximum price of 0 waits for a leased worker instead.
+// overflowsToAuction reports whether a lease holder's build goes to the auction, because the holder's leased workers
+// are busy and another worker is free. A build with a maximum price of 0 waits for a leased worker instead. So does
+// every build before RuleFreeWorkerFirst.
 func (b *Build) overflowsToAuction(e *Env) bool {
 	if !b.Rules.Has(RuleFreeWorkerFirst) || b.State != Queued || b.Terms.Reserve == 0 {
 		return false
@@ -123,8 +124,8 @@ func (b *Build) free(e *Env, worker ID, stake escrow.Credits) bool {
 }
 
 // allottedUntil returns the farm time until which a build waits for the worker to which it is being allotted. An
-// allotment counts as the award, so the build's own deadline no longer applies. The build is taken back from a worker
-// at most once, and only if there is time for another epoch in which to allot it.
+// allotment counts as the award, so the build's own deadline no longer applies. Under RuleOverdueMoves the build is
+// taken back from a worker at most once, and only if there is time for another epoch in which to allot it.
 func (p *Epoch) allottedUntil(e *Env, b *Build) int64 {
 	epoch := e.Pool.Batch.EpochMillis
 	if until := max(b.overdueAt(), p.Deadline+epoch); b.Rules.Has(RuleOverdueMoves) && e.Now < b.overdueAt() && until+epoch < b.Terms.DeadlineMillis {
@@ -134,7 +135,8 @@ func (p *Epoch) allottedUntil(e *Env, b *Build) int64 {
 }
 
 // takeBack returns an allotted build to the queue, because its worker has not begun it in time. It returns false, and
-// changes nothing, if the build's deadline has passed.
+// changes nothing, if the build is not allotted or its deadline has passed. Before RuleOverdueMoves it always returns
+// false.
 func (b *Build) takeBack(e *Env) bool {
 	if !b.Rules.Has(RuleOverdueMoves) || b.Allotted == (ID{}) || e.Now >= b.Terms.DeadlineMillis {
 		return false
@@ -144,8 +146,8 @@ func (b *Build) takeBack(e *Env) bool {
 	return true
 }
 
-// giveToFree allots a build that has waited too long to the cheapest ask whose worker can begin it now. lots caches the
-// Lot of these asks for each kind of build, with −1 for none.
+// giveToFree allots a build that has waited too long to the cheapest ask whose worker can begin it now. It applies only
+// under RuleOverdueMoves. lots caches the Lot of these asks for each kind of build, with −1 for none.
 func (p *Epoch) giveToFree(e *Env, b *Build, lots map[kind]int) bool {
 	if !b.Rules.Has(RuleOverdueMoves) || e.Now < b.overdueAt() {
 		return false

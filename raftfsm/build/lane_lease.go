@@ -124,8 +124,8 @@ func (m *Market) beginPeriod(e *Env, r *Reservation, w *Worker) {
 }
 
 // Leased gives waiting builds to the workers that their requesters have leased. It returns the builds that go on to the
-// auction, in the same order. These are the builds whose requesters have no leased worker, and the builds that no
-// leased worker can serve.
+// auction, in the same order. These are the builds that no worker leased by their requester can serve, and those for
+// which overflowsToAuction is true.
 func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 	serving := m.leasedByHolder(e)
 	if len(serving) == 0 {

@@ -330,7 +330,8 @@ func DrawnWorker(seed [32]byte, free []ID) ID {
 
 // leasable returns the workers that can be leased, sorted by id. Such a worker takes work, and has no current or future
 // lease in any pool. It also must not belong to a winner's operator, because a worker never builds for its own
-// operator.
+// operator. Under RuleLeasesLeaveWorkers, a worker is left out if leasing it would leave fewer than leastUnleased
+// parties with an unleased worker.
 func (m *Market) leasable(e *Env, winners []auction.CandleBid) []ID {
 	reserved, own := e.Reserved(), map[string]bool{}
 	for _, b := range winners {

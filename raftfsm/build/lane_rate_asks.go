@@ -68,9 +68,9 @@ func (e *Env) declinesFee(w *Worker) bool {
 	return rate > e.Pool.Rate.ValidatorRate
 }
 
-// gatherRates schedules the time at which the sealed asks of a rate pool are revealed. A worker's first ask waits only
-// for the bidding period. An ask that replaces an earlier one also waits until the current asks have been in force for
-// an epoch.
+// gatherRates schedules the time at which the sealed asks of a rate pool are revealed. If one of them is a worker's
+// first ask, they wait only for the bidding period. If all of them replace earlier asks, they also wait until the
+// current asks have been in force for an epoch.
 func (m *Market) gatherRates(e *Env) {
 	p := &m.Epoch
 	if e.Pool.Lane != LaneRate || p.State == EpochOpening || len(p.Next) == 0 {

@@ -94,7 +94,8 @@ func (b *Build) needsAsMuch(o *Build) bool {
 	return k == kindOf(o)
 }
 
-// freeWorkers holds the workers of a rate pool that have a free slot and ask for at most the validators' rate.
+// freeWorkers holds the workers of a rate pool that have a free slot and ask for at most the validators' rate. If the
+// admin has changed that rate, workers that ask for more are included too, because an earlier build may pay more.
 type freeWorkers struct {
 	all     []*Worker
 	holders map[ID]bool                            // the accounts that have leased one

@@ -119,8 +119,8 @@ func (e *Env) goingPrice() escrow.Credits {
 	return max(e.Params.ValidatorFee, weightedMedianPrice(e.Now, e.Sales()))
 }
 
-// leastLease returns the minimum bid for one lease period. Each hour of the period must cost at least the going price
-// of a build, which is at least a validator's fee. The result is never below the pool's reserve.
+// leastLease returns the minimum bid for one lease period, which is never below the pool's reserve. Under
+// RuleGoingPrice, each hour of the period must also cost at least the going price of a build.
 func (e *Env) leastLease() escrow.Credits {
 	least := e.Pool.Lease.Reserve
 	if !e.Rules.Has(RuleGoingPrice) || e.Sales == nil {
