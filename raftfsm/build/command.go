@@ -162,7 +162,8 @@ func (b *Batch) Code(c *wire.Coder) { wire.Records(c, &b.Commands, MaxBatch) }
 // Code is the outcome of a command. Numbers are append-only.
 type Code uint32
 
-// These are the outcome codes of a command. Only a command with the outcome Done changes the state.
+// These are the outcome codes of a command. Only a command with the outcome Done takes effect. A refused command may
+// still mark the worker that sent it as present.
 const (
 	Done               Code = 0
 	CodeMalformed      Code = 1  // not canonical, or out of range

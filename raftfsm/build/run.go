@@ -169,7 +169,8 @@ func (b *Build) Abandon(e *Env, worker, lease ID) Outcome {
 }
 
 // lapse ends an attempt whose worker did not answer in time. A builder counts as having defaulted. A validator or panel
-// member is replaced. A missing recheck counts as if it had repeated the worker's first result.
+// member is replaced. A missing recheck is not replaced. It shows no difference from the worker's first result, but it
+// does not count as repeating that result either.
 func (b *Build) lapse(e *Env, a *Attempt) {
 	b.Undefer(e, a)
 	a.State = AttemptSilent

@@ -209,8 +209,8 @@ type Opening struct {
 	Summary Summary
 	Nonce   [32]byte
 	// StartedWallMillis and FinishedWallMillis are the start and end of the run on the worker's wall clock, in milliseconds
-	// since 1970. They appear in the worker's provenance statement, and a metered pool pays by them. They affect nothing
-	// else.
+	// since 1970. They appear in the worker's provenance statement. A metered pool pays by them, and the supplements for
+	// long runs depend on them. They do not affect the verdict.
 	StartedWallMillis, FinishedWallMillis int64
 	// Signature is the worker's signature over its provenance statement. Every coordinator can derive that statement from
 	// the build, this opening and the manifest. So the statement is signed even if the worker dies right after committing.

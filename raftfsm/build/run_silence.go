@@ -19,8 +19,8 @@ const (
 	seatWaitMillis = 120_000
 )
 
-// mayRetry reports whether a worker may get another assignment for the build. It may if it has not given one up, and
-// has had fewer than maxTries.
+// mayRetry reports whether a worker may get another assignment for the build. Under RuleSilentTriedAgain it may if it
+// has not given one up, and has had fewer than maxTries. Under older rules it never may.
 func (b *Build) mayRetry(worker ID) bool {
 	tries := 0
 	for i := range b.Attempts {
@@ -60,7 +60,8 @@ func (b *Build) bidderWasSilent(e *Env) bool {
 
 // awaitSeats fills the empty validator seats of the first round after the drawn order is used up, by retrying silent
 // workers. If too many seats stay empty, it sets a deadline at which it is called again. It returns false if the build
-// can no longer get enough validators.
+// can no longer get enough validators. It also returns false before RuleSilentTriedAgain, and once a result has been
+// revealed.
 func (b *Build) awaitSeats(e *Env) bool {
 	// Nobody is tried again once a result is open, because that worker could copy the result.
 	open := func(a Attempt) bool { return a.State == AttemptOpened || a.State == AttemptMismatched }
@@ -241,8 +242,8 @@ func (b *Build) tried(worker ID) bool {
 }
 
 // newcomers returns the workers of a private pool that were not eligible when the build began, but could validate it
-// now. A worker is left out if its party (domain) already takes part in the build. The attempt `ends`, which is about
-// to end, does not count for that.
+// now. There are none before RuleNewcomersValidate, and none for a panel. A worker is left out if its party (domain)
+// already takes part in the build. The attempt `ends`, which is about to end, does not count for that.
 func (b *Build) newcomers(e *Env, round Round, ends *Attempt) []Candidate {
 	if !b.Rules.Has(RuleNewcomersValidate) || !e.house() || round != RoundFirst || len(b.Names) >= MaxWorkers {
 		return nil

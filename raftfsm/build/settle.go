@@ -81,7 +81,8 @@ type bill struct {
 	fees      []due                  // what the auctioneer, the validators and the panel earn
 }
 
-// assess is phase 1 of a build's settlement. It fines the workers that fell silent, and computes the bill.
+// assess is phase 1 of a build's settlement. It computes the bill. If fines depend on the paid running time, it first
+// fines the workers that fell silent.
 func (b *Build) assess(e *Env) bill {
 	b.fineLapses(e)
 	price := b.winnerPayment(e)
@@ -246,9 +247,9 @@ func (b *Build) payFees(e *Env, fees []due) (disputeCost escrow.Credits) {
 	return disputeCost
 }
 
-// payPrice is phase 4 of a build's settlement. It pays the builder from escrow. If the requester gets a result whose
-// builder has earned nothing, the requester still owes the price. Otherwise a requester could build for less by making
-// a rival look guilty. That price covers the dispute's cost, and the rest of it goes to the treasury.
+// payPrice is phase 4 of a build's settlement. It pays the builder from escrow. Since RulesSecured, a requester that
+// gets a result still owes the price if the builder has earned nothing. Otherwise a requester could build for less by
+// making a rival look guilty. That price covers the dispute's cost, and the rest of it goes to the treasury.
 func (b *Build) payPrice(e *Env, bill bill, disputeCost escrow.Credits) {
 	b.Payment = bill.price
 	b.noteSale(e, bill.price)

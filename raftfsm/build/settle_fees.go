@@ -71,8 +71,9 @@ func (b *Build) isDisputeFee(d *due) bool {
 }
 
 // owedUploadFee returns the upload fee that the builder owes if it had the delivered result but left the upload to
-// another worker. Nobody else pays for uploads. If the requester paid, a builder and its accomplice among the
-// validators could earn the fee by faking a timeout.
+// another worker. Under RuleUploadIsWork nobody else pays for uploads. If the requester paid, a builder and its
+// accomplice among the validators could earn the fee by faking a timeout. Under older rules the result is 0, and the
+// upload is one of the build's fees.
 func (b *Build) owedUploadFee(e *Env) escrow.Credits {
 	a := b.Builder()
 	if e.house() || a == nil || !b.leftUpload(a) {
@@ -82,7 +83,7 @@ func (b *Build) owedUploadFee(e *Env) escrow.Credits {
 }
 
 // leftUpload reports whether a worker was asked to upload the delivered result and did not, so that the next worker had
-// to be asked. A validator or panel member that does this earns no fee.
+// to be asked. A validator or panel member that does this earns no fee. The result is false before RuleUploadIsWork.
 func (b *Build) leftUpload(a *Attempt) bool {
 	if !b.Rules.Has(RuleUploadIsWork) || !b.Delivers || !a.UploadTried || a.Stored {
 		return false
@@ -129,8 +130,8 @@ func (b *Build) sitsUnstaked(worker ID) bool {
 const mostSupplement = 1 << 50
 
 // supplements returns the extra payments for long runs and for locked stake, in addition to the given fees and the
-// price. They are paid from left, the rest of the budget. If that is too little, all supplements are reduced in the
-// same proportion.
+// price. They are paid from `left`, the rest of the budget. If that is too little, all supplements are reduced in the
+// same proportion. There are none before RuleSupplements, in a private pool, or for a challenge.
 func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 	if !b.Rules.Has(RuleSupplements) || e.house() || b.Contest != nil {
 		return nil

@@ -41,9 +41,9 @@ func (b *Build) fineParams(e *Env, a *Attempt) *Params {
 	return &own
 }
 
-// resultSharedWithOther reports whether another worker got the same result as attempt a, in any round. For a wrong result this
-// usually means that the command is flaky, so the requester pays the rest of the dispute. Accomplices who imitate a
-// flaky command still each lose a fine and their fees.
+// resultSharedWithOther reports whether another worker got the same result as attempt a, in any round. For a wrong
+// result this usually means that the command is flaky, so the requester pays the rest of the dispute. Accomplices who
+// imitate a flaky command still each lose a fine and their fees. The result is false before RuleFinesFollowPay.
 func (b *Build) resultSharedWithOther(a *Attempt) bool {
 	return b.Rules.Has(RuleFinesFollowPay) && slices.ContainsFunc(b.Attempts, func(o Attempt) bool {
 		return o.Worker != a.Worker && o.State == AttemptOpened && o.Result() == a.Result()
@@ -111,7 +111,8 @@ func (b *Build) deterrents(e *Env) (forPrice, forRisk escrow.Credits, ok bool) {
 
 // riskCharge returns an extra charge to the requester if its value at risk has raised the loss of the builder or of a
 // slashed worker. The charge brings the requester's total cost up to a fixed share of that loss. The reason is that the
-// worker may be honest: the requester's command can differ by chance, or recognise a machine.
+// worker may be honest: the requester's command can differ by chance, or recognise a machine. There is no such charge
+// before RuleFinesFollowPay.
 func (b *Build) riskCharge(e *Env, losses map[int]escrow.Credits) escrow.Credits {
 	if !b.Rules.Has(RuleFinesFollowPay) || b.Terms.ValueAtRisk == 0 {
 		return 0
@@ -141,8 +142,9 @@ func (t *Terms) RiskBudget() escrow.Credits {
 	return min(budget, maxAmount)
 }
 
-// askForfeit returns the fine for a worker that never reveals its ask. The fine is normally a multiple of a run's pay;
-// in a rate pool a run counts as one core-second.
+// askForfeit returns the fine for a worker that never reveals its ask. Under RuleFinesFollowPay the fine is a multiple
+// of a run's pay, but at most the full bond. In a rate pool a run counts as one core-second. Under older rules the fine
+// is the full bond.
 func (e *Env) askForfeit() escrow.Credits {
 	switch {
 	case !e.Rules.Has(RuleFinesFollowPay):
@@ -227,7 +229,8 @@ func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 }
 
 // stakeLosers locks the required stake of the workers that are fined but had no stake locked for this build, if they
-// have it free now. Their fines then pay for the dispute, which the requester would otherwise pay.
+// have it free now. Their fines then pay for the dispute, which the requester would otherwise pay. It applies only
+// under RuleSeatsLeaveHalf.
 func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
 	if !b.Rules.Has(RuleSeatsLeaveHalf) {
 		return

@@ -10,9 +10,9 @@ import (
 // settle.go pays the builder's price. The functions here compute it in the less usual cases: a drawn builder, a metered pool,
 // a flaky build, a run that hit a limit, and the first version of the rules.
 
-// drawnPrice returns the builder's pay in a lottery pool, and 0 in other lanes. The builder must be paid, or it would
-// gain by claiming a timeout. The pay is at most the upload fee, because every budget includes that fee and escrow does
-// not otherwise spend it.
+// drawnPrice returns the builder's pay in a lottery pool. It is 0 in other lanes, and before RuleLotteryPaysBuilder.
+// The builder must be paid, or it would gain by claiming a timeout. The pay is at most the upload fee, because every
+// budget includes that fee and escrow does not otherwise spend it.
 func (e *Env) drawnPrice(rules Rules) escrow.Credits {
 	if !rules.Has(RuleLotteryPaysBuilder) || e.Pool.Lane != LaneLottery {
 		return 0
@@ -105,8 +105,8 @@ func (b *Build) seenElsewhere(a *Attempt) bool {
 	return false
 }
 
-// unearnedPrice returns the price that the requester owes for a delivered result although the builder has not earned it.
-// This amount pays for the dispute, and the rest goes to the treasury.
+// unearnedPrice returns the price that the requester owes for a delivered result although the builder has not earned
+// it. This amount pays for the dispute, and the rest goes to the treasury. It is 0 before RuleRequesterAlwaysPays.
 func (b *Build) unearnedPrice(e *Env) escrow.Credits {
 	a := b.Builder()
 	if !b.Rules.Has(RuleRequesterAlwaysPays) || e.house() || !b.Delivers || a == nil {

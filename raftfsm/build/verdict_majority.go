@@ -77,7 +77,7 @@ func (b *Build) displaced(a *Attempt) bool {
 }
 
 // byMajority reports whether a simple majority may decide the build's dispute if no panel can. That is allowed only in
-// a private pool.
+// a private pool under RuleMajorityDecides, and never for a challenge.
 func (b *Build) byMajority(e *Env) bool {
 	return b.Rules.Has(RuleMajorityDecides) && e.house() && b.Contest == nil
 }

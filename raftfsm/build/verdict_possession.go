@@ -17,8 +17,9 @@ func Salt(cluster, build, worker ID) ID {
 	return wire.NewHasher("salt").Fixed(cluster).Fixed(build).Fixed(worker).Sum()
 }
 
-// Salts reports whether an attempt's worker must report a salted digest of its outputs, unless they are empty. A
-// recheck needs none, because it has the same salt as the worker's first run and confirms nothing.
+// Salts reports whether an attempt's worker must report a salted digest of its outputs, unless they are empty. That is
+// required only in pools with prices, under RuleSaltedOutputs. A recheck needs none, because it has the same salt as
+// the worker's first run and confirms nothing.
 func (b *Build) Salts(a *Attempt, pool *Pool) bool {
 	return b.Rules.Has(RuleSaltedOutputs) && pool.Lane != LaneHouse && a.Round != RoundRecheck
 }

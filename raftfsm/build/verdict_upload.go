@@ -26,8 +26,8 @@ func (b *Build) deliverUnconfirmed(e *Env, verdict State, reason string) {
 	b.deliver(e, verdict, a.Result(), reason)
 }
 
-// deliver ends the build's rounds with a verdict that delivers a result. Every such verdict must go through deliver,
-// which first checks whether too many machines contradict the result.
+// deliver ends the build's rounds with a verdict that delivers a result. Every such verdict must go through deliver.
+// Under RuleNeverContradicted it first checks whether too many machines contradict a disputed result.
 func (b *Build) deliver(e *Env, verdict State, result ID, reason string) {
 	if verdict != Agreed && verdict != Unsampled && b.Rules.Has(RuleNeverContradicted) && b.contradicted(result) {
 		b.deliverLargest(e, verdict, reason)
@@ -161,8 +161,9 @@ func (b *Build) holders() []int {
 // A builder cannot make an unsampled build fail by keeping its outputs back, because validators are then drawn after all.
 // docs/spec/PROTOCOL.md, 8.2, has the reasons.
 
-// validateAfterAll withdraws the verdict Unsampled if the builder has not uploaded its outputs. Validators are then
-// drawn, so that other workers have the outputs too. It returns false for all other builds.
+// validateAfterAll withdraws the verdict Unsampled, because the builder has not uploaded its outputs. Validators are
+// then drawn, so that other workers have the outputs too. It returns false for any other verdict, in a private pool,
+// for terms that ask for one run only, and before RuleKeptBackValidated.
 func (b *Build) validateAfterAll(e *Env) bool {
 	if !b.mayValidateAfterAll(e) {
 		return false
