@@ -204,9 +204,10 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(least, forPrice+forRisk))
 }
 
-// oddFine returns the largest fine for a validator or panel member whose result other workers do not share, as a
-// multiple of the validator's fee. With this fine, a dispute costs the worker that caused it at least as much as it
-// costs the requester.
+// oddFine returns the base fine for a validator or panel member whose result other workers do not share, as a multiple
+// of the validator's fee. Under RuleFineGrowsWithValidators it grows with the number of validators, so that a dispute
+// costs the worker that caused it at least as much as it costs the requester. shareDispute and kindCosts may raise the
+// fine further.
 func (b *Build) oddFine() escrow.Credits {
 	if !b.Rules.Has(RuleFineGrowsWithValidators) {
 		return oddFees

@@ -111,7 +111,8 @@ func (b *Build) validateCheck(e *Env, m *Checked) Outcome {
 func (b *Build) Confirms(a *Attempt) bool { return b.Has(a) && !a.LackedBytes }
 
 // lackingFine returns the fine for a worker that reported the right digest without having the output files. It is the
-// smallest fine for a wrong result, but no less than the fine for falling silent.
+// base fine for a wrong result (see oddFine), but no less than the fine for falling silent. It never exceeds the
+// build's stake.
 func (b *Build) lackingFine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(b.oddFine()*b.fineParams(e, a).ValidatorFee, b.lapseFine(e, a)))
 }
