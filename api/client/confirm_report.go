@@ -48,7 +48,8 @@ type Confirmed struct {
 	// AlsoUnfollowed lists the reasons, after the first one in Unfollowed, why some inputs or steps could not be checked.
 	AlsoUnfollowed []string `json:"also_unfollowed,omitempty"`
 	// Invocations lists the requested Bazel invocation ids for which the farm has a record. Unrecorded lists the requested
-	// ids for which it has none.
+	// ids for which it has none. If BazelBuild.Run is set, all ids count as recorded, because Bazel need not call the farm
+	// if it has nothing to do.
 	Invocations []string `json:"invocations,omitempty"`
 	Unrecorded  []string `json:"unrecorded,omitempty"`
 	// Unexplained lists the generated inputs that no step of the farm made. Either Bazel itself or a local command wrote
@@ -85,9 +86,9 @@ type Shipped struct {
 	Uncompared int `json:"uncompared,omitempty"`
 	// Flags are the Bazel flags that would make Bazel send its locally run actions to the farm.
 	Flags []string `json:"flags,omitempty"`
-	// Ask lists the outputs that failed the check because Bazel kept them from another source than this farm. Once they are
-	// deleted, Bazel asks the farm for them. Rebuild lists the outputs whose steps are not checked well enough; for these,
-	// Bazel must also skip the cache. All paths are relative to Bazel's execution root.
+	// Ask lists the outputs that failed the check because Bazel reused them, and had not got them from this farm. Once they
+	// are deleted, Bazel asks the farm for them. Rebuild lists the outputs whose steps are not checked well enough; for
+	// these, Bazel must also skip the cache. All paths are relative to Bazel's execution root.
 	Ask     []string `json:"ask,omitempty"`
 	Rebuild []string `json:"rebuild,omitempty"`
 	// Written lists the checked files that Bazel wrote itself, and whose text is not in the action graph. These files pass

@@ -55,7 +55,7 @@ func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.Valu
 }
 
 // Finish records when an auction's winner finished, and the value of the result at that time to a requester who pays
-// for speed. Under rules version 10, Worth depends on Millis only if the winner promised a finish time.
+// for speed. Since rules version 10, Worth depends on Millis only if the winner promised a finish time.
 type Finish struct {
 	Millis int64 `json:"millis"` // since bidding opened
 	Worth  int64 `json:"worth"`  // in micro-credits; the winner is paid Worth minus Report.Reference

@@ -89,9 +89,9 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 // pnpmKey matches name@1.0.0, /name@1.0.0(peer@2.0.0) and /name/1.0.0_peer@2.0.0.
 var pnpmKey = regexp.MustCompile(`^/?((?:@[^/@]+/)?[^/@]+)[@/]([^(_]*)`)
 
-// addPnpmLock adds the packages of a pnpm-lock.yaml. It provides them as a file-based registry, which all versions of pnpm
-// support, whereas the format of pnpm's store differs between versions. The build gets an edited lock file only if the
-// original names a URL.
+// addPnpmLock adds the packages of a pnpm-lock.yaml. It provides them as a file-based registry, which all versions of
+// pnpm support, whereas the format of pnpm's store differs between versions. The build gets an edited lock file only if
+// addResolution has rewritten an entry, as it does for a URL, or for a release of recipe 1.
 func (r *lockReader) addPnpmLock(text []byte) error {
 	documents, err := parsePnpm(text)
 	if err != nil {

@@ -67,7 +67,7 @@ func (s settings) on(name string) bool {
 	return slices.Contains([]string{"y", "yes", "t", "true", "on", "1"}, strings.ToLower(s[name]))
 }
 
-// readLimited reads a file, and limits how many bytes it reads.
+// readLimited reads a whole file. It returns an error if the file has more than limit bytes.
 func readLimited(name string, limit int64) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
