@@ -86,7 +86,7 @@ type Shipped struct {
 	Uncompared int `json:"uncompared,omitempty"`
 	// Flags are the Bazel flags that would make Bazel send its locally run actions to the farm.
 	Flags []string `json:"flags,omitempty"`
-	// Ask lists the outputs that failed the check because Bazel reused them, and had not got them from this farm. Once they
+	// Ask lists the outputs that failed the check, and that Bazel has kept from an earlier run or a cache. Once they
 	// are deleted, Bazel asks the farm for them. Rebuild lists the outputs whose steps are not checked well enough; for
 	// these, Bazel must also skip the cache. All paths are relative to Bazel's execution root.
 	Ask     []string `json:"ask,omitempty"`

@@ -102,8 +102,9 @@ func (p *Project) Proposal(images []Image) (name, source string) {
 	return freeName(name, images), "docker://docker.io/library/" + name
 }
 
-// DebianProposal is like Proposal, for a machine that cannot reach an image registry. It proposes the oldest Debian
-// suite in which all tools are new enough, or else the newest suite.
+// DebianProposal is like Proposal, for a machine that cannot reach an image registry. It proposes the first Debian
+// suite in which all tools are new enough, or else the newest suite. It begins with the stable suite, or for Bazel with
+// the one before it.
 func (p *Project) DebianProposal(images []Image) (name, source string) {
 	var include []string
 	for _, t := range p.Tools {
