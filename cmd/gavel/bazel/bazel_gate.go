@@ -145,8 +145,8 @@ func (r *gatedRun) repeat(ctx context.Context, again bazelcall.Again) (err error
 	return err
 }
 
-// report prints the findings of the gate, and returns an error with the command's exit status. found is nil if Bazel
-// has built no target.
+// report prints the findings of the gate. It returns an error with the command's exit status, or nil for status 0.
+// found is nil if Bazel has built no target.
 func (r *gatedRun) report(found *client.Confirmed) error {
 	if found == nil {
 		r.term.Print("nothing to confirm: Bazel has built no target")

@@ -100,7 +100,7 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 var errWaited = errors.New("--timeout has expired")
 
 // waitFor follows several builds at the same time, and prints their reports in the order of ids. On a terminal it
-// prints short summaries instead of the full reports.
+// prints short summaries instead of the full reports, unless --verbose or --json is given.
 func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *console.Voice, ids [][32]byte, asJSON, warn bool) error {
 	type ended struct {
 		report *client.Report

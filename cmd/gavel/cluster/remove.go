@@ -76,8 +76,8 @@ func awaitRemovable(ctx context.Context, f *client.Farm, term *cli.Terminal, nam
 	return who, err
 }
 
-// copiesFrom returns a message that names a member that may still need blobs from the store of who, or "" if there is
-// none.
+// copiesFrom returns a message that names a member that may still need blobs from the given coordinator's store, or ""
+// if there is no such member.
 //
 // Each blob is written to a majority of the coordinators, so it survives one removal. It survives a second removal only
 // if it was copied in between.

@@ -32,7 +32,8 @@ const (
 	PoolName      = "default"
 	ratePoolName  = "rate" // it sorts after PoolName, and the first pool is the default
 	RequesterName = "requester"
-	// startingCredits is the balance with which every account of a new farm starts.
+	// startingCredits is the balance with which each initial account of a new farm starts. In a private farm, and in a farm
+	// with a treasurer, the accounts start empty.
 	startingCredits = 10_000 * escrow.One
 	// defaultStake is a worker's stake. It covers hundreds of builds at the default price.
 	defaultStake = 5_000 * escrow.One

@@ -39,8 +39,8 @@ func (s *Settings) listenEverywhere(c *coordinator.Config, i int) {
 
 var hostName = regexp.MustCompile(`^([A-Za-z0-9_-]{1,63}\.)*[A-Za-z0-9_-]{1,63}\.?$`)
 
-// advertised returns the host that a coordinator publishes to other machines: asked if it is set, and otherwise own. A
-// host name need not resolve yet.
+// advertised returns the host that a coordinator publishes to other machines. That is asked, the value of --advertise,
+// or the coordinator's own host if the flag is empty. A host name need not resolve yet.
 func advertised(asked, own string) (string, error) {
 	if asked == "" {
 		return own, nil
@@ -94,8 +94,8 @@ func defaultLink(routes string) string {
 	return ""
 }
 
-// reachedAt returns a global unicast address of this machine, or "". It prefers the interface named first, which has
-// the default route, and then takes the others in order. Within an interface it prefers IPv4 to IPv6.
+// reachedAt returns a global unicast address of this machine, or "". first is the name of the interface with the
+// default route, which is tried before the other interfaces. Within an interface, IPv4 is preferred to IPv6.
 func reachedAt(links []link, first string) string {
 	links = slices.Clone(links)
 	slices.SortStableFunc(links, func(a, b link) int {

@@ -56,8 +56,8 @@ func newDemoPlace(f *demoFlags) (*demoPlace, error) {
 	return p, nil
 }
 
-// cleanUp removes the demo's temporary files, unless the user asked to keep them. It also keeps them if the demo failed,
-// because the farm's logs may show why.
+// cleanUp removes the demo's temporary files, unless the user asked to keep them. It also keeps them if the demo
+// failed, because the farm's logs may show why. A usage error or an interrupt does not count as such a failure.
 func (p *demoPlace) cleanUp(s *screen, failure error) error {
 	if p.keep || failure != nil && cli.StatusOf(failure) != client.ExitUsage && !errors.Is(failure, context.Canceled) {
 		s.line("")

@@ -24,8 +24,8 @@ func newStory(s *screen) *story { return &story{screen: s, explained: make(map[s
 // begin resets the reported events for the next build.
 func (s *story) begin() { s.told = make(map[string]bool) }
 
-// once prints the event with the given key, unless it was already printed for this build. It adds the explanation
-// because, the first time that this text occurs.
+// once prints the event with the given key, unless it was already printed for this build. The parameter because is an
+// explanation, which is printed only the first time that its text occurs in the demo.
 func (s *story) once(key, label, because, format string, args ...any) {
 	if s.told[key] {
 		return

@@ -9,8 +9,8 @@ import (
 	"gavel/coordinator"
 )
 
-// Restart delays. A node that dies is normally restarted at once. If it dies within soon of its start, the delay begins
-// at firstPause and doubles up to longestPause, so that a broken node does not keep the machine busy.
+// Restart delays. A node that dies is normally restarted at once. If it ran for less than the duration soon, the delay
+// begins at firstPause and doubles up to longestPause, so that a broken node does not keep the machine busy.
 const (
 	soon         = time.Minute
 	firstPause   = time.Second

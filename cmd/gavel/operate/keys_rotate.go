@@ -279,7 +279,8 @@ and each coordinator signs on its own machine.`,
 	return c
 }
 
-// rotateKey replaces an account's key with fresh. with lists the key files of the coordinators that co-sign the change.
+// rotateKey replaces an account's key with the key fresh. The parameter with lists the key files of the coordinators
+// that co-sign the change.
 func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *keys.Signer, with []string) error {
 	name, oldKey := call.Args[0], call.Key
 	cluster := name == ClusterName

@@ -117,9 +117,9 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 	return proving.Show(t, s.File, g.Report, s.verbose, s.asJSON)
 }
 
-// checkReplaceable returns an error unless path may be overwritten: it must be absent, empty, or a regular file whose first
-// bytes satisfy is. kind names such files in the error. The check protects other files, such as the FILE that is being
-// proved.
+// checkReplaceable returns an error unless path may be overwritten. The file must be absent, empty, or a regular file
+// whose first bytes pass the given test. kind names such files in the error. The check protects other files, such as
+// the FILE that is being proved.
 func checkReplaceable(path, kind string, is func(start []byte) bool) error {
 	info, err := os.Stat(path)
 	switch {

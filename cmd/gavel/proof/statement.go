@@ -197,8 +197,8 @@ const (
 	publishingPause    = time.Second
 )
 
-// keepBooks audits the farm's log, and records its payments in books. It retries for up to publishingPatience until the
-// log reaches the entry newest.
+// keepBooks audits the farm's log, and records its payments in books. newest is the index of the farm's newest entry.
+// The audit is repeated for up to publishingPatience until the log reaches that entry.
 func keepBooks(ctx context.Context, call *connect.Call, newest uint64, books *statement.Books, states tlog.Source) (*audit.Report, error) {
 	for until := time.Now().Add(publishingPatience); ; {
 		r := audit.Request{Period: books.Period(states), Observe: books.Observe, Out: call.Term.Err, Live: call.Term.Live}

@@ -37,7 +37,7 @@ type attackFind struct {
 	// Income is the amount that the coalition's workers earn in one play if they are honest, before their costs.
 	Income int64 `json:"honest_income"`
 	// Griefing is the victims' loss for each credit that the coalition spends. It is omitted if the coalition spends
-	// nothing.
+	// nothing, or if the attack's goal has no victims.
 	Griefing *float64 `json:"griefing,omitempty"`
 	Forged   int      `json:"forged"`
 	Passed   int      `json:"passed"`

@@ -42,7 +42,7 @@ func quote(name string) string {
 	return name
 }
 
-// visible escapes all characters that would control a terminal, end the line or be invisible.
+// visible escapes all characters that would control a terminal, end the line or be invisible, except tabs.
 func visible(line string) string {
 	var out strings.Builder
 	for len(line) > 0 {

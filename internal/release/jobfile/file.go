@@ -18,7 +18,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// Name is the name of the job file. The file lies at the top of a project, or in the subdirectory aside.
+// Name is the name of the job file. The file lies at the top of a project, or in the subdirectory that the constant
+// aside names.
 const (
 	Name  = "gavel.toml"
 	aside = ".ci"

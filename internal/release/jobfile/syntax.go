@@ -177,8 +177,8 @@ func (b *builder) fill(v *value, n *unstable.Node) {
 	}
 }
 
-// line returns the line number of a node. It returns otherwise for the kinds of node to which the parser gives no
-// position.
+// line returns the line number of a node. The parser gives some kinds of node no position, and for these line returns
+// its second argument.
 func (b *builder) line(n *unstable.Node, otherwise int) int {
 	if n.Raw.Length == 0 {
 		return otherwise

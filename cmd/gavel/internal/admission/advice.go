@@ -127,8 +127,8 @@ func unlistedWorker(w *gavelv1.UnlistedWorker) string {
 	return fmt.Sprintf("operator %s does not list its worker %s, which works now but cannot restart. To keep it: gavel account admit %[1]s --add %[2]s. To take it out: gavel worker remove %[2]s", w.Operator, w.Name)
 }
 
-// firstNames joins the first names with commas, up to the limit most. If the total count, all, is higher, it appends
-// "and N more".
+// firstNames joins a limited number of names with commas, and appends "and N more" for the rest. all is the total
+// count, which may exceed len(names), and most is the limit.
 func firstNames(names []string, all, most int) string {
 	shown := names[:min(len(names), most)]
 	text := strings.Join(shown, ", ")

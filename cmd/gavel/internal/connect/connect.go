@@ -48,7 +48,8 @@ type Call struct {
 // Run is the function that implements a command.
 type Run func(ctx context.Context, call *Call) error
 
-// Command adds the flags --farm, --key and --json to c, sets run as its implementation, and returns c.
+// Command adds the flags --farm and --key to c, sets run as its implementation, and returns c. It also adds --json,
+// unless jsonUsage is NoJSON.
 func Command(c *cobra.Command, role Role, jsonUsage string, run Run) *cobra.Command {
 	cli.FarmFlag(c, new(string))
 	if jsonUsage != NoJSON {

@@ -1,6 +1,6 @@
 // Package console shows builds in a terminal or a CI job's log: the command's output, the closing summary, and the
-// flags for verbosity. It takes a build's outcome and trust badge from package overview. It removes all control
-// sequences except colours from a build's output, and resets the colours at the end of each line.
+// flags for verbosity. It takes a build's outcome and trust badge from package overview. Of the control sequences in a
+// build's output, only colours reach a terminal, and they are reset at the end of each line.
 package console
 
 import (

@@ -62,7 +62,7 @@ func Took(millis int64) string {
 }
 
 // Trust returns the trust row of a summary. It names the workers whose results were rejected, and then the builds'
-// trust badges, the weaker ones first.
+// trust badges. The badge of the reproduced builds comes last.
 func Trust(reports ...*client.Report) string {
 	var parts, caught, outvoted []string
 	count := map[string]int{} // by badge

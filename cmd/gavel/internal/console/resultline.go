@@ -10,8 +10,8 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// ResultLine formats a rejected result for a list: its build, its Bazel target, its outputs and the reason.
-// action is its position in a build of several actions, or negative.
+// ResultLine formats a rejected or unconfirmed result for a list: its build, its Bazel target, its outputs and the
+// reason. action is the result's position in a build of several actions, or negative.
 func ResultLine(build string, action int, target string, outputs []string, why string) string {
 	text := cmp.Or(strings.TrimSpace(cli.Visible(target)+"  "+words.First(outputs)), "its outputs") + ": " + why
 	switch {

@@ -86,8 +86,8 @@ func (e Ending) lines(term *cli.Terminal, columns int) (above []string) {
 	return slices.Concat(above, rows[:afterTime], rows[needed:min(len(rows), endingRows)], rows[afterTime:needed])
 }
 
-// wrapRows escapes untrusted text and wraps it into rows that are room columns wide. If the text needs more rows than
-// most, it cuts the text and appends "…".
+// wrapRows escapes untrusted text and wraps it into rows. room is their width in columns, and most is their maximum
+// number. A text that needs more rows is cut, and ends in "…".
 func wrapRows(text string, room, most int) (rows []string) {
 	const more = " …"
 	for word := range strings.FieldsSeq(cli.Visible(text)) {

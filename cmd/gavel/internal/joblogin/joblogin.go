@@ -108,7 +108,7 @@ func Forget(key string) error {
 }
 
 // Session holds the farm connections of one command that submits builds. It gains a connection each time a CI job logs
-// in again. With any other key it has exactly one.
+// in again. With a key that is not a CI job's, it has exactly one.
 type Session struct {
 	term      *cli.Terminal
 	farm, key string

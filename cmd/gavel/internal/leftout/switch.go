@@ -16,8 +16,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// AtSwitch prints which release each worker runs, and which workers would get no builds after a switch to the rules
-// version to. It only informs: it neither prompts nor prevents the switch.
+// AtSwitch prints which release each worker runs, and which workers would get no builds after a switch to the given
+// rules version. It only informs: it neither prompts nor prevents the switch.
 func AtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) {
 	workers, err := f.Workers(ctx)
 	cluster, failed := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})

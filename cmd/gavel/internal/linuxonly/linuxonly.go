@@ -21,7 +21,7 @@ func Command(name string) *cobra.Command {
 	}
 }
 
-// Flag makes c fail if its boolean flag name is set. why explains why the flag needs Linux.
+// Flag makes c fail if the named boolean flag is set. why is the reason that the flag needs Linux.
 func Flag(c *cobra.Command, name, why string) {
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		on, err := c.Flags().GetBool(name)

@@ -22,7 +22,7 @@ import (
 	"gavel/internal/release/ordering"
 )
 
-// maxAtOnce limits how many jobs run concurrently. Each needs a stream from the farm.
+// maxAtOnce is the largest value of --jobs. Each running job needs a stream from the farm.
 const maxAtOnce = 64
 
 // usualAtOnce is the default of --jobs.

@@ -153,7 +153,8 @@ func (j journal) buildOf(ctx context.Context, note *runnotes.Note) *gavelv1.Buil
 	return b
 }
 
-// cancel cancels the build b, which an interrupted run left for the task `of`, and releases its note.
+// cancel cancels the build b, which an interrupted run left for the given task, and releases its note. If the builder
+// has already finished, it only removes the note.
 func (j journal) cancel(ctx context.Context, of *task, note *runnotes.Note, b *gavelv1.Build) {
 	if b.Verdict != "" || b.CommittedMillis > 0 { // the farm finishes the check of a result
 		note.Remove()

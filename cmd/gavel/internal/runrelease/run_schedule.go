@@ -38,8 +38,8 @@ const (
 	skipped    = "skipped"
 )
 
-// task is one job within one run. The fields alone and state belong to the scheduler. The fields below them belong to
-// the task's goroutine once it has started.
+// task is one job within one run. The scheduler owns the fields "alone" and "state". The fields below these two belong
+// to the task's goroutine once it has started.
 type task struct {
 	*jobfile.Job
 	order    *client.Order

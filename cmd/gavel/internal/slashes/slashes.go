@@ -15,9 +15,9 @@ import (
 // age.
 const slashShown = 30 * 24 * time.Hour
 
-// Say prints the recent slashes of the workers in shown. For each slash it also prints how many workers in all were
-// convicted in the same requester's builds, because a malicious build can recognise a machine and get an honest worker
-// slashed.
+// Say prints the recent slashes of the shown workers. For each slash it also prints how many of all the farm's workers
+// were convicted in the same requester's builds, because a malicious build can recognise a machine and get an honest
+// worker slashed.
 func Say(term *cli.Terminal, shown, all []*client.Worker, now time.Time) {
 	convicted := map[string]map[string]bool{}
 	for _, w := range all {

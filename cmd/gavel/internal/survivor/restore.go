@@ -49,8 +49,8 @@ func Restore(ctx context.Context, dir string, h *backup.Head, c *coordinator.Con
 	return s, nil
 }
 
-// move moves the entries of the directory from into the directory to, and removes from. It does nothing if from does
-// not exist.
+// move moves all entries of one directory into another, and removes the emptied directory. It does nothing if the
+// source does not exist, or if both are the same directory.
 func move(from, to string) error {
 	source, err := os.Stat(from)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -10,8 +10,8 @@ import (
 const (
 	// gap separates two columns.
 	gap = "  "
-	// narrowest is the preferred minimum width of a column, below which it is hard to read. A column is narrower only if
-	// all its cells are.
+	// narrowest is the preferred minimum width of a column, below which it is hard to read. A column with longer cells
+	// shrinks below it only if the table does not fit otherwise.
 	narrowest = 20
 	// tightest is the smallest width to which columns shrink. If the table still does not fit, each row is printed as a
 	// paragraph.

@@ -117,8 +117,8 @@ func Age(at time.Time) string {
 	return Rough(time.Since(at))
 }
 
-// Rough formats a duration in its largest unit, such as "5m". A negative duration, from a clock that is ahead, gives
-// "0s".
+// Rough formats a duration in a single unit, such as "5m". It counts hours up to two days. A negative duration, from a
+// clock that is ahead, gives "0s".
 func Rough(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {

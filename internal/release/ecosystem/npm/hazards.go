@@ -73,7 +73,7 @@ func installed(pkg ecosystem.Package) manifest.Paths {
 	})
 }
 
-// hasFallback reports whether require would find another of the files if the file name were missing.
+// hasFallback reports whether require would find another of the files if the named file were missing.
 func hasFallback(files manifest.Paths, name string) bool {
 	for i, ending := range endings {
 		request, ok := strings.CutSuffix(name, ending)
