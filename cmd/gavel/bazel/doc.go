@@ -9,7 +9,7 @@
 //	bazelrc.go           gavel bazelrc
 //	confirm.go           gavel confirm: its flags, and its query to the farm
 //	confirm_file.go      gavel confirm FILE
-//	confirm_report.go    the report of that check
+//	confirm_report.go    the report of gavel bazel, and of the other forms of gavel confirm
 //	confirm_advice.go    the advice after a failed check
 //	credentialhelper.go  gavel credential-helper, which gives Bazel a token
 //	flaky.go             gavel flaky

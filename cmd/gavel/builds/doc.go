@@ -14,7 +14,7 @@
 //	status_page.go     the full report of one build
 //	status_auction.go  the bids, the winner and the price in that report
 //	cancel.go          gavel cancel
-//	diff.go            gavel diff of a build's results
+//	diff.go            gavel diff of a build's results, of files or of directories
 //	download.go        gavel download
 //	init.go            gavel init
 //	logs.go            gavel logs

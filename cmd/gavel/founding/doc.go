@@ -9,7 +9,7 @@
 //	dataformat.go            which data formats a farm's directory may have
 //	settings.go              Settings, which up.json stores, and their checks
 //	settings_store.go        the size of the stores, and how long files are retained
-//	settings_certificate.go  the TLS certificate of the web pages
+//	settings_certificate.go  the operator's TLS certificate, for Bazel on other machines
 //	settings_keyless.go      who may call without a key
 //	settings_listen.go       the addresses to listen on and to advertise
 //	settings_metrics.go      the ports for metrics

@@ -7,6 +7,6 @@
 //	join.go             gavel worker join
 //	join_sandbox.go     the check that this machine can run builds
 //	join_unattended.go  a worker joins at its first start, without a person
-//	locate.go           finding a worker's directory
+//	locate.go           finding a worker's farm and key
 //	manage.go           a worker is drained or removed with the admin's key
 package joining

@@ -10,12 +10,12 @@
 //	up_restart.go      a node that has ended is started again
 //	demo.go            gavel demo
 //	demo_directory.go  its temporary directory
-//	demo_project.go    the project that it builds
+//	demo_project.go    the projects that it builds
 //	demo_story.go      the narration of its builds
 //	demo_leader.go     the leader is killed and restarted
 //	demo_payments.go   the verdict and the payments
 //	demo_proof.go      the proof of an archive, and its offline check
 //	demo_audit.go      the audit of its log
 //	demo_screen.go     its output in a terminal
-//	demo_summary.go    its JSON summary, and the check of its own claims
+//	demo_summary.go    its summary as text and JSON, and the check of its own claims
 package local

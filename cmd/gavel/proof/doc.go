@@ -1,4 +1,4 @@
-// Package proof has the commands that check a farm's results without trusting the farm: verify, prove, audit,
+// Package proof has the commands that check a farm's results without trusting the farm: verify, prove, recall, audit,
 // statement, rebuild, challenge and witness. It defines their flags and their output; the checks are in verify/ and
 // worker/rebuild. Each checking command has an exit status that a script can rely on.
 //
@@ -16,8 +16,8 @@
 //	recall.go             gavel recall
 //	recall_report.go      its report
 //	statement.go          gavel statement
-//	verify.go             gavel verify: its flags, and the choice of the check
-//	verify_build.go       the check of a build's bundle
+//	verify.go             gavel verify: its flags, the choice of the check, and the check of a bundle
+//	verify_build.go       the check of a build that is named by its id
 //	verify_file.go        the check of a file against a proof
 //	verify_invoice.go     the check of an invoice
 //	verify_source.go      a provenance is compared with its requester's files, or with a repository

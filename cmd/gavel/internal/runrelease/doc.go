@@ -9,11 +9,11 @@
 //	run_schedule.go       jobs start in the order of their needs
 //	run_resume.go         an interrupted run is resumed
 //	run_names.go          the names by which later commands find the builds
-//	run_progress.go       a job's log, and the line that says how it ended
+//	run_progress.go       a job's log, and the run's closing summary on a terminal
 //	run_report.go         the report of a run
 //	run_ci.go             proofs and the summary in a CI job
 //	release.go            gavel release
-//	release_rehearsal.go  a release of uncommitted files
+//	release_rehearsal.go  gavel run rehearses a release, or lists the uncommitted files
 //	release_recovery.go   a release on a farm that was recovered
 //	release_proof.go      the proof of a release is gathered and checked
 //	release_folder.go     the release's folder is signed and written
