@@ -39,8 +39,8 @@ type demoProject struct {
 	reference digest.Digest
 }
 
-// projects returns the demo's three projects in the order in which they are built. The first is the one whose result is
-// forged. tools lists the programs that work in a build without an image.
+// projects returns the demo's three projects in the order in which they are built. The first one's result is forged, so
+// the farm builds that project eleven times. tools lists the programs that work in a build without an image.
 func (p *demoPlace) projects(ctx context.Context, root string, tools []string) ([]*demoProject, error) {
 	all := []*demoProject{
 		{name: "hello-c", title: "a C program, with make", command: []string{"make"}, output: "hello", verdict: build.Judged},
