@@ -1,7 +1,6 @@
-// Package daemon is what a coordinator and a worker have in common as processes that run for
-// years: their log, the metrics and answers that others watch them by, and what they tell
-// the program that started them. It knows no farm, and never reads a signal by itself. A log
-// file that is moved away or full never stops a node.
+// Package daemon contains the parts that coordinators and workers share as long-running processes: the node's log, the
+// address of its metrics and health checks, and status notifications to the program that started the node. The package
+// does not depend on a farm, and installs no signal handler. A log file that is moved away or full never stops a node.
 package daemon
 
 import (
@@ -9,21 +8,20 @@ import (
 	"sync"
 )
 
-// Host is the program that runs a node, as far as the node needs it. Its zero value is one
-// that wants nothing.
+// Host connects a node to the program that runs it, with channels for signals and a callback for status changes. All
+// fields are optional.
 type Host struct {
-	// Reopen makes the node open its log file again, for each value.
+	// Reopen makes the node reopen its log file each time that a value is received.
 	Reopen <-chan struct{}
 	// Leave is closed when a worker should end its builds, say goodbye and stop.
 	Leave <-chan struct{}
-	// Tell is called at each change of the node's condition, with a sentence for people. It
-	// must return soon.
+	// Tell is called whenever the node's condition changes, with a human-readable status. It must not block for long.
 	Tell func(c Condition, sentence string)
 	// Version is the program's version, which the node's metrics show.
 	Version string
 }
 
-// Condition is how far a node is.
+// Condition is the stage of a node's life cycle, such as starting or ready.
 type Condition uint8
 
 // The conditions.
@@ -33,7 +31,7 @@ const (
 	Ready              // it does its part
 )
 
-// Progress holds a node's condition. It is safe for concurrent use. Nobody watches a nil one.
+// Progress stores a node's condition. It is safe for concurrent use. Calling Set on a nil Progress does nothing.
 type Progress struct {
 	host Host
 
@@ -42,7 +40,7 @@ type Progress struct {
 	sentence string
 }
 
-// NewProgress returns that of a node that starts.
+// NewProgress returns a Progress in the condition Starting, which reports changes to h.
 func NewProgress(h Host) *Progress { return &Progress{host: h, sentence: "it is starting"} }
 
 // Set changes the condition and tells the host.
@@ -61,7 +59,7 @@ func (p *Progress) Set(c Condition, sentence string) {
 	}
 }
 
-// Ready returns nil if the node does its part, and otherwise why it does not.
+// Ready returns nil if the node's condition is Ready. Otherwise it returns the current status text as an error.
 func (p *Progress) Ready() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

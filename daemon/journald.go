@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// journaldHandler is a handler whose lines begin as journald wants it, with their priority in angle
-// brackets (sd-daemon(3)), so that journalctl -p finds warnings and errors.
+// journaldHandler is a slog.Handler that prefixes each line with its priority in angle brackets, as journald expects
+// (sd-daemon(3)). With the prefix, journalctl -p finds warnings and errors.
 type journaldHandler struct {
 	slog.Handler
 	to *prioritised
@@ -58,9 +58,9 @@ func (h journaldHandler) WithGroup(name string) slog.Handler {
 	return journaldHandler{h.Handler.WithGroup(name), h.to}
 }
 
-// toJournald reports whether journald reads what f gets. The variable names the device and the
-// inode of its socket.
-func toJournald(f *os.File) bool {
+// isJournaldStream reports whether f is connected to journald. The environment variable JOURNAL_STREAM contains the device
+// and inode of journald's socket.
+func isJournaldStream(f *os.File) bool {
 	var is unix.Stat_t
 	return unix.Fstat(int(f.Fd()), &is) == nil && os.Getenv("JOURNAL_STREAM") == fmt.Sprintf("%d:%d", is.Dev, is.Ino)
 }

@@ -25,7 +25,7 @@ var (
 	LogLevels  = []string{"debug", "info", "warn", "error"}
 )
 
-// Log says where a node's log goes, and what is in it.
+// Log configures the destination, format, level and size limit of a node's log.
 type Log struct {
 	Path   string // a file, or Stderr
 	Format string // of LogFormats
@@ -33,7 +33,8 @@ type Log struct {
 	Limit  int64  // bytes of the file, which is then renamed to Path.1
 }
 
-// Validate checks the names. Its errors have the keys that both nodes' configurations use.
+// Validate checks that Format and Level are known names. Its errors name the configuration keys, which are the same for
+// coordinators and workers.
 func (l Log) Validate() error {
 	for _, f := range []struct {
 		key, value string
@@ -46,8 +47,8 @@ func (l Log) Validate() error {
 	return nil
 }
 
-// Open opens the log. The file is opened again for each value of reopen, so that another
-// program may move it away. Close ends that.
+// Open opens the log. It reopens the file whenever reopen delivers a value, so that another program can rotate the
+// file. Closing the returned io.Closer stops the reopening.
 func (l Log) Open(reopen <-chan struct{}) (io.Closer, *slog.Logger, error) {
 	if err := l.Validate(); err != nil {
 		return nil, nil, err
@@ -66,7 +67,7 @@ func (l Log) Open(reopen <-chan struct{}) (io.Closer, *slog.Logger, error) {
 	o := &slog.HandlerOptions{Level: map[string]slog.Level{"debug": slog.LevelDebug, "warn": slog.LevelWarn, "error": slog.LevelError}[l.Level]}
 	var to io.Writer = f
 	lines := &prioritised{to: f}
-	if l.Path == Stderr && toJournald(os.Stderr) {
+	if l.Path == Stderr && isJournaldStream(os.Stderr) {
 		to = lines
 	}
 	var handler slog.Handler = slog.NewTextHandler(to, o)
@@ -132,10 +133,10 @@ func (l *logFile) follow(reopen <-chan struct{}, log *slog.Logger) {
 	}
 }
 
-// setAside renames the file, and reports whether it did. The name may be a link to it. What is no
-// regular file stays where it is, such as /dev/null, and so does /dev/stdout, wherever that leads:
-// others use the same names.
-func (l *logFile) setAside() bool {
+// rotate renames the log file to PATH.1, and reports whether it did. If the path is a symbolic link, its target is
+// renamed. Special files such as /dev/null are never renamed, and links below /dev and /proc, such as /dev/stdout, are
+// not followed, because other programs use the same names.
+func (l *logFile) rotate() bool {
 	path := l.path
 	if !strings.HasPrefix(path, "/dev/") && !strings.HasPrefix(path, "/proc/") {
 		if to, err := filepath.EvalSymlinks(path); err == nil {
@@ -151,7 +152,7 @@ func (l *logFile) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.path != Stderr && l.size > 0 && l.size+int64(len(p)) > l.limit {
-		if l.setAside() {
+		if l.rotate() {
 			_ = l.open() // otherwise the log goes on in the renamed file
 		}
 		l.size = min(l.size, l.limit/2) // after a failure the next try comes later

@@ -138,13 +138,13 @@ func TestJournald(t *testing.T) {
 	defer pipe.Close()
 	defer end.Close()
 	t.Setenv("JOURNAL_STREAM", "8:1")
-	if toJournald(end) {
+	if isJournaldStream(end) {
 		t.Error("another file than journald's is taken for it")
 	}
 	var is unix.Stat_t
 	check(t, unix.Fstat(int(end.Fd()), &is))
 	t.Setenv("JOURNAL_STREAM", fmt.Sprint(is.Dev, ":", is.Ino))
-	if !toJournald(end) {
+	if !isJournaldStream(end) {
 		t.Error("journald is not recognised")
 	}
 }

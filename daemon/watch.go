@@ -8,14 +8,14 @@ import (
 	"gavel/verify/typed"
 )
 
-// Watch is where others watch a node.
+// Watch configures the address at which a node serves its metrics and health checks.
 type Watch struct {
 	Listen string // HOST:PORT; empty serves nothing
 	Remote bool   // other machines may reach Listen
 }
 
-// Validate refuses an address that other machines reach, unless Remote is set. Its errors
-// have the keys that both nodes' configurations use.
+// Validate rejects an address that other machines can reach, unless Remote is set. Its errors name the configuration
+// keys, which are the same for coordinators and workers.
 func (w Watch) Validate() error {
 	if w.Listen == "" {
 		return nil

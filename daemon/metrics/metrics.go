@@ -17,7 +17,7 @@ import (
 // Registry is a set of metrics. A nil Registry has none, and its counters count nothing.
 type Registry struct{ all watch.Registry }
 
-// Set reports one value of a metric. values belong to the metric's labels, in their order.
+// Set reports one value of a metric. values are the label values, in the order in which the labels were declared.
 type Set func(value float64, values ...string)
 
 // Counter counts events by the values of its labels.
@@ -26,32 +26,32 @@ type Counter struct{ vec *prometheus.CounterVec }
 // Durations counts events by how long they took.
 type Durations struct{ vec *prometheus.HistogramVec }
 
-// get returns the metrics of r. For nil it returns new ones, which nobody reads.
-func (r *Registry) get() *watch.Registry {
+// underlying returns the watch.Registry behind r. If r is nil, it returns a new registry that is never read.
+func (r *Registry) underlying() *watch.Registry {
 	if r == nil {
 		return new(watch.Registry)
 	}
 	return &r.all
 }
 
-// Gauge adds a metric that may fall. Each answer calls read.
+// Gauge adds a metric whose value can go up and down. read is called each time that the metrics are written.
 func (r *Registry) Gauge(name, help string, labels []string, read func(Set)) {
-	r.get().Gauge(name, help, labels, func(set watch.Set) { read(Set(set)) })
+	r.underlying().Gauge(name, help, labels, func(set watch.Set) { read(Set(set)) })
 }
 
-// Total adds a metric that only grows and that somebody else counts.
+// Total adds a counter whose value the caller maintains. read is called each time that the metrics are written.
 func (r *Registry) Total(name, help string, labels []string, read func(Set)) {
-	r.get().Total(name, help, labels, func(set watch.Set) { read(Set(set)) })
+	r.underlying().Total(name, help, labels, func(set watch.Set) { read(Set(set)) })
 }
 
 // Process adds metrics about this process.
-func (r *Registry) Process() { r.get().Process() }
+func (r *Registry) Process() { r.underlying().Process() }
 
-// Free adds how many bytes are free on the disk that has dir.
-func (r *Registry) Free(name, help, dir string) { r.get().Free(name, help, dir) }
+// Free adds a gauge of the free bytes on the file system that contains dir.
+func (r *Registry) Free(name, help, dir string) { r.underlying().Free(name, help, dir) }
 
 // WriteTo writes all metrics as they are now, sorted by name.
-func (r *Registry) WriteTo(w io.Writer) (int64, error) { return r.get().WriteTo(w) }
+func (r *Registry) WriteTo(w io.Writer) (int64, error) { return r.underlying().WriteTo(w) }
 
 // Counter adds a metric that only grows. It has no value until the first event, unless it has no labels.
 func (r *Registry) Counter(name, help string, labels ...string) *Counter {

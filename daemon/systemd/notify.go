@@ -13,7 +13,7 @@ import (
 // Variable names the manager's socket in the environment of a service.
 const Variable = "NOTIFY_SOCKET"
 
-// Manager is the service manager. A nil Manager is none.
+// Manager sends notifications to the service manager. The methods of a nil Manager do nothing.
 type Manager struct{ socket string }
 
 // Take returns the manager that started this process, or nil. It removes the manager from
@@ -30,12 +30,12 @@ func Take() *Manager {
 // Ready says that the service has started, with a sentence that systemctl status shows.
 func (m *Manager) Ready(sentence string) error { return m.notify("READY=1", status(sentence)) }
 
-// Starting says what the service does to start, and asks the manager to wait another minute.
+// Starting reports the service's current start-up step, and asks the manager to wait another minute.
 func (m *Manager) Starting(sentence string) error {
 	return m.notify("EXTEND_TIMEOUT_USEC=60000000", status(sentence))
 }
 
-// Status changes that sentence.
+// Status sets the status text that systemctl status shows.
 func (m *Manager) Status(sentence string) error { return m.notify(status(sentence)) }
 
 // Stopping says that the service is ending.

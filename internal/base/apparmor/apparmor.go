@@ -24,8 +24,8 @@ func Name(program string) string {
 	return fmt.Sprintf("gavel-%x", sum[:4])
 }
 
-// Profile returns the profile for the program at an absolute path without symbolic links.
-// The text has no single quote, so a shell takes it between two of them.
+// Profile returns the AppArmor profile for a program, whose path must be absolute and free of symbolic links. The text
+// contains no single quote, so it can be single-quoted in a shell command.
 func Profile(program string) string {
 	return fmt.Sprintf("abi <abi/4.0>,\nprofile %s \"%s\" flags=(unconfined) {\n  userns,\n}\n", Name(program), escape(program))
 }

@@ -26,7 +26,8 @@ type Checkout struct {
 	Modeless bool
 	// Empty lists the submodules that are not checked out.
 	Empty []string
-	// Unread says why git cannot read a repository below the directory. None of its files then counts as ignored.
+	// Unread is the reason why git cannot read a repository below the directory. No file of that repository then counts as
+	// ignored.
 	Unread error
 
 	files        map[string]File // by key; also the directories above them

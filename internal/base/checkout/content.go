@@ -82,8 +82,8 @@ func (d *gitDir) putExportIgnore(index []Tracked) {
 	}
 }
 
-// deriveContent adds what the .git of a release has for git archive: the blobs of the uploaded files, and the list of
-// the others.
+// deriveContent adds the files that git archive needs in a release's .git: the blobs of the uploaded files, and an
+// export-ignore list of the files that were not uploaded.
 func (out *Derived) deriveContent(ctx context.Context, d *gitDir, seen Seen) error {
 	const blobsAtOnce = 64 // in memory
 	var index []Tracked

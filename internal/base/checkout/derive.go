@@ -14,27 +14,29 @@ import (
 // maxTagTries limits the sets of tags that Derive tries. It is enough for any set of 12 tags, and for one tag of thousands.
 const maxTagTries = 4096
 
-// epochs are the times that the inputs of a build can have, as in package action.
+// epochs are the possible modification times of a build's input files, in Unix seconds, as in package action.
 var epochs = []int64{315_532_800, 315_532_800 + 2*24*60*60}
 
-// Seen is what a proof shows of an upload: names, sizes and digests, and no content.
+// Seen describes an upload as a proof shows it: with names, sizes and digests, but without content.
 type Seen struct {
 	Sizes map[string]int64    // of all files, links and directories, as Upload.Size has them
 	Sums  map[string][32]byte // the SHA-256 of the files in a .git
 }
 
-// Derived is a small .git that was made again from a clone.
+// Derived describes the minimal .git directory of an upload, as Derive has reconstructed it from a clone.
 type Derived struct {
 	Files map[string][32]byte // SHA-256 by path
-	// Lacks are the tags that the clone has on its commits, and it has not.
+	// Lacks lists the tags that the clone has on the derived commits, but that the derived .git does not contain.
 	Lacks []string
-	// OtherHistory says that GitFiles would give it other commits today.
+	// OtherHistory is true if GitFiles would select other commits from the clone than the derived .git contains.
 	OtherHistory bool
 }
 
-// Derive makes the small .git again that an upload of a clean checkout had. top is the top of a clone, and prefix the
-// uploaded directory: empty, or with a slash at its end. A clone gains tags later and the builder's may have been
-// shallow, so seen chooses among the commit's ancestors and their tags. It cannot add any content.
+// Derive reconstructs the minimal .git directory that was uploaded with a clean checkout. top is the root of a clone.
+// prefix is the uploaded directory, and is either empty or ends with a slash.
+//
+// The clone may have gained tags since the upload, and the builder's clone may have been shallow. So seen selects which
+// of the commit's ancestors and of their tags are included. It cannot add any content.
 func Derive(ctx context.Context, top, commit, prefix string, seen Seen) (Derived, error) {
 	out := Derived{Files: map[string][32]byte{}}
 	r := &repository{dir: filepath.Join(top, filepath.FromSlash(prefix)), prefix: prefix, commit: commit}
@@ -83,7 +85,7 @@ func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
 	if err != nil {
 		return err
 	}
-	today, err := d.described(ctx)
+	today, err := d.describedCommits(ctx)
 	if err != nil {
 		return err
 	}
@@ -91,7 +93,7 @@ func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
 	if err := d.putHistory(ctx, commits); err != nil {
 		return err
 	}
-	if err := d.trees(ctx); err != nil {
+	if err := d.putTrees(ctx); err != nil {
 		return err
 	}
 	if err := d.adoptReleaseTag(ctx, seen); err != nil {
@@ -107,7 +109,7 @@ func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
 		if err != nil {
 			return err
 		}
-		if d.fits("index", seen) {
+		if d.matchesUpload("index", seen) {
 			break
 		}
 	}
@@ -117,12 +119,13 @@ func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
 	return nil
 }
 
-// fits reports whether the upload has a file as it was just written.
-func (d *gitDir) fits(name string, seen Seen) bool {
+// matchesUpload reports whether the generated file name has the same digest as that file of the upload's .git.
+func (d *gitDir) matchesUpload(name string, seen Seen) bool {
 	return sha256.Sum256(d.files[d.at+".git/"+name]) == seen.Sums[d.at+".git/"+name]
 }
 
-// ancestors returns the commit, and those of the upload's commits that its parents lead to.
+// ancestors returns the ids of d's commit and of its ancestors, as far as they can be reached through commits that the
+// upload contains.
 func (d *gitDir) ancestors(ctx context.Context, seen Seen) (map[string]bool, error) {
 	var ids strings.Builder
 	ids.WriteString(d.commit + "\n")
@@ -159,7 +162,8 @@ func (d *gitDir) ancestors(ctx context.Context, seen Seen) (map[string]bool, err
 	return commits, err
 }
 
-// chooseTags removes the fewest tags with which the references are the upload's, and returns their names.
+// chooseTags removes as few tags as possible so that the references match the upload's. It returns the names of the
+// removed tags.
 func (d *gitDir) chooseTags(seen Seen) (lacks []string) {
 	var tags []string
 	remove := func(ref string) {
@@ -180,7 +184,7 @@ func (d *gitDir) chooseTags(seen Seen) (lacks []string) {
 		if n == 0 {
 			tries++
 			d.putRefs()
-			return d.fits("packed-refs", seen)
+			return d.matchesUpload("packed-refs", seen)
 		}
 		for i := 0; i+n <= len(among) && tries <= maxTagTries; i++ {
 			ref, id := among[i], d.refs[among[i]]

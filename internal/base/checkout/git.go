@@ -47,7 +47,8 @@ func isUserSetting(name string) bool {
 	return strings.HasPrefix(name, "GIT_CONFIG_") || name == "GIT_CEILING_DIRECTORIES" || name == "GIT_DISCOVERY_ACROSS_FILESYSTEM"
 }
 
-// command returns git with env, and with those of this process's GIT_ variables that keep accepts.
+// command returns a git command that runs in dir, with env added to its environment. The command inherits a GIT_
+// variable of this process only if keep accepts its name.
 func command(ctx context.Context, dir string, args []string, keep func(name string) bool, env ...string) *exec.Cmd {
 	// The monitor is empty and not false, because older versions of git would run a program of that name.
 	c := exec.CommandContext(ctx, "git", append([]string{"--no-pager", "-c", "core.fsmonitor=", "-c", "core.hooksPath=" + os.DevNull, "-C", dir}, args...)...)

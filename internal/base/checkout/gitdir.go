@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Upload says what a build gets of a Checkout.
+// Upload describes which files of a Checkout are sent to a build.
 type Upload struct {
 	// Size returns the size of a file or of a link's target, and whether the build gets the path.
 	Size func(p string) (int64, bool)
@@ -23,8 +23,8 @@ type Upload struct {
 	Wants func(p string) bool
 }
 
-// config makes git compare files by size and time alone, which are the same on every worker. To find
-// renamed files git would need their old content.
+// config is the template of the generated .git/config. It makes git compare files only by size and modification time,
+// which are the same on every worker. It also turns off rename detection, which would need the old content of files.
 const config = `[core]
 	repositoryformatversion = %d
 	checkstat = minimal
@@ -60,7 +60,7 @@ type gitDir struct {
 func (d *gitDir) put(name string, content []byte) { d.files[d.at+".git/"+name] = content }
 
 func (d *gitDir) write(ctx context.Context, u Upload) error {
-	for _, step := range []func(context.Context) error{d.history, d.trees} {
+	for _, step := range []func(context.Context) error{d.putDescribedHistory, d.putTrees} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func (d *gitDir) putHead() {
 	}
 }
 
-// sum hashes as the repository does.
+// sum hashes content with the repository's hash function, which is SHA-1 or SHA-256.
 func (d *gitDir) sum(content []byte) []byte {
 	if len(d.commit) == 2*sha1.Size {
 		sum := sha1.Sum(content)
@@ -100,8 +100,8 @@ func (d *gitDir) putObject(o object) string {
 	return id
 }
 
-// copy writes objects of the repository.
-func (d *gitDir) copy(ctx context.Context, ids []string) error {
+// copyObjects copies the objects with the given ids from the repository into d.
+func (d *gitDir) copyObjects(ctx context.Context, ids []string) error {
 	objects, err := d.read(ctx, ids)
 	for _, o := range objects {
 		d.putObject(o)
@@ -139,7 +139,7 @@ func (d *gitDir) putIndex(ctx context.Context, u Upload) error {
 		index = append(index, Tracked{Path: e.path, ID: e.id, Mode: e.mode, SizeBytes: size, Unchanged: !uploaded && (e.sparse || d.has(e.path)) || uploaded && lfs[e.path]})
 	}
 	d.encodeIndex(index, u.Epoch)
-	return d.copy(ctx, links)
+	return d.copyObjects(ctx, links)
 }
 
 // encodeIndex writes entries that are sorted, and have ids in hex.

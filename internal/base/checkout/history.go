@@ -32,10 +32,10 @@ func (r *repository) read(ctx context.Context, names []string) ([]object, error)
 	return all, err
 }
 
-// described returns the commits that the usual forms of git describe count: those from HEAD back to
-// the nearest tag, the nearest annotated one, the nearest version, and the nearest one that is
-// named after the subdirectory.
-func (d *gitDir) described(ctx context.Context) (map[string]bool, error) {
+// describedCommits returns the commits that the usual forms of git describe need. These are the commits from HEAD back to each
+// of four tags: the nearest tag, the nearest annotated tag, the nearest version tag, and the nearest tag that is named
+// after the subdirectory.
+func (d *gitDir) describedCommits(ctx context.Context) (map[string]bool, error) {
 	forms := [][]string{{"--tags"}, {}, {"--tags", "--match=v[0-9]*"}}
 	if d.prefix != "" {
 		forms = append(forms, []string{"--tags", "--match=" + d.prefix + "*", "--match=" + path.Base(d.prefix) + "*"})
@@ -65,10 +65,11 @@ func (d *gitDir) described(ctx context.Context) (map[string]bool, error) {
 	return commits, nil
 }
 
-// history writes the described commits and their tags. Where the history is cut, a commit is marked as
-// shallow. A merge that keeps only some parents gets a replacement, because a shallow commit has none.
-func (d *gitDir) history(ctx context.Context) error {
-	commits, err := d.described(ctx)
+// putDescribedHistory writes the commits that git describe needs, and their tags. Where the history is cut, a commit is marked as
+// shallow. A merge that keeps only some of its parents gets a replacement object, because a shallow commit has no
+// parents at all.
+func (d *gitDir) putDescribedHistory(ctx context.Context) error {
+	commits, err := d.describedCommits(ctx)
 	if err != nil {
 		return err
 	}
@@ -110,7 +111,8 @@ func (d *gitDir) putHistory(ctx context.Context, commits map[string]bool) error 
 	return err
 }
 
-// withParents returns a commit with only those of its parents that are in a set, and their number.
+// withParents removes from a commit object the parents that are not in set. It returns the rewritten commit and the
+// number of remaining parents.
 func withParents(commit string, set map[string]bool) (cut string, kept int) {
 	tree, rest, _ := strings.Cut(commit, "\n")
 	cut = tree + "\n"
@@ -123,9 +125,9 @@ func withParents(commit string, set map[string]bool) (cut string, kept int) {
 	return cut + rest, kept
 }
 
-// trees writes the trees of HEAD. The tree of a subdirectory replaces the commit's, so that the build's
-// files are the whole work tree.
-func (d *gitDir) trees(ctx context.Context) error {
+// putTrees writes the tree objects of HEAD. If a subdirectory is uploaded, its tree replaces the commit's tree, so that
+// git takes the build's files for the whole work tree.
+func (d *gitDir) putTrees(ctx context.Context) error {
 	out, err := d.git(ctx, d.commit+"^{tree}\n"+d.commit+":"+d.prefix+"\n", "cat-file", "--batch-check=%(objectname) %(objecttype)")
 	if err != nil {
 		return err
@@ -150,7 +152,7 @@ func (d *gitDir) trees(ctx context.Context) error {
 			names = append(names, f[2])
 		}
 	}
-	return d.copy(ctx, names)
+	return d.copyObjects(ctx, names)
 }
 
 // putRefs writes all references into one file, whose name does not depend on theirs.

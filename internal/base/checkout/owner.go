@@ -10,8 +10,9 @@ import (
 	"github.com/kballard/go-shellquote"
 )
 
-// trustWorkspace returns the options with which git reads the work tree of dir whoever owns it, if that
-// lies in the workspace of the current CI job. In a container, the workspace belongs to the runner's user.
+// trustWorkspace returns the git options that skip the ownership check for dir's work tree, if the work tree lies in
+// the workspace of the current CI job. They are needed in a container, where the workspace belongs to the runner's
+// user.
 func trustWorkspace(dir string) []string {
 	for system, variable := range map[string]string{"GITHUB_ACTIONS": "GITHUB_WORKSPACE", "GITLAB_CI": "CI_PROJECT_DIR"} {
 		if os.Getenv(system) != "true" || !filepath.IsAbs(os.Getenv(variable)) {

@@ -63,11 +63,12 @@ func LFSPath(ctx context.Context, dir, sum string) (string, error) {
 	return filepath.Join(common, "lfs", "objects", sum[:2], sum[2:4], sum), err
 }
 
-// Committed is what the small .git of a release is made from. It has nothing of a work tree or of a clone's settings.
+// Committed is the input from which the minimal .git directory of a release is generated. It contains nothing from a
+// work tree or from a clone's settings.
 type Committed struct {
 	ID, Commit string // the commit's id and content
 	Tag        string // empty for a submodule
-	// Root is the id of the commit's tree. Own is that of the directory which the build gets as its work tree.
+	// Root is the id of the commit's tree. Own is the id of the tree that the build gets as its work tree.
 	Root, Own string
 	Trees     []string // the contents of Own and of the trees below it
 	Index     []Tracked
@@ -82,13 +83,15 @@ type Tracked struct {
 	Mode      uint32
 	SizeBytes int64
 	Target    string // of a link
-	// Unchanged tells git not to look at the file: the build does not get it, or gets the content of Git LFS.
+	// Unchanged tells git to assume that the file is unchanged. It is set if the build does not get the file, or gets its
+	// content from Git LFS.
 	Unchanged bool
 	Absent    bool // the build does not get it
 }
 
-// GitFiles returns the files of a small .git with one commit, by path. Its tag is always annotated and has no
-// message, so git describe gives it, and clones may differ in the tag's object, as those of GitHub's jobs do.
+// GitFiles returns the files of a minimal .git directory with one commit, by path. The tag is always rewritten as an
+// annotated tag without a message. So git describe finds the tag, and the result is the same for clones whose tag
+// objects differ, as in GitHub's CI jobs.
 func (c *Committed) GitFiles() map[string][]byte {
 	d := &gitDir{repository: &repository{commit: c.ID}, files: map[string][]byte{}, refs: map[string]string{}}
 	d.putObject(object{kind: "commit", content: c.Commit})
@@ -131,7 +134,7 @@ func (d *gitDir) adoptReleaseTag(ctx context.Context, seen Seen) error {
 	names, err := d.git(ctx, "", "for-each-ref", "--points-at="+d.commit, "--format=%(refname:strip=2)", "refs/tags")
 	for name := range strings.Lines(names) {
 		name = strings.TrimSuffix(name, "\n")
-		if id := d.putReleaseTag(name, commit[0].content); d.fits(objectName(id), seen) {
+		if id := d.putReleaseTag(name, commit[0].content); d.matchesUpload(objectName(id), seen) {
 			d.refs["refs/tags/"+name] = id
 		}
 	}

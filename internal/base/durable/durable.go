@@ -1,6 +1,7 @@
-// Package durable writes a file beside its place, and gives it its name when it is complete. It
-// never makes directories, and never sweeps the temporary files that a crash leaves. A reader finds
-// the old file or the whole new one, and so does a restart, unless the caller asks for fewer syncs.
+// Package durable writes files atomically: it writes a temporary file in the same directory, and renames it when it is
+// complete. A reader sees either the old file or the whole new one. The same is true after a crash, unless the caller
+// asks for fewer syncs. The package never creates directories, and never removes the temporary files that a crash
+// leaves.
 package durable
 
 import (
@@ -16,7 +17,7 @@ import (
 	"strings"
 )
 
-// Sync says what is on the disk when a write returns.
+// Sync selects which data is flushed to the disk before a write returns.
 type Sync int
 
 // What can be synced.
@@ -29,7 +30,7 @@ const (
 // Ordinary is the mode of a user's own output. Only this mode is reduced by the umask, as with any other tool.
 const Ordinary fs.FileMode = 0o666
 
-// File says how a kind of file is written.
+// File contains the options for writing a file atomically.
 type File struct {
 	Temp string      // pattern of the temporary name, as for os.CreateTemp
 	Mode fs.FileMode // whatever the umask, except Ordinary; without one, only the owner may read and write
@@ -42,7 +43,7 @@ func (f File) Write(path string, content []byte) error {
 	return f.Stream(path, func(w io.Writer) error { _, err := w.Write(content); return err })
 }
 
-// Stream writes to path what fill writes. If fill fails, path stays as it was.
+// Stream calls fill to produce the new content of the file at path. If fill fails, the file is left unchanged.
 func (f File) Stream(path string, fill func(io.Writer) error) error {
 	dir := filepath.Dir(path)
 	temp, err := f.create(dir)
@@ -82,8 +83,8 @@ func (f File) create(dir string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(dir, name), os.O_RDWR|os.O_CREATE|os.O_EXCL, Ordinary)
 }
 
-// SyncDir puts the names in a directory on the disk, so that they outlast a crash. On Windows,
-// which syncs only what is open for writing, it does nothing.
+// SyncDir flushes a directory's entries to the disk, so that they survive a crash. It does nothing on Windows, which
+// can only sync files that are open for writing.
 func SyncDir(path string) error {
 	if runtime.GOOS == "windows" {
 		return nil

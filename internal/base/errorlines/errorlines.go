@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// MaxLines is the length of a log's end, and of an error with its context. endLines of the end follow an error,
-	// because a summary stands there, or else the true error.
+	// MaxLines is the number of lines that are shown of a log's end, or of an error with its context. After an error, the
+	// log's last endLines lines are shown too, because they often contain a summary or the real error.
 	MaxLines = 12
 	endLines = 3
 	// maxLineBytes is how much of a line is read.
 	maxLineBytes = 1000
-	// maxTests bounds the tests whose messages wait for their ends.
+	// maxTests limits the number of unfinished Go tests whose messages are buffered.
 	maxTests = 256
 )
 
@@ -31,7 +31,8 @@ const (
 	testMessage // a failed test with what it said elsewhere
 )
 
-// kinds has the lines that look like errors. A line is matched only if it has the text, which is much faster.
+// kinds lists the patterns of lines that look like errors. For speed, a regular expression is tried only on lines that
+// contain the substring in the field has.
 var kinds = []struct {
 	rank, before int // before is the context above the line
 	has          string
@@ -95,7 +96,7 @@ type Finder struct {
 	said    map[string][]Line // by the tests of go test -v, which tells only later that one has failed
 }
 
-// In returns the lines for a whole log.
+// In returns the lines that a Finder selects from a complete log.
 func In(log []byte) []Line {
 	var f Finder
 	_, _ = f.Write(log) // never fails
@@ -127,7 +128,7 @@ func (f *Finder) endLine() {
 	plain = plain[strings.LastIndexByte(plain, '\r')+1:]
 	rank, before := rankOf(plain)
 	context := last(f.recent, before)
-	if said := f.saidBy(l, plain); len(said) > 0 {
+	if said := f.trackGoTest(l, plain); len(said) > 0 {
 		rank, context = testMessage, said
 	} else if rank == exception && f.heading != nil {
 		rank, context = testMessage, append(f.heading, context[min(len(context), max(0, f.heading[0].Number+1-context[0].Number)):]...)
@@ -163,8 +164,9 @@ func changesSubject(line string) bool {
 		strings.Contains(line, ": warning: ") || strings.Contains(line, ": In function ")
 }
 
-// saidBy follows the output of go test -v. At the line that says that a test has failed, it returns the test's messages.
-func (f *Finder) saidBy(l Line, plain string) (said []Line) {
+// trackGoTest buffers the messages of each test in the output of go test -v. If l reports that a test has failed,
+// trackGoTest returns that test's messages.
+func (f *Finder) trackGoTest(l Line, plain string) (said []Line) {
 	text := strings.TrimLeft(plain, " ")
 	if strings.HasPrefix(text, "=== ") || strings.HasPrefix(text, "--- ") {
 		switch words := append(strings.Fields(text), ""); words[1] {

@@ -2,22 +2,23 @@ package format
 
 import "path/filepath"
 
-// Coordinator lists the directories that have a mark, given a coordinator's own and its store's.
-// The log has its own, because operators copy or mount it separately. So had the action cache, and
-// earlier builds look for that mark.
+// Coordinator lists a coordinator's directories that contain a format mark, given its data directory and its store's
+// directory. The transparency log has its own mark, because operators copy or mount it separately. The action cache's
+// directory has a mark because earlier builds of Gavel look for it.
 func Coordinator(dir, store string) []string {
 	return []string{dir, Log(dir), store, filepath.Join(store, "actions")}
 }
 
-// Worker lists the directories that have a mark, given a worker's own.
+// Worker lists a worker's directories that contain a format mark, given its data directory.
 func Worker(dir string) []string {
 	return []string{dir, filepath.Join(dir, "cache"), filepath.Join(dir, "images")}
 }
 
-// Log is the directory of the transparency log, given a coordinator's own.
+// Log returns the directory of the transparency log, given a coordinator's data directory.
 func Log(dir string) string { return filepath.Join(dir, "tlog") }
 
-// Stores is the directory with a store for each coordinator, given the one that they were told to share.
+// Stores returns the directory that contains one store for each coordinator, given the directory that the coordinators
+// share.
 func Stores(shared string) string { return filepath.Join(shared, "coordinators") }
 
 // Engine is the directory of a store's engine.

@@ -1,6 +1,6 @@
-// Package format keeps a mark in each directory of a node: a file with the number of the newest
-// data format that was written there. It refuses a directory of a newer format than this release
-// reads. It never lowers a mark, and never changes a directory that it refuses.
+// Package format maintains a format mark in each directory of a node. The mark is a file with the number of the newest
+// data format that was written there. The package refuses a directory whose format is newer than this release can read.
+// It never lowers a mark, and never changes a directory that it refuses.
 package format
 
 import (
@@ -30,7 +30,7 @@ const (
 // ErrRefused is wrapped by the errors for a newer format and for a mark that cannot be read.
 var ErrRefused = errors.New("this gavel cannot use the directory's data format")
 
-// refusal is an ErrRefused with a sentence of its own.
+// refusal is an error that matches ErrRefused and has its own message.
 type refusal string
 
 func (r refusal) Error() string { return string(r) }

@@ -29,7 +29,8 @@ func Mark(dirs ...string) error {
 	return nil
 }
 
-// mark reads the mark again under a lock, because a newer release may be starting too.
+// mark writes the current format's mark into dir. It first locks dir and reads the existing mark again, because a newer
+// release may be starting at the same time.
 func mark(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err

@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// patience bounds one question to the go command. A snap takes some seconds at its first start.
-const patience = 10 * time.Second
+// goCommandTimeout limits one call of the go command. A Go that is installed as a snap takes some seconds at its first start.
+const goCommandTimeout = 10 * time.Second
 
-var root = sync.OnceValue(func() string { return find(patience) })
+var root = sync.OnceValue(func() string { return find(goCommandTimeout) })
 
-// Root returns the machine's GOROOT without symbolic links, or "" if it has no Go. It is the first of:
-// $GOROOT, the Go that the command go in PATH runs, and the places of go.dev's archive and of
-// distributions. The answer does not change while the process lives.
+// Root returns the machine's GOROOT with symbolic links resolved, or "" if Go is not installed. It tries $GOROOT, then
+// the go command in PATH, then the usual install directories of go.dev's archive and of distributions. The result is
+// cached for the life of the process.
 func Root() string { return root() }
 
 // First reports whether Root's bin must come before the directories of searchPath in a build's PATH.
@@ -56,7 +56,7 @@ func find(patience time.Duration) string {
 	if dir := resolve(os.Getenv("GOROOT")); dir != "" {
 		return dir
 	}
-	if dir := ofCommand(patience); dir != "" {
+	if dir := rootOfGoCommand(patience); dir != "" {
 		return dir
 	}
 	distributed, _ := filepath.Glob("/usr/lib/go-*") // the pattern is constant and well-formed
@@ -69,9 +69,9 @@ func find(patience time.Duration) string {
 	return ""
 }
 
-// resolve returns dir without links if it is a GOROOT, and otherwise "". A bin/go alone proves nothing:
-// with a launcher in ~/bin, builds would see the whole home. The builds of root run as a user that owns
-// nothing, so a Go that only root may enter is none.
+// resolve returns dir with symbolic links resolved if dir is a GOROOT, and otherwise "". A file bin/go is not enough:
+// with a launcher in ~/bin, builds would see the whole home directory. If this process is root, a GOROOT that other
+// users cannot enter is rejected, because the builds run as a user that owns nothing.
 func resolve(dir string) string {
 	if dir == "" {
 		return ""
@@ -88,15 +88,15 @@ func resolve(dir string) string {
 	return dir
 }
 
-// ofCommand returns the GOROOT behind the command go. It runs the command only if that is a launcher,
-// or may switch to another toolchain.
-func ofCommand(patience time.Duration) string {
+// rootOfGoCommand returns the GOROOT of the go command in PATH. It runs the command only if the command is a launcher, or may
+// switch to another toolchain.
+func rootOfGoCommand(patience time.Duration) string {
 	command, err := exec.LookPath("go")
 	if err != nil {
 		return ""
 	}
-	if switches() {
-		if dir := ask(command, patience); dir != "" {
+	if switchesToolchain() {
+		if dir := queryGOROOT(command, patience); dir != "" {
 			return dir
 		}
 	}
@@ -105,11 +105,11 @@ func ofCommand(patience time.Duration) string {
 			return dir
 		}
 	}
-	return ask(command, patience, "GOTOOLCHAIN=local")
+	return queryGOROOT(command, patience, "GOTOOLCHAIN=local")
 }
 
-// switches reports whether the environment or go env -w names a toolchain.
-func switches() bool {
+// switchesToolchain reports whether the environment or go env -w names a toolchain.
+func switchesToolchain() bool {
 	if name := os.Getenv("GOTOOLCHAIN"); name != "" {
 		return strings.HasPrefix(name, "go")
 	}
@@ -121,8 +121,8 @@ func switches() bool {
 	return strings.Contains("\n"+string(settings), "\nGOTOOLCHAIN=go")
 }
 
-// ask returns the GOROOT that the command names, or "".
-func ask(command string, patience time.Duration, env ...string) string {
+// queryGOROOT runs `command env GOROOT` and returns the directory that it prints, or "" if that is not a usable GOROOT.
+func queryGOROOT(command string, patience time.Duration, env ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	c := exec.CommandContext(ctx, command, "env", "GOROOT")

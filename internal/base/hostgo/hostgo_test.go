@@ -67,7 +67,7 @@ func TestGoIsFoundWhereItIs(t *testing.T) {
 			if c.goroot != "" {
 				t.Setenv("GOROOT", filepath.Join(home, c.goroot))
 			}
-			if got := find(patience); got != filepath.Join(home, c.want) {
+			if got := find(goCommandTimeout); got != filepath.Join(home, c.want) {
 				t.Errorf("found %q, want %s", got, c.want)
 			}
 		})

@@ -12,8 +12,9 @@ import (
 // each file there as 0666, and the access list of its directory protects it.
 func OpenToAll(mode fs.FileMode) bool { return runtime.GOOS != "windows" && mode&0o007 != 0 }
 
-// WorkerArch is the architecture for which a client fetches packages and proposes images. On Linux the
-// workers are taken to be like this machine. A Mac's processor says nothing of them, so it is the usual one.
+// WorkerArch returns the architecture for which a client fetches packages and proposes images. On Linux it assumes that
+// the workers are like this machine. On other systems it returns amd64, because the processor of a Mac, for example,
+// says nothing about the workers.
 func WorkerArch() string {
 	if runtime.GOOS == "linux" {
 		return runtime.GOARCH

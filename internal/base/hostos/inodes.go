@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// A worker's builds and its own files need one part in spareParts of a disk's inodes, up to mostSpareInodes.
+	// A worker needs 1/spareParts of a disk's inodes free for its builds and its own files, but at most mostSpareInodes.
 	spareParts      = 8
 	mostSpareInodes = 4096
-	// Caches leave one part in marginParts free, up to mostMarginInodes. So outputs of builds do not fill the disk.
+	// Caches leave 1/marginParts of a disk's inodes free, but at most mostMarginInodes. The margin keeps the outputs of
+	// builds from filling the disk.
 	marginParts      = 4
 	mostMarginInodes = 16384
 )
@@ -42,7 +43,8 @@ func (i Inodes) Spare() int64 { return min(i.Total/spareParts, mostSpareInodes) 
 // Full reports whether too few inodes are free for builds.
 func (i Inodes) Full() bool { return i.Free < i.Spare() }
 
-// Short reports whether a cache must trim before it takes more inodes.
+// Short reports whether using `more` additional inodes would leave less than the margin free. A cache must then be
+// trimmed first.
 func (i Inodes) Short(more int64) bool {
 	return i.Total > 0 && i.Free-more < min(i.Total/marginParts, mostMarginInodes)
 }

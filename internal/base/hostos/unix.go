@@ -14,7 +14,7 @@ const NoFollow = syscall.O_NOFOLLOW
 // TryLock locks a file against other callers of TryLock until it is closed, or fails at once.
 func TryLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
 
-// CancelChildren makes the end of a command's context end the processes that it has started too.
+// CancelChildren sets up c so that cancelling its context also kills the processes that it has started.
 func CancelChildren(c *exec.Cmd) {
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }

@@ -17,20 +17,21 @@ import (
 
 // Policy bounds the tries of one request. A field that is zero has its default.
 type Policy struct {
-	// Tries is 10 by default. A server that refuses 30 % then fails 6 requests of a million.
+	// Tries is the maximum number of attempts, 10 by default. With the default, a server that refuses 30 % of attempts
+	// fails 6 requests in a million.
 	Tries int
-	// First is the mean of the first pause, 100 ms by default. The mean doubles up to Most, 8 s by default.
-	// Retry-After comes on top.
+	// First is the mean length of the first pause, 100 ms by default. The mean doubles with each retry up to Most, 8 s by
+	// default. The delay of a Retry-After header is added to the pause.
 	First, Most time.Duration
-	// Within is the time after the first failure in which a try may begin, 2 minutes by default.
-	// A request fails at once if Retry-After asks for more.
+	// Within limits how long after the first failure a retry may begin, 2 minutes by default. A request fails at once if
+	// Retry-After asks for a longer wait.
 	Within time.Duration
 }
 
 // ErrBusy is for callers to wrap if the last try's answer still said "slow down".
 var ErrBusy = errors.New("the service is busy")
 
-// Passing reports whether a later try may get another answer than this status.
+// Passing reports whether an HTTP status indicates a temporary failure, so that a retry may succeed.
 func Passing(status int) bool {
 	return status == http.StatusRequestTimeout || status == http.StatusTooManyRequests ||
 		status >= 500 && status != http.StatusNotImplemented && status != http.StatusHTTPVersionNotSupported && status != http.StatusInsufficientStorage

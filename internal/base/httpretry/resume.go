@@ -17,9 +17,10 @@ var errChanged = errors.New("the content has changed meanwhile")
 // ErrExpired says that a download cannot go on, because its token or signed address is no longer accepted.
 var ErrExpired = errors.New("the download's permission has expired")
 
-// resumed is the body of a GET. After a cut it asks for the rest with Range. If the server sends
-// the whole again, it skips the bytes that were read, and checks that they are the same.
-type resumed struct {
+// resumingBody is the response body of a GET that survives a broken connection. It requests the remaining bytes with a Range
+// header. If the server sends the whole body again, it skips the bytes that were already read, and checks that they are
+// unchanged.
+type resumingBody struct {
 	transport *Transport
 	request   *http.Request
 	status    int
@@ -36,8 +37,8 @@ type resumed struct {
 	closed bool
 }
 
-func resume(t *Transport, request *http.Request, answer *http.Response) *resumed {
-	r := &resumed{transport: t, request: request, status: answer.StatusCode, size: answer.ContentLength, series: series{Policy: t.Policy}, body: answer.Body}
+func resume(t *Transport, request *http.Request, answer *http.Response) *resumingBody {
+	r := &resumingBody{transport: t, request: request, status: answer.StatusCode, size: answer.ContentLength, series: series{Policy: t.Policy}, body: answer.Body}
 	if tag := answer.Header.Get("ETag"); !strings.HasPrefix(tag, "W/") {
 		r.etag = tag
 	}
@@ -46,7 +47,7 @@ func resume(t *Transport, request *http.Request, answer *http.Response) *resumed
 	return r
 }
 
-func (r *resumed) Read(p []byte) (int, error) {
+func (r *resumingBody) Read(p []byte) (int, error) {
 	for r.err == nil {
 		n, err := r.body.Read(p)
 		if n > 0 {
@@ -58,9 +59,9 @@ func (r *resumed) Read(p []byte) (int, error) {
 		case r.read == r.size, err == io.EOF && r.size < 0:
 			r.err = io.EOF
 		case err == io.EOF: // a server may send less than the range that was asked for
-			r.err = r.goOn(io.ErrUnexpectedEOF)
+			r.err = r.reconnect(io.ErrUnexpectedEOF)
 		default:
-			r.err = r.goOn(err)
+			r.err = r.reconnect(err)
 		}
 		if n > 0 {
 			return n, r.err
@@ -69,8 +70,9 @@ func (r *resumed) Read(p []byte) (int, error) {
 	return 0, r.err
 }
 
-// goOn replaces the body that ended with the error cut. It returns an error if it cannot.
-func (r *resumed) goOn(cut error) error {
+// reconnect repeats the request after reading has failed with the error cut, and continues with the new response's body. It
+// returns an error if the download cannot be resumed.
+func (r *resumingBody) reconnect(cut error) error {
 	for r.replace(http.NoBody) && r.series.wait(r.request.Context()) {
 		request := r.request.Clone(r.request.Context())
 		if r.ranges && r.read > 0 {
@@ -119,7 +121,7 @@ func (r *resumed) goOn(cut error) error {
 }
 
 // replace closes the body, and puts another in its place. It returns false after Close.
-func (r *resumed) replace(body io.ReadCloser) bool {
+func (r *resumingBody) replace(body io.ReadCloser) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.body.Close()
@@ -130,7 +132,7 @@ func (r *resumed) replace(body io.ReadCloser) bool {
 	return !r.closed
 }
 
-func (r *resumed) Close() error {
+func (r *resumingBody) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed = true

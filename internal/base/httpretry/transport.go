@@ -11,16 +11,16 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// Transport sends a request again after a status that is Passing, and after a cut connection.
-// The body of a GET goes on where it was cut. All requests must be safe to repeat, and one with
-// a body is repeated only if it has GetBody. A server that cannot be reached is not asked again.
-// After the last try, the caller gets that try's answer or error.
+// Transport is an http.RoundTripper that retries a request after a temporary failure status (see Passing) or a broken
+// connection. It resumes the body of a GET where the connection broke. All requests must be safe to repeat, and a
+// request with a body is retried only if it has GetBody. A server that cannot be reached is not retried. After the last
+// attempt, the caller gets that attempt's response or error.
 type Transport struct {
 	// Base sends each try.
 	Base http.RoundTripper
 	Policy
-	// Verified says that the caller checks each body against a digest. A body then goes on with
-	// Range even if the server gave no strong ETag.
+	// Verified is true if the caller checks each body against a digest. A download is then resumed with Range even if the
+	// server gave no strong ETag.
 	Verified bool
 }
 
@@ -33,7 +33,7 @@ func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 	return answer, err
 }
 
-// send tries a request until its answer lasts or the series ends.
+// send retries a request until the outcome is not a temporary failure, or s allows no more retries.
 func (t *Transport) send(request *http.Request, s *series) (*http.Response, error) {
 	ctx, body := request.Context(), request.Body
 	for {

@@ -66,11 +66,12 @@ func fillFile(ctx context.Context, from string, dir int, name string, info fs.Fi
 	return unix.UtimesNanoAt(dir, name, []unix.Timespec{modified, modified}, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-// pieceBytes is how much of a file is copied at a time. It takes milliseconds, during which this process cannot fork.
+// pieceBytes is the number of bytes of a file that are copied at a time. Copying one piece takes milliseconds, during
+// which this process cannot fork.
 const pieceBytes = 8 << 20
 
 func write(ctx context.Context, from string, dir int, name string) error {
-	in, err := openUnseen(from)
+	in, err := openNoAtime(from)
 	if err != nil {
 		return err
 	}
@@ -102,7 +103,7 @@ func writePiece(in *os.File, dir int, name string, at int64) (n int64, err error
 // walk visits all entries below root/dir, with their paths from root. It follows no symlink but root itself.
 // If visit returns fs.SkipDir, walk goes on with the next entry of the same directory.
 func walk(root, dir string, visit func(name string, info fs.FileInfo) error) error {
-	d, err := openUnseen(filepath.Join(root, dir))
+	d, err := openNoAtime(filepath.Join(root, dir))
 	if err != nil {
 		return err
 	}
@@ -123,8 +124,9 @@ func walk(root, dir string, visit func(name string, info fs.FileInfo) error) err
 	return nil
 }
 
-// openUnseen opens a file or directory for reading. Its access time stays, because a later build of the same tree can see it.
-func openUnseen(name string) (*os.File, error) {
+// openNoAtime opens a file or directory for reading without updating its access time, which a later build of the same
+// tree could see.
+func openNoAtime(name string) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOATIME, 0)
 	if errors.Is(err, unix.EPERM) { // only the owner and root may use that flag
 		return os.Open(name)

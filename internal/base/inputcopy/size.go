@@ -11,7 +11,7 @@ const EntryBytes = 2 << 10
 // inlineLinkBytes is the longest target that both tmpfs and ext4 keep in a symlink's inode.
 const inlineLinkBytes = 59
 
-// Size is what a copy of a tree takes.
+// Size is the space that a copy of a directory tree needs.
 type Size struct {
 	Bytes   int64 // the content of files and long symlinks, in whole pages
 	Entries int64 // files, directories and symlinks

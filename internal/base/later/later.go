@@ -1,5 +1,6 @@
-// Package later lets a caller postpone the waits of the functions that it calls. An upload uses it so that a grant and its
-// blob share one sync, although interfaces that know nothing of syncs lie between them. A postponed wait is never dropped.
+// Package later lets a caller defer blocking waits, such as disk syncs, in the functions that it calls. An upload uses
+// it so that a blob and its access grant share one sync, although the interfaces between them know nothing of syncs. A
+// deferred wait always runs in the end.
 package later
 
 import (
@@ -16,8 +17,8 @@ type waits struct {
 	finished bool
 }
 
-// Collect returns a context under which Do postpones its waits. finish runs all of them, and returns the first error.
-// Nothing that was done under the context may be confirmed before that.
+// Collect returns a context under which Do defers its waits. finish runs all deferred waits, and returns the first
+// error. The caller must not acknowledge any work done under the context until finish has returned.
 func Collect(ctx context.Context) (_ context.Context, finish func() error) {
 	w := new(waits)
 	return context.WithValue(ctx, key{}, w), func() (err error) {
@@ -32,7 +33,8 @@ func Collect(ctx context.Context) (_ context.Context, finish func() error) {
 	}
 }
 
-// Do calls wait, or leaves it to the finish of the context's Collect.
+// Do calls wait at once, unless ctx comes from Collect. In that case it queues wait for the finish function, and
+// returns nil.
 func Do(ctx context.Context, wait func() error) error {
 	if w, ok := ctx.Value(key{}).(*waits); ok && w.add(wait) {
 		return nil

@@ -19,8 +19,8 @@ var byteUnits = map[string]int64{
 
 var errBytes = errors.New("want a number of bytes, such as 512MiB or 4GiB")
 
-// Bytes reads a size above zero, such as "512MiB", "4G" or "1.5GB". Units with an i, or of one letter, are powers
-// of 1024. A number without a unit counts bare bytes each.
+// Bytes parses a positive size, such as "512MiB", "4G" or "1.5GB". Units with an i, or of one letter, are powers of
+// 1024. A number without a unit is multiplied by bare.
 func Bytes(text string, bare int64) (int64, error) {
 	at := strings.LastIndexAny(text, "0123456789.") + 1
 	unit, ok := bare, true

@@ -1,5 +1,5 @@
-// Package recent remembers answers for a moment, so that many callers with one question cost one call. It never
-// remembers an error. A caller that leaves does not fail those that wait for its answer.
+// Package recent caches results for a short time, so that many callers with the same key cause only one call. It never
+// caches an error. If a caller's context is cancelled, the callers that wait for its result do not fail.
 package recent
 
 import (
@@ -13,7 +13,7 @@ import (
 // maxAnswers bounds the answers that are remembered.
 const maxAnswers = 1024
 
-// Answers holds answers by their questions. It is safe for concurrent use.
+// Answers is a short-lived cache of values by key. It is safe for concurrent use.
 type Answers[K comparable, V any] struct {
 	keep time.Duration
 
@@ -29,14 +29,14 @@ type answer[V any] struct {
 	until time.Time
 }
 
-// New returns answers that are remembered for so long.
+// New returns a cache whose values expire after keep.
 func New[K comparable, V any](keep time.Duration) *Answers[K, V] {
 	known, _ := lru.New[K, *answer[V]](maxAnswers) // it fails only without a size
 	return &Answers[K, V]{keep: keep, known: known}
 }
 
-// Get returns a recent answer, or waits for a caller that is asking, or else calls ask. ask also says whether its
-// answer may be remembered.
+// Get returns the cached value for key. If another caller is computing the value, Get waits for it. Otherwise it calls
+// ask, whose result lasts reports whether the value may be cached.
 func (a *Answers[K, V]) Get(ctx context.Context, key K, ask func() (value V, lasts bool, err error)) (none V, _ error) {
 	for {
 		x, own := a.join(key)
@@ -60,7 +60,8 @@ func (a *Answers[K, V]) Get(ctx context.Context, key K, ask func() (value V, las
 	}
 }
 
-// join returns the answer to wait for. own says that the caller must give it.
+// join returns the cached or pending answer for key, or else adds a new pending one. own is true if the answer is new,
+// and the caller must then compute it.
 func (a *Answers[K, V]) join(key K) (x *answer[V], own bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

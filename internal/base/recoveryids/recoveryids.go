@@ -38,7 +38,8 @@ func UserDir() string {
 	return ""
 }
 
-// Accepted returns the ids in Variable, in UserDir and in dirs. Whatever cannot be read accepts nothing.
+// Accepted returns the accepted recovery ids from the environment variable and from the lists in UserDir and dirs.
+// Lists and entries that cannot be read are ignored.
 func Accepted(dirs ...string) [][32]byte {
 	ids := parseAll(os.Getenv(Variable))
 	for _, dir := range append([]string{UserDir()}, dirs...) {
@@ -87,7 +88,7 @@ func Accept(dir string, id [32]byte) error {
 // Flag is the value of --recovery, which may be repeated.
 type Flag struct{ IDs *[][32]byte }
 
-// FlagUsage describes it.
+// FlagUsage is the help text of the flag --recovery.
 const FlagUsage = "accept the farm's recovery with this `ID`, besides those of gavel cluster accept and $" + Variable
 
 // Set implements flag.Value.

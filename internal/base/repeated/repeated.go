@@ -1,4 +1,4 @@
-// Package repeated lets a flag that was released with one path take several.
+// Package repeated makes a flag repeatable that took only one path in an earlier release.
 package repeated
 
 import (
@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Flag keeps the first path in the field that the release had, and the others in More.
+// Flag is the value of a repeatable path flag. It stores the first path in First, the field that earlier releases used,
+// and all further paths in More.
 type Flag struct {
 	First *string
 	More  *[]string
@@ -22,7 +23,8 @@ func (f Flag) String() string {
 	return strings.Join(append([]string{*f.First}, *f.More...), ", ")
 }
 
-// Set implements flag.Value. An empty path is probably a variable that is not set, and would demand nothing.
+// Set implements flag.Value. It rejects an empty path, which probably comes from an unset shell variable and would
+// silently disable the flag.
 func (f Flag) Set(path string) error {
 	switch {
 	case path == "":

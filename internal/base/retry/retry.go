@@ -1,5 +1,5 @@
-// Package retry pauses between two tries, or two looks at something. It never decides whether
-// to try again: each caller knows which of its errors pass. Every pause ends with its context.
+// Package retry provides pauses between retries or polls. It never decides whether to retry, because only the caller
+// knows which errors are temporary. Every pause ends when its context is done.
 package retry
 
 import (
@@ -22,7 +22,8 @@ func PauseOr(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
-// Wake ends the present or the next wait, such as a PauseOr, on a channel with room for one token. It never waits.
+// Wake sends a token on wake, which must have a buffer of one, without blocking. The token ends the current or the next
+// wait on that channel, such as a PauseOr.
 func Wake(wake chan<- struct{}) {
 	select {
 	case wake <- struct{}{}:
@@ -30,7 +31,8 @@ func Wake(wake chan<- struct{}) {
 	}
 }
 
-// Backoff is a series of pauses that double from First up to Most. A copy goes on by itself.
+// Backoff is a series of pauses that double from First up to Most. A copy of a Backoff advances independently of the
+// original.
 type Backoff struct {
 	First, Most time.Duration
 	last        time.Duration

@@ -1,5 +1,6 @@
-// Package sandboxnote holds the notes of a sandbox that do not mean weaker isolation. It never looks at a machine.
-// Runners and gavel doctor share each note, so a change of its wording cannot change the doctor's verdict.
+// Package sandboxnote defines the notes that a sandbox may report although its isolation is not weakened. It never
+// inspects a machine. Runners and gavel doctor share each note, so a change of its wording cannot change the doctor's
+// verdict.
 package sandboxnote
 
 import (

@@ -1,5 +1,6 @@
-// Package symlinks decides whether a symbolic link stays inside its tree. The caller says what the tree holds, so the
-// same rule serves trees in the store and on a disk. It counts its work, because a few links can ask for very much.
+// Package symlinks decides whether a symbolic link stays inside its tree. The caller supplies the lookup of names, so
+// the same rule serves trees in the store and on a disk. The number of lookups is limited, because a few links can
+// cause very many.
 package symlinks
 
 import (
@@ -23,8 +24,8 @@ var (
 	ErrTooLong = fmt.Errorf("cannot be checked: links with .. after a name pass through more than %d names in total; remove the .. from their targets", maxSteps)
 )
 
-// Winds returns whether a target has ".." after a name. That name may be a link, so the text alone does not say where
-// the target leads.
+// Winds reports whether a link's target has ".." after a name. That name may be a link itself, so the text alone does
+// not show where the target leads.
 func Winds(target string) bool {
 	down := false
 	for name := range strings.SplitSeq(target, "/") {
@@ -38,8 +39,8 @@ func Winds(target string) bool {
 
 // Walker follows the links of one tree, whose directories are values of D.
 type Walker[D any] struct {
-	// Enter returns the target of the link with this name in dir, or else "" and the directory. Anything but a link or a
-	// directory counts as an empty directory, because somebody may make one there.
+	// Enter looks up name in dir. For a link it returns the target. Otherwise it returns the subdirectory and "". Anything
+	// other than a link or a directory counts as an empty directory, because somebody may create one there.
 	Enter func(dir D, name string) (below D, target string)
 
 	steps int

@@ -1,5 +1,6 @@
-// Package uptime records in which spans of wall time a node has run. It never sets or corrects the wall clock. A node
-// deletes nothing for its age until it has run for that age, so a clock that has jumped deletes nothing.
+// Package uptime records the spans of wall-clock time in which a node has run. A node uses the record to expire data
+// only after it has really run for the retention period, so a jump of the clock deletes nothing. The package never sets
+// or corrects the wall clock.
 package uptime
 
 import (
@@ -18,14 +19,16 @@ import (
 const (
 	// File is the record's name in a node's directory.
 	File = "uptime"
-	// Skew is the largest step of the clock that counts as time that has passed. Nodes refuse each other beyond it.
+	// Skew is the largest step of the wall clock that is treated as elapsed time and not as a jump. Nodes whose clocks
+	// differ by more refuse each other.
 	Skew = 2 * time.Minute
-	// usualPause is the longest time between a stop and a start about which the node logs nothing.
+	// usualPause is the longest downtime between a stop and a start that the node does not log.
 	usualPause = 24 * time.Hour
-	// lookEvery is how soon a jump is logged and saved. looksPerSave bounds the running time that a crash loses.
-	lookEvery    = time.Minute
+	// checkEvery is the interval at which the clock is checked for a jump, which is then logged and saved. looksPerSave
+	// limits the recorded running time that a crash can lose.
+	checkEvery   = time.Minute
 	looksPerSave = 10
-	// maxSpans bounds the record. It holds a start on each day for ten years.
+	// maxSpans limits the number of recorded spans. It is enough for one start a day for ten years.
 	maxSpans = 4096
 	// maxDoubt keeps sums of durations from overflowing.
 	maxDoubt = 100 * 365 * 24 * time.Hour
@@ -34,7 +37,8 @@ const (
 // span is a time in which the node ran and its clock did not jump, in Unix milliseconds.
 type span struct{ From, Until int64 }
 
-// Clock is the record of one node. It is safe for concurrent use. A nil Clock has no doubts.
+// Clock records when one node has run. It is safe for concurrent use. A nil Clock trusts the wall clock: its Doubt is
+// always 0.
 type Clock struct {
 	path   string
 	log    *slog.Logger
@@ -46,7 +50,7 @@ type Clock struct {
 	looked time.Time  // when the last span was extended, by the monotonic clock
 }
 
-// Open reads the record at path. Without a readable one, it believes the clock.
+// Open reads the uptime record at path. If there is no readable record, the Clock trusts the wall clock.
 func Open(path string, log *slog.Logger) *Clock { return open(path, log, time.Now) }
 
 func open(path string, log *slog.Logger, wall func() time.Time) *Clock {
@@ -55,15 +59,16 @@ func open(path string, log *slog.Logger, wall func() time.Time) *Clock {
 		now := wall().UnixMilli()
 		c.spans = []span{{now, now}}
 	}
-	if step := c.look(); step < -Skew || step > usualPause {
+	if step := c.advance(); step < -Skew || step > usualPause {
 		log.Warn("the clock has jumped since this node last ran, or the node was off for that long. Nothing is deleted for the jump", "by", step.Round(time.Second).String())
 	}
 	c.save()
 	return c
 }
 
-// look extends the last span, or begins one after a jump. It returns the clock's step since the last look, and needs mu.
-func (c *Clock) look() (step time.Duration) {
+// advance extends the last span to the present, or starts a new span if the wall clock has jumped. It returns how far the
+// wall clock has stepped since the last call, compared with the monotonic clock. The caller must hold mu.
+func (c *Clock) advance() (step time.Duration) {
 	now, last, ran := c.wall().UnixMilli(), &c.spans[len(c.spans)-1], time.Since(c.looked)
 	c.looked = c.looked.Add(ran)
 	if step = time.UnixMilli(now).Sub(time.UnixMilli(last.Until).Add(ran)); step.Abs() <= Skew {
@@ -76,15 +81,16 @@ func (c *Clock) look() (step time.Duration) {
 	return step
 }
 
-// Doubt returns by how much a period must be longer, so that the node has run for the whole period since anything that
-// is older by the wall clock was written. It is 0 if the clock has not jumped in that much running time.
+// Doubt returns the extra time to add to a retention period because of clock jumps and downtime. If data is older than
+// period plus Doubt by the wall clock, the node has run for the whole period since the data was written. Doubt is 0 if
+// the clock has not jumped during the last period of running time.
 func (c *Clock) Doubt(period time.Duration) time.Duration {
 	if c == nil {
 		return 0
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if step := c.look(); step.Abs() > Skew {
+	if step := c.advance(); step.Abs() > Skew {
 		c.log.Warn("the clock has jumped, or the machine has slept. Nothing is deleted for the jump", "by", step.Round(time.Second).String())
 	}
 	if period == 0 {
@@ -99,7 +105,8 @@ func (c *Clock) Doubt(period time.Duration) time.Duration {
 	return time.Duration(max(0, min(plain-min(earliest, c.spans[i].Until-left), maxDoubt.Milliseconds()))) * time.Millisecond
 }
 
-// Age returns the age by the wall clock beyond which something has outlived a period. A period of 0 is for ever, and stays 0.
+// Age returns the wall-clock age at which data with a given retention period may be deleted: period plus Doubt. A
+// period of 0 means for ever, and Age then returns 0.
 func (c *Clock) Age(period time.Duration) time.Duration { return period + c.Doubt(period) }
 
 // Start keeps the file up to date until stop is called.
@@ -108,7 +115,7 @@ func (c *Clock) Start() (stop func() error) {
 	var keeping sync.WaitGroup
 	keeping.Go(func() {
 		for looks, running := 1, true; running; looks++ {
-			running = retry.Pause(ctx, lookEvery)
+			running = retry.Pause(ctx, checkEvery)
 			c.Doubt(0)
 			if !running || looks%looksPerSave == 0 || c.jumped.Load() {
 				c.save()

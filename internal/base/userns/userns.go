@@ -1,5 +1,5 @@
-// Package userns says what keeps this process from the user namespaces of the native sandbox, and which command
-// changes that. It names only a cause that the machine's own files show, and changes nothing.
+// Package userns diagnoses why this process cannot create the user namespaces of the native sandbox, and suggests a
+// command that fixes it. It names only causes that the machine's own files show, and changes nothing.
 package userns
 
 import (
@@ -16,10 +16,10 @@ import (
 // Kubernetes is the Container of a pod.
 const Kubernetes = "kubernetes"
 
-// ErrRefused is wrapped by the failure of a sandbox on a machine for which Change knows a cause.
+// ErrRefused is wrapped by a sandbox's error if Change has found why the machine forbids user namespaces.
 var ErrRefused = errors.New("namespaces are refused")
 
-// Error is a sandbox's failure, with the change that this machine needs.
+// Error is a sandbox's failure, together with advice on how to fix the machine.
 type Error struct {
 	Err    error
 	Change string
@@ -31,7 +31,7 @@ func (e *Error) Error() string { return e.Err.Error() + "; " + e.Change }
 // Unwrap returns the failure.
 func (e *Error) Unwrap() error { return e.Err }
 
-// machine is what Change reads.
+// machine gives Change access to the host's files and environment.
 type machine struct {
 	files   func(path string) (text string, exists bool)
 	env     func(name string) string
@@ -51,10 +51,11 @@ func thisMachine() machine {
 // Container returns kubernetes, docker or podman if this process runs in one of their containers, and otherwise "".
 func Container() string { return thisMachine().container() }
 
-// Change returns what allows the native sandbox its namespaces here, or "" if nothing is known to forbid them.
+// Change returns advice on how to allow the native sandbox's namespaces on this machine. It returns "" if nothing is
+// known to forbid them.
 func Change() string { return thisMachine().change() }
 
-// Privilege says how a container gets all rights.
+// Privilege returns advice on how to run a container of the given kind in privileged mode.
 func Privilege(container string) string {
 	if container == Kubernetes {
 		return "give the container securityContext: {privileged: true}, in a namespace whose pod security level is privileged"

@@ -1,8 +1,9 @@
 //go:build linux
 
-// Package volume makes file systems of a fixed size in files, so that a command can write to a disk and cannot fill it.
-// It needs root, loop devices and mkfs.ext4. It attaches no mount anywhere: a file system ends with its last user,
-// also if this process is killed. Only the kernel writes these files, so it never parses what a command has made up.
+// Package volume creates fixed-size file systems in files, so that a command can write to a disk but cannot fill it. It
+// needs root, loop devices and mkfs.ext4. Its mounts are detached, so a file system is unmounted when its last user
+// ends, even if this process is killed. Only the kernel writes these files, so the kernel never parses an image that a
+// command has forged.
 package volume
 
 import (
@@ -17,16 +18,17 @@ import (
 )
 
 const (
-	// spareBytes of a disk are left to the worker and the machine.
+	// spareBytes is the disk space that volumes leave free for the worker and the machine.
 	spareBytes = 2 << 30
 	// loopTries bounds the races with other processes for a free loop device.
 	loopTries = 100
 )
 
-// sizeFor returns the size of a file system that takes so many bytes of files. Inodes need a 32nd of it.
+// sizeFor returns the size of a file system that can store the given bytes of files. It includes overhead: inodes alone
+// need 1/32 of the size.
 func sizeFor(bytes int64) int64 { return (bytes + bytes/16 + 8<<20) &^ (1<<20 - 1) }
 
-// Room returns an error unless the disk of dir has room for so many further bytes of a volume.
+// Room returns an error unless the disk of dir has enough free space for a volume that stores the given bytes.
 func Room(dir string, bytes int64) error {
 	var fs unix.Statfs_t
 	if err := unix.Statfs(dir, &fs); err != nil {
@@ -38,8 +40,8 @@ func Room(dir string, bytes int64) error {
 	return nil
 }
 
-// Format makes an empty file into a sparse file system for so many bytes of files. Its directories list their entries
-// in the order of their making, not by a random hash. It has no journal, so it is lost if the machine stops.
+// Format turns the empty file f into a sparse ext4 file system that can store the given bytes of files. Its directories
+// list their entries in creation order, not by a random hash. It has no journal, so it is lost if the machine stops.
 func Format(ctx context.Context, f *os.File, bytes int64) error {
 	if err := f.Truncate(sizeFor(bytes)); err != nil {
 		return fmt.Errorf("sizing a volume: %w", err)
@@ -131,8 +133,8 @@ func Path(mount *os.File) string { return fmt.Sprintf("/proc/self/fd/%d/.", moun
 // Tmp is the directory of a Scratch that is to be shown as /tmp.
 const Tmp = "tmp"
 
-// Scratch mounts a new file system for so many bytes, whose room on the disk of dir is reserved and has no name. It has
-// the directory Tmp, which belongs to the user and group root.
+// Scratch creates and mounts a temporary file system that can store the given bytes. Its space is preallocated in an
+// unnamed file in dir. It contains the directory Tmp, whose user and group id is the argument root.
 func Scratch(ctx context.Context, dir string, bytes int64, root int) (*os.File, error) {
 	if err := Room(dir, bytes); err != nil {
 		return nil, err

@@ -27,7 +27,7 @@ func For(address string) *url.URL {
 	return proxy
 }
 
-// Error says that a proxy gave no connection to a server.
+// Error is returned if a web proxy refuses a connection to a server, or cannot be reached.
 type Error struct {
 	Proxy   *url.URL
 	Address string // the server's HOST or HOST:PORT

@@ -5,13 +5,14 @@ import (
 	"strings"
 )
 
-// Fault is a reason for which a file is not read. Its text has %d for the Error's number.
+// Fault is a reason for rejecting an .xz file. Its text may contain %d, which stands for Error.N.
 type Fault string
 
 // Malformed begins the text of every fault that breaks the format.
 const Malformed = "not a well-formed xz file: "
 
-// Faults that break the format. The number is a position, or the kind of the checksum.
+// These faults mean that the file is malformed. Their number is a byte position, or for UnknownCheck the kind of the
+// checksum.
 const (
 	Short        Fault = Malformed + "it ends too early, at byte %d"
 	StreamHeader Fault = Malformed + "the header of a stream at byte %d is damaged"
@@ -24,8 +25,8 @@ const (
 	Footer       Fault = Malformed + "the footer at byte %d is damaged"
 )
 
-// Faults of files that may be well-formed. The number of Window is its bytes, and that of Filter
-// is how many filters come before the last.
+// These faults reject files that may be well-formed. For Window, Error.N is the window's size in bytes. For Filter, it
+// is the number of filters before the last one.
 const (
 	Filter     Fault = "it uses an xz filter that gavel does not support; compress it again with xz and no options"
 	Window     Fault = "decompressing it takes %d bytes of memory, and at most 134217728 are allowed; compress it again with xz -9 or less"

@@ -90,7 +90,7 @@ func (x *Reader) Read(p []byte) (int, error) {
 	}
 	if !x.began {
 		x.began = true
-		if err := x.stream(); err != nil {
+		if err := x.readStreamHeader(); err != nil {
 			return 0, err
 		}
 		x.first = x.check
@@ -116,8 +116,8 @@ func (x *Reader) Read(p []byte) (int, error) {
 	}
 }
 
-// full reads exactly n bytes.
-func (x *Reader) full(n int) ([]byte, error) {
+// readFull reads exactly n bytes.
+func (x *Reader) readFull(n int) ([]byte, error) {
 	out := make([]byte, n)
 	if _, err := io.ReadFull(x.in, out); err != nil {
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
@@ -128,9 +128,9 @@ func (x *Reader) full(n int) ([]byte, error) {
 	return out, nil
 }
 
-// stream reads a stream's header.
-func (x *Reader) stream() error {
-	h, err := x.full(12)
+// readStreamHeader reads a stream's header.
+func (x *Reader) readStreamHeader() error {
+	h, err := x.readFull(12)
 	if err != nil {
 		return err
 	}
@@ -148,28 +148,28 @@ func (x *Reader) stream() error {
 // last one.
 func (x *Reader) next() error {
 	for {
-		size, err := x.full(1)
+		size, err := x.readFull(1)
 		if err != nil {
 			return err
 		}
 		if size[0] != 0 {
-			return x.enter(size[0])
+			return x.readBlockHeader(size[0])
 		}
-		if err := x.index(); err != nil {
+		if err := x.skipIndex(); err != nil {
 			return err
 		}
-		if err := x.padding(); err != nil {
+		if err := x.skipPadding(); err != nil {
 			return err
 		}
-		if err := x.stream(); err != nil {
+		if err := x.readStreamHeader(); err != nil {
 			return err
 		}
 	}
 }
 
-// enter reads a block's header. size is the header's first byte.
-func (x *Reader) enter(size byte) error {
-	h, err := x.full(int(size)*4 + 3)
+// readBlockHeader reads a block's header. size is the header's first byte.
+func (x *Reader) readBlockHeader(size byte) error {
+	h, err := x.readFull(int(size)*4 + 3)
 	if err != nil {
 		return err
 	}
@@ -206,14 +206,14 @@ func (x *Reader) enter(size byte) error {
 
 // endBlock skips the padding after a block and checks the block's checksum.
 func (x *Reader) endBlock() error {
-	padding, err := x.full(int(-(x.in.at - x.start) & 3))
+	padding, err := x.readFull(int(-(x.in.at - x.start) & 3))
 	if err != nil {
 		return err
 	}
 	if x.inspects && len(bytes.Trim(padding, "\x00")) > 0 {
 		return &Error{Fault: Padding, N: x.in.at}
 	}
-	want, err := x.full(checkBytes[x.check])
+	want, err := x.readFull(checkBytes[x.check])
 	if err != nil || x.sum == nil {
 		return err
 	}
@@ -253,8 +253,8 @@ func newCheck(kind byte) hash.Hash {
 	return nil
 }
 
-// index skips an index, whose first byte was read already, and the stream's footer.
-func (x *Reader) index() error {
+// skipIndex skips an index, whose first byte was read already, and the stream's footer.
+func (x *Reader) skipIndex() error {
 	start := x.in.at - 1
 	records, err := binary.ReadUvarint(x.in)
 	for i := uint64(0); i < records && err == nil; i++ { // each record takes at least two bytes of the input, so the loop ends
@@ -265,18 +265,18 @@ func (x *Reader) index() error {
 	if err != nil {
 		return &Error{Fault: Index, N: start, Err: err}
 	}
-	if _, err := x.full(int(-(x.in.at-start)&3) + 4); err != nil {
+	if _, err := x.readFull(int(-(x.in.at-start)&3) + 4); err != nil {
 		return err
 	}
-	footer, err := x.full(12)
+	footer, err := x.readFull(12)
 	if err == nil && string(footer[10:]) != "YZ" {
 		err = &Error{Fault: Footer, N: x.in.at - 12}
 	}
 	return err
 }
 
-// padding skips zeroes between streams. It returns io.EOF if nothing follows.
-func (x *Reader) padding() error {
+// skipPadding skips zeroes between streams. It returns io.EOF if nothing follows.
+func (x *Reader) skipPadding() error {
 	for {
 		next, err := x.in.r.Peek(4)
 		if len(next) == 0 && err == io.EOF {
@@ -285,7 +285,7 @@ func (x *Reader) padding() error {
 		if !bytes.Equal(next, []byte{0, 0, 0, 0}) {
 			return nil // the next stream, or invalid data, which stream finds
 		}
-		if _, err := x.full(4); err != nil {
+		if _, err := x.readFull(4); err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,8 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// The names in a folder. An order's file begins in outgoing, and a person moves it to Paid or Refused.
+// These are the names of the entries of a bank folder. A payout order's file is created in outgoing, and a person moves
+// it to Paid or Refused.
 const (
 	incoming = "incoming"
 	outgoing = "outgoing"
@@ -28,13 +29,15 @@ const (
 	written  = ".written" // has a copy of each order, so that one whose file is lost is not written again
 )
 
-// settling is how long a file without a last line end must have been unchanged. Its last amount may be half written.
-const settling = 5 * time.Second
+// settleTime is how long a file that lacks a final newline must be unchanged before it is read. Until then its last
+// amount may be half written.
+const settleTime = 5 * time.Second
 
-// Folder is a bank of files, which a person or another program takes to the real one.
+// Folder is a bank that consists of files in a directory. A person or another program passes the files to and from the
+// real bank.
 type Folder struct {
 	Dir string
-	// Write makes a new file whole or not at all. If it is nil, files are synced to the disk.
+	// Write creates a new file atomically. If it is nil, a default is used that syncs the file to the disk.
 	Write func(path string, content []byte) error
 }
 
@@ -49,7 +52,7 @@ func (f Folder) write(path string, content []byte) error {
 	return durable.File{Temp: ".order-*", Mode: 0o640, New: true}.Write(path, content)
 }
 
-// Init makes what the folder lacks.
+// Init creates the folder's subdirectories and its table of payees, if they are missing.
 func (f Folder) Init() error {
 	for _, name := range []string{incoming, outgoing, Paid, Refused, written} {
 		if err := os.MkdirAll(f.path(name), 0o750); err != nil {
@@ -62,7 +65,8 @@ func (f Folder) Init() error {
 	return nil
 }
 
-// Check refuses a directory that Init has not made. A mistyped name must not give a bank that knows no order.
+// Check returns an error if Init has not set up the directory. Without this check, a mistyped path would act as a bank
+// that has no record of earlier orders.
 func (f Folder) Check() error {
 	for _, name := range []string{written, incoming, outgoing, Paid, Refused} {
 		if _, err := os.Stat(f.path(name)); err != nil {
@@ -120,13 +124,14 @@ func readFile(path string, columns ...string) (rows []row, err error) {
 	if err = cmp.Or(err, statErr); err != nil {
 		return nil, err
 	}
-	if end := bytes.TrimRight(raw, "\x00"); !bytes.HasSuffix(end, []byte("\n")) && !bytes.HasSuffix(end, []byte("\r")) && time.Since(info.ModTime()).Abs() < settling {
-		return nil, fmt.Errorf("the file has just changed and does not end with a newline, so it may be half written. Gavel will read it once it has been unchanged for %v", settling)
+	if end := bytes.TrimRight(raw, "\x00"); !bytes.HasSuffix(end, []byte("\n")) && !bytes.HasSuffix(end, []byte("\r")) && time.Since(info.ModTime()).Abs() < settleTime {
+		return nil, fmt.Errorf("the file has just changed and does not end with a newline, so it may be half written. Gavel will read it once it has been unchanged for %v", settleTime)
 	}
 	return readTable(raw, columns...)
 }
 
-// Pay writes an order's file once, and answers by where that file is.
+// Pay writes the file of a payout order, unless it was written before. The answer depends on which subdirectory
+// contains the file: outgoing, Paid or Refused.
 func (f Folder) Pay(ctx context.Context, order Payment) (Answer, error) {
 	if err := cmp.Or(order.checkOrder(), f.Check()); err != nil {
 		return Answer{}, err
@@ -143,7 +148,7 @@ func (f Folder) Pay(ctx context.Context, order Payment) (Answer, error) {
 	}
 	name, record := order.Reference+".csv", fmt.Appendf(nil, "%s %s\n", order.Account, order.Amount)
 	// outgoing comes first, so that a file that is being moved is seen at least once.
-	at, err := f.having(name, outgoing, Paid, Refused)
+	at, err := f.dirsContaining(name, outgoing, Paid, Refused)
 	was, readErr := os.ReadFile(f.path(written, order.Reference))
 	switch known := readErr == nil; {
 	case err != nil || !known && !errors.Is(readErr, fs.ErrNotExist):
@@ -153,7 +158,7 @@ func (f Folder) Pay(ctx context.Context, order Payment) (Answer, error) {
 	case known && len(at) == 0:
 		return Answer{}, fmt.Errorf("the payout file %s is missing, and gavel never writes it twice: create an empty file with that name in %s or %s", name, f.path(Paid), f.path(Refused))
 	case len(at) == 0:
-		if at, err = f.place(name, order); err != nil {
+		if at, err = f.writeOrder(name, order); err != nil {
 			return Answer{}, err
 		}
 		fallthrough
@@ -165,8 +170,8 @@ func (f Folder) Pay(ctx context.Context, order Payment) (Answer, error) {
 	return f.answer(name, at)
 }
 
-// having returns those of the directories that have a file.
-func (f Folder) having(name string, dirs ...string) (at []string, _ error) {
+// dirsContaining returns the subdirectories among dirs that contain a file called name.
+func (f Folder) dirsContaining(name string, dirs ...string) (at []string, _ error) {
 	for _, dir := range dirs {
 		if _, err := os.Lstat(f.path(dir, name)); err == nil {
 			at = append(at, dir)
@@ -189,8 +194,9 @@ func (f Folder) answer(name string, at []string) (Answer, error) {
 	return Answer{Unknown, "pay " + f.path(outgoing, name) + ", then move that file to " + f.path(Paid)}, nil
 }
 
-// place writes a new order: into outgoing, or into Refused if its account has no destination.
-func (f Folder) place(name string, order Payment) (at []string, _ error) {
+// writeOrder writes a new order's file into outgoing, or into Refused if the order's account has no destination. It returns
+// the chosen directory.
+func (f Folder) writeOrder(name string, order Payment) (at []string, _ error) {
 	rows, err := readFile(f.path(payees), "account", "destination")
 	if err != nil {
 		return nil, err

@@ -38,7 +38,8 @@ func (p Program) Pay(ctx context.Context, order Payment) (Answer, error) {
 	return readAnswer(out, order)
 }
 
-// Incoming runs PROGRAM incoming. It takes no payment from a program that fails.
+// Incoming runs `PROGRAM incoming` and returns the payments that it lists. If the program fails, Incoming returns no
+// payments.
 func (p Program) Incoming(ctx context.Context) ([]Payment, []error) {
 	out, err := p.run(ctx, maxListBytes, "incoming")
 	if err != nil {
@@ -52,8 +53,8 @@ func (p Program) run(ctx context.Context, limit int, args ...string) ([]byte, er
 	defer cancel()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	out := &bounded{limit: limit, full: func() { stop(fmt.Errorf("it printed more than %d bytes", limit)) }}
-	said := &bounded{limit: 500, full: func() {}}
+	out := &limitedBuffer{limit: limit, full: func() { stop(fmt.Errorf("it printed more than %d bytes", limit)) }}
+	said := &limitedBuffer{limit: 500, full: func() {}}
 	c := exec.CommandContext(ctx, p.Command[0], slices.Concat(p.Command[1:], args)...)
 	c.Stdout, c.Stderr, c.WaitDelay = out, said, 5*time.Second // a child that stays may hold the pipes
 	// The program has no use for the treasurer's key or its passphrase.
@@ -74,14 +75,14 @@ func (p Program) run(ctx context.Context, limit int, args ...string) ([]byte, er
 	return out.kept, nil
 }
 
-// bounded keeps the beginning of a stream, and calls full if there is more.
-type bounded struct {
+// limitedBuffer is a writer that stores the first limit bytes, and calls full if more are written.
+type limitedBuffer struct {
 	kept  []byte
 	limit int
 	full  func()
 }
 
-func (b *bounded) Write(p []byte) (int, error) {
+func (b *limitedBuffer) Write(p []byte) (int, error) {
 	n := min(len(p), b.limit-len(b.kept))
 	b.kept = append(b.kept, p[:n]...)
 	if n < len(p) {
@@ -90,7 +91,8 @@ func (b *bounded) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// checkOrder refuses an order whose texts could be taken for a path or an option. A farm gives no others.
+// checkOrder rejects an order whose reference or account could be mistaken for a path or a command-line option, or
+// whose amount is not positive. A farm never sends such an order.
 func (p Payment) checkOrder() error {
 	plain := func(s string) bool {
 		return s != "" && len(s) <= 64 && s[0] != '-' && s[0] != '.' &&

@@ -1,6 +1,6 @@
-// Package bank is the protocol between a treasurer and the program that talks to its bank, and the program
-// for a folder of files (docs/guides/MARKET.md). It never talks to a farm. An answer that is not exactly right
-// counts as unknown, and a payment that is not clear is named and left out.
+// Package bank defines the protocol between a treasurer and the program that talks to its bank. It also implements such
+// a program for a folder of files (docs/guides/MARKET.md). It never talks to a farm. A malformed answer counts as an
+// unknown outcome. An ambiguous payment is reported and skipped.
 package bank
 
 import (
@@ -29,10 +29,10 @@ const (
 	Unknown = "unknown"
 )
 
-// Answer is what became of an order to pay.
+// Answer is the bank's status of a payout order, with an optional reason.
 type Answer struct{ Status, Reason string }
 
-// answerLine is what a program prints for pay.
+// answerLine is the JSON line that a bank program prints for its pay command.
 type answerLine struct {
 	Reference string `json:"reference"`
 	Status    string `json:"status"`
@@ -40,7 +40,8 @@ type answerLine struct {
 	Reason    string `json:"reason,omitempty"`
 }
 
-// paymentLine is a line that a program prints for incoming: a payment, or a problem.
+// paymentLine is a JSON line that a bank program prints for its incoming command. It describes either a payment or a
+// problem.
 type paymentLine struct {
 	Reference string `json:"reference,omitempty"`
 	Account   string `json:"account,omitempty"`
@@ -55,7 +56,7 @@ func WriteAnswer(w io.Writer, order Payment, a Answer) error {
 	return json.NewEncoder(w).Encode(answerLine{order.Reference, a.Status, order.Amount.String(), a.Reason})
 }
 
-// readAnswer reads what a program has printed for an order.
+// readAnswer parses a bank program's answer, and checks that it matches the order.
 func readAnswer(raw []byte, order Payment) (Answer, error) {
 	var l answerLine
 	if _, err := typed.JSON(raw, &l, strictly); err != nil {
@@ -89,7 +90,8 @@ func WritePayments(w io.Writer, payments []Payment, problems []error) error {
 	return nil
 }
 
-// maxProblems bounds what is said about one list, so that rubbish does not fill the screen.
+// maxProblems limits the problems that are reported for one list of payments, so that invalid input does not fill the
+// screen.
 const maxProblems = 100
 
 // readPayments reads what a program has printed for incoming.

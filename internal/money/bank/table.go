@@ -34,7 +34,7 @@ func readTable(raw []byte, columns ...string) (rows []row, _ error) {
 	for skipped := range min(len(lines), maxTitleLines+1) {
 		for _, separator := range ",;\t|" {
 			header, _ := csvReader(lines[skipped], separator).Read()
-			if at := places(header, columns); at != nil {
+			if at := columnIndexes(header, columns); at != nil {
 				return readRows(csvReader(bytes.Join(lines[skipped+1:], nil), separator), skipped+1, header, at), nil
 			}
 		}
@@ -48,8 +48,8 @@ func csvReader(text []byte, separator rune) *csv.Reader {
 	return r
 }
 
-// places returns where each column is in a header, or nil unless each is there once.
-func places(header, columns []string) (at []int) {
+// columnIndexes returns the index in header of each of columns. It returns nil unless each column occurs exactly once.
+func columnIndexes(header, columns []string) (at []int) {
 	for _, name := range columns {
 		is := func(cell string) bool { return strings.EqualFold(strings.TrimSpace(cell), name) }
 		i := slices.IndexFunc(header, is)
@@ -77,9 +77,9 @@ func readRows(r *csv.Reader, above int, header []string, at []int) (rows []row) 
 		}
 		x := row{line: above + line}
 		switch {
-		case strings.Join(cells, "") == "", slices.Equal(places(cells, trimmed(header, at)), at): // empty, or the header again
+		case strings.Join(cells, "") == "", slices.Equal(columnIndexes(cells, trimmed(header, at)), at): // empty, or the header again
 			continue
-		case len(cells) <= slices.Max(at), spills(cells, header):
+		case len(cells) <= slices.Max(at), hasExtraCells(cells, header):
 			x.err = fmt.Errorf("its %d cells do not match the header. Use quotes around a cell that contains %q", len(cells), r.Comma)
 		default:
 			x.cells = trimmed(cells, at)
@@ -88,9 +88,9 @@ func readRows(r *csv.Reader, above int, header []string, at []int) (rows []row) 
 	}
 }
 
-// spills reports whether a row is longer than the header, or has text behind its last named column. An amount
-// with a decimal comma may then have become two cells.
-func spills(cells, header []string) bool {
+// hasExtraCells reports whether a row is longer than the header, or has text after the last named column. That happens if an
+// amount with a decimal comma was split into two cells.
+func hasExtraCells(cells, header []string) bool {
 	named := len(header)
 	for strings.TrimSpace(header[named-1]) == "" {
 		named--
@@ -106,16 +106,17 @@ func trimmed(cells []string, at []int) (out []string) {
 }
 
 var (
-	// unclearAmount is a thousand and more for some, and less than a thousand for others.
+	// unclearAmount matches ambiguous amounts such as 1,234 or 1.234, in which the separator may mark thousands or
+	// decimals.
 	unclearAmount = regexp.MustCompile(`^[1-9]\d{0,2}[.,]\d{3}$`)
-	// groupedAmounts have a sign between thousands. The groups are the whole part and the decimals.
+	// groupedAmounts match amounts with thousands separators. The capture groups are the integer part and the decimals.
 	groupedAmounts = []*regexp.Regexp{
 		regexp.MustCompile(`^([1-9]\d{0,2}(?:,\d{3})+)(\.\d+)?$`),
 		regexp.MustCompile(`^([1-9]\d{0,2}(?:\.\d{3})+)(,\d+)?$`),
 		regexp.MustCompile(`^([1-9]\d{0,2}(?:[ '’\x{a0}\x{202f}]\d{3})+)([.,]\d+)?$`),
 	}
 	noDigit = regexp.MustCompile(`\D`)
-	// rounded is what a spreadsheet makes of a long number.
+	// rounded matches scientific notation such as 1.2E+15, into which a spreadsheet turns a long number.
 	rounded = regexp.MustCompile(`^\d([.,]\d+)?[eE]\+\d+$`)
 )
 

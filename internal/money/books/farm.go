@@ -15,16 +15,16 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Farm is a farm as one account sees it.
+// Farm is the interface through which one account queries a farm's books and sends it commands.
 type Farm interface {
 	Books(context.Context, *gavelv1.BooksRequest) (*gavelv1.BooksResponse, error)
 	// Accounts returns the ids of accounts by their names.
 	Accounts(context.Context) (map[string]build.ID, error)
-	// Do has the errors of api.Client.Do.
+	// Do sends a command to the farm. It returns the same errors as api.Client.Do.
 	Do(context.Context, build.Type, wire.Record) (*gavelv1.Receipt, error)
 }
 
-// Remote is a Farm behind a connection.
+// Remote implements Farm with an API client.
 type Remote struct{ *api.Client }
 
 // Books implements Farm. It refuses a farm whose rules have no transfers.
@@ -54,7 +54,7 @@ func (r Remote) Accounts(ctx context.Context) (map[string]build.ID, error) {
 	return ids, nil
 }
 
-// Step brings a payout into a state. It is safe to call again.
+// Step asks the farm to move a payout to the state `to`. It is safe to repeat.
 func Step(ctx context.Context, f Farm, p *gavelv1.Payout, to build.PayoutState) error {
 	if len(p.Account) != len(build.ID{}) {
 		return errors.New("the farm lists a payout without an account")

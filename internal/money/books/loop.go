@@ -16,16 +16,16 @@ import (
 
 // Bank holds the money.
 type Bank interface {
-	// Incoming lists payments that have arrived, also those that it has listed before. problems name what
-	// it could not read.
+	// Incoming lists the payments that have arrived, including payments that it has listed before. problems describes the
+	// entries that it could not read.
 	Incoming(context.Context) (payments []bank.Payment, problems []error)
-	// Pay pays each reference at most once, however often it is called, and never one that it has refused.
-	// An error means that the outcome is unknown.
+	// Pay executes a payout order. However often it is called, it pays each reference at most once, and never pays a
+	// reference that it has refused. An error means that the outcome is unknown.
 	Pay(context.Context, bank.Payment) (bank.Answer, error)
 }
 
-// Treasurer books what a bank has received and has it pay the farm's payouts. Several may run at once with
-// the same key and the same bank.
+// Treasurer records a bank's incoming payments as deposits in the farm, and orders the bank to pay the farm's payouts.
+// Several treasurers may run at once with the same key and the same bank.
 type Treasurer struct {
 	Farm Farm
 	Bank Bank
@@ -33,7 +33,7 @@ type Treasurer struct {
 	sent map[string]bool // payouts that the farm has told this loop itself are sent, by reference
 }
 
-// Event is something that a round has done, or waits for.
+// Event reports a deposit or payout that a treasurer's round has completed, or a payout whose outcome is still unknown.
 type Event struct {
 	What      string `json:"event"` // deposited, paid, returned or unknown
 	Reference string `json:"reference"`
@@ -45,7 +45,8 @@ type Event struct {
 // Round is one pass over the bank's payments and the farm's payouts.
 type Round struct {
 	Events []Event
-	// Problems need a person. Each concerns one payment, payout or file; the round has gone on with the others.
+	// Problems are errors that a person must resolve. Each concerns one payment, payout or file, and has not stopped the
+	// round.
 	Problems []error
 }
 
@@ -57,8 +58,8 @@ func (r *Round) problem(format string, args ...any) {
 	r.Problems = append(r.Problems, fmt.Errorf(format, args...))
 }
 
-// Round does all that can be done now. An error says that the farm did not answer, or that the key is not the
-// treasurer's; the next round goes on from there.
+// Round books new deposits and processes the open payouts once. It returns an error if the farm did not answer, or if
+// the key is not the treasurer's. The next round continues the unfinished work.
 func (t *Treasurer) Round(ctx context.Context) (r Round, _ error) {
 	own, err := t.Farm.Books(ctx, &gavelv1.BooksRequest{Current: t.sent == nil})
 	if err != nil {
@@ -88,7 +89,7 @@ func (t *Treasurer) Round(ctx context.Context) (r Round, _ error) {
 // ErrNotTreasurer says that a command needs another key, or a farm with a treasurer.
 var ErrNotTreasurer = errors.New("your key is not the treasurer's key")
 
-// MustBeTreasurer refuses the books of every other account.
+// MustBeTreasurer returns an error that wraps ErrNotTreasurer unless own describes the account of the farm's treasurer.
 func MustBeTreasurer(own *gavelv1.BooksResponse) error {
 	switch {
 	case len(own.Treasurer) == 0:
@@ -99,8 +100,8 @@ func MustBeTreasurer(own *gavelv1.BooksResponse) error {
 	return nil
 }
 
-// pay takes one payout as far as the bank lets it. A kill leaves the payout held or sent, and the next round
-// asks the bank again under the same reference.
+// pay marks one payout as sent, orders the bank to pay it, and books the bank's answer. If the process is killed, the
+// payout stays held or sent, and the next round asks the bank again with the same reference.
 func (t *Treasurer) pay(ctx context.Context, r *Round, p *gavelv1.Payout, sent bool) error {
 	if !sent { // from here on its owner cannot cancel it
 		switch err := Step(ctx, t.Farm, p, build.PayoutSent); {
@@ -172,7 +173,8 @@ func (t *Treasurer) deposit(ctx context.Context, r *Round) error {
 	return nil
 }
 
-// distinct returns each payment once, and none whose reference the bank lists with different contents.
+// distinct removes duplicate payments. If the bank lists one reference with different contents, distinct drops all its
+// payments and reports a problem to r.
 func distinct(r *Round, payments []bank.Payment) (out []bank.Payment) {
 	first, unclear := map[string]bank.Payment{}, map[string]bool{}
 	for _, p := range payments {
@@ -187,7 +189,8 @@ func distinct(r *Round, payments []bank.Payment) (out []bank.Payment) {
 	return slices.DeleteFunc(out, func(p bank.Payment) bool { return unclear[p.Reference] })
 }
 
-// unbooked asks the farm, so that old payments add no commands to its log.
+// unbooked returns the payments that the farm has not booked as deposits yet. Asking first keeps old payments from
+// adding commands to the farm's log.
 func (t *Treasurer) unbooked(ctx context.Context, r *Round, payments []bank.Payment) (out []bank.Payment, _ error) {
 	var ask gavelv1.BooksRequest
 	for _, p := range payments {

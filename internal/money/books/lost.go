@@ -12,15 +12,17 @@ import (
 )
 
 const (
-	// maxNumber is how far the number of a payout is looked for. That takes about a second.
+	// maxNumber is the highest payout number that is tried when searching for a payout's reference. Trying all takes about
+	// a second.
 	maxNumber = 1 << 20
-	// mistypedNumbers is how far it is looked for in each other account, if the farm has no account of its name.
+	// mistypedNumbers is the highest payout number that is tried for each of the farm's accounts, if a payout names an
+	// unknown account.
 	mistypedNumbers = 1 << 10
 )
 
-// LostPayouts reads a bank's table of the payouts that it has paid. A reference is a hash of account and
-// number, so a line with a wrong account or of another farm is an error. Lines of accounts that the farm
-// does not have are returned as strangers.
+// LostPayouts parses a bank's table of paid payouts, and finds each payout's number from its reference. A reference is
+// a hash of farm, account and number, so a line with a wrong account or from another farm is an error. Lines whose
+// account the farm does not have are returned as strangers.
 func LostPayouts(table []byte, cluster build.ID, accounts map[string]build.ID) (lost []build.LostPayout, strangers []build.StrangerPayout, _ error) {
 	paid, err := bank.ReadPayments(table)
 	if err != nil {
@@ -47,8 +49,8 @@ func LostPayouts(table []byte, cluster build.ID, accounts map[string]build.ID) (
 	return lost, strangers, checkStrangers(strangers, cluster, accounts)
 }
 
-// checkStrangers refuses a line that belongs to an account of the farm, under a mistyped or former name. That
-// account could otherwise be paid twice.
+// checkStrangers returns an error if a payout with an unknown account name really belongs to an account of the farm,
+// under a mistyped or former name. That account could otherwise be paid twice.
 func checkStrangers(strangers []build.StrangerPayout, cluster build.ID, accounts map[string]build.ID) error {
 	if len(strangers) == 0 {
 		return nil

@@ -20,15 +20,17 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Spender sends an account's transfers and payouts. It notes each one's number in a file until the outcome
-// has been reported, so the same order after a kill or an unknown outcome gets the same number.
+// Spender sends an account's transfers and payouts so that a retry does not pay twice. It saves each order's number in
+// a file until the outcome has been reported. After a crash or an unknown outcome, the same order gets the same number
+// again.
 type Spender struct {
 	Farm Farm
-	// Dir keeps the notes of one farm. If it cannot be made, only an order's own Number protects a repetition.
+	// Dir is the directory for the pending orders of one farm. If it cannot be created, an order is safe to repeat only if
+	// the caller sets its Number.
 	Dir string
 }
 
-// Spent is a transfer or payout that the farm has.
+// Spent is a transfer or payout that the farm has accepted.
 type Spent struct {
 	build.Spend
 	From     string
@@ -36,8 +38,8 @@ type Spent struct {
 	Before   bool // an earlier command has made it
 }
 
-// Spend sends an order. An Amount of 0 stands for all that is available, and a Number of 0 for the next.
-// It calls report if the farm has the order. The order that it returns was sent last.
+// Spend sends a transfer or payout, and calls report if the farm has accepted it. An Amount of 0 means all available
+// credits, and a Number of 0 means the next number. It returns the order as it was last sent.
 func (s Spender) Spend(ctx context.Context, order build.Spend, report func(Spent) error) (build.Spend, error) {
 	unlock, kept, err := s.lock(ctx)
 	if err != nil {
@@ -49,9 +51,9 @@ func (s Spender) Spend(ctx context.Context, order build.Spend, report func(Spent
 		if err != nil {
 			return order, err
 		}
-		var n note
+		var n pendingFile
 		if kept {
-			n = note(filepath.Join(s.Dir, fmt.Sprintf("%x", wire.NewHasher("spend").Var(own.Account).Fixed(order.To).I64(int64(order.Amount)).Sum())))
+			n = pendingFile(filepath.Join(s.Dir, fmt.Sprintf("%x", wire.NewHasher("spend").Var(own.Account).Fixed(order.To).I64(int64(order.Amount)).Sum())))
 		}
 		m, again, err := n.prepare(order, own)
 		if err != nil {
@@ -83,14 +85,15 @@ func (s Spender) Spend(ctx context.Context, order build.Spend, report func(Spent
 	}
 }
 
-// lock waits for other commands of this user, whose notes would look like those of a command that was killed.
+// lock takes the lock on Dir, so that this user's commands spend one at a time. Otherwise a running command's pending
+// order would look like that of a killed command. kept is false if Dir cannot be used.
 func (s Spender) lock(ctx context.Context) (unlock func(), kept bool, _ error) {
 	_ = os.MkdirAll(s.Dir, 0o700) // the next line fails too
 	f, err := os.OpenFile(filepath.Join(s.Dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return func() {}, false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lockPatience)
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	for {
 		if err = hostos.TryLock(f); err == nil {
@@ -102,14 +105,17 @@ func (s Spender) lock(ctx context.Context) (unlock func(), kept bool, _ error) {
 	}
 }
 
-// lockPatience is longer than a command waits for a farm.
-const lockPatience = 2 * time.Minute
+// lockTimeout limits the wait for the lock on a Spender's directory. It is longer than another command waits for a
+// farm.
+const lockTimeout = 2 * time.Minute
 
-// note is the path of a file with an order whose outcome was not reported. It is empty if no notes are kept.
-type note string
+// pendingFile is the path of a file that stores an order until its outcome has been reported. It is empty if pending orders
+// are not saved.
+type pendingFile string
 
-// prepare completes an order and notes it. again says that it may have been sent before.
-func (n note) prepare(order build.Spend, own *gavelv1.BooksResponse) (m build.Spend, again bool, _ error) {
+// prepare returns the order that is saved in the file, or else fills in order's number and amount and saves it. again
+// is true if the order may have been sent before.
+func (n pendingFile) prepare(order build.Spend, own *gavelv1.BooksResponse) (m build.Spend, again bool, _ error) {
 	switch raw, err := os.ReadFile(string(n)); {
 	case err == nil && wire.Decode(raw, &m) != nil:
 		return order, false, refusal.Because(fmt.Errorf("%s is damaged, so gavel cannot tell whether this command has already moved credits: check with gavel account, then remove that file", n))
@@ -132,7 +138,7 @@ func (n note) prepare(order build.Spend, own *gavelv1.BooksResponse) (m build.Sp
 	return m, order.Number != 0, durable.File{Temp: ".note-*"}.Write(string(n), wire.Encode(&m))
 }
 
-func (n note) drop() error {
+func (n pendingFile) drop() error {
 	if n == "" {
 		return nil
 	}

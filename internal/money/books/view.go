@@ -1,6 +1,6 @@
-// Package books is both ends of a farm's transfers, deposits and payouts: what a coordinator shows of them,
-// how a client sends one so that no repetition moves money twice, and the treasurer's loop between farm and
-// bank. It never decides whether credits move; the farm state does. The loop keeps no files, so it can be
+// Package books implements both sides of a farm's transfers, deposits and payouts. It contains the coordinator's view
+// of them, the client's way of sending one so that a retry never moves money twice, and the treasurer's loop between
+// farm and bank. The farm state, not this package, decides whether credits move. The loop stores no files, so it can be
 // killed at any point.
 package books
 
@@ -13,7 +13,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxReferences bounds one question, so that it holds the state's lock only briefly.
+// maxReferences limits the deposit references in one request, so that the request holds the state's lock only briefly.
 const maxReferences = 1000
 
 // View answers a caller's question from the farm state. Errors are gRPC statuses.

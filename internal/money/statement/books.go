@@ -23,7 +23,7 @@ import (
 // MaxBytes bounds the CSV of a statement, which is kept in memory. That is about three million lines.
 const MaxBytes = 512 << 20
 
-// Books keeps the books of some accounts for one month while a log is replayed.
+// Books accumulates the statement lines and totals of some accounts for one month, while the farm's log is replayed.
 type Books struct {
 	month    Month
 	accounts []raftfsm.ID // sorted; empty for all
@@ -41,7 +41,7 @@ type Books struct {
 	later   int            // lines of the month in entries beyond through
 }
 
-// NewBooks begins the books of these accounts, or of all if there are none.
+// NewBooks returns empty Books for the given accounts, or for all accounts if none are given.
 func NewBooks(month Month, accounts ...raftfsm.ID) *Books {
 	accounts = slices.Compact(slices.SortedFunc(slices.Values(accounts), wire.Compare32))
 	b := &Books{month: month, accounts: accounts}
@@ -49,23 +49,24 @@ func NewBooks(month Month, accounts ...raftfsm.ID) *Books {
 	return b
 }
 
-// Period is the part of the log that the books need.
+// Period returns the part of the log that an audit must replay for b.
 func (b *Books) Period(states tlog.Source) *audit.Period {
 	return &audit.Period{Month: b.month.start, States: states, Begin: b.Begin}
 }
 
-// Begin empties the books. They then go on from a state at the end of an epoch before the month, or from the genesis if s is nil.
+// Begin resets b to start from s, which is the state at the end of epoch e, before the month. If s is nil, b starts
+// from the genesis.
 func (b *Books) Begin(s *raftfsm.State, e *evidence.Epoch) {
 	*b = Books{month: b.month, accounts: b.accounts, owners: owners{}, sums: map[raftfsm.ID]*Account{}, teams: map[string]*Team{}, state: s}
 	b.csv = csv.NewWriter(&b.text)
 	b.err = b.csv.Write(header)
 	if s != nil {
 		b.invoice.Entry, b.invoice.Chain, b.invoice.Until = e.Last, hex.EncodeToString(e.Chain[:]), time.UnixMilli(e.WallMillis).UTC().Truncate(time.Second)
-		b.open(s)
+		b.setOpeningBalances(s)
 	}
 }
 
-// Observe takes the next entry of the log. It is an audit's observer.
+// Observe processes the next entry of the log. It can be passed to an audit as its observer.
 func (b *Books) Observe(s *raftfsm.State, a *raftfsm.Applied) {
 	if b.err == nil {
 		b.err = b.observe(s, a)
@@ -78,7 +79,7 @@ func (b *Books) observe(s *raftfsm.State, a *raftfsm.Applied) error {
 		if err != nil {
 			return err
 		}
-		b.open(first.State())
+		b.setOpeningBalances(first.State())
 	}
 	b.state = s
 	lines, err := b.owners.linesOf(s, a)
@@ -98,13 +99,13 @@ func (b *Books) observe(s *raftfsm.State, a *raftfsm.Applied) error {
 		}
 	}
 	if a.Index == b.through {
-		b.name(s)
+		b.updateNames(s)
 	}
 	return nil
 }
 
-// open books what each account owns in the first state.
-func (b *Books) open(s *raftfsm.State) {
+// setOpeningBalances records what each account owns in s, the first state of the replay, as its opening balance.
+func (b *Books) setOpeningBalances(s *raftfsm.State) {
 	for _, live := range s.Live() {
 		id := build.EscrowID(live.ID)
 		if a, _ := s.Ledger().Account(id); a.Available+a.Held > 0 || live.Terms.Budget+live.Terms.Priority > 0 {
@@ -118,8 +119,9 @@ func (b *Books) open(s *raftfsm.State) {
 	}
 }
 
-// name gives the sums the names that their accounts have in s. So the names do not depend on where the replay began.
-func (b *Books) name(s *raftfsm.State) {
+// updateNames sets the name in each account's totals to the account's name in s, so that names do not depend on where the
+// replay began.
+func (b *Books) updateNames(s *raftfsm.State) {
 	for _, id := range b.accounts {
 		b.sum(s, id)
 	}
@@ -142,7 +144,7 @@ func (b *Books) sum(s *raftfsm.State, account raftfsm.ID) *Account {
 	return b.sums[account]
 }
 
-// add books a line of the month, or of an earlier one.
+// add records a statement line. A line from before the month only changes the account's opening balance.
 func (b *Books) add(s *raftfsm.State, l *line, at time.Time) (err error) {
 	sum := b.sum(s, l.account)
 	if b.month.Compare(at) < 0 {
@@ -154,7 +156,7 @@ func (b *Books) add(s *raftfsm.State, l *line, at time.Time) (err error) {
 	}
 	var team string
 	if l.kind == kindBuild {
-		if team, err = b.count(s, l, sum); err != nil {
+		if team, err = b.addUsage(s, l, sum); err != nil {
 			return err
 		}
 	}
@@ -165,8 +167,9 @@ func (b *Books) add(s *raftfsm.State, l *line, at time.Time) (err error) {
 	return l.write(b.csv, s, at, team)
 }
 
-// count adds a build to the usage of its account and of the team that it returns.
-func (b *Books) count(s *raftfsm.State, l *line, sum *Account) (team string, err error) {
+// addUsage adds a build to the usage totals of its account and of its requester's team. It returns the team's name, or ""
+// if there is none.
+func (b *Books) addUsage(s *raftfsm.State, l *line, sum *Account) (team string, err error) {
 	requester := l.account
 	if record, ok := s.Build(l.build); ok {
 		requester = record.Requester // a CI job may be in another team than its payer
@@ -188,7 +191,7 @@ func (u *Usage) add(l *line) (err error) {
 	return err
 }
 
-// Covers reports whether the books have the entry with this index, or an entry after their month.
+// Covers reports whether b has processed the log up to the entry with this index, or past the end of its month.
 func (b *Books) Covers(index uint64) bool {
 	return b.invoice.Entry >= index || b.month.Compare(b.invoice.Until) > 0
 }
@@ -206,7 +209,7 @@ func (b *Books) Close() (*Invoice, []byte, error) {
 	v.Cluster, v.Currency, v.Simulated = hex.EncodeToString(cluster[:]), b.state.Genesis().Currency, b.state.Genesis().Simulated
 	v.Month, v.Complete, v.All = b.month.String(), b.month.Compare(v.Until) > 0, len(b.accounts) == 0
 	if b.through == 0 {
-		b.name(b.state)
+		b.updateNames(b.state)
 	}
 	v.Accounts, v.Teams = []Account{}, []Team{}
 	for _, sum := range b.sums {

@@ -15,7 +15,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// Check computes a signed invoice again while a log is replayed.
+// Check verifies a signed invoice by recomputing it while the farm's log is replayed.
 type Check struct {
 	signed *Signed
 	books  *Books
@@ -55,7 +55,8 @@ func parseID(text string) (raftfsm.ID, error) {
 	return id, nil
 }
 
-// Observe is an audit's observer. An invoice is signed after its last entry, so the issuer's keys count from there on.
+// Observe processes the next entry of the log, as an audit's observer. An invoice is signed after its last entry, so
+// only the keys that the issuer has from that entry on can verify the signature.
 func (c *Check) Observe(s *raftfsm.State, a *raftfsm.Applied) {
 	c.books.Observe(s, a)
 	issuer, ok := s.Account(c.issuer)
@@ -68,7 +69,7 @@ func (c *Check) Observe(s *raftfsm.State, a *raftfsm.Applied) {
 	}
 }
 
-// Checked is what the log says about an invoice that holds.
+// Checked contains the facts that the log adds about a valid invoice.
 type Checked struct {
 	// Issuer is the name of the account that signed, and Key its key, in PKIX DER.
 	Issuer string `json:"issuer_name"`
@@ -115,7 +116,8 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 	return &Checked{Issuer: c.books.state.Name(c.issuer), Key: c.key, Later: c.books.later}, nil
 }
 
-// newColumns matches the columns of each line that earlier releases did not write. None of them has a comma.
+// newColumns matches the trailing columns of a CSV line that earlier releases did not write. None of these columns
+// contains a comma.
 var newColumns = regexp.MustCompile(fmt.Sprintf(`(?m)(,[^,\n]*){%d}$`, len(header)-releasedColumns))
 
 // firstDifference names the first line in which a text differs from the log's. The last line feed may be missing.

@@ -22,11 +22,12 @@ type Invoice struct {
 	Month     string `json:"month"`
 	// Issuer is the id of the account that signs.
 	Issuer string `json:"issuer"`
-	// Entry is the last entry of the log that counts, Chain binds all up to it, and Until is its time.
+	// Entry is the index of the last log entry that the invoice covers. Chain is the hash chain of the log up to that
+	// entry, and Until is the entry's time.
 	Entry uint64    `json:"entry"`
 	Chain string    `json:"chain"`
 	Until time.Time `json:"until"`
-	// Complete says that Until lies behind the month.
+	// Complete is true if Until is after the end of the month.
 	Complete bool `json:"complete"`
 	// All says that Accounts has every account with a balance or a line.
 	All      bool      `json:"all_accounts"`
@@ -81,7 +82,8 @@ type subject struct {
 	} `json:"digest"`
 }
 
-// statement is what the issuer signs: an in-toto statement with the lines as its subject.
+// statement returns the document that the issuer signs: an in-toto statement whose subject is the CSV file of the
+// lines.
 func (v *Invoice) statement(lines []byte) ([]byte, error) {
 	d, sum := document{Type: statementType, PredicateType: predicateType, Predicate: v}, sha256.Sum256(lines)
 	d.Subject[0].Name, d.Subject[0].Digest.SHA256 = "statement-"+v.Month+".csv", hex.EncodeToString(sum[:])
@@ -102,7 +104,7 @@ func (v *Invoice) Sign(lines []byte, issuer [32]byte, sign func(message []byte) 
 	return attest.Envelope(statement, signature)
 }
 
-// Signed is an invoice as it was read. Nothing of it is checked.
+// Signed is a parsed invoice whose signature and content have not been verified.
 type Signed struct {
 	*Invoice
 	statement, signature []byte

@@ -14,24 +14,25 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// line is one thing that changed what an account owns, or one of its builds.
+// line is one row of a statement: a change of an account's balance, or one of its builds.
 type line struct {
 	lineKey
 	pool string
-	// coreMillis is what the account's own runs took, or in a build's line the builder's. rebuildMillis is what all
-	// other runs of the build took.
+	// coreMillis is the core time of the account's own runs. In a requester's line for a build it is the builder's core
+	// time, and rebuildMillis is that of the build's other runs.
 	coreMillis, rebuildMillis int64
 	amount                    escrow.Credits // below 0 if the account paid
 	meter                     *meter         // nil unless the line pays for runs in a rate pool
 }
 
-// lineKey says which movements of one entry are one line.
+// lineKey identifies a statement line within one log entry. Movements with the same key are added up in one line.
 type lineKey struct {
 	account, other, build raftfsm.ID
 	kind, reference       string
 }
 
-// kindBuild is the kind of a requester's line for a build. It has all that escrow paid to others.
+// kindBuild is the kind of a requester's line for a build. The line's amount is everything that the build's escrow paid
+// to other accounts.
 const kindBuild = "build"
 
 // kindPrice is the kind of a builder's line.
@@ -54,7 +55,7 @@ func (l *line) write(w *csv.Writer, s *raftfsm.State, at time.Time, team string)
 		id = hex.EncodeToString(l.build[:])
 	}
 	return w.Write(append([]string{
-		at.Format(time.RFC3339), text(s.Name(l.account)), text(team), l.kind, text(other), id, text(l.pool), text(l.reference),
+		at.Format(time.RFC3339), escapeCell(s.Name(l.account)), escapeCell(team), l.kind, escapeCell(other), id, escapeCell(l.pool), escapeCell(l.reference),
 		Seconds(l.coreMillis), Seconds(l.rebuildMillis), l.amount.String(),
 	}, l.meter.columns(l.amount)...))
 }
@@ -62,20 +63,20 @@ func (l *line) write(w *csv.Writer, s *raftfsm.State, at time.Time, team string)
 // Seconds writes milliseconds as seconds with three decimals.
 func Seconds(millis int64) string { return fmt.Sprintf("%d.%03d", millis/1000, millis%1000) }
 
-// converted matches text that a spreadsheet may take for a formula, a number, a date or a truth value: all that
-// begins with no letter, and a few words.
+// converted matches text that a spreadsheet may interpret as a formula, a number, a date or a boolean: any text that
+// does not begin with a letter, and a few words.
 var converted = regexp.MustCompile(`(?i)^(?:\PL|(?:true|false)$|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*\PL*\d)`)
 
-// text keeps a user's text as text in a spreadsheet, by an apostrophe before it.
-func text(s string) string {
+// escapeCell prefixes s with an apostrophe if a spreadsheet would otherwise not treat it as text.
+func escapeCell(s string) string {
 	if converted.MatchString(s) {
 		return "'" + s
 	}
 	return s
 }
 
-// owners says whose credits lie in an account. A build's escrow is its requester's until it is paid out, and a CI
-// job's budget is its payer's.
+// owners maps a ledger account to the account that owns its credits. A build's escrow belongs to the requester until it
+// is paid out, and a CI job's budget belongs to its payer.
 type owners map[raftfsm.ID]raftfsm.ID
 
 func (o owners) ownerOf(s *raftfsm.State, account raftfsm.ID) raftfsm.ID {
@@ -112,7 +113,7 @@ func (o owners) linesOf(s *raftfsm.State, a *raftfsm.Applied) ([]*line, error) {
 		if err := wire.Decode(raw.Bytes, &t); err != nil {
 			return nil, fmt.Errorf("reading the transcript of build %x: %w", raw.Build, err)
 		}
-		e.measure(&t.Build, o.ownerOf(s, t.Build.Requester))
+		e.addCoreTime(&t.Build, o.ownerOf(s, t.Build.Requester))
 		e.addMeters(&t, o.ownerOf(s, t.Build.Requester))
 		delete(o, build.EscrowID(raw.Build))
 	}
@@ -144,8 +145,8 @@ func (o owners) addMovement(e *entryLines, s *raftfsm.State, m *escrow.Booking) 
 	}
 }
 
-// measure adds the core-seconds of a settled build to its requester's line, and to the lines that pay its runs.
-func (e *entryLines) measure(b *build.Build, requester raftfsm.ID) {
+// addCoreTime adds the core-seconds of a settled build to its requester's line, and to the lines that pay its runs.
+func (e *entryLines) addCoreTime(b *build.Build, requester raftfsm.ID) {
 	own := e.line(lineKey{account: requester, build: b.ID, kind: kindBuild})
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
@@ -172,8 +173,8 @@ func kindOf(b *build.Build, a *build.Attempt) string {
 	return a.Round.String()
 }
 
-// coreMillis is the time that a run reports, times its declared cores, or one core. A run counts for at most the
-// build's timeout, and for nothing without an opening.
+// coreMillis returns the duration that a run reported, multiplied by the build's declared cores (one by default). The
+// duration is capped at the build's timeout. It is 0 if the worker did not reveal its result.
 func coreMillis(b *build.Build, a *build.Attempt) int64 {
 	o := &a.Opening
 	took := cmp.Or(int64(o.Work.Millis), max(0, o.FinishedWallMillis-o.StartedWallMillis))

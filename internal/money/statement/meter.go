@@ -9,14 +9,15 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// meter has the figures from which the amount of a line follows in a rate pool.
+// meter contains the rates and times from which a statement line's amount is computed in a rate pool.
 type meter struct {
 	cpuMillis, fixedMillis int64
-	// own are a worker's runs, or in a build's line the builder's. rebuilds are the other runs of a build's line.
+	// own are the worker's own runs. In a requester's line for a build, own are the builder's runs, and rebuilds are all
+	// other runs.
 	own, rebuilds runs
 }
 
-// runs are some runs at one rate. cost is the sum of what they earn, each rounded down.
+// runs sums up the runs that are paid at one rate. cost is the sum of their earnings, each rounded down.
 type runs struct {
 	rate, cost escrow.Credits
 	n, millis  int64
@@ -26,7 +27,8 @@ func (r *runs) add(more runs) {
 	r.rate, r.cost, r.n, r.millis = more.rate, r.cost+more.cost, r.n+more.n, r.millis+more.millis
 }
 
-// columns returns the columns behind the amount. The last is the part of the amount that does not pay for time.
+// columns returns the CSV columns that follow a line's amount. The last column is the part of the amount that does not
+// pay for time.
 func (m *meter) columns(amount escrow.Credits) []string {
 	if m == nil {
 		return make([]string, len(header)-releasedColumns)

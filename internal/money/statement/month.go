@@ -1,6 +1,6 @@
-// Package statement makes the monthly statements of a farm's accounts from a replay of its log, as CSV and as a
-// signed invoice. It asks no coordinator for a figure, so whoever has the log computes the same lines. An account's
-// balance at the start of a month plus its lines is its balance at the end, to the last digit.
+// Package statement computes the monthly statements of a farm's accounts, as CSV and as a signed invoice. It only
+// replays the farm's log and never asks a coordinator, so anybody who has the log computes the same lines. An account's
+// opening balance plus its lines equals its closing balance exactly.
 package statement
 
 import (

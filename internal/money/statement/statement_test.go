@@ -109,7 +109,7 @@ func TestCoreSecondsAreTimeTimesCores(t *testing.T) {
 	}}
 	e, requester := entryLines{byKey: map[lineKey]*line{}}, raftfsm.ID{7}
 	fee := e.line(lineKey{account: raftfsm.ID{2}, other: requester, build: b.ID, kind: "validator"})
-	e.measure(b, requester)
+	e.addCoreTime(b, requester)
 	if own := e.all[1]; own.account != requester || own.coreMillis != 2_500 || own.rebuildMillis != 3_000+12_500+1_000 || fee.coreMillis != 3_000 {
 		t.Errorf("the requester's line is %+v, the validator's %+v", *own, *fee)
 	}
@@ -117,12 +117,12 @@ func TestCoreSecondsAreTimeTimesCores(t *testing.T) {
 
 func TestNamesStayText(t *testing.T) {
 	for _, s := range []string{"=1+1", "+49", "-rf", "@here", "\tx", "007", "1e5", "2026-12-01", ".5", "TRUE", "march-1", "Dec26", "'quoted"} {
-		if got := text(s); got != "'"+s {
+		if got := escapeCell(s); got != "'"+s {
 			t.Errorf("%q is written as %q", s, got)
 		}
 	}
 	for _, s := range []string{"", "alice", "worker-1", "maria", "truest", "Åsa"} {
-		if got := text(s); got != s {
+		if got := escapeCell(s); got != s {
 			t.Errorf("%q is written as %q", s, got)
 		}
 	}

@@ -1,6 +1,6 @@
-// Package backup writes and reads the file of a backup: a tar archive that begins with its format, and ends
-// with a Head and a checksum of all before it. The package never looks into the files. Read returns a Head
-// only for an archive that is whole, and never names a file outside of the archive's own tree.
+// Package backup writes and reads backup files. A backup is a tar archive that begins with its format version, and ends
+// with a Head and a checksum of everything before it. The package never interprets the archived files. Read returns a
+// Head only for an intact archive, and rejects paths that lead outside the archive.
 package backup
 
 import (
@@ -21,7 +21,7 @@ import (
 	"gavel/internal/base/format"
 )
 
-// The places of a backup.
+// These are the names of the files and directories in a backup.
 const (
 	Genesis  = "genesis.bin"
 	Keys     = "keys/"
@@ -38,7 +38,8 @@ const (
 // maxOwnBytes bounds the three files that describe a backup.
 const maxOwnBytes = 1 << 20
 
-// Head says what a backup has.
+// Head is the metadata of a backup: the farm, the coordinator, and the point in the farm's history at which it was
+// taken.
 type Head struct {
 	Cluster     string    `json:"cluster"` // in hex, as State and Root
 	Coordinator string    `json:"coordinator"`
@@ -48,7 +49,7 @@ type Head struct {
 	Builds      uint64    `json:"builds"` // submitted so far
 	Leaves      uint64    `json:"leaves"`
 	Root        string    `json:"root"`
-	// Service keeps the blobs, which are then not in the backup.
+	// Service names the external service that stores the farm's blobs. If it is set, the blobs are not in the backup.
 	Service string `json:"service,omitempty"`
 	// Lacks says why blobs of other coordinators may be missing.
 	Lacks string `json:"lacks,omitempty"`
@@ -64,7 +65,7 @@ type File struct {
 	Modified time.Time
 }
 
-// tally is what both ends compute of the files.
+// tally accumulates the checksum and the names of the private keys, for both the writer and the reader of a backup.
 type tally struct {
 	sum  hash.Hash
 	keys []string
@@ -130,7 +131,8 @@ func (w *Writer) End(h *Head) error {
 // ErrDamaged says that a file is no whole backup.
 var ErrDamaged = errors.New("the file is not a complete backup of a farm")
 
-// Read gives each file to take, which need not read it. The files are unchecked until Read returns.
+// Read reads a backup and calls take for each file. take may ignore the content. The files are unverified until Read
+// returns without an error.
 func Read(from io.Reader, take func(File, io.Reader) error) (*Head, error) {
 	r, t := tar.NewReader(from), tally{sha256.New(), []string{}}
 	var head []byte
@@ -140,7 +142,7 @@ func Read(from io.Reader, take func(File, io.Reader) error) (*Head, error) {
 		case errors.Is(err, io.EOF):
 			return nil, fmt.Errorf("%w: it ends before its checksum", ErrDamaged)
 		case err != nil:
-			return nil, damaged(err)
+			return nil, wrapDamaged(err)
 		case first != (h.Name == formatName):
 			return nil, fmt.Errorf("%w: it does not begin with a backup's header", ErrDamaged)
 		case h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir || !fs.ValidPath(h.Name) || !filepath.IsLocal(h.Name):
@@ -163,13 +165,14 @@ func Read(from io.Reader, take func(File, io.Reader) error) (*Head, error) {
 			_, err = io.Copy(io.Discard, content)
 		}
 		if err != nil {
-			return nil, damaged(err)
+			return nil, wrapDamaged(err)
 		}
 	}
 }
 
-// damaged names the errors that come from the archive itself.
-func damaged(err error) error {
+// wrapDamaged wraps err in ErrDamaged if it means that the tar archive is truncated or malformed. It returns other errors
+// unchanged.
+func wrapDamaged(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, tar.ErrHeader) || errors.Is(err, tar.ErrFieldTooLong) {
 		return fmt.Errorf("%w: it is cut off or damaged (%v)", ErrDamaged, err)
 	}
@@ -194,7 +197,7 @@ func checkFormat(content io.Reader) error {
 func (t *tally) end(r *tar.Reader, head []byte) (*Head, error) {
 	sum, err := io.ReadAll(io.LimitReader(r, maxOwnBytes))
 	if err != nil {
-		return nil, damaged(err)
+		return nil, wrapDamaged(err)
 	}
 	h := new(Head)
 	if !bytes.Equal(sum, t.text()) || json.Unmarshal(head, h) != nil {

@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// Copy adds a file as long as it is now, and returns that length. The error wraps fs.ErrNotExist if it is gone.
+// Copy adds the file at from to the backup, up to its current length, and returns that length. The error wraps
+// fs.ErrNotExist if the file is gone.
 func (w *Writer) Copy(name, from string) (size int64, _ error) {
 	f, err := os.Open(from)
 	if err != nil {

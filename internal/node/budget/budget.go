@@ -17,32 +17,36 @@ import (
 	"gavel/internal/store/lastuse"
 )
 
-// Config is what New needs.
+// Config configures a Budget.
 type Config struct {
-	// Dir is the store's directory. Everything below it counts, but evidence, BackupDir and a damaged engine.
+	// Dir is the store's directory. Everything below it counts against the budget, except evidence, BackupDir and
+	// DamagedDir.
 	Dir string
 	// Bytes is the budget. With 0 there is none, and only the disk limits the store.
 	Bytes int64
-	// Lease returns how long a blob stays at least after its last use, which may change. 0 is for ever, and needs Bytes to be 0.
+	// Lease returns the minimum time for which a blob is kept after its last use. The value may change between calls. 0
+	// means for ever, and requires Bytes to be 0.
 	Lease func() time.Duration
-	// Sharers is how many stores lie side by side within Bytes, and share their large blobs. 0 means 1.
+	// Sharers is the number of stores on this disk that share the budget Bytes, and share their large blobs as hard links.
+	// 0 means 1.
 	Sharers int
-	// KeepsLogs reports whether no log may be removed to make room. Nil means false.
+	// KeepsLogs reports whether build logs must never be removed to free space. Nil means false.
 	KeepsLogs func() bool
 }
 
-// part is a part of the store's directory, with a running total of its room.
-type part struct {
+// dirUsage is the running total of the disk space that one part of the store's directory uses.
+type dirUsage struct {
 	measure func(context.Context) (int64, error)
 	bytes   int64 // as measured, with the writes and evictions since
 	written int64 // by all writes that have ended
 }
 
-func (p *part) add(bytes int64) { p.bytes, p.written = p.bytes+bytes, p.written+bytes }
+func (p *dirUsage) add(bytes int64) { p.bytes, p.written = p.bytes+bytes, p.written+bytes }
 
-// Budget knows how much room a store takes, and admits writes. It is safe for concurrent use.
+// Budget tracks how much disk space a store uses, and admits or refuses writes. It is safe for concurrent use.
 type Budget struct {
-	// ServiceFull is set if the blobs are in a service, before the first call. It reports whether that has lately had no room.
+	// ServiceFull reports whether the external blob service has recently been out of space. It is nil unless the blobs are
+	// in such a service. Set it before the first call of a method.
 	ServiceFull func() bool
 
 	config Config
@@ -54,7 +58,7 @@ type Budget struct {
 
 	mu sync.Mutex // guards what follows
 
-	files, engine, logs part
+	files, engine, logs dirUsage
 
 	held     map[Holder]int64 // as last counted, with the large writes since; empty unless room is short
 	sending  map[Holder]int64 // by large writes under way
@@ -85,8 +89,8 @@ func New(c Config) *Budget {
 	if c.KeepsLogs == nil {
 		c.KeepsLogs = func() bool { return false }
 	}
-	below := func(name string) part {
-		return part{measure: func(ctx context.Context) (int64, error) {
+	below := func(name string) dirUsage {
+		return dirUsage{measure: func(ctx context.Context) (int64, error) {
 			return measure(ctx, filepath.Join(c.Dir, name), int64(c.Sharers))
 		}}
 	}
@@ -112,7 +116,8 @@ func (b *Budget) Used() int64 {
 	return b.counted()
 }
 
-// total returns the room of the directory, and counted what counts against the budget. They need mu.
+// total returns the bytes that the store's directory uses. counted returns the bytes that count against the budget. The
+// caller of either must hold mu.
 func (b *Budget) total() int64   { return b.files.bytes + b.engine.bytes + b.logs.bytes }
 func (b *Budget) counted() int64 { return max(0, b.total()-b.evidence) + b.writing }
 
@@ -120,7 +125,7 @@ func (b *Budget) counted() int64 { return max(0, b.total()-b.evidence) + b.writi
 func (b *Budget) Staying() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return max(0, b.counted()-b.evictable-b.spareLogs())
+	return max(0, b.counted()-b.evictable-b.evictableLogBytes())
 }
 
 func (b *Budget) evictableBytes() int64 {
@@ -129,8 +134,8 @@ func (b *Budget) evictableBytes() int64 {
 	return b.evictable
 }
 
-// writes returns how many bytes were written since the start.
-func (b *Budget) writes() int64 {
+// bytesWritten returns how many bytes were written since the start.
+func (b *Budget) bytesWritten() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.files.written + b.engine.written + b.logs.written
@@ -143,7 +148,8 @@ func (b *Budget) Refusals() uint64 {
 	return b.refusals
 }
 
-// Cost returns the room that blobs take.
+// Cost returns the estimated disk space of blobs in bytes, including the overhead of each and the copies of all
+// sharers.
 func (b *Budget) Cost(blobs ...cas.Digest) (bytes int64) {
 	for _, d := range blobs {
 		if d.Size > smallBytes {
@@ -155,15 +161,16 @@ func (b *Budget) Cost(blobs ...cas.Digest) (bytes int64) {
 	return bytes
 }
 
-// costs returns the room that blobs take in the engine and in files.
-func (b *Budget) costs(blobs []cas.Digest) (s split) {
+// costs returns the Cost of blobs, split into small blobs, which are in the storage engine, and large blobs, which are
+// files.
+func (b *Budget) costs(blobs []cas.Digest) (s costSplit) {
 	for _, d := range blobs {
 		s.add(d, b.Cost(d))
 	}
 	return s
 }
 
-// release counts that blobs are gone, and returns their room.
+// release subtracts removed blobs from the running totals, and returns the bytes that they used.
 func (b *Budget) release(blobs []cas.Digest) int64 {
 	s := b.costs(blobs)
 	b.update(func() {
@@ -173,8 +180,9 @@ func (b *Budget) release(blobs []cas.Digest) int64 {
 	return s.small + s.large
 }
 
-// over returns by how much the store would exceed a percentage of the budget with more bytes. It needs mu.
-func (b *Budget) over(percent, more int64) int64 {
+// bytesOver returns by how many bytes the store would exceed percent of its budget after a write of `more` bytes. The result
+// is negative if the write fits. The caller must hold mu.
+func (b *Budget) bytesOver(percent, more int64) int64 {
 	if b.config.Bytes == 0 {
 		return -1 << 62
 	}
@@ -190,17 +198,18 @@ func (b *Budget) advice(bytes int64) string {
 		"or ask the farm's operator for a larger --store-size or a shorter --store-lease; gavel store status shows what must stay", size, b.config.Lease())
 }
 
-// noRoom is a refusal that everybody treats as they treat a full disk.
+// noRoom is the error for a write that the budget refuses. It wraps ENOSPC, so callers treat it like a full disk.
 type noRoom string
 
 func (e noRoom) Error() string { return string(e) }
 func (e noRoom) Unwrap() error { return syscall.ENOSPC }
 
-// starving is noRoom for a write for which the largest holder may still lose blobs.
+// starving is a noRoom error for a write that may still fit once blobs of the largest account are evicted.
 type starving struct{ noRoom }
 
-// Admit returns when blobs may be written, perhaps after an eviction. Call done when the write has ended, however
-// it ended. A refusal wraps ENOSPC. Nothing is refused before an Evictor runs, so that an old store is moved whole.
+// Admit blocks until the blobs may be written, which may need an eviction. The caller must call done after the write,
+// even if it failed. A refusal wraps ENOSPC. Admit refuses nothing until an Evictor runs, so that an old store can be
+// migrated completely.
 func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), err error) {
 	costs := b.costs(blobs)
 	bytes := costs.small + costs.large
@@ -213,7 +222,7 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 	}
 	err = b.await(ctx, bytes, func(d disk) error {
 		if charged > 0 {
-			if err := b.refuse(d, c, bytes); err != nil {
+			if err := b.checkShare(d, c, bytes); err != nil {
 				return err
 			}
 		}
@@ -223,7 +232,7 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 		if b.started && d.outOfInodes() {
 			return noRoom(fmt.Sprintf("%v: the disk has too few free inodes, and no more blobs may be evicted: delete files on that disk", syscall.ENOSPC))
 		}
-		if b.started && b.over(mostPercent, bytes) > 0 && bytes > tinyBytes {
+		if b.started && b.bytesOver(mostPercent, bytes) > 0 && bytes > tinyBytes {
 			if 2*bytes <= b.config.Bytes && !lastuse.IsRoutine(ctx) {
 				b.starved = max(b.starved, bytes)
 				return starving{noRoom(b.advice(bytes))}
@@ -234,7 +243,7 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 			b.sending[c.holder] += charged
 		}
 		b.writing += bytes
-		if b.over(highPercent, 0) > 0 {
+		if b.bytesOver(highPercent, 0) > 0 {
 			retry.Wake(b.wake)
 		}
 		return nil
@@ -260,7 +269,8 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 	}, nil
 }
 
-// await calls try under mu until it succeeds, or no eviction can help. Where leases are short it waits for their end.
+// await calls try with mu held until it succeeds, or until no eviction can help. If leases are short, it waits for them
+// to expire.
 func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) error {
 	d := b.disk() // never under mu, because a disk may hang
 	b.mu.Lock()
@@ -270,10 +280,10 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 	if err == nil {
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, patience)
+	waiting, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
 	// The other blobs of a call that was just refused do not wait again.
-	outlasts := b.config.Lease() < patience && time.Since(b.refused) > restMost
+	outlasts := b.config.Lease() < admitTimeout && time.Since(b.refused) > restMost
 	hopeless := !b.evicting || b.config.Lease() == 0 || b.config.Bytes > 0 && bytes > b.config.Bytes
 	for pass := b.begun + 1; err != nil; err = try(d) {
 		_, starves := err.(starving)
@@ -301,7 +311,7 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 	return nil
 }
 
-// update calls change under mu, and lets the writes that wait try again.
+// update calls change with mu held, and then wakes the waiting writes.
 func (b *Budget) update(change func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -310,8 +320,9 @@ func (b *Budget) update(change func()) {
 	b.changed = make(chan struct{})
 }
 
-// remeasure replaces running totals by measurements. Writes that end meanwhile may count twice until the next one.
-func (b *Budget) remeasure(ctx context.Context, parts ...*part) error {
+// remeasure measures parts on the disk and replaces their running totals. A write that ends meanwhile may be counted
+// twice until the next measurement.
+func (b *Budget) remeasure(ctx context.Context, parts ...*dirUsage) error {
 	for _, p := range parts {
 		b.mu.Lock()
 		before := p.written
@@ -325,7 +336,8 @@ func (b *Budget) remeasure(ctx context.Context, parts ...*part) error {
 	return nil
 }
 
-// excess returns how many bytes must go until the store has a percentage of the budget, and the disk so many margins free.
+// excess returns how many bytes must be evicted so that the store uses at most percent of its budget, and the disk has
+// the given number of margins free, in bytes and in inodes.
 func (b *Budget) excess(percent, margins int64) int64 {
 	d := b.disk()
 	excess := b.byteExcess(d, percent, margins)
@@ -339,12 +351,12 @@ func (b *Budget) excess(percent, margins int64) int64 {
 func (b *Budget) byteExcess(d disk, percent, margins int64) int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	excess := b.over(percent, 0)
+	excess := b.bytesOver(percent, 0)
 	if d.total > 0 {
 		excess = max(excess, margins*d.margin()+b.owed.Load()-d.free)
 	}
 	return excess
 }
 
-// pressed reports whether the store or its disk is so full that eviction begins.
-func (b *Budget) pressed() bool { return b.excess(highPercent, 2) > 0 }
+// needsEviction reports whether the store or its disk is so full that eviction begins.
+func (b *Budget) needsEviction() bool { return b.excess(highPercent, 2) > 0 }

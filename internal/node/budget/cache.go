@@ -9,8 +9,8 @@ import (
 	"gavel/internal/store/bulk"
 )
 
-// Cached is the store of a service, whose large blobs are kept in a local store when they are read. The service
-// stays the judge of which blobs exist, and hears of every use.
+// Cached wraps the store of an external blob service, and caches its large blobs in a local store when they are read.
+// The service still decides which blobs exist, and is notified of every use.
 type Cached struct {
 	cas.Store
 	Here   cas.Store // is admitted by Budget
@@ -27,7 +27,7 @@ func (c Cached) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]
 	return bulk.Forward(ctx, c.Store, ds)
 }
 
-// Open implements cas.Store. A blob for which the budget has no room is read past the cache.
+// Open implements cas.Store. If the budget has no space for a blob, the blob is read without being cached.
 func (c Cached) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if d.Size <= smallBytes { // the question whether it exists costs as much as the blob
 		return c.Store.Open(ctx, d)

@@ -10,29 +10,30 @@ import (
 	"gavel/cas"
 )
 
-// ages adds up bytes by the time of their last use. Its memory does not grow with the number of items.
-type ages struct {
+// ageHistogram sums up bytes by the time since their last use. Its memory does not grow with the number of items.
+type ageHistogram struct {
 	now   time.Time
 	bytes map[time.Duration]int64
 	total int64
 }
 
-func newAges() *ages { return &ages{now: time.Now(), bytes: map[time.Duration]int64{}} }
+func newAges() *ageHistogram { return &ageHistogram{now: time.Now(), bytes: map[time.Duration]int64{}} }
 
-// of returns an age, rounded down to ageBits.
-func (a *ages) of(used time.Time) time.Duration {
+// bucket returns the time since used, rounded down to ageBits significant bits.
+func (a *ageHistogram) bucket(used time.Time) time.Duration {
 	age := max(0, a.now.Sub(used))
 	cut := max(0, bits.Len64(uint64(age))-ageBits)
 	return age >> cut << cut
 }
 
-func (a *ages) add(used time.Time, bytes int64) {
-	a.bytes[a.of(used)] += bytes
+func (a *ageHistogram) add(used time.Time, bytes int64) {
+	a.bytes[a.bucket(used)] += bytes
 	a.total += bytes
 }
 
-// cut returns the lowest age whose items do not all fit into room with the younger ones, and the room that is left for them.
-func (a *ages) cut(room int64) (age time.Duration, left int64) {
+// cutoff fills room with items from the youngest to the oldest. It returns the first age whose items do not all fit, and
+// the space that is left for the items of that age.
+func (a *ageHistogram) cutoff(room int64) (age time.Duration, left int64) {
 	for _, age = range slices.Sorted(maps.Keys(a.bytes)) {
 		if a.bytes[age] > room {
 			return age, room
@@ -42,14 +43,15 @@ func (a *ages) cut(room int64) (age time.Duration, left int64) {
 	return math.MaxInt64, room
 }
 
-// newest returns a function that accepts the most recently used items, as far as they fit into room. It is nil if none can.
-func (a *ages) newest(room int64) func(used time.Time, bytes int64) bool {
+// newest returns a filter that accepts the most recently used items until room is used up. It returns nil if there are
+// no items or no room.
+func (a *ageHistogram) newest(room int64) func(used time.Time, bytes int64) bool {
 	if a.total == 0 || room <= 0 {
 		return nil
 	}
-	last, left := a.cut(room)
+	last, left := a.cutoff(room)
 	return func(used time.Time, bytes int64) bool {
-		age := a.of(used)
+		age := a.bucket(used)
 		if age > last || bytes > room || age == last && bytes > left {
 			return false
 		}
@@ -61,15 +63,16 @@ func (a *ages) newest(room int64) func(used time.Time, bytes int64) bool {
 	}
 }
 
-// Evicts reports whether a last use is so old that this store has evicted for it.
+// Evicts reports whether a blob that was last used at the given time is as old as blobs that this store has already
+// evicted.
 func (e *Evictor) Evicts(used time.Time) bool {
 	// Another coordinator may have recorded the same use a little later.
 	return e.horizon.Load() > 0 && used.Add(-UseEvery(e.Budget.config.Lease())).UnixMilli() <= e.horizon.Load()
 }
 
-// ChooseBlobs says which blobs of another coordinator are worth a copy. lacking lists those that this store lacks.
-// Leased ones may push out others. The rest gets the room below the high mark, the most recently used first, unless it
-// would only be evicted again. The result is nil if there is nothing to copy.
+// ChooseBlobs returns a filter for the blobs that are worth copying from another coordinator, or nil if none are.
+// lacking enumerates the blobs that this store does not have. Leased blobs may displace evictable ones. Unleased blobs
+// fill the space below the eviction threshold, the most recently used first, unless they would only be evicted again.
 func (e *Evictor) ChooseBlobs(lacking func(visit func(cas.Digest, time.Time))) func(cas.Digest, time.Time) bool {
 	b, all, leased := e.Budget, newAges(), int64(0)
 	isLeased := func(used time.Time) bool { return all.now.Sub(used) < b.config.Lease() }

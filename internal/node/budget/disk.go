@@ -13,13 +13,13 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// disk is the room of a file system.
+// disk is the total and free space of a file system.
 type disk struct {
 	total, free int64 // bytes; both are 0 if it does not tell
 	inodes      hostos.Inodes
 }
 
-// diskOf looks at the file system on which dir is, or would be made.
+// diskOf returns the space of the file system that contains dir, or would contain it if dir were created.
 func diskOf(dir string) (disk, error) {
 	total, free, err := hostos.Room(dir)
 	if errors.Is(err, fs.ErrNotExist) && filepath.Dir(dir) != dir {
@@ -34,19 +34,19 @@ func diskOf(dir string) (disk, error) {
 func (d disk) reserve() int64 { return min(d.total/diskParts, reserveBytes) }
 func (d disk) margin() int64  { return min(d.total/diskParts, marginBytes) }
 
-// outOfInodes reports whether the free inodes are needed for Raft and the engine.
+// outOfInodes reports whether so few inodes are free that they must be left to Raft and the storage engine.
 func (d disk) outOfInodes() bool { return d.inodes.Free < min(d.inodes.Total/diskParts, reserveInodes) }
 
-// inodeExcess returns how many bytes of blobs must go at least, until the disk has so many margins of inodes free. Only
-// a blob of more than smallBytes has an inode.
+// inodeExcess returns a lower bound of the bytes of blobs to evict so that the disk has the given number of inode
+// margins free. Only a blob larger than smallBytes uses an inode.
 func (d disk) inodeExcess(margins int64) int64 {
 	wanted := margins * min(d.inodes.Total/diskParts, marginInodes)
 	return max(0, wanted-d.inodes.Free) * smallBytes
 }
 
-// Directories of a store that are no part of its files. BackupDir has a backup's copy of the engine, which is mostly
-// hard links, and does not count. DamagedDir has an engine that was set aside. No eviction can remove it, so it does not
-// count either.
+// These subdirectories of a store are not measured with its blob files. BackupDir contains a backup's copy of the
+// storage engine, which is mostly hard links. DamagedDir contains an engine that was set aside, which no eviction can
+// remove. Neither of the two counts against the budget.
 const (
 	DamagedDir = "damaged"
 	engineDir  = "engine"
@@ -54,8 +54,9 @@ const (
 	BackupDir  = ".backup"
 )
 
-// measure returns the room that a store's directory or one of those below it takes, with that of the other stores that
-// share its large blobs. They have hard links of what is below files/, and a copy of all else.
+// measure returns the disk space that dir uses in all sharers' stores together. dir is a store's directory or one of
+// its subdirectories. The stores share the files below files/ as hard links, and each has its own copy of everything
+// else.
 func measure(ctx context.Context, dir string, sharers int64) (bytes int64, err error) {
 	dir = filepath.Clean(dir) + "/" // the slash follows a link to the store
 	err = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {

@@ -16,22 +16,22 @@ import (
 type Store interface {
 	// Each calls visit for every blob, with its last recorded use.
 	Each(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error
-	// Evict removes those of the blobs that have no recorded use since before, and returns them.
+	// Evict removes each of the blobs that has not been used since before, and returns the removed ones.
 	Evict(ctx context.Context, blobs []cas.Digest, before time.Time) (gone []cas.Digest, err error)
-	// UsedAt records a use.
+	// UsedAt records that a blob was used at a time, and reports whether the store has the blob.
 	UsedAt(d cas.Digest, at time.Time) (there bool, err error)
-	// SetBack records the present as the last use, even if a later one is recorded.
+	// SetBack sets a blob's last use to the current time, even if a later time is recorded.
 	SetBack(d cas.Digest) error
 }
 
-// Needs is what must stay in a store, whatever its age.
+// Needs describes the blobs that must not be evicted, however old they are.
 type Needs struct {
-	// Known is a time at which Builds and Evidence were complete. Leases are counted back from it, because builds
-	// that began later have used their blobs since.
+	// Known is a time at which the sets of running builds' blobs and of evidence were complete. Leases are counted back
+	// from Known, because builds that began later have used their blobs after it.
 	Known time.Time
 	// Builds has the blobs of running builds.
 	Builds map[cas.Digest]bool
-	// Doubt lengthens the leases after a jump of the clock.
+	// Doubt is extra time that is added to leases after a jump of the clock.
 	Doubt time.Duration
 }
 
@@ -39,19 +39,21 @@ type Needs struct {
 type Evictor struct {
 	Budget *Budget
 	Store  Store
-	// Needs must work without other machines, and on a full disk.
+	// Needs returns the blobs that must not be evicted. It must work without other machines, and on a full disk.
 	Needs func(context.Context) (Needs, error)
 	// Evidence reports whether a blob is evidence.
 	Evidence func(cas.Digest) bool
-	// Rooms returns the room of the evidence in the directory that is not in Store, and that of Store's small blobs,
-	// which the engine compresses. Both are for all sharers together.
+	// Rooms returns two sizes on disk, each for all sharers together. kept is the size of the evidence that is in the
+	// directory but not in Store. small is the size of Store's small blobs, which the storage engine compresses.
 	Rooms func(context.Context) (kept, small int64, err error)
-	// Tidy is called after evictions. It removes what refers to absent blobs and was not used since before.
+	// Tidy is called after evictions. It removes the records that refer to absent blobs and have not been used since
+	// before.
 	Tidy func(ctx context.Context, before time.Time) error
-	// Reclaim has the engine give the room of removed rows back, if that pays. needed says that nothing else makes room.
+	// Reclaim asks the storage engine to free the space of deleted rows, if that is worth the work. needed is true if there
+	// is no other way to free space.
 	Reclaim func(ctx context.Context, needed bool) error
-	// Holdings, unless nil, visits the blobs that are charged to each holder, one holder after the other. It may repeat blobs and
-	// name absent ones. Elsewhere reports whether a blob takes room although it is not in Store.
+	// Holdings enumerates the blobs that are charged to each account, grouped by account. It may be nil, may repeat blobs,
+	// and may name absent ones. Elsewhere reports whether a blob uses space although it is not in Store.
 	Holdings  func(ctx context.Context, visit func(Holder, cas.Digest)) error
 	Elsewhere func(cas.Digest) bool
 	Logs      Logs
@@ -75,25 +77,25 @@ func (e *Evictor) Run(ctx context.Context) {
 	b := e.Budget
 	b.update(func() { b.started, b.evicting = true, true })
 	defer b.update(func() { b.evicting = false })
-	var surveyed, measured, renewed, counted chore
+	var surveyed, measured, renewed, counted periodicTask
 	var renewEvery time.Duration
-	for ; ctx.Err() == nil; retry.PauseOr(ctx, lookEvery, b.wake) {
-		if e.Holdings != nil && b.short() {
+	for ; ctx.Err() == nil; retry.PauseOr(ctx, pollEvery, b.wake) {
+		if e.Holdings != nil && b.isShortOfSpace() {
 			e.report(ctx, "the accounts' shares of the store were not counted", counted.run(countEvery, measureFactor, func() error {
-				_, err := e.count(ctx)
+				_, err := e.countHoldings(ctx)
 				return err
 			}))
 		} else if len(b.Held()) > 0 {
-			b.update(func() { b.held, counted = nil, chore{} })
+			b.update(func() { b.held, counted = nil, periodicTask{} })
 		}
 		if every := b.config.Lease() / renewalsPerLease; every == 0 {
 			continue
 		} else if every != renewEvery {
-			renewEvery, renewed = every, chore{}
+			renewEvery, renewed = every, periodicTask{}
 		}
 		if b.config.Bytes > 0 {
 			// It comes first, because a store with much evidence would look full.
-			e.report(ctx, "the store was not measured", surveyed.run(measureEvery, measureFactor, func() error { return e.watch(ctx) }))
+			e.report(ctx, "the store was not measured", surveyed.run(measureEvery, measureFactor, func() error { return e.surveyIfStale(ctx) }))
 			e.report(ctx, "the store's engine was not measured", measured.run(measureEvery, measureFactor, func() error {
 				e.turn.Lock()
 				defer e.turn.Unlock()
@@ -101,24 +103,25 @@ func (e *Evictor) Run(ctx context.Context) {
 			}))
 		}
 		e.report(ctx, "the files of running builds could not be marked as in use", renewed.run(min(renewEvery, time.Hour), 1, func() error {
-			_, err := e.renew(ctx)
+			_, err := e.renewLeases(ctx)
 			return err
 		}))
 		b.mu.Lock()
 		wanted := b.wanted > 0 || b.logWaits
 		b.mu.Unlock()
-		if wanted || b.pressed() {
-			e.relieve(ctx, max(lookEvery, min(renewEvery, restMost)))
+		if wanted || b.needsEviction() {
+			e.runPass(ctx, max(pollEvery, min(renewEvery, restMost)))
 		}
 	}
 }
 
-// relieve makes one pass for the writes that wait. If that was not enough, it rests.
-func (e *Evictor) relieve(ctx context.Context, rest time.Duration) {
+// runPass runs one eviction pass for the waiting writes. It then pauses if the pass failed, freed nothing, or left
+// nothing to evict.
+func (e *Evictor) runPass(ctx context.Context, rest time.Duration) {
 	b, began := e.Budget, time.Now()
 	var wanted int64
 	b.update(func() { wanted, b.wanted, b.begun = b.wanted, 0, b.begun+1 })
-	freed, dry, err := e.pass(ctx, request{wanted: wanted})
+	freed, dry, err := e.pass(ctx, passRequest{wanted: wanted})
 	e.report(ctx, "the eviction has failed", err)
 	if freed.Blobs > 0 {
 		e.Log.Info("evicted the least recently used blobs", "blobs", freed.Blobs, "bytes", freed.Bytes)
@@ -126,7 +129,7 @@ func (e *Evictor) relieve(ctx context.Context, rest time.Duration) {
 	if freed.Logs > 0 {
 		e.Log.Info("removed the oldest logs of builds to make room", "logs", freed.Logs)
 	}
-	if (dry || err != nil) && b.config.Lease() > patience { // no lease ends soon
+	if (dry || err != nil) && b.config.Lease() > admitTimeout { // no lease ends soon
 		rest = max(rest, restFactor*time.Since(began))
 	}
 	b.update(func() {
@@ -146,11 +149,11 @@ func (e *Evictor) report(ctx context.Context, what string, err error) {
 	}
 }
 
-// chore is work that is repeated.
-type chore struct{ next time.Time }
+// periodicTask records when a repeated task is next due.
+type periodicTask struct{ next time.Time }
 
 // run does the work if it is due. It is due again after every, or after factor times its duration if that is longer.
-func (c *chore) run(every, factor time.Duration, work func() error) error {
+func (c *periodicTask) run(every, factor time.Duration, work func() error) error {
 	began := time.Now()
 	if began.Before(c.next) {
 		return nil
@@ -160,9 +163,10 @@ func (c *chore) run(every, factor time.Duration, work func() error) error {
 	return err
 }
 
-// renew records a use of what running builds need. So it stays also after a start, while the node does not know
-// these builds yet, and after they have settled, until their evidence is known.
-func (e *Evictor) renew(ctx context.Context) (Needs, error) {
+// renewLeases marks the blobs of running builds as used, and returns the current Needs. The mark protects the blobs after a
+// restart, while the node does not know the builds yet. It also protects them after a build has settled, until its
+// evidence is known.
+func (e *Evictor) renewLeases(ctx context.Context) (Needs, error) {
 	needs, err := e.Needs(ctx)
 	now := time.Now()
 	for d := range needs.Builds {

@@ -80,7 +80,7 @@ func (w *world) disk() disk {
 	return d
 }
 
-func (w *world) costs() split { return w.Budget.costs(slices.Collect(maps.Keys(w.blobs()))) }
+func (w *world) costs() costSplit { return w.Budget.costs(slices.Collect(maps.Keys(w.blobs()))) }
 
 func (w *world) bytes() int64 { return w.Budget.Cost(slices.Collect(maps.Keys(w.blobs()))...) }
 

@@ -3,89 +3,102 @@ package budget
 import "time"
 
 const (
-	// DefaultLease is as long as Bazel trusts an answer of a cache (--experimental_remote_cache_ttl).
+	// DefaultLease is the default time for which a blob is kept after its last use. It equals the time for which Bazel
+	// trusts a cache's answer (--experimental_remote_cache_ttl).
 	DefaultLease = 3 * time.Hour
 	leastLease   = time.Second
-	// usesPerLease is how many times in a lease the use of a blob is recorded, and renewalsPerLease how many
-	// times the leases of running builds are renewed.
+	// usesPerLease is how often per lease period a blob's use is recorded. renewalsPerLease is how often per lease period
+	// the leases of running builds are renewed.
 	usesPerLease     = 16
 	renewalsPerLease = 4
 
 	// leastBytes is the smallest size that can be set. Empty stores take some megabytes.
 	leastBytes = 32 << 20
 
-	// Eviction begins above highPercent of the size and ends at lowPercent, so that uploads seldom wait and
-	// the store is seldom listed. Clients may fill it to 100 percent. Results of running builds may fill it to
-	// outputPercent, so that those builds end and their inputs can go. The rest up to mostPercent is for small holders,
-	// for the results of an account that is alone, and for copies of other coordinators.
+	// These thresholds are percentages of the store's size. Eviction begins above highPercent and ends at lowPercent, so
+	// that uploads seldom wait and the store is seldom listed. Clients may fill the store to 100 percent. Results of
+	// running builds may fill it to outputPercent, so that these builds can finish and release their inputs. The space up
+	// to mostPercent is reserved for small accounts, for the results of a sole account, and for copies from other
+	// coordinators.
 	lowPercent    = 80
 	highPercent   = 90
 	outputPercent = 102
 	mostPercent   = 105
-	// A small holder has at most smallPercent of what the largest has. So two equal ones do not displace each other.
+	// smallPercent defines a small account: it stores at most this percentage of the largest account's bytes. So two
+	// accounts of equal size do not displace each other.
 	smallPercent = 75
-	// maxClaims is more than the uploads that can be between Check and Admit. countEvery is the least pause between two counts of holders.
+	// maxClaims exceeds the number of uploads that can be between Check and Admit at one time. countEvery is the minimum
+	// interval between two counts of each account's bytes.
 	maxClaims  = 1 << 14
 	countEvery = time.Second
-	// While more than watchedPercent must stay, the store is surveyed for leases that have ended.
+	// watchedPercent is a percentage of the store's size. While more than that cannot be evicted, the store is listed
+	// regularly to find expired leases.
 	watchedPercent = 70
 
-	// Logs may take logsMostPercent of the size, and logsPercent when room is needed. One log has one part in logParts,
-	// but logLeastBytes. It stays for logLease after its last write, or for a lease if that is shorter.
+	// Build logs may use logsMostPercent of the store's size, and are trimmed to logsPercent when space is needed. One log
+	// may use 1/logParts of the size, but at least logLeastBytes. A log is kept for at least logLease after its last write,
+	// or for one lease period if that is shorter.
 	logsMostPercent = 50
 	logsPercent     = 25
 	logParts        = 16
 	logLeastBytes   = 512 << 10
 	logLease        = time.Minute
-	// blockBytes is the unit in which a file is taken to need room.
+	// blockBytes is the assumed block size of the disk, to which the size of a log file is rounded up.
 	blockBytes = 4 << 10
 
-	// tinyBytes is the largest write that may pass mostPercent too, such as the probe of a store's health.
+	// tinyBytes is the largest write that is admitted even above mostPercent, such as the store's health probe.
 	tinyBytes = 4 << 10
-	// rowBytes is what a blob is taken to cost beside its content, until the store is measured again.
+	// rowBytes is the assumed overhead of a blob in addition to its content. The estimate applies until the store is
+	// measured again.
 	rowBytes = 256
 	// smallBytes is the largest blob that lies in the store's engine.
 	smallBytes = 64 << 10
 
-	// A reserve takes one part in diskParts of its disk, up to reserveBytes. Blobs leave as much free again.
-	// Eviction begins with less than two margins free and ends at three. A margin is such a part too, up to
-	// marginBytes.
+	// A reserve uses 1/diskParts of its disk, up to reserveBytes. Blob writes leave the same amount free in addition. A
+	// margin is also 1/diskParts of the disk, up to marginBytes. Eviction begins when less than two margins are free, and
+	// ends at three.
 	diskParts    = 32
 	reserveBytes = 32 << 20
 	marginBytes  = 1 << 30
-	// The same holds for inodes, up to reserveInodes and marginInodes. No file holds them back.
+	// reserveInodes and marginInodes cap the inodes of a reserve and of a margin, which are otherwise 1/diskParts of the
+	// disk's inodes. No file preallocates these inodes.
 	reserveInodes = 1024
 	marginInodes  = 16384
-	// For the engine a reserve grows up to one part in engineParts of its disk.
+	// engineParts limits a reserve that grows because the storage engine needs space to delete: it uses at most
+	// 1/engineParts of its disk.
 	engineParts = 3
-	// refillAfter is how long released room stays free. A compaction that has failed gives its room back for a moment.
+	// refillAfter is the delay before a reserve takes released space back. A failed compaction frees its space only for a
+	// moment.
 	refillAfter = 10 * time.Second
 	// fullBytes is the free room below which a disk counts as full, and a reserve is given up.
 	fullBytes = 256 << 10
-	// releaseEvery is the time between two releases, so that a program that fills the disk does not get all at once.
+	// releaseEvery is the minimum time between two releases of a reserve, so that a program that fills the disk does not
+	// get the whole reserve at once.
 	releaseEvery = time.Second
 
-	// lookEvery is the pause between two looks at the disk.
-	lookEvery = 250 * time.Millisecond
-	// patience is how long a write waits for room: less than a probe of the store's health may take.
-	patience = 8 * time.Second
-	// After a pass that has not made enough room comes a pause: a renewal's period up to restMost, or restFactor
-	// times the duration of the pass if that is longer.
+	// pollEvery is the interval between two checks of the disk's free space.
+	pollEvery = 250 * time.Millisecond
+	// admitTimeout is how long a write waits for space. It is shorter than the time that the store's health probe may take.
+	admitTimeout = 8 * time.Second
+	// restFactor and restMost set the pause after an eviction pass that has freed too little. The pause is the interval of
+	// lease renewals, capped at restMost, or restFactor times the duration of the pass if that is longer.
 	restFactor = 10
 	restMost   = 2 * time.Second
-	// The engine is measured every measureEvery. The whole store is surveyed when one part in changeParts of it has
-	// changed, and every surveyEvery, or for a sweep every sweepSurveyEvery. Unless an eviction pays for it, that takes at
-	// most one part in measureFactor of the time.
+	// The storage engine is measured every measureEvery. The whole store is listed when 1/changeParts of it has changed,
+	// and every surveyEvery. A sweep accepts a listing that is up to sweepSurveyEvery old. This work takes at most
+	// 1/measureFactor of the time, unless an eviction needs it.
 	measureEvery     = 5 * time.Second
 	surveyEvery      = time.Hour
 	sweepSurveyEvery = 24 * time.Hour
 	measureFactor    = 100
 	changeParts      = 16
-	// A survey remembers the oldest part in changeParts of the blobs, but oldestLeast. Each takes 48 bytes.
+	// oldestLeast is the minimum number of oldest blobs that a survey remembers, at 48 bytes each. In a large store it
+	// remembers 1/changeParts of the blobs.
 	oldestLeast = 1 << 14
 
-	// evictBatch is how many blobs leave in one call of the store.
+	// evictBatch is the maximum number of blobs that one call of Store.Evict removes.
 	evictBatch = 1024
-	// ageBits is how exactly copies and logs are ordered: by the first ten bits of their age, which is a thousandth.
+	// ageBits is the precision with which copied blobs and logs are ordered by age. Ten significant bits are about a
+	// thousandth of the age.
 	ageBits = 10
 )

@@ -23,12 +23,12 @@ type Logs interface {
 
 func (b *Budget) share(percent int64) int64 { return b.config.Bytes * percent / 100 }
 
-// logCost returns the room that all sharers need for the file of a log.
+// logCost returns the disk space that a log of the given size uses in all sharers' stores together.
 func (b *Budget) logCost(bytes int64) int64 {
 	return (bytes + blockBytes - 1) / blockBytes * blockBytes * int64(b.config.Sharers)
 }
 
-// LogBytes returns how much of one build's log the store keeps, or 0 if it has no size.
+// LogBytes returns the maximum size of one build's log, or 0 if the store has no budget.
 func (b *Budget) LogBytes() int64 {
 	if b.config.Bytes == 0 {
 		return 0
@@ -36,8 +36,8 @@ func (b *Budget) LogBytes() int64 {
 	return max(logLeastBytes, b.config.Bytes/logParts/int64(b.config.Sharers))
 }
 
-// AdmitLog counts that a log grows from one size to another, or refuses that at once. After RESOURCE_EXHAUSTED the writer
-// should try again, and after FAILED_PRECONDITION drop the rest.
+// AdmitLog admits and counts the growth of a log from one size to another. It never waits. After RESOURCE_EXHAUSTED the
+// writer should retry. After FAILED_PRECONDITION it should drop the rest of the log.
 func (b *Budget) AdmitLog(from, to int64) error {
 	if from == 0 && b.disk().outOfInodes() {
 		retry.Wake(b.wake)
@@ -54,7 +54,7 @@ func (b *Budget) AdmitLog(from, to int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	crowded := b.logs.bytes+bytes > b.share(logsMostPercent)
-	if !crowded && b.over(percent, bytes) <= 0 {
+	if !crowded && b.bytesOver(percent, bytes) <= 0 {
 		b.logs.add(bytes)
 		return nil
 	}
@@ -67,20 +67,20 @@ func (b *Budget) AdmitLog(from, to int64) error {
 	return status.Error(codes.ResourceExhausted, "the farm's store has no room for more of the log yet")
 }
 
-// spareLogs returns the room of the logs that go under pressure. It needs mu.
-func (b *Budget) spareLogs() int64 {
+// evictableLogBytes returns the bytes of logs that would be removed if space were needed. The caller must hold mu.
+func (b *Budget) evictableLogBytes() int64 {
 	if b.config.Bytes == 0 || b.config.KeepsLogs() {
 		return 0
 	}
 	return max(0, b.logs.bytes-b.share(logsPercent))
 }
 
-// trimLogs removes the oldest logs down to their share, if the store needs room or a log was refused. It lists them
-// only for a part of that share.
+// trimLogs removes the oldest logs until logs use at most logsPercent of the budget. It acts only if the store needs
+// space or a log was refused. It skips the work if the excess is too small to be worth listing the logs.
 func (e *Evictor) trimLogs(ctx context.Context, pressed bool) (removed int64, err error) {
 	b := e.Budget
 	b.mu.Lock()
-	due := (pressed || b.logWaits) && b.spareLogs() > b.share(logsPercent)/changeParts
+	due := (pressed || b.logWaits) && b.evictableLogBytes() > b.share(logsPercent)/changeParts
 	b.logWaits = false
 	b.mu.Unlock()
 	if !due {
@@ -93,7 +93,8 @@ func (e *Evictor) trimLogs(ctx context.Context, pressed bool) (removed int64, er
 	return e.cutLogs(ctx, all, b.share(logsPercent))
 }
 
-// trimLogsForInodes removes the oldest logs down to their share of the disk's inodes, if these are short. Each log has one.
+// trimLogsForInodes removes the oldest logs if the disk is short of inodes, until logs use at most logsPercent of its
+// inodes. Each log uses one inode.
 func (e *Evictor) trimLogsForInodes(ctx context.Context) (removed int64, err error) {
 	b := e.Budget
 	d := b.disk()
@@ -107,11 +108,12 @@ func (e *Evictor) trimLogsForInodes(ctx context.Context) (removed int64, err err
 	return e.cutLogs(ctx, all, d.inodes.Total/100*logsPercent)
 }
 
-// cutLogs removes the oldest logs until the others fit into room, which has the unit of all.
-func (e *Evictor) cutLogs(ctx context.Context, all *ages, room int64) (removed int64, err error) {
+// cutLogs removes the oldest logs until the remaining logs fit into room. room and all use the same unit, either bytes
+// or inodes.
+func (e *Evictor) cutLogs(ctx context.Context, all *ageHistogram, room int64) (removed int64, err error) {
 	b := e.Budget
 	var n int
-	age, _ := all.cut(room)
+	age, _ := all.cutoff(room)
 	if all.total > room {
 		before := all.now.Add(time.Nanosecond - max(age, min(b.config.Lease(), logLease)))
 		if n, err = e.Logs.RemoveBefore(ctx, before); n > 0 {
@@ -121,11 +123,12 @@ func (e *Evictor) cutLogs(ctx context.Context, all *ages, room int64) (removed i
 	return int64(n), errors.Join(err, b.remeasure(ctx, &b.logs))
 }
 
-// ChooseLogs is ChooseBlobs for logs, with their sizes. It takes none that trimLogs has removed, or would remove next.
+// ChooseLogs returns a filter for the build logs that are worth copying from another coordinator, or nil if none are.
+// The filter rejects logs that trimLogs has removed, or would remove next.
 func (e *Evictor) ChooseLogs(ctx context.Context, lacking func(visit func(bytes int64, written time.Time))) func(bytes int64, written time.Time) bool {
 	b, all := e.Budget, newAges()
 	b.mu.Lock()
-	held, room := b.logs.bytes, min(b.share(logsMostPercent)-b.logs.bytes, -b.over(100, 0)+b.evictable)
+	held, room := b.logs.bytes, min(b.share(logsMostPercent)-b.logs.bytes, -b.bytesOver(100, 0)+b.evictable)
 	b.mu.Unlock()
 	if e.logHorizon.Load() == 0 && held > b.share(logsPercent)/2 && !b.config.KeepsLogs() { // it may have trimmed before its start
 		oldest := all.now

@@ -10,28 +10,30 @@ import (
 	"gavel/cas"
 )
 
-// Collect evicts now what would be evicted soon, or with all every blob that may go.
+// Collect runs an eviction pass at once, even if the store is not full yet. If all is true, it removes every evictable
+// blob.
 func (e *Evictor) Collect(ctx context.Context, all bool) (Amount, error) {
-	freed, _, err := e.pass(ctx, request{asked: true, all: all})
+	freed, _, err := e.pass(ctx, passRequest{asked: true, all: all})
 	return freed, err
 }
 
-// request is the reason for a pass.
-type request struct {
+// passRequest describes why an eviction pass runs.
+type passRequest struct {
 	wanted     int64 // by a write that waits
 	asked, all bool  // by the operator
 }
 
-// pass evicts until the store is at its low mark, and the waiting write fits. dry says that no more may go.
-func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, err error) {
+// pass evicts blobs until the store is down to lowPercent of its budget and the waiting write fits. dry is true if
+// nothing more can be evicted.
+func (e *Evictor) pass(ctx context.Context, q passRequest) (freed Amount, dry bool, err error) {
 	e.turn.Lock()
 	defer e.turn.Unlock()
-	needs, err := e.renew(ctx)
+	needs, err := e.renewLeases(ctx)
 	if err != nil {
 		return freed, false, err
 	}
 	b, before := e.Budget, e.leasesEnded(needs)
-	if q.asked || e.last == nil || !time.Now().Before(e.last.trusted) || e.changed(min(max(b.excess(lowPercent, 3), 0), e.dueBytes(before))) {
+	if q.asked || e.last == nil || !time.Now().Before(e.last.trusted) || e.changedSinceSurvey(min(max(b.excess(lowPercent, 3), 0), e.dueBytes(before))) {
 		if err := e.survey(ctx, needs, false); err != nil {
 			return freed, false, err
 		}
@@ -71,14 +73,14 @@ func (e *Evictor) pass(ctx context.Context, q request) (freed Amount, dry bool, 
 		}
 	}
 	kept := e.reclaim(ctx, false)
-	if kept == nil && (dry && b.pressed() || freed.Blobs > 0 && lacking() > 0) {
+	if kept == nil && (dry && b.needsEviction() || freed.Blobs > 0 && lacking() > 0) {
 		kept = e.reclaim(ctx, true)
 	}
 	return freed, dry, errors.Join(err, stuck, untrimmed, untidy, kept)
 }
 
-// evict is remove for a pass. After goal bytes it goes on while the disk lacks inodes. It then spares the small blobs,
-// which have no inode.
+// evict removes old blobs until goal bytes are freed, and then continues while the disk is short of inodes. In that
+// second phase it skips small blobs, which use no inode.
 func (e *Evictor) evict(ctx context.Context, needs Needs, before time.Time, goal int64) (freed Amount, newest time.Time, err error) {
 	freed, newest, err = e.remove(ctx, needs, before, goal, func(cas.Digest) bool { return false })
 	for err == nil {
@@ -97,7 +99,8 @@ func (e *Evictor) reclaim(ctx context.Context, needed bool) error {
 	return errors.Join(e.Reclaim(ctx, needed), e.Budget.remeasure(ctx, &e.Budget.engine))
 }
 
-// dueBytes returns the cost of the remembered blobs that were last used before a time.
+// dueBytes returns the total Cost of the blobs in the last survey's list of oldest blobs that were last used before a
+// time.
 func (e *Evictor) dueBytes(before time.Time) (bytes int64) {
 	for _, b := range e.last.due(before) {
 		bytes += e.Budget.Cost(cas.Digest{Size: b.size})
@@ -105,9 +108,9 @@ func (e *Evictor) dueBytes(before time.Time) (bytes int64) {
 	return bytes
 }
 
-// Sweep removes the blobs without a recorded use since before, but neither evidence nor those for whose hash keep returns
-// true. It writes nothing for the blobs that stay. It lists the store only when it has used up the oldest blobs of
-// the last survey, or that is older than sweepSurveyEvery.
+// Sweep removes the blobs that have not been used since before. It spares evidence, blobs of running builds, and blobs
+// for whose hash keep returns true. It writes nothing for the blobs that stay. It reuses the last listing of the store,
+// unless that listing is exhausted, outdated by copied blobs, or older than sweepSurveyEvery.
 func (e *Evictor) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	e.turn.Lock()
 	defer e.turn.Unlock()
@@ -163,7 +166,8 @@ func (e *Evictor) remove(ctx context.Context, needs Needs, before time.Time, goa
 	return freed, newest, errors.Join(err, ctx.Err())
 }
 
-// absent returns the blobs that have left the store. A coordinator that shares their files may have removed them.
+// absent filters blobs down to those that are missing from the store. Another coordinator that shares their files may
+// have removed them.
 func (e *Evictor) absent(blobs []cas.Digest) []cas.Digest {
 	return slices.DeleteFunc(blobs, func(d cas.Digest) bool {
 		there, err := e.Store.UsedAt(d, time.Time{})

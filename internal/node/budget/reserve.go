@@ -14,12 +14,13 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// ReserveName is the file of a Reserve. It has no content, and may be deleted at any time.
+// ReserveName is the name of a Reserve's file. The file contains no data, and may be deleted at any time.
 const ReserveName = ".reserve"
 
-// Reserve is the directory of a file that holds room on its disk. When the disk is full, the file gives half of its
-// room to whoever writes next: Raft's log, and the engine, which needs room to delete. Blobs do not get it, because
-// a Budget refuses them earlier. All failures are ignored: a node without a reserve works as long as it has room.
+// Reserve is a directory with a placeholder file that reserves disk space for emergencies. When the disk is full, the
+// file shrinks by half. That frees space for Raft's log, and for the storage engine, which needs space in order to
+// delete. Blobs do not get the space, because a Budget refuses them earlier. All failures are ignored: a node without a
+// reserve works as long as it has space.
 type Reserve string
 
 func (r Reserve) path() string { return filepath.Join(string(r), ReserveName) }
@@ -33,8 +34,8 @@ func (r Reserve) Bytes() int64 {
 	return info.Size()
 }
 
-// Release gives up half of the reserve if the disk is full, and reports whether it did. Call it before the first
-// write of a start.
+// Release frees half of the reserve if the disk is full, and reports whether it did. Call it at start-up, before the
+// first write.
 func (r Reserve) Release() bool {
 	d, err := diskOf(string(r))
 	if err != nil || d.total == 0 || d.free >= fullBytes {
@@ -44,12 +45,13 @@ func (r Reserve) Release() bool {
 	return held > 0 && os.Truncate(r.path(), held/2&^(4<<10-1)) == nil
 }
 
-// whole returns the size that the reserve should have. It must let the engine delete, which takes toDelete bytes.
-func (d disk) whole(toDelete int64) int64 {
+// reserveTarget returns the size that the reserve should have. toDelete is the space that the storage engine needs in order to
+// delete.
+func (d disk) reserveTarget(toDelete int64) int64 {
 	return max(d.reserve(), min(toDelete, d.total/engineParts)&^(1<<20-1))
 }
 
-// fill gives the reserve a size if the disk has room for that.
+// fill resizes the reserve to whole bytes. It grows the file only if the disk has enough free space.
 func (r Reserve) fill(d disk, whole int64) {
 	held := r.Bytes()
 	if held > whole {
@@ -68,14 +70,15 @@ func (r Reserve) fill(d disk, whole int64) {
 	}
 }
 
-// Run releases and fills the reserve until ctx ends. If it lies on the disk of b's store, it has the room that toDelete
-// says the engine needs, and b leaves free what it lacks.
+// Run releases and refills the reserve until ctx ends. If the reserve is on the same disk as b's store, it grows to the
+// space that the storage engine needs, as toDelete reports it. b then keeps blobs out of the space that the reserve
+// still lacks.
 func (r Reserve) Run(ctx context.Context, b *Budget, toDelete func() int64, log *slog.Logger) {
 	beside := len(Reserves(string(r), b.config.Dir)) == 1
 	var room, written int64
 	var asked, released time.Time
 	for pause := time.Duration(0); retry.Pause(ctx, pause); {
-		pause = lookEvery
+		pause = pollEvery
 		if r.Release() {
 			log.Warn("the disk is full, so a part of the reserve is given up", "dir", string(r), "bytes_left", r.Bytes())
 			pause, released = releaseEvery, time.Now()
@@ -85,14 +88,14 @@ func (r Reserve) Run(ctx context.Context, b *Budget, toDelete func() int64, log 
 			continue
 		}
 		// Asking lists the engine's files.
-		if now := b.writes(); beside && (now-written >= 1<<20 || time.Since(asked) >= measureEvery) {
+		if now := b.bytesWritten(); beside && (now-written >= 1<<20 || time.Since(asked) >= measureEvery) {
 			room, written, asked = toDelete(), now, time.Now()
 		}
 		if time.Since(released) >= refillAfter {
-			r.fill(d, d.whole(room))
+			r.fill(d, d.reserveTarget(room))
 		}
 		if beside {
-			b.owed.Store(max(0, d.whole(room)-r.Bytes()))
+			b.owed.Store(max(0, d.reserveTarget(room)-r.Bytes()))
 		}
 	}
 }

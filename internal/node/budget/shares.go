@@ -19,7 +19,7 @@ import (
 // This file shares a store among accounts. Up to its size anybody may write. Above it only small holders may, and the
 // largest holder loses its oldest blobs for them. docs/spec/STORAGE.md has the rules.
 
-// Holder is an account, with its users, tokens and CI jobs.
+// Holder is the party to which stored blobs are charged: an account, together with its users, tokens and CI jobs.
 type Holder = scope.Family
 
 // claim says who is charged for a write.
@@ -39,16 +39,17 @@ func (b *Budget) Check(ctx context.Context, of Holder, blob cas.Digest, output b
 		b.claims.Add(blob, c)
 	}
 	b.mu.Lock()
-	err := b.refuse(b.lastDisk, c, bytes) // await would ask the disk for each blob of a batch
+	err := b.checkShare(b.lastDisk, c, bytes) // await would ask the disk for each blob of a batch
 	b.mu.Unlock()
 	if err == nil {
 		return nil
 	}
-	return b.await(ctx, bytes, func(d disk) error { return b.refuse(d, c, bytes) })
+	return b.await(ctx, bytes, func(d disk) error { return b.checkShare(d, c, bytes) })
 }
 
-// holds returns what a holder has, and the most that another one has. It needs mu.
-func (b *Budget) holds(of Holder) (own, most int64) {
+// heldBytes returns the bytes that are charged to one holder, and the most bytes that are charged to any other holder. The
+// caller must hold mu.
+func (b *Budget) heldBytes(of Holder) (own, most int64) {
 	for _, some := range []map[Holder]int64{b.held, b.sending} {
 		for h := range some {
 			if h != of {
@@ -61,8 +62,9 @@ func (b *Budget) holds(of Holder) (own, most int64) {
 
 func isSmall(own, most int64) bool { return own <= most/100*smallPercent }
 
-// refuse returns why a write must wait, or nil. It needs mu.
-func (b *Budget) refuse(d disk, c claim, bytes int64) error {
+// checkShare returns an error if the write of a holder must wait because the store or the disk is too full, and otherwise
+// nil. The caller must hold mu.
+func (b *Budget) checkShare(d disk, c claim, bytes int64) error {
 	percent := int64(100)
 	if c.output {
 		percent = outputPercent
@@ -76,58 +78,60 @@ func (b *Budget) refuse(d disk, c claim, bytes int64) error {
 	// Admit refuses if there is none, so that the store counts as failing.
 	free := d.free - b.owed.Load() - d.reserve()
 	onDisk := d.total > 0 && free > 0 && free-b.writing-bytes < spare*(mostPercent-percent)/(mostPercent-100)
-	over := b.over(percent, bytes) > 0
+	over := b.bytesOver(percent, bytes) > 0
 	if !over && !onDisk {
 		return nil
 	}
-	own, most := b.holds(c.holder)
+	own, most := b.heldBytes(c.holder)
 	switch {
-	case isSmall(own+bytes, most), c.output && alone && b.over(mostPercent, bytes) <= 0:
+	case isSmall(own+bytes, most), c.output && alone && b.bytesOver(mostPercent, bytes) <= 0:
 		return nil
 	case !over:
-		return &cas.StoreError{Store: "of this coordinator", Full: true, Why: holding(own, most) + "the disk has no space left for more: try again later, or ask the farm's operator to free room"}
+		return &cas.StoreError{Store: "of this coordinator", Full: true, Why: largestHolderNote(own, most) + "the disk has no space left for more: try again later, or ask the farm's operator to free room"}
 	}
-	return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+holding(own, most)+b.advice(bytes))
+	return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+largestHolderNote(own, most)+b.advice(bytes))
 }
 
-// checkService is Check for blobs in a service, whose size only its refusals show.
+// checkService implements Check for blobs in an external service, whose capacity is unknown. While the service refuses
+// writes, checkService refuses the largest holder.
 func (b *Budget) checkService(c claim) error {
 	if !b.ServiceFull() {
 		return nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if own, most := b.holds(c.holder); most > 0 && own > most {
-		return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+holding(own, most)+"try again later, or ask the farm's operator for more room in the bucket")
+	if own, most := b.heldBytes(c.holder); most > 0 && own > most {
+		return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+largestHolderNote(own, most)+"try again later, or ask the farm's operator for more room in the bucket")
 	}
 	return nil
 }
 
-// holding tells an account why it is the one that waits. It reveals no figure of another account.
-func holding(own, most int64) string {
+// largestHolderNote returns the part of an error message that tells an account that it stores the most, or "" if it does not. It
+// reveals no figure of another account.
+func largestHolderNote(own, most int64) string {
 	if own <= most {
 		return ""
 	}
 	return fmt.Sprintf("your account holds most of it (%s, with its builds' outputs), so it waits first; ", words.Size(own))
 }
 
-// Held returns the bytes of each holder. It is empty unless room is short.
+// Held returns the bytes that are charged to each holder. The map is empty unless the store is short of space.
 func (b *Budget) Held() map[Holder]int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return maps.Clone(b.held)
 }
 
-// short reports whether room is needed that no eviction can make.
-func (b *Budget) short() bool {
+// isShortOfSpace reports whether the store needs more space than eviction can free.
+func (b *Budget) isShortOfSpace() bool {
 	if b.ServiceFull != nil {
 		return b.ServiceFull()
 	}
-	return b.pressed() && b.evictableBytes() < b.excess(lowPercent, 3)
+	return b.needsEviction() && b.evictableBytes() < b.excess(lowPercent, 3)
 }
 
-// count sets Budget.held, and returns each holder's blobs in Store.
-func (e *Evictor) count(ctx context.Context) (map[Holder][]entry, error) {
+// countHoldings recomputes Budget.held, the bytes that are charged to each holder. It returns each holder's blobs in Store.
+func (e *Evictor) countHoldings(ctx context.Context) (map[Holder][]entry, error) {
 	b, unleased, used := e.Budget, e.Unleased(), map[[32]byte]int64{}
 	err := e.Store.Each(ctx, func(d cas.Digest, at time.Time) error {
 		if !at.Before(unleased) || !e.Evidence(d) {
@@ -160,19 +164,19 @@ func (e *Evictor) count(ctx context.Context) (map[Holder][]entry, error) {
 	return blobs, err
 }
 
-// displace evicts the oldest blobs of the largest holder, although they are leased, until the store is at its size and a
-// waiting write fits. Blobs of running builds, evidence and the blobs of small holders stay.
+// displace evicts the oldest blobs of the largest holder, even leased ones, until the store is within its budget and a
+// waiting write fits. It spares evidence, blobs of running builds, and blobs that small holders have too.
 func (e *Evictor) displace(ctx context.Context) (freed Amount, err error) {
 	b := e.Budget
 	b.mu.Lock()
-	starved, goal := b.starved, b.over(100, b.starved)
-	due := starved > 0 || b.over(outputPercent, 0) > 0 && len(b.held) > 1
+	starved, goal := b.starved, b.bytesOver(100, b.starved)
+	due := starved > 0 || b.bytesOver(outputPercent, 0) > 0 && len(b.held) > 1
 	b.starved = 0
 	b.mu.Unlock()
 	if !due || e.Holdings == nil || b.ServiceFull != nil {
 		return freed, nil
 	}
-	blobs, err := e.count(ctx)
+	blobs, err := e.countHoldings(ctx)
 	held := b.Held()
 	if err != nil || len(held) < 2 {
 		return freed, err
@@ -183,7 +187,7 @@ func (e *Evictor) displace(ctx context.Context) (freed Amount, err error) {
 	}
 	largest := slices.MaxFunc(slices.Collect(maps.Keys(held)), func(x, y Holder) int { return cmp.Compare(held[x], held[y]) })
 	b.mu.Lock()
-	own, most := b.holds(largest)
+	own, most := b.heldBytes(largest)
 	b.mu.Unlock()
 	if own < most { // another account's unfinished uploads take the room
 		return freed, nil

@@ -10,15 +10,16 @@ import (
 	"gavel/internal/base/uptime"
 )
 
-// Amount counts blobs, and the room that they take. An eviction counts the logs that it removes too.
+// Amount is a number of blobs and their size in bytes. For an eviction it also counts the removed logs.
 type Amount struct{ Blobs, Bytes, Logs int64 }
 
 func (a *Amount) add(bytes int64) { a.Blobs, a.Bytes = a.Blobs+1, a.Bytes+bytes }
 
-// Census says why the blobs of a store stay. Each counts for the first reason that holds.
+// Census breaks a store's blobs down by the reason why they are kept. Each blob is counted once, under the first reason
+// that applies.
 type Census struct {
 	Evidence, Builds, Leased, Evictable Amount
-	// Used is what the directory takes, with its evidence, and Free what the disk has left.
+	// Used is the size of the store's directory in bytes, including evidence. Free is the disk's free space.
 	Used, Free int64
 }
 
@@ -61,10 +62,10 @@ func (s *survey) due(before time.Time) []entry {
 	return s.oldest[:n]
 }
 
-// split is the cost of some blobs: of those in the engine, and of the files.
-type split struct{ small, large int64 }
+// costSplit is the Cost of some blobs, split into small blobs in the storage engine and large blobs in files.
+type costSplit struct{ small, large int64 }
 
-func (s *split) add(d cas.Digest, cost int64) {
+func (s *costSplit) add(d cas.Digest, cost int64) {
 	if d.Size <= smallBytes {
 		s.small += cost
 	} else {
@@ -72,8 +73,8 @@ func (s *split) add(d cas.Digest, cost int64) {
 	}
 }
 
-// leasesEnded returns the time since which a blob needs a recorded use to be leased. A use is recorded late, and
-// another coordinator may report it as late again.
+// leasesEnded returns the cutoff for leases: a blob whose last recorded use is earlier has no lease. The cutoff allows
+// twice for the delay with which a use is recorded, because another coordinator may add the same delay again.
 func (e *Evictor) leasesEnded(needs Needs) time.Time {
 	lease := e.Budget.config.Lease()
 	if lease == 0 {
@@ -82,18 +83,18 @@ func (e *Evictor) leasesEnded(needs Needs) time.Time {
 	return needs.Known.Add(-lease - needs.Doubt).Add(-2 * UseEvery(lease))
 }
 
-// Unleased returns the newest last use that gives no lease now. Such a blob cannot be evicted until Needs.Known has
-// passed the present. The result is zero if leases never end.
+// Unleased returns the cutoff for leases at the current time: a blob that was last used earlier has no lease. Such a
+// blob can be evicted only once Needs.Known has reached the current time. The result is zero if leases never end.
 func (e *Evictor) Unleased() time.Time { return e.leasesEnded(Needs{Known: time.Now()}) }
 
-// survey lists and measures the store, and sets e.last. Unless exact, leased blobs are not asked for other reasons,
-// which is faster.
+// survey lists and measures the store, and saves the result in e.last. Unless exact is true, it saves time by not
+// checking whether leased blobs are also evidence.
 func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
 	b, before, now := e.Budget, e.leasesEnded(needs), time.Now()
-	s := &survey{began: now, until: now, written: b.writes(), copies: b.copies.Load()}
+	s := &survey{began: now, until: now, written: b.bytesWritten(), copies: b.copies.Load()}
 	// Evidence counts against the budget until its lease ends by the clock. Needs.Known stands still while an index is
 	// made again, and the index needs room for its copies.
-	var all, apart split
+	var all, apart costSplit
 	counts := e.Unleased()
 	err := e.Store.Each(ctx, func(d cas.Digest, used time.Time) error {
 		if uptime.Ahead(used) { // the blob would stay leased until then
@@ -142,18 +143,19 @@ func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
 	return nil
 }
 
-// changed reports whether the writes since the last survey, with more bytes, are so many that they pay for the next.
-func (e *Evictor) changed(more int64) bool {
+// changedSinceSurvey reports whether the store has changed enough since the last survey to justify another. `more` bytes are added
+// to the bytes written.
+func (e *Evictor) changedSinceSurvey(more int64) bool {
 	s := e.last
-	return s == nil || e.Budget.copies.Load() != s.copies || e.Budget.writes()-s.written+more >= s.Used/changeParts
+	return s == nil || e.Budget.copies.Load() != s.copies || e.Budget.bytesWritten()-s.written+more >= s.Used/changeParts
 }
 
-// watch surveys the store if the figures of the last survey may be far off.
-func (e *Evictor) watch(ctx context.Context) error {
+// surveyIfStale surveys the store if the figures of the last survey may be far off.
+func (e *Evictor) surveyIfStale(ctx context.Context) error {
 	e.turn.Lock()
 	b := e.Budget
 	// Only a survey shows that leases have ended.
-	due := e.changed(0) || time.Since(e.last.began) >= surveyEvery ||
+	due := e.changedSinceSurvey(0) || time.Since(e.last.began) >= surveyEvery ||
 		time.Since(e.last.began) >= UseEvery(b.config.Lease()) && b.Staying() > b.config.Bytes*watchedPercent/100
 	e.turn.Unlock()
 	if !due {
@@ -163,11 +165,11 @@ func (e *Evictor) watch(ctx context.Context) error {
 	return err
 }
 
-// Census measures the store and says why its blobs stay.
+// Census measures the store, and breaks its blobs down by the reason why they are kept.
 func (e *Evictor) Census(ctx context.Context) (Census, error) {
 	e.turn.Lock()
 	defer e.turn.Unlock()
-	needs, err := e.renew(ctx)
+	needs, err := e.renewLeases(ctx)
 	if err == nil {
 		err = e.survey(ctx, needs, true)
 	}

@@ -1,6 +1,5 @@
-// Package diskprobe finds out whether a directory takes writes, before real work does. It writes a
-// small file without a name and never syncs it, so it costs the disk nothing. Asking for its finding
-// never waits for the disk.
+// Package diskprobe detects that a directory is not writable before real work fails. It writes a small unnamed file and
+// never syncs it, so the probe causes no disk load. Reading the last probe's result never waits for the disk.
 package diskprobe
 
 import (
@@ -26,7 +25,8 @@ const WorkerSpare = 16 << 20
 // Probe watches one directory. It is safe for concurrent use.
 type Probe struct {
 	Dir string
-	// Spare, unless 0, makes the disk count as full before writes fail: with fewer free bytes, or with few free inodes.
+	// Spare is the number of free bytes below which the disk counts as full, even though writes still succeed. If Spare is
+	// not 0, a disk with few free inodes counts as full too.
 	Spare uint64
 
 	mu      sync.Mutex // guards what follows
@@ -78,7 +78,8 @@ func (p *Probe) Hung(limit time.Duration) error {
 	return fmt.Errorf("the disk of %s does not answer", p.Dir)
 }
 
-// Check probes once, and waits for the disk. It returns only errors of the disk. A lack of file descriptors, for example, is none.
+// Check probes the directory once, and blocks until the disk answers. It returns only errors that are the disk's fault,
+// and ignores others, such as a lack of file descriptors.
 func (p *Probe) Check() error {
 	f, err := os.OpenFile(p.Dir, os.O_WRONLY|unix.O_TMPFILE, 0o600)
 	if errors.Is(err, unix.EOPNOTSUPP) { // as on NFS

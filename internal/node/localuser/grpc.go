@@ -1,5 +1,5 @@
-// Package localuser tells which user of this machine is at the other end of a TCP connection. It asks the
-// kernel, and never believes the caller. If the answer is not certain, it returns an error and no user.
+// Package localuser identifies the local user at the other end of a TCP connection. It asks the kernel, and never
+// trusts the caller. If the answer is not certain, it returns an error.
 package localuser
 
 import (
@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// Credentials extends a gRPC server's credentials, so that Caller works for its calls. find is Of, except in
-// simulations. It is called once for a connection, and only if a call asks.
+// Credentials wraps a gRPC server's credentials so that Caller works for its calls. find looks up a connection's user,
+// and is Of except in simulations. find is called at most once per connection, when a call first needs it.
 func Credentials(inner credentials.TransportCredentials, find func(net.Conn) (uint32, error)) credentials.TransportCredentials {
 	return finding{inner, find}
 }

@@ -9,7 +9,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// Describe says who makes a call, as the end of a sentence, and whether that is an Owner.
+// Describe returns a clause for error messages that identifies the caller, such as "you are user 1000". It also reports
+// whether the caller is an Owner.
 func Describe(ctx context.Context) (who string, owner bool) {
 	uid, err := Caller(ctx)
 	if err != nil {

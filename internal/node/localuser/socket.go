@@ -28,7 +28,7 @@ func Of(c net.Conn) (uid uint32, err error) {
 	if !ok {
 		return 0, errors.New("the connection is not TCP")
 	}
-	theirs, ours := plain(tcp.RemoteAddr()), plain(tcp.LocalAddr())
+	theirs, ours := unmappedAddr(tcp.RemoteAddr()), unmappedAddr(tcp.LocalAddr())
 	uid, err = askKernel(theirs, ours)
 	if err != nil { // a systemd unit may forbid netlink, and a kernel may lack the module tcp_diag
 		uid, err = readTables(theirs, ours)
@@ -40,11 +40,12 @@ func Of(c net.Conn) (uid uint32, err error) {
 	if err := connected(tcp); err != nil {
 		return 0, err
 	}
-	return uid, named(uid, os.ReadFile)
+	return uid, checkMapped(uid, os.ReadFile)
 }
 
-// plain returns an address with IPv4 as IPv4. A socket of IPv6, such as Java's, has it mapped.
-func plain(a net.Addr) netip.AddrPort {
+// unmappedAddr returns a TCP address with an IPv4-mapped IPv6 address converted to IPv4. IPv6 sockets, such as Java's, report
+// IPv4 addresses in the mapped form.
+func unmappedAddr(a net.Addr) netip.AddrPort {
 	p := a.(*net.TCPAddr).AddrPort()
 	return netip.AddrPortFrom(p.Addr().Unmap().WithZone(""), p.Port())
 }
@@ -62,8 +63,9 @@ func connected(c syscall.Conn) error {
 	return nil
 }
 
-// named returns an error for the id that the kernel gives all users whom this user namespace does not map.
-func named(uid uint32, read func(string) ([]byte, error)) error {
+// checkMapped returns an error if uid is the overflow id, which the kernel reports for every user that this user namespace
+// does not map.
+func checkMapped(uid uint32, read func(string) ([]byte, error)) error {
 	overflow := "65534"
 	if raw, err := read("/proc/sys/kernel/overflowuid"); err == nil {
 		overflow = strings.TrimSpace(string(raw))
@@ -78,8 +80,8 @@ func named(uid uint32, read func(string) ([]byte, error)) error {
 	return errors.New("the caller's user has no id in this user namespace")
 }
 
-// established is TCP's state of an open connection. Only such a socket counts: the kernel reports user 0 for one
-// that was closed, and answers with a listening socket if none is connected.
+// established is the TCP state of an open connection. Sockets in other states are ignored: the kernel reports user 0
+// for a closed socket, and answers with a listening socket if none is connected.
 const established = 1
 
 // socketID, diagRequest and diagAnswer are inet_diag_sockid, inet_diag_req_v2 and inet_diag_msg of sock_diag(7).
@@ -142,7 +144,8 @@ func askKernel(at, to netip.AddrPort) (uint32, error) {
 	return a.UID, nil
 }
 
-// readTables is askKernel by the tables in /proc. That takes longer, because they list all sockets.
+// readTables finds a socket's user in the TCP tables of /proc. It is slower than askKernel, because the tables list all
+// sockets.
 func readTables(at, to netip.AddrPort) (uint32, error) {
 	for _, name := range []string{"tcp", "tcp6"} {
 		f, err := os.Open("/proc/self/net/" + name)
@@ -152,7 +155,7 @@ func readTables(at, to netip.AddrPort) (uint32, error) {
 		if err != nil {
 			return 0, err
 		}
-		uid, err := findRow(f, inTable(at, name == "tcp6"), inTable(to, name == "tcp6"))
+		uid, err := findRow(f, procAddress(at, name == "tcp6"), procAddress(to, name == "tcp6"))
 		_ = f.Close() // it was only read
 		if !errors.Is(err, errNoSocket) {
 			return uid, err
@@ -161,8 +164,9 @@ func readTables(at, to netip.AddrPort) (uint32, error) {
 	return 0, errNoSocket
 }
 
-// inTable writes an address as the tables do: words of 32 bits in the machine's byte order, and the port.
-func inTable(a netip.AddrPort, six bool) (text string) {
+// procAddress formats an address as in /proc/net/tcp: 32-bit words in hex in the machine's byte order, followed by the
+// port.
+func procAddress(a netip.AddrPort, six bool) (text string) {
 	ip := a.Addr().AsSlice()
 	if six {
 		mapped := a.Addr().As16()

@@ -55,9 +55,13 @@ func connect(t *testing.T, listen, ip string, six bool) (client *os.File, server
 
 // ways are all that find the user of a connection.
 var ways = map[string]func(net.Conn) (uint32, error){
-	"Of":        Of,
-	"sock_diag": func(c net.Conn) (uint32, error) { return askKernel(plain(c.RemoteAddr()), plain(c.LocalAddr())) },
-	"/proc":     func(c net.Conn) (uint32, error) { return readTables(plain(c.RemoteAddr()), plain(c.LocalAddr())) },
+	"Of": Of,
+	"sock_diag": func(c net.Conn) (uint32, error) {
+		return askKernel(unmappedAddr(c.RemoteAddr()), unmappedAddr(c.LocalAddr()))
+	},
+	"/proc": func(c net.Conn) (uint32, error) {
+		return readTables(unmappedAddr(c.RemoteAddr()), unmappedAddr(c.LocalAddr()))
+	},
 }
 
 // onlyWhileOpen checks that a connection has its user until the client closes it.
@@ -121,7 +125,7 @@ func TestUsersOutsideTheNamespaceHaveNoID(t *testing.T) {
 		mapping string
 		known   bool
 	}{{65534, "  0  0 4294967295\n", true}, {65534, "0 100000 65536\n", false}, {1000, "0 100000 65536\n", true}} {
-		err := named(c.uid, func(path string) ([]byte, error) {
+		err := checkMapped(c.uid, func(path string) ([]byte, error) {
 			if path == "/proc/self/uid_map" {
 				return []byte(c.mapping), nil
 			}

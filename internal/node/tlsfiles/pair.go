@@ -19,12 +19,12 @@ import (
 const (
 	// maxFileBytes is far above a chain of certificates, which has a few KiB.
 	maxFileBytes = 1 << 20
-	// A certificate ends soon in its last two weeks, or in the last sixth of its life if that is shorter. ACME clients
-	// renew it when a third is left.
+	// A certificate counts as expiring soon in its last two weeks, or in the last sixth of its lifetime if that is shorter.
+	// ACME clients renew it earlier, when a third is left.
 	soon, soonShare = 14 * 24 * time.Hour, 6
 )
 
-// Pair is a certificate that follows its files. It is safe for concurrent use.
+// Pair is a TLS certificate and key that are reloaded when their files change. It is safe for concurrent use.
 type Pair struct {
 	certificateFile, keyFile string
 	log                      *slog.Logger
@@ -34,8 +34,9 @@ type Pair struct {
 	problem string // guarded by reading; the last one that was logged
 }
 
-// Open reads a certificate, which its chain may follow, and its key. Later problems go to log. It takes a certificate
-// that is not valid now, because a server has other callers than those who check it.
+// Open reads a certificate, optionally followed by its chain, and its key. Problems with later reloads are written to
+// log. Open accepts a certificate that is expired or not yet valid, because not all of a server's callers check the
+// certificate.
 func Open(certificateFile, keyFile string, log *slog.Logger) (*Pair, error) {
 	c, err := Read(certificateFile, keyFile)
 	if err != nil {
@@ -47,7 +48,7 @@ func Open(certificateFile, keyFile string, log *slog.Logger) (*Pair, error) {
 	return p, nil
 }
 
-// Warning says that the certificate is not valid now, or ends soon. Otherwise it is empty.
+// Warning returns a message if the certificate is not valid at present or expires soon, and otherwise "".
 func (p *Pair) Warning() string { return Warning(p.certificateFile, p.Current()) }
 
 // Warning is Pair.Warning for a certificate that was read from file.

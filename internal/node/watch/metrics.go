@@ -1,6 +1,5 @@
-// Package watch lets others watch a node over HTTP: its metrics, its health and its profiles. It never
-// uses Prometheus' global registry, because tests and simulations run many nodes in one process. It
-// does nothing between two requests.
+// Package watch serves a node's metrics, health checks and profiles over HTTP. It never uses Prometheus' global
+// registry, because tests and simulations run many nodes in one process. It does no work between requests.
 package watch
 
 import (
@@ -50,10 +49,11 @@ func (r *Registry) Histogram(name, help string, bounds []float64, labels ...stri
 	return h
 }
 
-// Set reports one value of a metric. values belong to the metric's labels, in their order.
+// Set reports one value of a metric. values are the label values, in the order in which the labels were declared.
 type Set func(value float64, values ...string)
 
-// Gauge adds a metric that may fall. Each request calls read, which sets one value for each combination of labels.
+// Gauge adds a metric whose value can go up and down. Each scrape calls read, which sets one value for each combination
+// of labels.
 func (r *Registry) Gauge(name, help string, labels []string, read func(Set)) {
 	r.add(name, labels, reader{prometheus.NewDesc(name, help, labels, nil), prometheus.GaugeValue, read})
 }
@@ -82,7 +82,7 @@ func (c reader) Collect(to chan<- prometheus.Metric) {
 	})
 }
 
-// Valid returns the values of labels in valid UTF-8. Prometheus refuses others.
+// Valid returns a copy of the label values in which invalid UTF-8 is replaced, because Prometheus rejects it.
 func Valid(values []string) []string {
 	values = slices.Clone(values)
 	for i, v := range values {

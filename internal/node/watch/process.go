@@ -44,7 +44,7 @@ func (r *Registry) Version(version string) {
 	r.Gauge("gavel_version_info", "Always 1. The label is the version of this node's program.", []string{"version"}, func(set Set) { set(1, version) })
 }
 
-// Free adds how many bytes are free on the disk that has dir.
+// Free adds a gauge of the free bytes on the file system that contains dir.
 func (r *Registry) Free(name, help, dir string) {
 	r.Gauge(name, help, nil, func(set Set) {
 		if _, free, err := hostos.Room(dir); err == nil {

@@ -22,10 +22,9 @@ const (
 	metricsMediaType = "text/plain; version=0.0.4; charset=utf-8"
 )
 
-// Serve answers until the returned function is called: /metrics has the metrics, /healthz
-// says whether the process works, /readyz whether the node does its part. /debug/pprof/ has
-// profiles, for programs of this machine alone. alive may take long if the node hangs.
-// The caller has checked the address with daemon.Watch.Validate.
+// Serve runs an HTTP server until stop is called. /metrics returns the metrics, /healthz the result of alive, and
+// /readyz the result of ready. /debug/pprof/ serves profiles, but only to programs on this machine. alive may block for
+// long if the node hangs. The caller must have checked the address with daemon.Watch.Validate.
 func Serve(address string, metrics io.WriterTo, alive, ready func() error) (stop func() error, err error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
@@ -54,18 +53,18 @@ func handler(metrics io.WriterTo, alive, ready func() error) http.Handler {
 			http.Error(to, err.Error(), http.StatusInternalServerError)
 		}
 	})
-	mux.Handle("GET /healthz", answer(alive))
-	mux.Handle("GET /readyz", answer(ready))
+	mux.Handle("GET /healthz", healthHandler(alive))
+	mux.Handle("GET /readyz", healthHandler(ready))
 	for path, profile := range map[string]http.HandlerFunc{
 		"/debug/pprof/": pprof.Index, "/debug/pprof/cmdline": pprof.Cmdline, "/debug/pprof/profile": pprof.Profile, "/debug/pprof/symbol": pprof.Symbol, "/debug/pprof/trace": pprof.Trace,
 	} {
-		mux.Handle(path, here(profile))
+		mux.Handle(path, loopbackOnly(profile))
 	}
 	return mux
 }
 
-// answer says ok, or with the status 503 what is wrong.
-func answer(check func() error) http.Handler {
+// healthHandler returns a handler that answers "ok", or status 503 with the error of check.
+func healthHandler(check func() error) http.Handler {
 	return http.HandlerFunc(func(to http.ResponseWriter, _ *http.Request) {
 		if err := check(); err != nil {
 			http.Error(to, err.Error(), http.StatusServiceUnavailable)
@@ -75,8 +74,8 @@ func answer(check func() error) http.Handler {
 	})
 }
 
-// here refuses callers from other machines, because a profile costs the node time.
-func here(h http.Handler) http.Handler {
+// loopbackOnly wraps h so that it refuses callers from other machines. It guards the profiles, which cost the node time.
+func loopbackOnly(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
 		host, _, _ := net.SplitHostPort(r.RemoteAddr)
 		if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {

@@ -29,12 +29,13 @@ const (
 	StderrCompared
 )
 
-// Annex is a blob that the uploader of a result stores beside its manifest.
+// Annex lists the side outputs of a build, such as its standard output. The worker that uploads a result stores the
+// annex as a blob beside the manifest.
 type Annex struct {
 	Runs []Run // one for each row of a shift, or one
 }
 
-// Run is what one command left.
+// Run describes the side outputs of one command.
 type Run struct {
 	Stdout, Stderr Stream
 	// Remarks are gavel's own lines about the run, for people.
@@ -42,7 +43,7 @@ type Run struct {
 	// Files are the reports, and the outputs of a command that was stopped at its time limit. They are
 	// sorted as in a manifest.
 	Files []build.Output
-	// TookMillis is at least 1, or 0 for a row that did not run.
+	// TookMillis is the command's duration, at least 1. It is 0 for an action of a shift that did not run.
 	TookMillis uint64
 	// EndedShift says that this row hit a limit and so ended its shift.
 	EndedShift bool
@@ -51,22 +52,23 @@ type Run struct {
 // Streams returns standard output, standard error and the remarks.
 func (r *Run) Streams() [3]*Stream { return [3]*Stream{&r.Stdout, &r.Stderr, &r.Remarks} }
 
-// Stream is the bytes of a stream. The zero value is an empty one.
+// Stream refers to the stored text of one output stream, such as standard error. The zero value is an empty stream.
 type Stream struct {
 	Plain Blob
-	// Sealed, unless zero, is the only form in the store: the bytes, encrypted to the LogKey of the build's terms.
+	// Sealed is the text encrypted to the LogKey of the build's terms. If it is not zero, the store has only this blob and
+	// not Plain.
 	Sealed Blob
 	// Cut says that the command printed more than MaxStreamBytes. The stream has the first of them.
 	Cut bool
 }
 
-// Blob names bytes. No bytes have the zero value.
+// Blob identifies a blob by its SHA-256 and size. The zero value stands for empty content.
 type Blob struct {
 	Sum  build.ID
 	Size uint64
 }
 
-// BlobOf names the bytes that have a digest.
+// BlobOf converts a digest to a Blob.
 func BlobOf(d cas.Digest) Blob {
 	if d.Size == 0 {
 		return Blob{}
@@ -90,7 +92,8 @@ func (s Stream) Stored() Blob {
 	return s.Plain
 }
 
-// Blobs returns all that the store must have beside the annex itself, without empty blobs.
+// Blobs returns the digests of the streams and files that the annex refers to, without empty blobs. The store must have
+// all of them.
 func (a *Annex) Blobs() (out []cas.Digest) {
 	add := func(b Blob) {
 		if b.Size > 0 {

@@ -17,7 +17,7 @@ import (
 // Digest returns the digest of the annex that an opening names.
 func Digest(x *build.Annexed) cas.Digest { return cas.OfSum(x.Sum, int64(x.Bytes)) }
 
-// Name returns the digest and the sizes of the annex, as an opening has them.
+// Name returns the annex's digest and sizes, in the form in which a worker's revealed result (its opening) states them.
 func (a *Annex) Name() build.Annexed {
 	d := cas.Of(wire.Encode(a))
 	x := build.Annexed{Sum: d.Sum(), Bytes: uint64(d.Size)}
@@ -27,8 +27,9 @@ func (a *Annex) Name() build.Annexed {
 	return x
 }
 
-// Claim returns all that an opening says of the annex, which has a run for each action and result. The streams of a run
-// are not compared if it is a test, hit a limit or did not run, or if skip says so.
+// Claim returns the description of the annex that goes into a worker's revealed result. actions and results must have
+// one element for each run. A run's streams are excluded from comparison if the run is a test, hit a limit or did not
+// run, or if skip returns true.
 func (a *Annex) Claim(actions []*action.Action, results []*build.Manifest, skip func(run int) bool) build.Annexed {
 	x := a.Name()
 	x.Tests, x.Skipped = make([]byte, (len(a.Runs)+7)/8), make([]byte, (len(a.Runs)+7)/8)
@@ -47,8 +48,9 @@ func (a *Annex) Claim(actions []*action.Action, results []*build.Manifest, skip 
 	}
 }
 
-// digests returns the digests of the groups' streams. Each is H("streams" ‖ width ‖ run, size, SHA-256 and cut of each
-// stream that is neither empty nor skipped).
+// digests returns one digest of standard output and one of standard error for each group of x.Width runs. A digest is
+// H("streams" ‖ width ‖ run, size, SHA-256 and cut of each stream that is neither empty nor skipped). It is omitted
+// if there is no such stream.
 func (a *Annex) digests(x *build.Annexed) (out []build.StreamDigest) {
 	width := int(x.Width)
 	for place := 0; place/2*width < len(a.Runs); place++ {
@@ -118,8 +120,8 @@ func (r *Run) Check(of *action.Action, result *build.Manifest, sealed bool) erro
 	return CheckFiles(r.Files)
 }
 
-// CheckFiles returns an error unless a client may write files to its disk. No other machine has made them, so nothing
-// else keeps out a link that leads out of the build.
+// CheckFiles returns an error unless it is safe for a client to write files to its disk. No second machine has
+// reproduced these files, so only this check stops a link that leads out of the build.
 func CheckFiles(files []build.Output) error { return tree.CheckAlone(Entries(files), tree.Limits{}) }
 
 // Entries returns outputs as entries of a tree.
@@ -144,8 +146,8 @@ func declares(paths []string, p string) bool {
 	}
 }
 
-// Failed returns what stands for the results of the rows of a shift that failed as a whole. Their streams are not
-// compared, and only a test may have files.
+// Failed returns placeholder results for the rows of a shift that failed as a whole. With these results, the rows'
+// streams are not compared, and only a test may have files.
 func Failed(rows int) []*build.Manifest {
 	return slices.Repeat([]*build.Manifest{{Status: build.StatusOOM}}, rows)
 }

@@ -8,7 +8,8 @@ import (
 	"gavel/cas"
 )
 
-// ErrGarbled says that an uploader has lied about a stream. Coordinators cannot see that if it is encrypted.
+// ErrGarbled means that a stream's content does not match the digest that its uploader stated. Coordinators cannot
+// detect this if the stream is encrypted.
 var ErrGarbled = errors.New("a stream's content does not match its digest in the side outputs")
 
 // Open returns the bytes of a stream, given the blob that Stored names.

@@ -16,8 +16,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Spool is a worker's directory with the blobs of one annex, each under its SHA-256. The first blob makes it, so a
-// command that prints nothing costs no file.
+// Spool is a worker's directory for the blobs of one annex, each named by its SHA-256. The directory is created with
+// the first blob, so a command that prints nothing creates no file.
 type Spool string
 
 func (s Spool) path(sum build.ID) string { return filepath.Join(string(s), hex.EncodeToString(sum[:])) }

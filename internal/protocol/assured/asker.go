@@ -8,7 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// MetadataHeader carries what a client of REAPI says about a call, such as the invocation that it is for.
+// MetadataHeader is the gRPC header with a REAPI client's RequestMetadata, which names the invocation of a call, for
+// example.
 const MetadataHeader = "build.bazel.remote.execution.v2.requestmetadata-bin"
 
 type metadataKey struct{}

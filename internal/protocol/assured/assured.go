@@ -1,5 +1,6 @@
-// Package assured carries assurances and orders over the farm's protocol. It reads the assurance from the
-// view of a build, and sends an order with a call to the action cache. It decides nothing: package assurance does.
+// Package assured converts between the farm's protocol and package assurance. It reads an Assurance (how well a result
+// was checked) from a build's message. It sends an Order (how well a result must be checked) with calls to the action
+// cache. All decisions are left to package assurance.
 package assured
 
 import (
@@ -16,7 +17,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Of returns how well the result of a build was checked. It is build.Build.Assurance for a view.
+// Of returns how well the result of a build was checked. It is the equivalent of build.Build.Assurance for the
+// protocol's Build message.
 func Of(b *gavelv1.Build) assurance.Assurance {
 	verdict := verdictOf(b)
 	a := assurance.Assurance{Verdict: verdict.Assured(), Pool: b.Pool, Image: build.ImageOf(b.Platform), Withdrawn: len(b.WithdrawnBy) > 0}
@@ -38,7 +40,8 @@ func Of(b *gavelv1.Build) assurance.Assurance {
 	return a.WithoutCopies(all)
 }
 
-// verdictOf returns the verdict that a view names. One that only a later release knows confirms nothing.
+// verdictOf parses the verdict of a Build message. It returns 0 if there is none yet, and Undecided for a verdict that
+// only a later release knows.
 func verdictOf(b *gavelv1.Build) build.State {
 	if b.Verdict == "" {
 		return 0
@@ -64,14 +67,15 @@ func runs(b *gavelv1.Build) (out []assurance.Run) {
 // Wavers reports whether some machine of a build got another result when it built again.
 func Wavers(b *gavelv1.Build) bool { return len(assurance.Wavering(runs(b))) > 0 }
 
-// ResultEvicted begins the refusal of a submission that an earlier result would answer, if its outputs are gone.
+// ResultEvicted is the start of the error message for a submission that an earlier result would answer, if that
+// result's outputs have left the store.
 const ResultEvicted = "the earlier result of this build has left the farm's store"
 
 // MaxResubmissions is how often an action is submitted again because its result was contradicted.
 const MaxResubmissions = 3
 
-// Contradicted returns an error that names the builder, if more machines contradict a build's result than
-// confirm it. Farms deliver such results under rules 1 to 8. Nobody may hand them out.
+// Contradicted returns an error that names the builder, if more machines contradict a build's result than confirm it.
+// Farms with rules 1 to 8 deliver such results, but callers must not pass them on.
 func Contradicted(b *gavelv1.Build) error {
 	a := Of(b)
 	a.Withdrawn = false // it would hide a contradiction
@@ -92,8 +96,8 @@ func WithOrder(ctx context.Context, o assurance.Order) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, validatorsHeader, strconv.Itoa(o.Validators), poolHeader, o.Pool)
 }
 
-// OrderOf returns the order of an incoming call. A caller that names none, such as a proxy of an earlier
-// release, may have ordered rebuilds, so it gets only results that were built again.
+// OrderOf returns how well an incoming call requires a result to be checked. If the caller does not say, as with a
+// proxy of an earlier release, OrderOf requires one validator, because that caller may have ordered rebuilds.
 func OrderOf(ctx context.Context) assurance.Order {
 	o := assurance.Order{Validators: 1, TestsOnce: slices.Contains(metadata.ValueFromIncomingContext(ctx, testsHeader), "once")}
 	if said := metadata.ValueFromIncomingContext(ctx, validatorsHeader); len(said) == 1 {

@@ -8,7 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Merged reads a stream of the service Answers to its end. It returns nothing of a stream that breaks.
+// Merged reads a stream of the Answers service to its end, and merges its parts into one message. If the stream fails,
+// it returns only the error.
 func Merged[M any, P interface {
 	*M
 	proto.Message

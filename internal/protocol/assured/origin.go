@@ -9,12 +9,12 @@ import (
 	"gavel/cas"
 )
 
-// Origin says for whom a proxy calls the action cache. A client and the proxy's own Execute use the same methods, and
-// only a client may give or get an unverified upload.
+// Origin tells the action cache on whose behalf a proxy calls it. The proxy's clients and its own Execute use the same
+// methods, but only a client may store or receive an unverified upload.
 type Origin uint8
 
 const (
-	// Unnamed is a caller that does not say, such as a proxy of an earlier release.
+	// Unnamed is the origin of a call that states none, such as a call from a proxy of an earlier release.
 	Unnamed Origin = iota
 	// Client is a client of the proxy, whose call is passed on.
 	Client
@@ -22,7 +22,8 @@ const (
 	Execute
 )
 
-// originHeader is "client", or "execute" with the action's name by BLAKE3 after a space if its client has that.
+// originHeader is the gRPC header that carries a call's Origin, as "client" or "execute". If the proxy's client uses
+// BLAKE3, "execute" is followed by a space and the action's BLAKE3 digest.
 const originHeader = "gavel-origin"
 
 // AsClient returns a context whose calls have the origin Client.

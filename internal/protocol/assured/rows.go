@@ -8,7 +8,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// RowChecks returns what the view of a build needs for OfRow.
+// RowChecks returns the verdict of each row of a shift, for the Build message from which OfRow reads it. It returns nil
+// unless the rows differ.
 func RowChecks(b *build.Build) *gavelv1.RowChecks {
 	if !b.RowsDiffer() {
 		return nil
@@ -39,8 +40,9 @@ func DifferingRows(b *build.Build) (out []uint32) {
 	return slices.Compact(out)
 }
 
-// OfRow returns how well one row of a shift was checked. It is build.Build.RowAssurance for a view, and final
-// once the view says that the result is delivered. Row -1 stands for the whole result.
+// OfRow returns how well one row of a shift was checked, or the whole result for row -1. It is the equivalent of
+// build.Build.RowAssurance for the protocol's Build message. The answer is final once the message says that the result
+// is delivered.
 func OfRow(b *gavelv1.Build, row int) assurance.Assurance {
 	a := Of(b)
 	if row < 0 || b.RowChecks == nil {

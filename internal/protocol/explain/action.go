@@ -83,7 +83,7 @@ func read(ctx context.Context, from stored.Reader, d cas.Digest, limit int64) ([
 	return from.Read(ctx, d)
 }
 
-// Decode decodes an action and its command. from has its inputs.
+// Decode decodes an action and its command. from is the store from which the action's inputs are read later.
 func Decode(from stored.Reader, raw, command []byte) (*Action, error) {
 	var m repb.Action
 	var c repb.Command
@@ -164,8 +164,9 @@ func sideEffectsLast(a, b Change) int {
 	return sideEffect(a.Kind, a.Name, a.Before) - sideEffect(b.Kind, b.Name, b.Before)
 }
 
-// sideEffect is 1 for a change that any new commit or edit can cause, and else 0. The changed sources say more.
-// The times of an upload say which sources are newer than which build products, so one edit can change many of them.
+// sideEffect returns 1 for a change that any new commit or edit can cause, and otherwise 0. Such changes are less
+// informative than the changed sources. Changed modification times count as side effects: they only encode which
+// sources are newer than which build products, so one edit can change many.
 func sideEffect(kind, name, before string) int {
 	if isGitSetting(kind, name) || comesFromCommit(kind, name) || kind == File && before == oldTime {
 		return 1
@@ -182,7 +183,8 @@ func compareNamed(kind string, before, after map[string][]string) (changes []Cha
 	return changes
 }
 
-// compareLists takes as many removed as added values for changed ones.
+// compareLists returns the changes between two lists of values. If equally many values were removed and added, it pairs
+// them up as changed values.
 func compareLists(kind, name string, before, after []string) (changes []Change) {
 	if slices.Equal(before, after) {
 		return nil
@@ -210,7 +212,7 @@ func compareLists(kind, name string, before, after []string) (changes []Change) 
 	return changes
 }
 
-// without returns the values of a list that others lacks. Each of others cancels one value.
+// without returns the multiset difference of list and others: each value in others removes one equal value from list.
 func without(list, others []string) (rest []string) {
 	count := make(map[string]int, len(others))
 	for _, value := range others {

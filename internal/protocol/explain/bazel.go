@@ -8,8 +8,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// outsideRunfiles returns an input's name as its user knows it, and the paths at which an action may have made it.
-// Bazel gives a program its data as bazel-out/CONFIG/bin/PROGRAM.runfiles/REPOSITORY/NAME.
+// outsideRunfiles maps an input's path in a runfiles tree to the name that the user knows, and to the paths at which an
+// action may have produced the file. Bazel gives a program its data as
+// bazel-out/CONFIG/bin/PROGRAM.runfiles/REPOSITORY/NAME. Other paths are returned unchanged.
 func outsideRunfiles(input string) (name string, places []string) {
 	program, rest, _ := strings.Cut(input, ".runfiles/")
 	repository, name, _ := strings.Cut(rest, "/")
@@ -20,13 +21,14 @@ func outsideRunfiles(input string) (name string, places []string) {
 	return name, []string{path.Join(config, "bin", name), path.Join(config, "bin/external", repository, name)}
 }
 
-// writesTestReport reports whether an action is the second part of a test that has written no test.xml. It gets the
-// test's log, duration and exit status, so it runs again whenever the test does.
+// writesTestReport reports whether a is the action with which Bazel generates test.xml for a test that wrote none. That
+// action depends on the test's log, duration and exit status, so it runs again whenever the test does.
 func (a *Action) writesTestReport() bool {
 	return len(a.argv) > 0 && path.Base(a.argv[0]) == "generate-xml.sh"
 }
 
-// testOf returns the first action of a target whose output lies beside that of n, or nil if that is n.
+// testOf returns the test action to which the report action n belongs: the first action with the same target, mnemonic
+// and output directory. It returns nil if that is n itself.
 func (t *tracer) testOf(n *gavelv1.InvocationNote) *gavelv1.InvocationNote {
 	place := func(n *gavelv1.InvocationNote) identity {
 		return identity{target: n.Target, mnemonic: n.Mnemonic, output: path.Dir(n.Output)}

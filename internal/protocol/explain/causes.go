@@ -49,7 +49,7 @@ func (t *tracer) summarise(e *gavelv1.Explanation, executed []*gavelv1.Invocatio
 	}
 }
 
-// onlySideEffects is 1 for a cause whose changes are all side effects, and else 0.
+// onlySideEffects returns 1 if all changes of a cause are side effects of a commit or an edit, and otherwise 0.
 func onlySideEffects(c *gavelv1.Cause) int {
 	if len(c.Changes) == 0 {
 		return 0
@@ -57,7 +57,8 @@ func onlySideEffects(c *gavelv1.Cause) int {
 	return sideEffect(c.Changes[0].Kind, c.Changes[0].Name, c.Changes[0].Before) // such changes are listed last
 }
 
-// causeOf describes a set of actions. changes are numbers in t.causes.
+// causeOf builds the Cause message for a set of actions that ran for the same reason. set has a bit for each action in
+// executed. changes are indexes into t.causes.
 func (t *tracer) causeOf(reason string, changes []int, set *big.Int, executed []*gavelv1.InvocationNote) *gavelv1.Cause {
 	c := &gavelv1.Cause{Reason: reason}
 	slices.SortStableFunc(changes, func(a, b int) int { return sideEffectsLast(t.causes[a], t.causes[b]) })
@@ -83,7 +84,7 @@ func (t *tracer) causeOf(reason string, changes []int, set *big.Int, executed []
 	return c
 }
 
-// describe adds how the action itself differs, and from which run.
+// describe adds to e the action's own changes, and the earlier run with which it was compared.
 func (f *finding) describe(e *gavelv1.Explanation) {
 	for _, c := range f.own {
 		e.Changes = append(e.Changes, c.Proto())

@@ -19,14 +19,15 @@ type Store interface {
 	Rename(ctx context.Context, blake3 cas.Digest) (cas.Digest, error)
 }
 
-// Run is an invocation, or a build as an invocation of one action.
+// Run is the list of actions of one invocation. A single build is treated as an invocation with one action.
 type Run struct {
 	ID      string
 	Actions []*gavelv1.InvocationNote // in the order of their answers
 	Store   Store
 }
 
-// read reads the action of a note. A proxy of an earlier release names none.
+// read loads the action that n refers to. It returns cas.ErrNotFound if n has no action digest, as in notes from a
+// proxy of an earlier release.
 func (r *Run) read(ctx context.Context, n *gavelv1.InvocationNote) (_ *Action, err error) {
 	if len(n.Action) != 32 {
 		return nil, cas.ErrNotFound
@@ -40,19 +41,21 @@ func (r *Run) read(ctx context.Context, n *gavelv1.InvocationNote) (_ *Action, e
 	return Read(ctx, r.Store, d)
 }
 
-// identity is what an action has in common with its earlier runs.
+// identity is the key by which an action is matched with its runs in earlier invocations.
 type identity struct {
 	target, mnemonic, output string
 	loose                    bool // the output lacks its extension
 }
 
-// identitiesOf returns the exact identity of a note, and a loose one. A note has the first output that was made, so
-// a run that failed may name another one than a run that passed.
+// identitiesOf returns the exact identity of a note, and a loose one that ignores the output's extension. The loose one
+// is needed because a note names the first output that was produced, which may differ between a failed and a passed
+// run.
 func identitiesOf(n *gavelv1.InvocationNote) [2]identity {
 	return [2]identity{{n.Target, n.Mnemonic, n.Output, false}, {n.Target, n.Mnemonic, strings.TrimSuffix(n.Output, path.Ext(n.Output)), true}}
 }
 
-// history finds earlier runs of actions. It loads an invocation only when those before it lack an action.
+// history finds earlier runs of actions. It loads earlier invocations lazily, only when the loaded ones do not contain
+// an action.
 type history struct {
 	next   func(context.Context) (*Run, error)
 	loaded []indexedRun
@@ -63,8 +66,9 @@ type indexedRun struct {
 	notes map[identity]*gavelv1.InvocationNote // the last one of each
 }
 
-// at returns the invocation with a number, or nil if there are fewer. Numbers are asked for in order.
-func (h *history) at(ctx context.Context, i int) (*indexedRun, error) {
+// invocationAt returns the i-th earlier invocation, or nil if there are not that many. Callers must ask for the indexes in
+// ascending order.
+func (h *history) invocationAt(ctx context.Context, i int) (*indexedRun, error) {
 	if i == len(h.loaded) {
 		r, err := h.next(ctx)
 		if r == nil || err != nil {
@@ -88,11 +92,12 @@ type predecessor struct {
 	action *Action // nil if the store lacks it
 }
 
-// find returns the predecessor of an action, or nil. a is nil if the store lacks it. An account that got a result
-// from the cache may not have the action, so find then looks for an invocation that has executed it.
+// find returns the earlier run of the action that n describes, or nil. a is that action, or nil if the store lacks it.
+// If the earlier run was a cache hit whose action cannot be read, find looks for an invocation that executed the same
+// action.
 func (h *history) find(ctx context.Context, n *gavelv1.InvocationNote, a *Action) (found *predecessor, _ error) {
 	for i := 0; ; i++ {
-		r, err := h.at(ctx, i)
+		r, err := h.invocationAt(ctx, i)
 		if r == nil {
 			return found, err
 		}

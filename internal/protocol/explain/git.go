@@ -10,13 +10,15 @@ import (
 	"gavel/cas"
 )
 
-// These are the names of the settings that stand for the files below a .git. A submodule's path may follow.
+// These are the names of the pseudo-settings under which changes below a .git directory are reported. A submodule's
+// path may follow the name.
 const (
 	commitName   = "commit"
 	metadataName = "git metadata"
 )
 
-// commitChanged stands for all that a new commit of the top repository changes, besides the sources.
+// commitChanged is the single Change that summarises the effects of a new commit in the top repository, apart from
+// changed sources.
 var commitChanged = Change{Kind: Setting, Name: commitName, How: Changed}
 
 // compareGit returns one change for two versions of a directory .git. In an upload, HEAD has the commit's id. With the
@@ -38,7 +40,7 @@ func (w walk) compareGit(ctx context.Context, dirs directories) (Difference, err
 	return Difference{Changes: []Change{c}}, nil
 }
 
-// isGitSetting reports whether compareGit has made a change.
+// isGitSetting reports whether a change with this kind and name comes from compareGit.
 func isGitSetting(kind, name string) bool {
 	name, _, _ = strings.Cut(name, " of ")
 	return kind == Setting && (name == commitName || name == metadataName)
@@ -49,8 +51,8 @@ func comesFromCommit(kind, name string) bool {
 	return kind == Variable && (name == "SOURCE_DATE_EPOCH" || name == "GAVEL_GIT_DESCRIBE") || kind == Property && name == "source"
 }
 
-// withoutGitEffects drops the changes that follow from others in the list. A new commit changes what Gavel takes from
-// it, and an edited file changes git's index.
+// withoutGitEffects drops the changes that are only consequences of other changes in the list. A new commit changes the
+// variables and properties that Gavel derives from it, and an edited file changes git's index.
 func withoutGitEffects(changes []Change) []Change {
 	committed := slices.Contains(changes, commitChanged)
 	edited := slices.ContainsFunc(changes, func(c Change) bool { return c.Kind == File && c.Before != oldTime })

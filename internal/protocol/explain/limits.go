@@ -5,19 +5,20 @@ const (
 	maxChanges = 10_000
 	// maxWork bounds the directories and changes that one Comparer handles, and so its memory: about 50 MB.
 	maxWork = 500_000
-	// maxValueBytes is how much of a value a change has. An argument may be a whole script.
+	// maxValueBytes limits the excerpt of a value in a Change, because an argument may be a whole script.
 	maxValueBytes = 64
-	// maxNameBytes is how much of the end of a path an explanation has.
+	// maxNameBytes limits the length of a path in an explanation. A longer path keeps its end.
 	maxNameBytes = 256
-	// valueLeadBytes is how much of a long value stands before its first difference.
+	// valueLeadBytes is the number of bytes that the excerpt of a long value shows before the first difference.
 	valueLeadBytes = 20
 
-	// maxProducers bounds the actions whose outputs are read in advance. The others are found by their first output.
+	// maxProducers limits the number of actions whose lists of outputs are read in advance. Further actions are indexed
+	// only by their first output.
 	maxProducers = 5000
-	// maxCauses bounds the changes that are told apart. Each action has a bit for each.
+	// maxCauses limits the number of distinct changes that a trace tracks. Each action needs one bit for each change.
 	maxCauses = 1024
 
-	// These bound an explanation, which a person reads.
+	// These limits keep an explanation short enough for a person to read.
 	maxListedCauses  = 20
 	maxListedChanges = 20
 	maxExamples      = 3

@@ -16,19 +16,21 @@ import (
 type Question struct {
 	Run   *Run
 	Asked []*gavelv1.InvocationNote // of Run.Actions
-	// Earlier returns the invocations that may have predecessors, the best first, and then nil.
+	// Earlier returns the next earlier invocation in which to search for previous runs of an action, the best candidate
+	// first. It returns nil when there are no more.
 	Earlier func(context.Context) (*Run, error)
 	// Readable reports whether the asker may read an action. Otherwise its values are withheld.
 	Readable func(context.Context, *Action) bool
-	// Subject, unless empty, stands in the sentences in place of the number of actions.
+	// Subject, if not empty, is the subject of the explanation's sentences. The default is the number of actions, such as
+	// "3 actions".
 	Subject string
 	// Page returns the path of an action's page.
 	Page func(*gavelv1.InvocationNote) string
-	// Patience bounds the time. The actions that are left then have the reason NotCompared.
+	// Patience limits the duration of the trace. Actions that were not compared in time get the reason NotCompared.
 	Patience time.Duration
 }
 
-// finding is why one action ran.
+// finding records why one action ran.
 type finding struct {
 	reason  string  // beside its changes; may be empty
 	direct  big.Int // a bit for each change of tracer.causes that the action itself has
@@ -78,7 +80,8 @@ func Trace(ctx context.Context, q Question) (*gavelv1.Explanation, error) {
 	return e, nil
 }
 
-// explain returns the finding of an action. Within a cycle, which only false notes have, that is an unfinished one.
+// explain returns the finding for an action, and caches it. If the actions form a cycle, which happens only with false
+// notes, it may return an unfinished finding.
 func (t *tracer) explain(ctx context.Context, n *gavelv1.InvocationNote) *finding {
 	f := t.findings[n]
 	if f != nil {
@@ -118,8 +121,8 @@ func (t *tracer) explain(ctx context.Context, n *gavelv1.InvocationNote) *findin
 	return f
 }
 
-// origin returns the finding of the action that has changed an input of n. It returns nil if the change is a cause
-// itself: no other action has made the file, or no change explains why that one ran.
+// origin returns the finding for the action that produced the changed input c of n. It returns nil if c is a root
+// cause: either no other action produced the file, or no change explains why the producer ran.
 func (t *tracer) origin(ctx context.Context, n *gavelv1.InvocationNote, c Change) *finding {
 	if c.Kind != File || c.How != Changed {
 		return nil
@@ -135,7 +138,7 @@ func (t *tracer) origin(ctx context.Context, n *gavelv1.InvocationNote, c Change
 	return nil
 }
 
-// furtherInputs stands for the changes beyond a limit.
+// furtherInputs is a placeholder for the changed inputs that a comparison omitted because of a limit.
 var furtherInputs = Change{Kind: File, How: Changed}
 
 func (t *tracer) number(c Change) int {
@@ -204,8 +207,9 @@ func (t *tracer) producerOf(ctx context.Context, file string) *gavelv1.Invocatio
 	return nil
 }
 
-// indexProducers reads the outputs of the executed actions, within a third of the time. Cache hits are many, and
-// seldom lead to a change, so they are read only if their first output lies beside a changed file.
+// indexProducers maps the outputs of the executed actions to these actions, using at most a third of t.Patience. Cache
+// hits are numerous and seldom lead to a change, so their outputs are read later, and only if their first output is in
+// a changed file's directory.
 func (t *tracer) indexProducers(ctx context.Context) {
 	t.producers, t.unread = map[string]*gavelv1.InvocationNote{}, map[string][]*gavelv1.InvocationNote{}
 	until, left := time.Now().Add(t.Patience/3), maxProducers

@@ -131,7 +131,8 @@ func (w walk) compareEntries(ctx context.Context, path string, before, after ent
 	return Difference{Changes: []Change{c}}, nil
 }
 
-// nameOf names an entry that only one tree has. A directory with a single entry is named by that entry.
+// nameOf returns the path to report for an added or removed entry. For a directory with a single entry it returns the
+// path of that entry.
 func (c *Comparer) nameOf(ctx context.Context, from stored.Reader, path string, e entry) string {
 	if e.form != directoryForm {
 		return path

@@ -94,7 +94,8 @@ func phrase(c *gavelv1.Change, values bool) string {
 	return subject + " changed from " + quote(c.Before) + " to " + quote(c.After)
 }
 
-// fileName keeps a name such as "in" from reading as a word of the sentence.
+// fileName formats a file's name for a sentence. It puts "file" before a bare name such as "in", which would otherwise
+// read as a word.
 func fileName(name string) string {
 	switch {
 	case name == "":
@@ -122,7 +123,8 @@ func quote(value string) string {
 	return value
 }
 
-// sentence says why some actions ran. It has no value of a variable, because people share screens.
+// sentence returns the sentence that explains why the actions of c ran. It never includes the value of an environment
+// variable, because people share screens.
 func sentence(subject string, c *gavelv1.Cause) string {
 	its, has := "their", "have"
 	if c.Actions == 1 {
@@ -168,8 +170,8 @@ func Phrases(changes []*gavelv1.Change, more uint32, limit int) (lines []string)
 	return lines
 }
 
-// OwnChanges returns how a single action differs from its earlier run, if other actions lie between it and a cause.
-// The lines may have control characters.
+// OwnChanges returns lines that describe how a single action differs from its earlier run. It returns nil unless a
+// cause affected the action indirectly, through other actions. The lines may contain control characters.
 func OwnChanges(e *gavelv1.Explanation, limit int) []string {
 	if !slices.ContainsFunc(e.Causes, func(c *gavelv1.Cause) bool { return c.Indirect > 0 }) {
 		return nil

@@ -18,7 +18,7 @@ import (
 // MaxSteps is how many steps one call may name.
 const MaxSteps = 256
 
-// ErrRefused says that the farm does not stand by a file. Its proof shows why.
+// ErrRefused means that the farm refuses to sign provenance for a file. The file's proof shows why.
 var ErrRefused = errors.New("the farm refuses to sign provenance for the file")
 
 // Client makes the calls. api.Client implements it.
@@ -26,8 +26,8 @@ type Client interface {
 	Provenance() gavelv1.ProvenanceClient
 }
 
-// Provenance returns the bundle for lineage.Proof.Provenance. last is the step that made the file. commit, unless
-// empty, chooses among the CI jobs that had the file.
+// Provenance fetches a file's signed provenance bundle, for lineage.Proof.Provenance. last is the step that made the
+// file. If several CI jobs had the file, a commit that is not empty selects among them.
 func Provenance(ctx context.Context, c Client, file lineage.Sum, last lineage.Step, commit string) ([]byte, error) {
 	out, err := c.Provenance().File(ctx, &gavelv1.FileProvenanceRequest{File: file[:], Step: remote.StepMessage(last), Commit: commit})
 	if status.Code(err) == codes.FailedPrecondition {
@@ -36,8 +36,8 @@ func Provenance(ctx context.Context, c Client, file lineage.Sum, last lineage.St
 	return out.GetBundle(), remote.Explained(err)
 }
 
-// Release returns the bundle of a release, whose released jobs are steps. It returns nil if the coordinator is too old
-// to sign one.
+// Release fetches the signed bundle of a release. steps are the release's jobs. It returns nil if the coordinator is
+// too old to sign such a bundle.
 func Release(ctx context.Context, c Client, steps []lineage.Step) ([]byte, error) {
 	in := &gavelv1.StepStatementsRequest{Release: true}
 	for _, s := range steps {

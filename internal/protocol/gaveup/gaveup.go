@@ -1,5 +1,5 @@
-// Package gaveup has the text in which a worker says why it gave an assignment up. That text is a stranger's word,
-// so no verdict, payment or retry depends on it. Worker, coordinator and client each make it one short line.
+// Package gaveup formats the reason that a worker gives for abandoning an assignment. The text is untrusted, so no
+// verdict, payment or retry depends on it. Worker, coordinator and client each reduce it to one short line.
 package gaveup
 
 import (
@@ -23,7 +23,8 @@ const (
 	cut          = " … "
 )
 
-// serviceCommand begins a command of GitHub, Azure or TeamCity. Bazel prints a reason as it is.
+// serviceCommand matches the start of a log command of GitHub, Azure or TeamCity. A reason must not contain one,
+// because Bazel prints the reason unchanged.
 var serviceCommand = regexp.MustCompile(`##([A-Za-z]*\[)`)
 
 // Line returns a text as one printable line of at most MaxBytes. A longer text loses its middle, because the cause of a
@@ -60,7 +61,8 @@ func Reason(b *gavelv1.Build) string {
 	return b.Reason + ". " + said
 }
 
-// Sentences says why workers gave a build up. It is empty if none has said why, or if others have made up for them.
+// Sentences returns a text with the reasons for which workers gave up a build. It is empty if no worker gave a reason,
+// or if other workers completed the build.
 func Sentences(b *gavelv1.Build) string {
 	if slices.Contains([]string{build.Agreed.String(), build.Judged.String(), build.Unsampled.String()}, b.Verdict) {
 		return ""

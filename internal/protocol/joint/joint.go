@@ -1,6 +1,6 @@
-// Package joint sends a worker's answers to auctions. Answers that come while a command is under way share the next one, so a
-// busy farm checks one signature for many bids. An answer that comes alone is sent at once, as a command of its own, and none
-// waits so long that it could come too late.
+// Package joint batches a worker's answers to auctions: bids, passes and reveals. Answers that arrive while a command
+// is in flight are sent together in the next command, so a busy farm checks one signature for many bids. A lone answer
+// is sent at once. No answer is delayed so long that it could miss its deadline.
 package joint
 
 import (
@@ -15,7 +15,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// These are the longest times that an answer waits for the command before it. Bids are taken for 300 ms, and a reveal is fined after 2 s.
+// These are the longest times for which an answer waits for the command in flight. They are well below the deadlines:
+// bidding lasts 300 ms, and a late reveal is fined after 2 s.
 const (
 	bidPatience    = 20 * time.Millisecond
 	revealPatience = 250 * time.Millisecond
@@ -59,7 +60,7 @@ func (s *Sender) Send(ctx context.Context, kind build.Type, payload wire.Record)
 	s.mu.Lock()
 	s.waiting = append(s.waiting, own)
 	s.mu.Unlock()
-	go s.sendWith(own)
+	go s.sendBatchWith(own)
 	select {
 	case err := <-own.outcome:
 		return err
@@ -68,9 +69,9 @@ func (s *Sender) Send(ctx context.Context, kind build.Type, payload wire.Record)
 	}
 }
 
-// sendWith waits for its turn, or until own's patience is over. Unless another command has taken own meanwhile, it then sends the
-// answers that wait.
-func (s *Sender) sendWith(own *answer) {
+// sendBatchWith waits until no command is in flight, or until own has waited long enough. It then sends own together with
+// other waiting answers, unless another batch has already taken own.
+func (s *Sender) sendBatchWith(own *answer) {
 	patience := bidPatience
 	if own.kind == build.TypeReveal {
 		patience = revealPatience
@@ -80,7 +81,7 @@ func (s *Sender) sendWith(own *answer) {
 		defer func() { <-s.turn }()
 	case <-time.After(patience):
 	}
-	taken := s.take(own)
+	taken := s.takeBatch(own)
 	ctx, cancel := whileWanted(taken)
 	defer cancel()
 	switch len(taken) {
@@ -93,8 +94,9 @@ func (s *Sender) sendWith(own *answer) {
 	}
 }
 
-// take returns own and the oldest other answers whose callers still wait. It returns none if own does not wait any more.
-func (s *Sender) take(own *answer) []*answer {
+// takeBatch removes own and the oldest other waiting answers from the queue, and returns them. It returns nil if own has
+// already left the queue.
+func (s *Sender) takeBatch(own *answer) []*answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting = slices.DeleteFunc(s.waiting, func(a *answer) bool { return a.ctx.Err() != nil })

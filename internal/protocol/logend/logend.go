@@ -19,10 +19,11 @@ var (
 	ErrLost = errors.New("the farm has no log of this build: it was removed for its age or for room, was lost in a crash, or has not come from the worker")
 )
 
-// Marks are the marks that a reader has seen in the log of the last builder. The zero value has seen no chunk.
+// Marks records whether a reader has seen the empty start and end chunks of the last builder's log. The zero value has
+// seen no chunk.
 type Marks struct{ some, begun, ended bool }
 
-// See notes the next chunk. A chunk of a builder that has lost the build says nothing about the last builder's log.
+// See records the next chunk of the log. A superseded chunk, from a builder that has lost the build, resets the marks.
 func (m *Marks) See(offset uint64, text []byte, superseded bool) {
 	if superseded {
 		*m = Marks{}
@@ -40,8 +41,8 @@ func (m Marks) Some() bool { return m.some }
 // Whole reports whether no chunk is known to be missing. The log of an early release has no marks, and counts as whole.
 func (m Marks) Whole() bool { return m.some && (m.ended || !m.begun) }
 
-// Lack returns what the log of b lacks, or nil. b must have been read before the log, or the log may have grown since. It
-// is nil if the build is not known.
+// Lack returns an error that says why the log of b is incomplete, or nil if nothing is missing. b may be nil if the
+// build is unknown. b must have been read before the log, because the log may otherwise have grown since.
 func (m Marks) Lack(b *gavelv1.Build) error {
 	finished := b.GetCommittedMillis() > 0 && b.GetVerdict() != ""
 	switch {
