@@ -11,8 +11,8 @@ import (
 	"gavel/api/seal"
 )
 
-// Of returns the log key of an order. It reveals nothing of the owner's key or of other orders' keys.
-// Without an order it is the owner's key.
+// Of derives the log key of the standing order with the given id from its owner's log key. The result reveals nothing
+// about the owner's key or other orders' keys. If order is empty, Of returns the owner's key.
 func Of(owner *seal.PrivateKey, order []byte) (*seal.PrivateKey, error) {
 	if len(order) == 0 {
 		return owner, nil
@@ -24,8 +24,8 @@ func Of(owner *seal.PrivateKey, order []byte) (*seal.PrivateKey, error) {
 	return seal.NewKey(raw)
 }
 
-// Team returns the key of the logs and consoles that a team shares. It is the same everywhere and no secret: the
-// coordinators decide who reads such a log, as they do for an action's streams in a private pool. The key exists
+// Team returns the key that encrypts the logs and consoles that a team shares. The key is a public constant: the
+// coordinators decide who may read such a log, as they do for an action's output in a private pool. It exists only
 // because workers of all releases encrypt every log.
 var Team = sync.OnceValue(func() *seal.PrivateKey {
 	key, err := seal.NewKey(new(sha256.Sum256([]byte("gavel-team-log-key")))[:])

@@ -39,8 +39,8 @@ func CommitmentsOf(b *gavelv1.Build) (all Commitments) {
 	return all
 }
 
-// Finding says how many results match their commitments, and what follows. It is empty if only one worker has a result,
-// because that worker had nobody to copy from.
+// Finding returns a sentence that says how many revealed results match their commitments, and what that proves. It is
+// empty if only one worker has a result, because that worker had nobody to copy from.
 func (all Commitments) Finding() string {
 	if !slices.ContainsFunc(all, func(c Commitment) bool { return c.Worker != all[0].Worker }) {
 		return ""

@@ -18,17 +18,18 @@ import (
 	"gavel/verify/attest"
 )
 
-// Facts is a build with those of its files that decide its overview. Each is nil if the reader cannot read it.
+// Facts is a build together with the blobs that are needed to compute its Overview. A field is nil if the reader cannot
+// read its blob.
 type Facts struct {
 	Build  *gavelv1.Build
 	Action *action.Action
-	// Result is read only for a shift, and for a build that expects digests.
+	// Result is the build's manifest. It is read only for a shift, or for a build with expected output digests.
 	Result *build.Manifest
 	// Rows are the results of a shift's actions.
 	Rows []*build.Manifest
 }
 
-// Blobs is a store as a stored.Reader.
+// Blobs adapts a cas.Opener to the interface stored.Reader.
 type Blobs struct{ cas.Opener }
 
 // Read reads a small blob whole.
@@ -85,7 +86,7 @@ func (f *Facts) RowCount() int {
 
 // Whole returns the overview of the build. A shift has failed if one of its actions has.
 func (f *Facts) Whole() *Overview {
-	o := ofView(f.Build, -1)
+	o := overviewOf(f.Build, -1)
 	if n := f.RowCount(); n > 0 {
 		o.Name, o.rows = "A shift of "+words.Count(n, "action"), n
 	} else {
@@ -101,9 +102,9 @@ func (f *Facts) Whole() *Overview {
 	switch {
 	case o.Outcome != Passed || !f.needsResult():
 	case f.RowCount() > 0 && f.Rows != nil:
-		o.fail(f.failedRows())
+		o.setOutcome(f.failedRows())
 	case f.RowCount() == 0 && f.Result != nil:
-		o.fail(f.unexpected())
+		o.setOutcome(f.unexpected())
 	default:
 		o.Outcome = Ended
 	}
@@ -112,19 +113,21 @@ func (f *Facts) Whole() *Overview {
 
 // Row returns the overview of one action of a shift. a is that action, or nil. Time and cost are the shift's.
 func (f *Facts) Row(row int, a *action.Action) *Overview {
-	o := ofView(f.Build, row)
+	o := overviewOf(f.Build, row)
 	o.describe(a)
 	switch {
 	case o.Outcome != Passed:
 	case row < len(f.Rows):
-		o.fail(rowEnding(f.Rows[row]))
+		o.setOutcome(rowEnding(f.Rows[row]))
 	default:
 		o.Outcome = Ended
 	}
 	return o
 }
 
-func rowEnding(m *build.Manifest) string { return ending(m.Status.String(), m.ExitCode, m.Signal) }
+func rowEnding(m *build.Manifest) string {
+	return commandFailure(m.Status.String(), m.ExitCode, m.Signal)
+}
 
 func (f *Facts) failedRows() string {
 	failed := 0
@@ -148,7 +151,8 @@ func (f *Facts) unexpected() string {
 	return ""
 }
 
-// describe names a build after its first output, or after its program.
+// describe sets the name, command, project and commit from an action. The name is the action's first output, or else
+// its program.
 func (o *Overview) describe(a *action.Action) {
 	if a == nil || len(a.Argv) == 0 {
 		return

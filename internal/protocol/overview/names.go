@@ -15,10 +15,11 @@ import (
 const (
 	// JobMnemonic is the mnemonic in the note about a job of gavel run.
 	JobMnemonic = "Job"
-	// ProjectMnemonic marks the note whose output names the project of a gavel run. That note has no kind, so
-	// coordinators store it as it is, and count it as no action.
+	// ProjectMnemonic is the mnemonic of the note whose Output field names the project of a gavel run. That note has no
+	// kind, so coordinators store it unchanged and do not count it as an action.
 	ProjectMnemonic = "Project"
-	// testMarker is among the outputs of every test of Bazel, although hardly any test writes it.
+	// testMarker is a file name by which a Bazel test is recognised. Every test declares it as an output, although hardly
+	// any test writes it.
 	testMarker = "test.exited_prematurely"
 )
 
@@ -52,7 +53,8 @@ func mainOutput(outputs []string) string {
 	return outputs[0]
 }
 
-// TestTarget returns the target that Bazel has told a test, or "".
+// TestTarget returns the Bazel target of a test action, from its variable TEST_TARGET. It returns "" if the variable is
+// not set.
 func TestTarget(a *action.Action) string {
 	for _, e := range a.Env {
 		if e.Name == "TEST_TARGET" {
@@ -62,12 +64,14 @@ func TestTarget(a *action.Action) string {
 	return ""
 }
 
-// nameOf names an action without a note.
+// nameOf returns a display name for an action that has no invocation note: its test target, its main output, or its
+// program.
 func nameOf(a *action.Action) string {
 	return cmp.Or(TestTarget(a), Name("", "", a.Outputs...), a.Argv[0])
 }
 
-// Title is what lists and headings call the build or the action. It is empty if the reader may not know.
+// Title returns the display name of the build or action, for lists and headings. It is empty if the reader may not see
+// the name.
 func (o *Overview) Title() string {
 	switch {
 	case o.title == "":
@@ -97,8 +101,9 @@ func projectOf(repository string) string {
 	return repository[strings.LastIndexByte(repository, '/')+1:]
 }
 
-// Call gives a build the name, the project and the commit that the notes have for it. A row other than -1 selects an
-// action of a shift. The action's own source counts more than a note. The reader must be allowed to see the notes.
+// Call sets the title, project and commit of o from the invocation notes about a build. A row other than -1 selects an
+// action of a shift. A source that the action itself names takes precedence over a note. The caller must check that the
+// reader may see the notes.
 func (o *Overview) Call(notes []*gavelv1.InvocationNote, build []byte, row int) {
 	named := false
 	for _, n := range notes {

@@ -21,7 +21,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Outcome says whether a build worked. It alone decides a colour.
+// Outcome says whether a build's command succeeded. The colour in which a build is shown depends only on its Outcome.
 type Outcome string
 
 // The outcomes.
@@ -31,14 +31,16 @@ const (
 	Failed  Outcome = "failed"
 	// Cancelled is an invocation that its user has interrupted.
 	Cancelled Outcome = "cancelled"
-	// Ended is for a reader who may not read the files that tell Passed from Failed, such as those of a shift.
+	// Ended is the outcome if the reader may not read the blobs that distinguish Passed from Failed, such as the results of
+	// a shift.
 	Ended Outcome = "ended"
 )
 
 // Trust says how well a result was checked.
 type Trust string
 
-// The kinds of trust. A build that ended without a result has none, unless its results differed.
+// These are the values of Trust. It is empty for a build that ended without a result, unless its workers' results
+// differed.
 const (
 	NotCheckedYet   Trust = "not checked yet"
 	NotChecked      Trust = "not checked"
@@ -49,7 +51,8 @@ const (
 	Withdrawn       Trust = "withdrawn"
 )
 
-// Overview is one build, or one action of a shift.
+// Overview summarises one build, or one action of a shift, for display: its outcome, how well it was checked, its time
+// and its cost.
 type Overview struct {
 	Outcome Outcome `json:"outcome"`
 	// Why is a sentence about a failure.
@@ -57,13 +60,13 @@ type Overview struct {
 	Trust Trust  `json:"trust,omitempty"`
 	// ReproducedBy counts the machines besides the first that got the result.
 	ReproducedBy int `json:"reproduced_by"`
-	// WarmOnly says that each of these machines had a cache which earlier builds have written.
+	// WarmOnly is true if every machine that reproduced the result used a cache that earlier builds had written.
 	WarmOnly bool `json:"warm_only,omitempty"`
 	// Rejected are the workers that were caught or outvoted, as Trust says.
 	Rejected []string `json:"rejected,omitempty"`
 
-	// Name, Command and Commit are empty if the reader cannot read the action. A shift has no command.
-	// Name is for programs; people get Title.
+	// Name, Command and Commit describe the action, and are empty if the reader cannot read it. A shift has no command.
+	// Name is meant for programs. Show Title to people.
 	Name    string   `json:"name,omitempty"`
 	Command []string `json:"command,omitempty"`
 	Commit  string   `json:"commit,omitempty"`
@@ -104,8 +107,9 @@ func (o *Overview) Line() string {
 	return string(line)
 }
 
-// ofView returns what the farm's view of a build says about a row of it, or about row -1, the whole build.
-func ofView(b *gavelv1.Build, row int) *Overview {
+// overviewOf returns the part of an Overview that follows from the farm's Build message alone. row selects an action of a
+// shift, or is -1 for the whole build.
+func overviewOf(b *gavelv1.Build, row int) *Overview {
 	o := &Overview{Outcome: Running, Trust: NotCheckedYet}
 	if b.Verdict == "" {
 		return o
@@ -118,23 +122,25 @@ func ofView(b *gavelv1.Build, row int) *Overview {
 		o.Cost = new(int64(Cost(b)))
 	}
 	o.setTrust(b, row)
-	o.fail(failure(b))
+	o.setOutcome(failureReason(b))
 	return o
 }
 
-// maxWallMillis is the year 9000. A worker may report any time, and JSON has no later dates than 9999.
+// maxWallMillis is about the year 9000 in Unix milliseconds. Later times are ignored, because a worker may report any
+// time, and JSON cannot encode dates after 9999.
 const maxWallMillis = 7030 * 365 * 24 * 3600 * 1000
 
-// fail sets the outcome by why a build failed. Without a reason it has passed.
-func (o *Overview) fail(why string) {
+// setOutcome sets the outcome to Failed with the reason why, or to Passed if why is empty.
+func (o *Overview) setOutcome(why string) {
 	o.Outcome, o.Why = Passed, why
 	if why != "" {
 		o.Outcome = Failed
 	}
 }
 
-// Rejected names the workers whose result was rejected, for a row of a shift or for row -1, a whole build. They are
-// the convicted ones, or else those that a majority has outvoted: a small pool has no panel that could convict them.
+// Rejected returns the workers whose results were rejected, for a row of a shift, or for the whole build if row is -1.
+// These are the workers that were convicted of forgery. If there are none, they are the workers that a majority
+// outvoted, because a small pool has no panel that could convict them.
 func Rejected(b *gavelv1.Build, row int) (how Trust, workers []string) {
 	if row >= 0 && !slices.Contains(b.DifferingRows, uint32(row)) {
 		return "", nil
@@ -177,8 +183,8 @@ func (o *Overview) setTrust(b *gavelv1.Build, row int) {
 	}
 }
 
-// failure says why a build with a verdict has failed, or returns "".
-func failure(b *gavelv1.Build) string {
+// failureReason returns why a build with a verdict has failed, or "" if it has not.
+func failureReason(b *gavelv1.Build) string {
 	switch {
 	case len(b.WithdrawnBy) > 0:
 		return "a challenge has refuted the result"
@@ -191,7 +197,7 @@ func failure(b *gavelv1.Build) string {
 	}
 	for s := build.Agreed; s < build.Settled; s++ {
 		if s.Delivering() && s.String() == b.Verdict && b.Status != "" {
-			return ending(b.Status, b.ExitCode, b.Signal)
+			return commandFailure(b.Status, b.ExitCode, b.Signal)
 		}
 	}
 	if b.Reason == "" {
@@ -200,8 +206,8 @@ func failure(b *gavelv1.Build) string {
 	return gaveup.Reason(b)
 }
 
-// ending says how a command failed, or returns "".
-func ending(status string, exitCode, signal uint32) string {
+// commandFailure returns a clause that describes how a command failed, or "" if it succeeded.
+func commandFailure(status string, exitCode, signal uint32) string {
 	switch status {
 	case build.StatusExited.String():
 		if exitCode == 0 {

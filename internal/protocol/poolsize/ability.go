@@ -8,7 +8,8 @@ import (
 	"gavel/api/words"
 )
 
-// These are the values of PoolAbility.CanBuild. Only a client says Unknown, of a coordinator that gave no answer.
+// These are the values of PoolAbility.CanBuild. A coordinator never sends Unknown: a client uses it if the coordinator
+// gave no answer.
 const (
 	Yes     = "yes"
 	Waits   = "waits"
@@ -39,7 +40,7 @@ type Ability struct {
 	Says       string   `json:"says"`
 }
 
-// AbilityOf puts a coordinator's answer into words.
+// AbilityOf converts a coordinator's PoolAbility message to an Ability with a readable sentence.
 func AbilityOf(a *gavelv1.PoolAbility) Ability {
 	says := "may or may not build: " + a.Why
 	switch a.CanBuild {

@@ -7,7 +7,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// AwaitsAbsent reports whether a pool has absent workers, and with them enough for a builder and the validators.
+// AwaitsAbsent reports whether a pool's absent workers are worth waiting for: the pool has some, and with them it has
+// enough workers for a builder and its validators.
 func AwaitsAbsent(all []*gavelv1.Worker, pool *gavelv1.Pool, t *build.Terms) bool {
 	members := slices.DeleteFunc(slices.Clone(all), func(w *gavelv1.Worker) bool {
 		return w.Draining || w.Pool != pool.GetName() && w.Pool != pool.GetShares()

@@ -10,8 +10,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// EstimateLoss stands in for the forecast of a coordinator of an earlier release. It says that a pool falls below its
-// minimum without a worker, or returns "". It only counts machines or operators, and knows no stakes, tools or profiles.
+// EstimateLoss returns a warning if a pool would fall below its minimum size without the given worker, and otherwise
+// "". It is a fallback for coordinators of earlier releases, which give no such forecast. It only counts machines or
+// operators, and ignores stakes, tools and profiles.
 func EstimateLoss(pool *gavelv1.Pool, all []*gavelv1.Worker, worker []byte) string {
 	least := panel
 	if pool.Lane == build.LaneHouse.String() {

@@ -1,6 +1,6 @@
-// Package poolsize puts into words whether a pool can build, and what a pool of a given size can decide if results
-// differ. It also says whether absent workers are worth waiting for. It never decides a build itself. Its words are the
-// same in commands and pages.
+// Package poolsize describes in words whether a pool can build, and how a pool of a given size resolves differing
+// results. It also reports whether absent workers are worth waiting for. It never decides a build itself. Commands and
+// pages use the same texts.
 package poolsize
 
 import (
@@ -14,20 +14,22 @@ import (
 // UsualValidators is how many validators a build has unless its requester asks for others.
 const UsualValidators = 2
 
-// panel is how many parties a build with the usual validators and a panel of three needs.
+// panel is the number of independent machines or operators that a pool needs for a builder, the usual validators and a
+// panel of three.
 const panel = 1 + UsualValidators + 3
 
-// Decides says what a pool can decide if the results of a build with the usual validators differ.
+// Decides describes how a pool resolves differing results of a build with the usual number of validators.
 type Decides struct {
 	Pool string `json:"pool"`
 	// Independent counts the machines, or operators, that could serve a default build. Suspended ones are not among them.
 	Independent int `json:"independent"`
-	// By is nothing (no build is verified), comparison (a difference is only noticed), majority or panel.
+	// By names how the pool resolves differing results: "panel", "majority", "comparison" (a difference is noticed but not
+	// resolved) or "nothing" (no build is verified).
 	By   string `json:"by"`
 	Says string `json:"says"`
 }
 
-// Of says what a pool of this size can and cannot decide under a version of the rules.
+// Of describes how the pool p resolves differing results, given its size and the version of the rules.
 func Of(p *gavelv1.Pool, rules build.Rules) Decides {
 	n, private := int(p.Domains-p.Suspended), p.Lane == build.LaneHouse.String()
 	d := Decides{Pool: p.Name, Independent: n}

@@ -13,7 +13,7 @@ import (
 // maxNamed bounds the accounts that one line names.
 const maxNamed = 4
 
-// Epoch says what a batch pool does now, and when it fixes its next prices.
+// Epoch returns a line that describes the current phase of a batch pool, and when the pool fixes its next prices.
 func Epoch(e *build.Epoch, now int64) string {
 	switch e.State {
 	case build.EpochIdle:
@@ -26,7 +26,8 @@ func Epoch(e *build.Epoch, now int64) string {
 	return fmt.Sprintf("epoch %d is beginning, and the workers open their sealed asks", e.Number)
 }
 
-// Payment says what ask i of a cleared lot is paid. Under VCG it adds the asks that make up this amount.
+// Payment returns a line that says how much the worker of ask i in a cleared lot is paid. Under VCG pricing, the line
+// also lists the other asks that make up this amount.
 func Payment(rules *build.BatchRules, lot *build.LotCase, i int, name func(build.ID) string) string {
 	a := &lot.Asks[i]
 	builds := words.Count(a.Given, "build")
@@ -41,11 +42,11 @@ func Payment(rules *build.BatchRules, lot *build.LotCase, i int, name func(build
 	if cost != lot.Paid[i] { // gavel pool verify reports a wrong payment
 		return text
 	}
-	return fmt.Sprintf("%s. Without %s, %s", text, name(a.Worker), list(parts))
+	return fmt.Sprintf("%s. Without %s, %s", text, name(a.Worker), joinFirst(parts))
 }
 
-// replacements says who would have taken the builds of ask i, and returns what they ask for these builds.
-// The asks of a lot are sorted by price.
+// replacements describes the workers that would have taken the builds of ask i in its absence, and returns their total
+// price for these builds. The asks of a lot are sorted by price.
 func replacements(reserve escrow.Credits, lot *build.LotCase, i int, name func(build.ID) string) (parts []string, cost escrow.Credits) {
 	left := lot.Asks[i].Given
 	for j := range lot.Asks {
@@ -65,8 +66,8 @@ func replacements(reserve escrow.Credits, lot *build.LotCase, i int, name func(b
 	return parts, cost
 }
 
-// list joins the first parts, and counts the rest.
-func list(parts []string) string {
+// joinFirst joins the first maxNamed parts with commas, and appends "and N more" for the rest.
+func joinFirst(parts []string) string {
 	text := strings.Join(parts[:min(len(parts), maxNamed)], ", ")
 	if more := len(parts) - maxNamed; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)

@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Auction says until when the auction of a lease pool takes bids.
+// Auction returns a line that describes the state of a lease pool's candle auction, and until when it takes bids.
 func Auction(rules *build.LeaseRules, a *build.Candle, now int64) string {
 	head := fmt.Sprintf("auction %d has %s", a.Number, words.Count(len(a.Bids), "bid"))
 	deadline := max(now+1, a.Deadline) // the farm acts on a deadline at its next tick
@@ -27,7 +27,7 @@ func ClosedAt(rules *build.LeaseRules, l *build.CandleClose) int64 {
 	return l.EndingAt + int64(l.Step)*(rules.EndingMillis/int64(rules.Samples))
 }
 
-// Elapsed says how long after the auction's first bid a farm time is: "34.5 s".
+// Elapsed formats the time from an auction's first bid to the farm time at, such as "34.5 s".
 func Elapsed(rules *build.LeaseRules, l *build.CandleClose, at int64) string {
 	began := l.EndingAt - rules.OpeningMillis
 	return fmt.Sprintf("%.1f s", float64(max(0, at-began))/1000)

@@ -19,7 +19,7 @@ func Entrants(d *build.TicketDraw, name func(build.ID) string) string {
 	for _, h := range holdings {
 		parts = append(parts, fmt.Sprintf("%s with %s", name(h.Owner), words.Count(h.Tickets, "ticket")))
 	}
-	return list(parts)
+	return joinFirst(parts)
 }
 
 // Winners names the owners of a draw's slots, the first slot first.
@@ -28,5 +28,5 @@ func Winners(d *build.TicketDraw, name func(build.ID) string) string {
 	for _, id := range d.Owners {
 		names = append(names, name(id))
 	}
-	return list(names)
+	return joinFirst(names)
 }

@@ -1,5 +1,5 @@
-// Package poolwords says a pool's rules, settings and outcomes in words. It decides nothing and asks no farm. The
-// terminal and the window use the same lines, which begin in lower case and have no full stop.
+// Package poolwords formats a pool's rules, settings and outcomes as text. It makes no decisions and never calls a
+// farm. The terminal and the web pages use the same lines, which begin in lower case and have no full stop.
 package poolwords
 
 import (
@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Rate returns how a rate pool counts and limits a run. It returns nothing for another pool.
+// Rate returns lines that describe how a rate pool bills and limits a run. It returns nil for other kinds of pools.
 func Rate(p *build.Pool) []string {
 	if p.Lane != build.LaneRate {
 		return nil
@@ -25,7 +25,7 @@ func Rate(p *build.Pool) []string {
 	}
 }
 
-// Standing is the rate that stands for a worker, in micro-credits for a core-second.
+// Standing is a worker's current rate in a rate pool, in micro-credits per core-second.
 type Standing struct {
 	Worker   string         `json:"worker"`
 	Rate     escrow.Credits `json:"rate"`
@@ -39,7 +39,7 @@ func (s Standing) String() string {
 	return fmt.Sprintf("%s asks %s a core-second", s.Worker, s.Rate)
 }
 
-// Rates returns the rates that stand in a rate pool, the lowest first.
+// Rates returns the workers' current rates in a rate pool, the lowest first.
 func Rates(p *build.Pool, m *build.Market, name func(build.ID) string) (out []Standing) {
 	if p.Lane != build.LaneRate {
 		return nil
@@ -51,7 +51,7 @@ func Rates(p *build.Pool, m *build.Market, name func(build.ID) string) (out []St
 	return out
 }
 
-// Settings returns what a pool has in place of the farm's constants.
+// Settings returns a line for each setting in which a pool overrides the farm's defaults.
 func Settings(p *build.Pool) (out []string) {
 	s := &p.Settings
 	if s.OwnFees {

@@ -2,19 +2,19 @@ package poolwords
 
 import "fmt"
 
-// When says how far the farm time at is from now: "in about 12 s", "3 min ago".
+// When formats the farm time at relative to now, such as "in about 12 s" or "3 min ago".
 func When(now, at int64) string {
 	if at > now {
-		return "in about " + span(at-now)
+		return "in about " + formatSpan(at-now)
 	}
 	if now-at < 1000 {
 		return "just now"
 	}
-	return span(now-at) + " ago"
+	return formatSpan(now-at) + " ago"
 }
 
-// span rounds milliseconds to the largest unit of which they have about two or more.
-func span(millis int64) string {
+// formatSpan formats a duration in milliseconds, rounded to the largest unit of which it has at least two.
+func formatSpan(millis int64) string {
 	const second, minute, hour, day = 1000, 60_000, 3_600_000, 86_400_000
 	rounded := func(unit int64) int64 { return max(1, (millis+unit/2)/unit) }
 	switch {

@@ -1,5 +1,5 @@
-// Package profiles puts sandbox profiles into messages and into words. Coordinators, workers and commands
-// say the same sentence about a worker that a pool leaves out. The rules are in raftfsm/build.
+// Package profiles converts a worker's sandbox profiles to and from protocol messages, and explains in words why a pool
+// leaves a worker out. Coordinators, workers and commands all use the same explanation. The rules are in raftfsm/build.
 package profiles
 
 import (
@@ -13,7 +13,8 @@ import (
 	"gavel/sandbox"
 )
 
-// Of returns the statement of a worker with a runner, in a program of a release.
+// Of returns the sandbox profiles and the release that a worker declares to the farm, given its runner's description
+// and the program's version string.
 func Of(d sandbox.Description, release string) build.Sandbox {
 	release, _, _ = strings.Cut(release, ", go") // the version and the commit are enough
 	release = strings.NewReplacer(", commit ", "+", " with changes", "-changed").Replace(release)
@@ -24,7 +25,7 @@ func Of(d sandbox.Description, release string) build.Sandbox {
 	return s
 }
 
-// Show returns a statement as a message, or nil if it states nothing.
+// Show converts a worker's declared sandbox to a protocol message. It returns nil if s has no profiles.
 func Show(s build.Sandbox) *gavelv1.Sandbox {
 	if len(s.Profiles) == 0 {
 		return nil
@@ -36,7 +37,7 @@ func Show(s build.Sandbox) *gavelv1.Sandbox {
 	return m
 }
 
-// Read returns the statement in a message. It leaves out the profiles that it cannot read.
+// Read converts a protocol message to a worker's declared sandbox. It skips profiles that it cannot parse.
 func Read(m *gavelv1.Sandbox) build.Sandbox {
 	s := build.Sandbox{Release: m.GetRelease()}
 	for _, text := range m.GetProfiles() {
@@ -47,9 +48,10 @@ func Read(m *gavelv1.Sandbox) build.Sandbox {
 	return s
 }
 
-// LeftOut says which builds a worker does not get from a pool with the profile p, and what to change. It returns ""
-// if the worker gives p on all of its platforms. members are the pool's workers. LeftOut advises another profile only if
-// none of them would lose work, so the farm accepts the advice.
+// LeftOut returns a message that explains which builds a worker does not get from a pool that requires the sandbox
+// profile p, and how to fix that. It returns "" if the worker provides p on all its platforms. members are the pool's
+// workers. The message suggests another profile for the pool only if no member would lose work, because the farm would
+// refuse that change.
 func LeftOut(s build.Sandbox, platforms []string, pool string, lane build.Lane, p build.Profile, members iter.Seq[build.Offering]) string {
 	switch {
 	case s.GivesAll(p, platforms, lane):

@@ -1,5 +1,6 @@
-// Package remote is a coordinator's service Lineage as a client sees it. It checks the form of the answers, and
-// nothing that they say. The coordinator writes its messages with the same functions.
+// Package remote is the client of a coordinator's Lineage service, which traces files to the steps that made them. It
+// checks that answers are well-formed, but not that they are true. The coordinator encodes its messages with the same
+// functions.
 package remote
 
 import (
@@ -34,7 +35,8 @@ type Farm struct {
 	Client Client
 	// Patience is how long one call of Producers waits for steps that have no verdict yet.
 	Patience time.Duration
-	// Tell, unless nil, gets sentences for a person, each once: why a call waits, and what its answer may lack.
+	// Tell, if not nil, receives notices for the user, such as why a call waits or what its answer may lack. Each notice is
+	// sent once.
 	Tell func(string)
 
 	mu     sync.Mutex // guards what follows
@@ -71,7 +73,8 @@ func (f *Farm) Makers(ctx context.Context, outputs []lineage.Output) ([]lineage.
 	return awaitProducers(ctx, f, outputs, ask, lineage.Producer.Output)
 }
 
-// awaitProducers asks for the producers of each wanted thing. It asks again for those with a producer that has no verdict yet.
+// awaitProducers fetches the steps that produced each wanted item. For items with a step that has no verdict yet, it
+// asks again until f.Patience has passed.
 func awaitProducers[T comparable](ctx context.Context, f *Farm, wanted []T, ask func([]T) *gavelv1.ProducersRequest, madeBy func(lineage.Producer) T) (out []lineage.Producer, _ error) {
 	for deadline := time.Now().Add(f.Patience); ; {
 		var found []lineage.Producer
@@ -174,7 +177,8 @@ func (f *Farm) request(of []lineage.Producer) *gavelv1.EvidenceRequest {
 	return in
 }
 
-// build reads the evidence of a build, and adds the files that an earlier answer had.
+// build converts a BuildEvidence message. If an earlier answer had the files of the same build, it uses the cached
+// files.
 func (f *Farm) build(m *gavelv1.BuildEvidence) (lineage.Build, error) {
 	id, err := Sum(m.Id)
 	if err != nil {
@@ -214,14 +218,16 @@ func (f *Farm) tellOnce(sentence string) {
 	}
 }
 
-// Silent says what an answer may lack if a coordinator was not reached.
+// Silent returns a warning that a coordinator was not reached, so that an answer may lack its direct answers and cache
+// hits.
 func Silent(coordinator string) string {
 	return fmt.Sprintf("Coordinator %q does not answer, so its direct answers and cache hits are not known", coordinator)
 }
 
 var errEarlier = errors.New("this farm runs an earlier release, which cannot find builds by their files: upgrade its coordinators")
 
-// Explained replaces the error of a farm that lacks the service.
+// Explained replaces the gRPC error Unimplemented, from a farm of an earlier release, with an error that explains it.
+// It returns other errors unchanged.
 func Explained(err error) error {
 	if status.Code(err) == codes.Unimplemented {
 		return errEarlier

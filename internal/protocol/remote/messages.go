@@ -12,7 +12,7 @@ import (
 // MaxAsked is how many files or steps one call may name.
 const MaxAsked = 10_000
 
-// Sum reads a digest or an id of a message.
+// Sum converts a digest or id from a protocol message, and checks that it has 32 bytes.
 func Sum(raw []byte) (lineage.Sum, error) {
 	if len(raw) != len(lineage.Sum{}) {
 		return lineage.Sum{}, fmt.Errorf("a digest or id has %d bytes, want 32", len(raw))
@@ -25,7 +25,7 @@ func StepMessage(s lineage.Step) *gavelv1.Step {
 	return &gavelv1.Step{Build: s.Build[:], Row: int32(s.Row)}
 }
 
-// Step reads a step of a message.
+// Step converts a protocol message to a lineage.Step.
 func Step(m *gavelv1.Step) (lineage.Step, error) {
 	id, err := Sum(m.GetBuild())
 	if err == nil && m.Row < lineage.Alone {
@@ -59,7 +59,7 @@ func AssuranceMessage(a assurance.Assurance) *gavelv1.StepAssurance {
 	}
 }
 
-// Assurance reads an assurance of a message.
+// Assurance converts a protocol message to an assurance.Assurance.
 func Assurance(m *gavelv1.StepAssurance) assurance.Assurance {
 	return assurance.Assurance{
 		Verdict: assurance.Verdict(min(m.GetVerdict(), 255)), Validators: int(m.GetValidators()), Confirmations: int(m.GetConfirmations()),
@@ -76,7 +76,7 @@ func ProducerMessage(p lineage.Producer) *gavelv1.Producer {
 	}
 }
 
-// Producer reads a producer of a message.
+// Producer converts a protocol message to a lineage.Producer.
 func Producer(m *gavelv1.Producer) (p lineage.Producer, err error) {
 	p = lineage.Producer{
 		Path: m.GetPath(), Assurance: Assurance(m.GetAssurance()), Refuted: m.GetRefuted(), Own: m.GetOwn(), Readable: m.GetReadable(),

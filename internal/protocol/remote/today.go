@@ -9,7 +9,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Today returns a check.Today: it gathers the steps that led to a file of one build, as the farm knows them now.
+// Today returns a function for use as check.Today. The function asks the farm for its current record of the steps that
+// led to a file of the build id.
 func Today(farm lineage.Farm, id build.ID) func(context.Context, lineage.Sum) (*lineage.Proof, string, error) {
 	return func(ctx context.Context, file lineage.Sum) (*lineage.Proof, string, error) {
 		p, _, err := walk.File(ctx, farm, file, walk.Options{Build: id})

@@ -23,8 +23,8 @@ const bufferBytes = 128 << 10
 // Source opens an output. Its reader must end with an error unless the content has the digest.
 type Source func(path string, d cas.Digest) (io.ReadCloser, error)
 
-// Sums returns SHA-256(salt ‖ contents) for each salt. The contents are those of the manifest's files in its order,
-// each distinct one once. A result without bytes has zeros for each.
+// Sums returns SHA-256(salt ‖ contents) for each salt. contents is the concatenation of the manifest's files in the
+// manifest's order, with duplicates skipped. If all outputs are empty, every sum is zero.
 func Sums(ctx context.Context, m *build.Manifest, open Source, salts ...build.ID) ([]build.ID, error) {
 	hashes, writers := make([]hash.Hash, len(salts)), make([]io.Writer, len(salts))
 	for i, salt := range salts {
@@ -42,7 +42,7 @@ func Sums(ctx context.Context, m *build.Manifest, open Source, salts ...build.ID
 		seen[d] = true
 		r, err := open(o.Path, d)
 		if err == nil {
-			_, err = io.CopyBuffer(all, until{ctx, r}, buffer)
+			_, err = io.CopyBuffer(all, contextReader{ctx, r}, buffer)
 			err = errors.Join(err, r.Close())
 		}
 		if err != nil {
@@ -56,13 +56,13 @@ func Sums(ctx context.Context, m *build.Manifest, open Source, salts ...build.ID
 	return sums, nil
 }
 
-// until reads until a context ends.
-type until struct {
+// contextReader is a reader that fails once its context is done.
+type contextReader struct {
 	ctx context.Context
 	r   io.Reader
 }
 
-func (u until) Read(p []byte) (int, error) {
+func (u contextReader) Read(p []byte) (int, error) {
 	if err := u.ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -83,7 +83,7 @@ func InDir(dir string) Source {
 	}
 }
 
-// Of returns the salted digest of a result whose contents are among the given ones.
+// Of returns the salted digest of the result m, whose files' contents must all be among contents.
 func Of(m *build.Manifest, salt build.ID, contents ...[]byte) (build.ID, error) {
 	byDigest := map[cas.Digest][]byte{}
 	for _, c := range contents {

@@ -1,11 +1,11 @@
-// Package sickness names the part that has failed on a sick worker, also where the worker cannot say it. Coordinators,
-// commands and pages use the same words. It never decides who gets work.
+// Package sickness describes which part of a sick worker has failed, including for workers that cannot report it.
+// Coordinators, commands and pages use the same words. It never decides who gets work.
 package sickness
 
 import "gavel/raftfsm/build"
 
-// Unknown is the failed part of a worker that is present and offers no platform. A worker of an earlier release, and
-// any worker under rules without build.RuleHealth, has no other way to say that it is sick.
+// Unknown is reported as the failed part of a worker that is connected but offers no platform. Offering none is the
+// only way to signal sickness for a worker of an earlier release, or under rules without build.RuleHealth.
 const Unknown = "unknown"
 
 // Parts returns all values of a sick worker's Worker.Sick.
@@ -13,7 +13,7 @@ func Parts() []string {
 	return []string{build.SickDisk.String(), build.SickEngine.String(), build.SickSandbox.String(), Unknown}
 }
 
-// Says completes the sentence "NAME is sick: ".
+// Says returns a clause that describes the failure of a part, to follow "NAME is sick: ".
 func Says(part string) string {
 	switch part {
 	case Unknown:

@@ -12,11 +12,11 @@ import (
 // Stopped is the status that the farm shows for a build that its rate pool stopped before its own timeout.
 const Stopped = "stopped"
 
-// runsCounted is how many of the newest runs an estimate follows.
+// runsCounted is the maximum number of recent runs on which an estimate is based.
 const runsCounted = 3
 
-// Key names what the builds of one history have in common: the command and its outputs. Sources, variables and the
-// image may change.
+// Key returns the key under which an action's run times are looked up: a hash of its command and its output paths.
+// Changes of sources, variables or the image do not change the key.
 func Key(a *action.Action) build.ID {
 	h := wire.NewHasher("same-command").U64(uint64(len(a.OwnCommand())))
 	for _, word := range slices.Concat(a.OwnCommand(), a.Outputs) {
@@ -25,8 +25,8 @@ func Key(a *action.Action) build.ID {
 	return h.Sum()
 }
 
-// Ran returns how long a build ran: the median of the times of the machines that got its result, the lower of two. It
-// returns 0 if none has said it.
+// Ran returns a build's run time in milliseconds: the lower median of the times reported by the machines that got its
+// result. It returns 0 if no machine reported a time.
 func Ran(b *gavelv1.Build) int64 {
 	var times []int64
 	for _, a := range b.GetAttempts() {
@@ -45,9 +45,9 @@ func Median(values []int64) int64 {
 	return slices.Sorted(slices.Values(values))[(len(values)-1)/2]
 }
 
-// Expect returns what earlier builds of a command, newest first, say about the next one on so many cores. It follows
-// the newest run, and those before it that took about as long. A command that failed may have ended early, so it does
-// not count.
+// Expect estimates the run time of a command on cpuMillis cores from its earlier builds, which are ordered newest
+// first. It uses the newest run, and the earlier runs that took about as long. It ignores failed commands, which may
+// have ended early.
 func Expect(earlier []*gavelv1.Build, cpuMillis uint32) (e Estimate, known bool) {
 	var times []int64
 	for _, b := range earlier {

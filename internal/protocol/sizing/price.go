@@ -21,24 +21,26 @@ const FlatPrice = 10 * escrow.One
 // because a rate pool stops a build that runs far longer than declared, and the whole run is then wasted.
 const FirstGuess = time.Minute
 
-// Caps are the amounts that a user has named for one build. nil lets an amount follow from the size.
+// Caps are a user's limits on the price and the budget of one build. If a field is nil, that amount is derived from the
+// build's size.
 type Caps struct{ Price, Budget *credits }
 
 // Estimate is how long a build is expected to run.
 type Estimate struct {
 	Millis int64
-	// Guess says that no run supports Millis. A flat pool is not told a guess. A rate pool builds it again, because a
-	// build that is not sampled pays its declaration.
+	// Guess is true if Millis is not backed by an earlier run. A guess is not declared to a flat pool. In a rate pool, a
+	// build with a guessed time is validated rather than sampled, because an unsampled build pays for its declared time.
 	Guess bool
-	// Outran, unless 0, is the time after which a run of it was stopped. The next run gets more.
+	// Outran is the time in milliseconds after which an earlier run was stopped, or 0. The next run gets more time.
 	Outran int64
 }
 
-// After returns the estimate of a build that was stopped after so many milliseconds.
+// After returns the estimate for retrying a build that was stopped after millis milliseconds: a guess of twice that
+// time.
 func After(millis int64) Estimate { return Estimate{Millis: 2 * millis, Guess: true, Outran: millis} }
 
-// Declare puts a size with the estimate's time into terms. In a rate pool it sets the least maximum price and budget for
-// that size, and returns an error if they are above the caps.
+// Declare sets the size in t to s, with the estimated run time. In a rate pool it also sets the maximum price and the
+// budget to the lowest values that this size needs, and returns an error if they exceed caps.
 func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
 	s.Millis = min(max(1, e.Millis), t.TimeoutMillis)
 	if pool.Lane != build.LaneRate {
@@ -92,7 +94,8 @@ func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
 	}
 }
 
-// CapsOf returns the amounts of a rate pool's terms that do not follow from their size.
+// CapsOf recovers the user's caps from the terms of a build in a rate pool. An amount counts as a cap if it differs
+// from the amount that the build's size implies.
 func CapsOf(t *build.Terms, pool *build.Pool) (c Caps) {
 	if t.Reserve != pool.Rate.Most(t) {
 		c.Price = new(t.Reserve)

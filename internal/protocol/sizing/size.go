@@ -1,6 +1,6 @@
-// Package sizing is the requester's side of a declared size: what an action says about it, what earlier builds say,
-// and which amounts follow in a rate pool. It asks no farm and keeps nothing. A size stands in the terms alone, so it
-// never changes an action's digest.
+// Package sizing helps a requester declare a build's size: its cores, memory and run time. It derives the size from the
+// action and from earlier builds, and computes the resulting price and budget in a rate pool. It never calls a farm and
+// has no state. A size is part of a build's terms only, so it never changes an action's digest.
 package sizing
 
 import (
@@ -31,8 +31,8 @@ func Params(info *gavelv1.InfoResponse) *build.Params {
 	return &build.Params{AuctioneerFee: credits(info.AuctioneerFee), ValidatorFee: credits(info.ValidatorFee), UploadFee: credits(info.UploadFee)}
 }
 
-// Of returns the size of an action without its time. rows are the actions of a shift, which declares the cores and
-// the memory of its largest row.
+// Of returns the cores and memory to declare for an action, without a run time. For a shift, rows are its actions, and
+// the size has the highest cores and memory among them.
 func Of(a *action.Action, rows []*action.Action) build.Size {
 	s := build.Size{Rows: uint32(a.Rows())}
 	if len(rows) == 0 {
@@ -71,9 +71,9 @@ func Check(s build.Size, a *action.Action, rows []*action.Action, lane build.Lan
 	return nil
 }
 
-// DefaultPool returns the pool of a standing order that names no pool and no price: the first open rate pool that has the
-// workers of the farm's default pool, or any of its own. It returns "" for the farm's default pool. The actions of a private
-// farm never go to strangers by default.
+// DefaultPool returns the pool for a standing order that names neither a pool nor a price. That is the first open rate
+// pool that has workers, either its own or those of the farm's default pool. The result "" means the farm's default
+// pool. On a private farm it is always "", so that actions never go to strangers by default.
 func DefaultPool(pools []*gavelv1.Pool) string {
 	for _, p := range pools {
 		if first := pools[0]; !p.Closed && p.Lane == build.LaneRate.String() && first.Lane != build.LaneHouse.String() && (p.Shares == first.Name || p.Workers > 0) {
@@ -83,7 +83,8 @@ func DefaultPool(pools []*gavelv1.Pool) string {
 	return ""
 }
 
-// WorkersPool returns the pool that has the workers of the farm's default pool.
+// WorkersPool returns the name of the pool whose workers serve the farm's default pool: either the default pool itself,
+// or the pool whose workers it shares.
 func WorkersPool(pools []*gavelv1.Pool) string {
 	if len(pools) == 0 {
 		return ""

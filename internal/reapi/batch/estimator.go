@@ -1,6 +1,6 @@
-// Package batch decides which waiting actions go to the farm next, and which of them share a shift. It is pure:
-// time is an argument, and the caller does the locking and the building. Nothing in it knows how many machines a
-// farm has, only how many slots.
+// Package batch decides which queued actions are submitted to the farm next, and which of them are combined into one
+// build, called a shift. It does no I/O: the time is an argument, and the caller does the locking and the building. It
+// knows only a farm's number of slots, not its machines.
 package batch
 
 import (
@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// maxKinds and maxNames bound what the estimator remembers. A large project has some dozens of kinds.
+	// maxKinds and maxNames limit how many kinds of actions, and how many single actions, the estimator remembers. A large
+	// project has some dozens of kinds.
 	maxKinds = 10_000
 	maxNames = 100_000
-	// apartFor is how long an action is built alone after results that differed.
+	// apartFor is how long an action is kept out of shifts after its results differed between workers.
 	apartFor = time.Hour
 )
 
-// Key is what an action has in common with earlier ones.
+// Key identifies an action across runs, even if its inputs change.
 type Key struct {
 	Kind   string // what its client calls it, such as CppCompile, and its program
 	Output string // its first output, which stays when its inputs change
@@ -29,7 +30,8 @@ type Estimate struct {
 	Takes time.Duration // itself, at worst
 }
 
-// toward moves an estimate a part of the way to an observation. A slower run counts in full at once.
+// toward moves the estimate 1/part of the way to the observation seen. If the observed run was slower, Takes jumps to
+// it at once.
 func (e Estimate) toward(seen Estimate, part time.Duration) Estimate {
 	return Estimate{e.Adds + (seen.Adds-e.Adds)/part, max(seen.Takes, e.Takes-(e.Takes-seen.Takes)/part)}
 }
@@ -41,7 +43,7 @@ type Estimator struct {
 	apart *simplelru.LRU[Key, time.Time]
 }
 
-// NewEstimator makes an estimator that knows nothing.
+// NewEstimator returns an Estimator without any recorded runs.
 func NewEstimator() *Estimator {
 	e := new(Estimator) // the caches fail only without a size
 	e.kinds, _ = simplelru.NewLRU[string, Estimate](maxKinds, nil)
@@ -66,8 +68,8 @@ func (e *Estimator) Learn(k Key, seen Estimate) {
 // Avoid keeps an action out of shifts for some time, because its results differ.
 func (e *Estimator) Avoid(k Key, now time.Time) { e.apart.Add(k, now.Add(apartFor)) }
 
-// Expect returns the estimate of an action by its own earlier runs, or else by those of its kind. An action that
-// is avoided takes longer than any shift.
+// Expect estimates an action's run time from its own earlier runs, or else from runs of the same kind. For an action
+// that was passed to Avoid, it returns a time that is too long for any shift.
 func (e *Estimator) Expect(k Key, now time.Time) (_ Estimate, known bool) {
 	if until, ok := e.apart.Peek(k); ok && now.Before(until) {
 		return Estimate{apartFor, apartFor}, true

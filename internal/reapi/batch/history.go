@@ -19,7 +19,7 @@ func actionID(k Key) TimesID {
 	return TimesID(sum[:])
 }
 
-// Times is what an Estimator and Means know about one action, or about one kind of action.
+// Times contains the run time statistics that an Estimator and Means have for one action, or for one kind of action.
 type Times struct {
 	Estimate
 	Mean, Spread time.Duration
@@ -29,7 +29,7 @@ type Times struct {
 
 func (t Times) mean() mean { return mean{took: t.Mean, spread: t.Spread, runs: t.Runs, recalled: true} }
 
-// History carries the knowledge of an Estimator and of Means from one process to the next.
+// History transfers the statistics of an Estimator and of Means from one process to the next.
 type History struct {
 	estimator *Estimator
 	means     *Means
@@ -42,7 +42,7 @@ func NewHistory(e *Estimator, m *Means) *History {
 	return &History{estimator: e, means: m, changed: map[Key]bool{}}
 }
 
-// Start takes the times that earlier processes have measured.
+// Start sets the run times that earlier processes have measured.
 func (h *History) Start(earlier map[TimesID]Times) { h.earlier = earlier }
 
 // Recall gives the Estimator and the Means the earlier times of an action and of its kind. Call it before the action is queued.
@@ -71,7 +71,8 @@ func (h *History) Recall(k Key, now time.Time) {
 	}
 }
 
-// take returns earlier times only once, so that they never replace what this process has measured since.
+// take returns the earlier processes' times for id, and then forgets them, so that they never replace newer
+// measurements of this process.
 func (h *History) take(id TimesID) (Times, bool) {
 	t, ok := h.earlier[id]
 	delete(h.earlier, id)

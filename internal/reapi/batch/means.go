@@ -7,21 +7,23 @@ import (
 )
 
 const (
-	// kindRuns and nameRuns are over how many runs a mean is taken, after which it follows the newer ones.
+	// kindRuns and nameRuns are the numbers of runs that are averaged for a kind and for a single action. Beyond them, the
+	// mean is a moving average that favours newer runs.
 	kindRuns = 64
 	nameRuns = 4
-	// fewRuns is how many runs of a kind say what the next action of it takes.
+	// fewRuns is the number of runs that a kind needs before its mean is trusted for a new action.
 	fewRuns = 4
-	// cheap is the time below which a wrong declaration costs less than to find out.
+	// cheap is the run time below which a wrong declaration costs less than measuring the true time.
 	cheap = 100 * time.Millisecond
-	// trustedFor is how much time counts as reported truly before a builder is compared with others, so that one short
-	// run moves nothing. comparedFor is after how much time older comparisons fade.
+	// trustedFor is the run time that every builder is assumed to have reported correctly at the start, so that one short
+	// run hardly changes its correction factor. comparedFor is the total compared run time after which a builder's older
+	// comparisons are halved.
 	trustedFor  = time.Second
 	comparedFor = 10 * time.Minute
 	maxBuilders = 10_000
 )
 
-// mean is the average time of some runs, and their average distance from it.
+// mean is the average run time of some runs, with their mean absolute deviation.
 type mean struct {
 	took, spread time.Duration
 	runs         int
@@ -37,18 +39,19 @@ func (m mean) with(took time.Duration, most int) mean {
 	return m
 }
 
-// reports are the times that a builder has reported for builds that others ran too, and the others' times.
+// reports sums the run times of a builder's validated builds, as the builder reported them and as the other machines
+// did.
 type reports struct{ own, others time.Duration }
 
-// Means knows how long actions run on average. A build that is not sampled pays its declaration, so these times lean to
-// neither side, as those of an [Estimate] do.
+// Means tracks the average run times of actions. Unlike an [Estimate], these averages are unbiased, because a build
+// that is not sampled pays for the time that was declared.
 type Means struct {
 	kinds    *simplelru.LRU[string, mean]
 	names    *simplelru.LRU[Key, mean]
 	builders *simplelru.LRU[string, reports]
 }
 
-// NewMeans makes Means that know nothing.
+// NewMeans returns Means without any recorded runs.
 func NewMeans() *Means {
 	m := new(Means) // the caches fail only without a size
 	m.kinds, _ = simplelru.NewLRU[string, mean](maxKinds, nil)
@@ -57,9 +60,10 @@ func NewMeans() *Means {
 	return m
 }
 
-// Weigh returns the factor that corrects the times that a builder has reported for one build. own is their sum, and
-// others what the other machines say of the build, or 0 if none ran it. A builder does not know whether it will be
-// checked, so its checked builds show by how much it overstates the others.
+// Weigh returns the factor by which to correct the run times that a builder has reported for one build. own is their
+// sum. others is the time that the validators reported, or 0 if there were none. In that case the factor comes from the
+// builder's earlier validated builds. These are a fair sample, because a builder does not know whether it will be
+// checked.
 func (m *Means) Weigh(builder string, own, others time.Duration) float64 {
 	r, _ := m.builders.Get(builder)
 	if own <= 0 || others <= 0 {
@@ -83,8 +87,8 @@ func (m *Means) Ran(k Key, took time.Duration) {
 	m.names.Add(k, name.with(took, nameRuns))
 }
 
-// Mean returns the average time of an action's own runs, or else of its kind's, or 0. sure is false if the action may
-// well take a very different time, and that matters.
+// Mean returns the average run time of an action, or else of its kind, or 0. sure is false if the true time may differ
+// by enough to matter.
 func (m *Means) Mean(k Key) (_ time.Duration, sure bool) {
 	if own, ok := m.names.Peek(k); ok {
 		return own.took, true

@@ -28,7 +28,7 @@ type oracle struct {
 // next checks one answer of the queue, and reports whether it was a build.
 func (o *oracle) next(t *rapid.T) bool {
 	rows, wake := o.q.Next(o.now, o.c)
-	room := len(o.builds) < o.c.width()
+	room := len(o.builds) < o.c.maxBuilds()
 	if rows == nil {
 		for _, r := range o.waiting {
 			if latest := o.came[r].Add(longestWait); r.Kind != "new" && (room || r.Answered) && (!wake.After(o.now) || wake.After(latest)) {

@@ -32,8 +32,9 @@ type Row struct {
 	gone  bool
 }
 
-// Queue holds the rows of one order. Invocations take turns, so that a large one does not keep a small one waiting.
-// Each time a row is passed over, its priority value counts one less, so that none waits for ever.
+// Queue holds the actions of one order that wait to be submitted. Invocations take turns, so that a large invocation
+// does not keep a small one waiting. Each time that a row is passed over it gains priority, so that no row waits for
+// ever.
 type Queue struct {
 	*Estimator
 	turns    [][]*Row // the rows of each invocation in order of arrival, and these in the order of their turns
@@ -48,7 +49,7 @@ type Queue struct {
 // NewQueue makes an empty queue.
 func NewQueue() *Queue { return &Queue{Estimator: NewEstimator(), scouts: map[string]time.Time{}} }
 
-// Add has a row wait. A new invocation has the last turn.
+// Add queues a row. An invocation that has no rows in the queue yet takes the last turn.
 func (q *Queue) Add(r *Row, now time.Time) error {
 	r.came = now
 	if r.Answered {
@@ -73,20 +74,20 @@ func (q *Queue) Remove(r *Row) { r.gone = true }
 // InFlight returns how many actions wait for the farm, here or in shifts.
 func (q *Queue) InFlight() int { return q.waiting + q.short }
 
-// Next returns the rows of the next build. If there is none now, wake is when there may be one although nothing
-// else happens; it is zero if no row waits. Call Done for each build when its rows have their answers.
+// Next removes and returns the rows of the next build. If no build is ready, wake is the time at which to call Next
+// again, or zero if no row waits for a timer. Call Done for each build when its rows have their answers.
 func (q *Queue) Next(now time.Time, c Capacity) (rows []*Row, wake time.Time) {
-	q.sweep()
+	q.dropRemoved()
 	if len(q.answered) > 0 {
 		if wake = q.answered[0].came.Add(answeredFor); !now.Before(wake) || len(q.answered) >= action.MaxRows {
 			return q.nextAnswered(), wake
 		}
 	}
-	if q.waiting == 0 || q.builds >= c.width() {
+	if q.waiting == 0 || q.builds >= c.maxBuilds() {
 		return nil, wake
 	}
 	short, share, length := q.plan(now, c)
-	first, ready := q.head(now)
+	first, ready := q.nextReady(now)
 	if first == nil {
 		if wake.IsZero() || ready.Before(wake) {
 			wake = ready
@@ -94,11 +95,11 @@ func (q *Queue) Next(now time.Time, c Capacity) (rows []*Row, wake time.Time) {
 		return nil, wake
 	}
 	var l load
-	l.take(first, share, length)
+	l.tryAdd(first, share, length)
 	if first.short {
 		for _, r := range short {
 			if r != first {
-				l.take(r, share, length)
+				l.tryAdd(r, share, length)
 			}
 		}
 		q.short += len(l.rows)
@@ -112,11 +113,11 @@ func (q *Queue) Next(now time.Time, c Capacity) (rows []*Row, wake time.Time) {
 		r.gone = true
 	}
 	q.builds++
-	q.sweep()
+	q.dropRemoved()
 	return l.rows, wake
 }
 
-// Done gives the place of a build back.
+// Done records that a build from Next has ended, which makes room for another build.
 func (q *Queue) Done(rows []*Row) {
 	if rows[0].Answered {
 		return
@@ -128,8 +129,8 @@ func (q *Queue) Done(rows []*Row) {
 	}
 }
 
-// sweep drops the rows that are gone.
-func (q *Queue) sweep() {
+// dropRemoved drops the rows that were removed or submitted, and recounts the waiting rows.
+func (q *Queue) dropRemoved() {
 	gone := func(r *Row) bool { return r.gone }
 	q.waiting, q.answered = 0, slices.DeleteFunc(q.answered, gone)
 	for i := range q.turns {
@@ -139,7 +140,8 @@ func (q *Queue) sweep() {
 	q.turns = slices.DeleteFunc(q.turns, func(rows []*Row) bool { return len(rows) == 0 })
 }
 
-// plan sets from when each row may go. It returns the short ones, and the rows and the length of a full shift.
+// plan sets the time from which each row may be submitted. It returns the short rows, and the number of rows and the
+// run time of a full shift.
 func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length time.Duration) {
 	var work time.Duration
 	for _, r := range slices.Concat(q.turns...) {
@@ -155,7 +157,7 @@ func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length
 	if len(short) == 0 {
 		return nil, 1, 0
 	}
-	share, length = c.share(max(q.crowd, len(short)+q.short), work/time.Duration(len(short)))
+	share, length = c.fullShift(max(q.crowd, len(short)+q.short), work/time.Duration(len(short)))
 	if full := min(share, short[0].Most); len(short) < full {
 		byArrival := func(a, b *Row) int { return a.came.Compare(b.came) }
 		oldest, newest := slices.MinFunc(short, byArrival).came, slices.MaxFunc(short, byArrival).came
@@ -170,8 +172,9 @@ func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length
 	return short, share, length
 }
 
-// head returns the row whose turn it is, among those that may go. If none may, it returns when the first one may.
-func (q *Queue) head(now time.Time) (_ *Row, ready time.Time) {
+// nextReady returns the row whose turn it is, among the rows that may be submitted now. If there is none, it returns the
+// time at which the first row is ready.
+func (q *Queue) nextReady(now time.Time) (_ *Row, ready time.Time) {
 	for i, rows := range q.turns {
 		best := -1
 		for j, r := range rows {
@@ -199,7 +202,7 @@ func (q *Queue) nextAnswered() []*Row {
 	for _, r := range q.answered {
 		e, _ := q.Expect(r.Key, r.came)
 		r.adds = min(e.Takes, shortBelow)
-		l.take(r, action.MaxRows, mostLength)
+		l.tryAdd(r, action.MaxRows, mostLength)
 	}
 	q.answered = slices.DeleteFunc(q.answered, func(r *Row) bool { return slices.Contains(l.rows, r) })
 	return l.rows

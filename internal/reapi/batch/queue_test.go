@@ -105,8 +105,8 @@ func TestWidthFollowsTheSlots(t *testing.T) {
 	for _, slots := range []int{0, 4, 200} {
 		c := Capacity{Slots: slots, Runs: 3}
 		sizes, _ := drain(q, start, c)
-		if out += len(sizes); out != c.width() || out <= slots {
-			t.Errorf("%d builds are at a farm of %d slots, want %d", out, slots, c.width())
+		if out += len(sizes); out != c.maxBuilds() || out <= slots {
+			t.Errorf("%d builds are at a farm of %d slots, want %d", out, slots, c.maxBuilds())
 		}
 	}
 }

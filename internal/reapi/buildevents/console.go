@@ -12,19 +12,22 @@ import (
 )
 
 const (
-	// headBytes of a console are sent while Bazel runs. Of the rest only tailBytes are kept, and sent at the end,
-	// because Bazel prints its errors last.
+	// headBytes is how much of Bazel's console output is sent while Bazel runs. Of the remaining output only the last
+	// tailBytes are kept and sent at the end, because Bazel prints its errors last.
 	headBytes = 1 << 20
 	tailBytes = 256 << 10
-	// partBytes is the text of one note, and the longest line. MaxSealedBytes adds what encryption needs.
+	// partBytes limits the console text in one note, and the length of a line. MaxSealedBytes is that limit plus the
+	// overhead of encryption.
 	partBytes      = 32 << 10
 	MaxSealedBytes = partBytes + 64
-	// The first eagerParts are sent as Bazel prints them. Later ones wait for gatheredBytes, because a page decrypts
-	// each part. maxParts is above what that gives, and bounds the work for a console that a program has made up.
+	// eagerParts is the number of console parts that are sent as soon as Bazel prints them. Later parts wait until they
+	// have gatheredBytes, because a page decrypts each part separately. maxParts exceeds the number of parts that can
+	// result, and limits the work for a forged console.
 	eagerParts    = 200
 	gatheredBytes = 8 << 10
 	maxParts      = 2000
-	// partsPerEvent is above the parts that head and tail have together, so that their numbers stay in order.
+	// partsPerEvent is the range of sequence numbers that one event has for its console parts. It exceeds the parts of head
+	// and tail together, so the numbers stay in order.
 	partsPerEvent = 1 << 8
 )
 
@@ -41,7 +44,7 @@ type console struct {
 	take       func(*gavelv1.InvocationNote)
 
 	open     [2][]byte // the lines of both streams that have not ended
-	withhold [2]withholder
+	withhold [2]redactor
 	next     int64 // the sequence number of the next part
 	parts    int   // that were sent
 	head     int   // bytes of the head, sent or not
@@ -68,7 +71,7 @@ func (c *console) write(sequence int64, streams ...[]byte) {
 	c.add(text)
 }
 
-// endLine appends the open line of a stream to text.
+// endLine redacts the buffered line of a stream, appends it to text, and clears the buffer.
 func (c *console) endLine(text []byte, stream int) []byte {
 	text = append(text, c.withhold[stream].redactLine(c.open[stream])...)
 	c.open[stream] = c.open[stream][:0]
@@ -102,7 +105,7 @@ func (c *console) close() {
 
 func (c *console) send(text []byte) {
 	for part := range slices.Chunk(text, partBytes) {
-		sealed, err := seal.Stream(c.key.Public, placeOf(c.invocation, c.next), part)
+		sealed, err := seal.Stream(c.key.Public, partContext(c.invocation, c.next), part)
 		if err != nil {
 			return // the key is none, and builds fail with that message
 		}
@@ -111,8 +114,9 @@ func (c *console) send(text []byte) {
 	}
 }
 
-// placeOf names a part, so that it decrypts nowhere else.
-func placeOf(invocation string, sequence int64) [32]byte {
+// partContext returns the hash to which a console part's encryption is bound, so that the part cannot be decrypted under
+// another invocation or sequence number.
+func partContext(invocation string, sequence int64) [32]byte {
 	return wire.NewHasher("console").Text(invocation).I64(sequence).Sum()
 }
 
@@ -124,7 +128,7 @@ var cursorUp = []byte("\x1b[1A")
 func OpenConsole(owner *seal.PrivateKey, invocation string, parts []*gavelv1.InvocationNote) (text []byte, _ error) {
 	var printed []byte
 	for _, n := range parts[max(0, len(parts)-maxParts):] {
-		place := placeOf(invocation, n.Sequence)
+		place := partContext(invocation, n.Sequence)
 		part, err := seal.OpenStream(logkey.Team(), place, n.Console)
 		if err != nil && owner != nil {
 			var key *seal.PrivateKey

@@ -13,7 +13,7 @@ const (
 	anyType, anyValue                              = 1, 2
 )
 
-// Envelope is what a request of the Build Event Service has, as far as it can be read.
+// Envelope contains the fields that could be parsed from a request of the Build Event Service.
 type Envelope struct {
 	StreamID []byte // encoded
 	Sequence int64
@@ -21,14 +21,15 @@ type Envelope struct {
 	Damaged  bool   // the request is cut or malformed
 }
 
-// Open reads an encoded request, or its beginning. Clients write the event after its numbers.
+// Open parses an encoded request, which may be truncated. A truncated request still has its stream id and sequence
+// number, because clients write the event after them.
 func Open(request []byte) Envelope {
-	ordered := message(request).begun(requestOrdered)
-	event := ordered.begun(orderedEvent)
-	own := event.begun(eventOfBazel)
+	ordered := message(request).partialField(requestOrdered)
+	event := ordered.partialField(orderedEvent)
+	own := event.partialField(eventOfBazel)
 	e := Envelope{StreamID: ordered.field(orderedStreamID), Sequence: int64(ordered.number(orderedSequence))}
 	if string(own.field(anyType)) == BazelType {
-		e.Event = own.begun(anyValue)
+		e.Event = own.partialField(anyValue)
 	}
 	for _, m := range []message{request, ordered, event, own, e.Event} {
 		e.Damaged = e.Damaged || len(m.rest()) > 0
@@ -36,7 +37,7 @@ func Open(request []byte) Envelope {
 	return e
 }
 
-// rest returns what follows the whole fields of a message.
+// rest returns the bytes that follow the last complete field of m.
 func (m message) rest() message {
 	for len(m) > 0 {
 		_, _, length := protowire.ConsumeField(m)
@@ -48,8 +49,8 @@ func (m message) rest() message {
 	return m
 }
 
-// begun is field for a message that may be cut. It also returns the beginning of the field in which the message ends.
-func (m message) begun(number protowire.Number) message {
+// partialField is like field, but m may be truncated. If m ends inside the requested field, it returns the field's beginning.
+func (m message) partialField(number protowire.Number) message {
 	rest := m.rest()
 	if n, kind, tag := protowire.ConsumeTag(rest); tag > 0 && n == number && kind == protowire.BytesType {
 		if _, size := protowire.ConsumeVarint(rest[tag:]); size > 0 {

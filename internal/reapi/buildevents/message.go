@@ -6,7 +6,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// message is an encoded protobuf message, or the bytes of a string. Its fields end where it is malformed.
+// message is an encoded protobuf message, or the bytes of a string field. Its methods stop reading at the first
+// malformed field.
 type message []byte
 
 // values yields the encoded values of a field.

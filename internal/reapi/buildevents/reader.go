@@ -76,11 +76,11 @@ const (
 	exitInterrupted                 = 8
 )
 
-// testEnds names the values of TestStatus. Tests with another value did not run.
+// testEnds maps values of Bazel's enum TestStatus to words. A test with any other status did not run.
 var testEnds = map[uint64]string{1: "passed", 2: "flaky", 3: "timed out", 4: "failed", 6: "failed", 7: "failed to build"}
 
-// sourceKeys says what is taken from the workspace status and the build metadata: a value that stands under a usual
-// key, and looks like a commit or a branch.
+// sourceKeys lists the items that are read from Bazel's workspace status and build metadata. An item is read only if
+// its key is a usual one for a commit or a branch, and its value looks like one.
 var sourceKeys = []struct {
 	kind       gavelv1.InvocationNote_Kind
 	key, value *regexp.Regexp
@@ -99,7 +99,7 @@ type Reader struct {
 	noted       map[gavelv1.InvocationNote_Kind]bool // of sourceKeys
 }
 
-// NewReader returns a reader that gives the notes of an invocation to take. Without a key it drops the console.
+// NewReader returns a Reader that passes each note of an invocation to take. If key is nil, console output is dropped.
 func NewReader(invocation string, key *Key, take func(*gavelv1.InvocationNote)) *Reader {
 	r := &Reader{invocation: invocation, take: take, noted: map[gavelv1.InvocationNote_Kind]bool{}}
 	r.console = console{key: key, invocation: invocation, take: r.note}
@@ -121,9 +121,9 @@ func (r *Reader) Read(sequence int64, event []byte) {
 	} else if started := e.field(eventStarted); started != nil {
 		r.started(started, e)
 	} else if status := e.field(eventWorkspaceStatus); status != nil {
-		r.source(status, false)
+		r.noteSource(status, false)
 	} else if metadata := e.field(eventBuildMetadata); metadata != nil {
-		r.source(metadata, true)
+		r.noteSource(metadata, true)
 	} else if target := e.field(eventTargetComplete); target != nil {
 		r.target(id.field(idTargetCompleted), target.number(targetSuccess) != 0)
 	} else if why := e.field(eventAborted).number(abortReason); why == loadingFailure || why == analysisFailure {
@@ -138,13 +138,14 @@ func (r *Reader) Read(sequence int64, event []byte) {
 	}
 }
 
-// ReadCut reads the beginning of a BuildEvent. That tells how a target with very many files has ended.
+// ReadCut reads a truncated BuildEvent. The beginning of the event is enough to learn whether a target with very many
+// files has succeeded.
 func (r *Reader) ReadCut(event []byte) {
 	id := message(event).field(eventID)
-	if target := message(event).begun(eventTargetComplete); len(target) > 1 {
+	if target := message(event).partialField(eventTargetComplete); len(target) > 1 {
 		r.target(id.field(idTargetCompleted), target.number(targetSuccess) != 0)
 	} else if id == nil || id.field(idProgress) != nil {
-		r.console.withhold = [2]withholder{{afterGap: true}, {afterGap: true}}
+		r.console.withhold = [2]redactor{{afterGap: true}, {afterGap: true}}
 	}
 }
 
@@ -161,9 +162,9 @@ func (r *Reader) started(started, event message) {
 	r.note(&gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_COMMAND, Detail: strings.Join(command, " ")})
 }
 
-// source notes branch and commit. The build metadata come from the command line, so they override the workspace
-// status. Both events list their items in the same way.
-func (r *Reader) source(items message, overrides bool) {
+// noteSource adds notes with the branch and the commit, from the items of a workspace status or build metadata event. Build
+// metadata comes from the command line, so it overrides the workspace status.
+func (r *Reader) noteSource(items message, overrides bool) {
 	for item := range items.fields(statusItem) {
 		for _, s := range sourceKeys {
 			if !s.key.Match(item.field(itemKey)) || r.noted[s.kind] && !overrides {
@@ -201,7 +202,7 @@ func (r *Reader) finish(finished message) {
 	r.note(n)
 }
 
-// Close gives the notes that are left when the stream has ended or broken.
+// Close emits the remaining notes. Call it when the stream has ended or broken.
 func (r *Reader) Close() {
 	r.console.close()
 	if !r.finished {

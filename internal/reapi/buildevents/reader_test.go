@@ -151,7 +151,7 @@ func TestManyShortEventsStayWhole(t *testing.T) {
 
 // A gap in the console can end inside the value of a variable that has several lines.
 func TestNoSecretFollowsAGap(t *testing.T) {
-	w, got := withholder{afterGap: true}, ""
+	w, got := redactor{afterGap: true}, ""
 	for _, line := range []string{"ret", "more secret' \\", "    TOKEN=secret \\", "  cc a.c)", "\x1b[31m\x1b[1mERROR: \x1b[0mno", "a.c:1"} {
 		got += string(w.redactLine([]byte(line)))
 	}

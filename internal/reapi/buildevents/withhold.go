@@ -19,8 +19,8 @@ var (
 	ownMessage = regexp.MustCompile(`^(\r|\x1b\[[0-9;]*[A-Za-z])*(INFO|WARNING|ERROR|FAILED|FAIL):`)
 )
 
-// withholder takes headers and the values of variables out of the lines of one stream.
-type withholder struct {
+// redactor removes HTTP headers and the values of environment variables from the lines of one output stream.
+type redactor struct {
 	inEnv    bool // the next line may be a variable
 	inValue  bool // the next line continues a quoted value
 	afterGap bool // text was lost just now
@@ -28,9 +28,9 @@ type withholder struct {
 }
 
 // redactLine removes the secrets from a line and adds the line end. It returns nil if the whole line is secret.
-func (w *withholder) redactLine(line []byte) []byte {
+func (w *redactor) redactLine(line []byte) []byte {
 	if w.afterGap {
-		*w = withholder{lost: true}
+		*w = redactor{lost: true}
 		return []byte("[gavel has left out a part of this console]\n")
 	}
 	if w.lost = w.lost && !ownMessage.Match(line); w.lost {

@@ -1,5 +1,6 @@
-// Package claims decides who builds an action that several requests ask for at once, and who follows that build. It
-// gives nobody a result: a follower asks the action cache. Its table is soft state, whose loss costs a second build.
+// Package claims deduplicates concurrent requests for the same action. It decides which request builds the action, and
+// which requests wait for that build as followers. It never passes results on: a follower asks the action cache. Its
+// table is soft state, whose loss only costs a second build.
 package claims
 
 import (
@@ -15,31 +16,35 @@ import (
 )
 
 const (
-	// Lasts is how long a claim counts after it was last stated. A request that builds states it every RenewEvery.
+	// Lasts is how long a claim stays valid after its last renewal. A request that builds renews its claim every
+	// RenewEvery.
 	Lasts      = 5 * time.Second
 	RenewEvery = time.Second
-	// grace is how long a follower waits at a new leader, until the request that it follows has renewed its claim.
+	// grace is how long a follower keeps waiting after a change of the Raft leader, so that the building request has time
+	// to renew its claim.
 	grace = 2 * RenewEvery
 	// MaxAtOnce limits the claims of one call.
 	MaxAtOnce = 4096
-	// Claims beyond these limits are not recorded, so their actions are built apart. A claim takes about 400 bytes.
+	// These limit the claims per action, per account and in total. Further claims are not recorded, so their actions are
+	// built separately. A claim takes about 400 bytes.
 	maxOfAction  = 256
 	maxOfAccount = 20_000
 	maxInAll     = 200_000
 	maxPoolBytes = 256
 )
 
-// Header carries a claim with a look-up in the action cache. The trailer of this name has the answer.
+// Header is the gRPC header that sends a claim along with a lookup in the action cache. The answer comes in the trailer
+// of the same name.
 const Header = "gavel-claim-bin"
 
-// Asker is the account that states claims.
+// Asker describes the account that sends claims.
 type Asker struct {
 	Account  build.ID
 	Team     string // empty if it has none
 	Isolated bool   // no other account gets its results
 }
 
-// Farm is what a table must know of the farm state.
+// Farm is the part of the farm state that a Table reads.
 type Farm interface {
 	Private(pool string) bool
 	// Awarded reports whether an account's build has a builder, and has not ended.
@@ -55,7 +60,8 @@ type Table struct {
 	swept    time.Time
 }
 
-// key names an action within a team, or within an account that has none. So no claim of a stranger is ever read.
+// key identifies an action within a team, or within an account that has no team. So an account never sees the claims of
+// strangers.
 type key struct {
 	team    string
 	account build.ID
@@ -88,7 +94,8 @@ func Check(all []*gavelv1.Claim) error {
 	return nil
 }
 
-// State records claims that have passed Check, and answers each. The caller must not change them afterwards.
+// State records claims that have passed Check, and returns the state of each. The caller must not change the claims
+// afterwards.
 func (t *Table) State(by Asker, all []*gavelv1.Claim, farm Farm, now time.Time) (states []*gavelv1.ClaimState) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -98,7 +105,7 @@ func (t *Table) State(by Asker, all []*gavelv1.Claim, farm Farm, now time.Time) 
 	if now.Sub(t.swept) >= Lasts {
 		t.swept = now
 		for k := range t.byAction {
-			t.sweep(k, now)
+			t.dropExpired(k, now)
 		}
 	}
 	for _, c := range all {
@@ -106,9 +113,9 @@ func (t *Table) State(by Asker, all []*gavelv1.Claim, farm Farm, now time.Time) 
 		if by.Team == "" {
 			k.account = by.Account
 		}
-		t.sweep(k, now)
+		t.dropExpired(k, now)
 		state := new(gavelv1.ClaimState)
-		if e := t.note(k, by, c, now); e != nil {
+		if e := t.upsert(k, by, c, now); e != nil {
 			state = e.decide(t.byAction[k], farm, now)
 		}
 		states = append(states, state)
@@ -116,8 +123,8 @@ func (t *Table) State(by Asker, all []*gavelv1.Claim, farm Farm, now time.Time) 
 	return states
 }
 
-// sweep drops the entries of an action that have ended.
-func (t *Table) sweep(k key, now time.Time) {
+// dropExpired drops the entries of an action that have ended.
+func (t *Table) dropExpired(k key, now time.Time) {
 	left := slices.DeleteFunc(t.byAction[k], func(e *entry) bool {
 		if e.until.After(now) {
 			return false
@@ -134,8 +141,8 @@ func (t *Table) sweep(k key, now time.Time) {
 	}
 }
 
-// note records a claim and returns its entry, or nil if there is no room.
-func (t *Table) note(k key, by Asker, c *gavelv1.Claim, now time.Time) (e *entry) {
+// upsert creates or renews the entry for a claim and returns it. It returns nil if a limit on claims is reached.
+func (t *Table) upsert(k key, by Asker, c *gavelv1.Claim, now time.Time) (e *entry) {
 	others := t.byAction[k]
 	if i := slices.IndexFunc(others, func(e *entry) bool { return e.Account == by.Account && e.Ticket == c.Ticket }); i >= 0 {
 		e = others[i]
@@ -160,7 +167,7 @@ func (e *entry) decide(all []*entry, farm Farm, now time.Time) *gavelv1.ClaimSta
 	switch e.Stage {
 	case gavelv1.Claim_STAGE_ASKS, gavelv1.Claim_STAGE_FOLLOWS:
 		if !e.builds && farm.Private(e.Pool) { // one that builds may have missed the answer, and have followers by now
-			state.Other = e.choose(all, farm, now)
+			state.Other = e.chooseFollowed(all, farm, now)
 		}
 		e.builds = state.Other == gavelv1.ClaimState_OTHER_UNSPECIFIED
 	case gavelv1.Claim_STAGE_BUILDS, gavelv1.Claim_STAGE_LEAVES:
@@ -176,8 +183,8 @@ func (e *entry) decide(all []*entry, farm Farm, now time.Time) *gavelv1.ClaimSta
 	return state
 }
 
-// choose finds the entry to follow that is furthest, and says how far that is.
-func (e *entry) choose(all []*entry, farm Farm, now time.Time) (furthest gavelv1.ClaimState_Other) {
+// chooseFollowed makes e follow the entry whose build has progressed furthest, and returns that progress.
+func (e *entry) chooseFollowed(all []*entry, farm Farm, now time.Time) (furthest gavelv1.ClaimState_Other) {
 	for _, other := range all {
 		if !e.mayFollow(other) {
 			continue
@@ -198,8 +205,8 @@ func (e *entry) choose(all []*entry, farm Farm, now time.Time) (furthest gavelv1
 	return furthest
 }
 
-// mayFollow reports whether the action cache will give e the result of the other entry. An entry follows only one that
-// builds, and one that builds follows nobody. So no two requests wait for each other.
+// mayFollow reports whether e may wait for other, because the action cache will give e the result of other. Only an
+// entry that builds can be followed, and such an entry follows nobody, so two requests never wait for each other.
 func (e *entry) mayFollow(other *entry) bool {
 	apart := other.Account == e.Account && string(other.User) != string(e.User)
 	test := e.Test || other.Test

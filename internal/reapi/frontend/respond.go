@@ -89,7 +89,7 @@ func remarksOn(a pipeline.Answer) string {
 			"If the action has none, raise the platform property default-timeout\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
 	case a.Manifest.Status == build.StatusOOM:
 		text += "The command ran out of memory: raise its limit with the platform property memory\n"
-	case r.ExitCode != 0 && (wantsRoom(r.StdoutRaw) || wantsRoom(r.StderrRaw)): // the worker cannot detect a full disk if the command deleted its files
+	case r.ExitCode != 0 && (mentionsFullDisk(r.StdoutRaw) || mentionsFullDisk(r.StderrRaw)): // the worker cannot detect a full disk if the command deleted its files
 		text += "If the command has filled /build or /tmp, raise its disk limit with the platform property disk\n"
 	case r.ExitCode != 0 && (wantsNetwork(r.StdoutRaw) || wantsNetwork(r.StderrRaw)):
 		text += "Builds have no network access: declare every file that the action needs as an input\n"
@@ -99,8 +99,8 @@ func remarksOn(a pipeline.Answer) string {
 	return text
 }
 
-// wantsRoom reports whether a command's output mentions a full disk. It is used only to choose a hint for the user.
-func wantsRoom(log []byte) bool { return bytes.Contains(log, []byte("No space left on device")) }
+// mentionsFullDisk reports whether a command's output mentions a full disk. It is used only to choose a hint for the user.
+func mentionsFullDisk(log []byte) bool { return bytes.Contains(log, []byte("No space left on device")) }
 
 // whereToLook returns a text that tells the user where to find details of a build or row. Bazel prints the text if the action fails.
 func (s *Session) whereToLook(id build.ID, row int, m *repb.RequestMetadata) string {

@@ -101,9 +101,9 @@ func keyOf(a Action) batch.Key {
 	return k
 }
 
-// quiet reports whether a direct answer is worthwhile: the action is known to be short, and few other actions are
+// worthDirectAnswer reports whether a direct answer is worthwhile: the action is known to be short, and few other actions are
 // in flight.
-func (b *batcher) quiet(a Action) bool {
+func (b *batcher) worthDirectAnswer(a Action) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	e, known := b.queue.Expect(keyOf(a), time.Now())
@@ -154,7 +154,7 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	b.change(func() {
 		b.history.Recall(queued.Key, time.Now())
 		o.err = b.queue.Add(queued, time.Now())
-		b.count(r, o.err == nil)
+		b.setWaiting(r, o.err == nil)
 	})
 	if o.err != nil {
 		return outcome{err: status.Error(codes.ResourceExhausted, o.err.Error())}
@@ -165,7 +165,7 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	case <-ctx.Done():
 	}
 	b.change(func() {
-		b.count(r, false)
+		b.setWaiting(r, false)
 		b.queue.Remove(queued)
 		if r.batch != nil {
 			if r.batch.wanted--; r.batch.wanted == 0 {
@@ -206,7 +206,7 @@ func (b *batcher) start(queued []*batch.Row) {
 	for i, q := range queued {
 		rows[i] = q.Item.(*row)
 		rows[i].batch = f
-		b.count(rows[i], false)
+		b.setWaiting(rows[i], false)
 	}
 	expected := b.expect(rows)
 	recalled := slices.ContainsFunc(rows, func(r *row) bool { return r.outran == 0 && b.means.Recalled(keyOf(r.Action)) })

@@ -13,8 +13,8 @@ import (
 // ask for more workers.
 type Demand func(context.Context, *gavelv1.DemandReport) error
 
-// count adds row r to b.waiting, or removes it. A row that got a direct answer is not added: its client does not wait. The caller holds b.mu.
-func (b *batcher) count(r *row, waits bool) {
+// setWaiting adds row r to b.waiting, or removes it. A row that got a direct answer is not added: its client does not wait. The caller holds b.mu.
+func (b *batcher) setWaiting(r *row, waits bool) {
 	switch {
 	case waits && r.builder == [32]byte{}:
 		b.waiting[r] = true

@@ -196,7 +196,7 @@ func (f *farm) watch(ctx context.Context, id build.ID, enough func(*gavelv1.Buil
 func (f *farm) watchWithRetries(id build.ID, enough func(*gavelv1.Build) bool) (*gavelv1.Build, error) {
 	for {
 		b, err := f.watch(f.tasks.ctx, id, enough)
-		if !mayPass(err) {
+		if !isTemporary(err) {
 			return b, err
 		}
 		if !retry.Pause(f.tasks.ctx, time.Second) {
@@ -288,7 +288,7 @@ func (f *farm) sendOnce(rule build.Rule, kind build.Type, payload wire.Record) (
 	if err != nil {
 		f.log.Info("the farm did not accept a command", "command", kind, "why", err)
 	}
-	return mayPass(err)
+	return isTemporary(err)
 }
 
 // insist is like sendOnce, but retries in the background after a temporary failure. The command must be idempotent.
@@ -304,8 +304,8 @@ func (f *farm) insist(rule build.Rule, kind build.Type, payload wire.Record) {
 	})
 }
 
-// mayPass reports whether a call failed for a temporary reason.
-func mayPass(err error) bool {
+// isTemporary reports whether a call failed for a temporary reason.
+func isTemporary(err error) bool {
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok {
 		return refused.Code == build.CodeBusy || refused.Code == build.CodeNotReady
 	}

@@ -156,7 +156,7 @@ func (r *resume) refresh(ctx context.Context, fetch bool) (err error) {
 		return nil
 	}
 	if err == nil {
-		err = r.take(ctx, list)
+		err = r.indexBuilds(ctx, list)
 	}
 	if err != nil { // the next action tries again
 		r.stale.Store(true)
@@ -164,8 +164,9 @@ func (r *resume) refresh(ctx context.Context, fetch bool) (err error) {
 	return err
 }
 
-// take replaces r.builds and r.rows from the list. It keeps other processes' builds that are running or were recently delivered.
-func (r *resume) take(ctx context.Context, list []*gavelv1.Build) error {
+// indexBuilds replaces r.builds and r.rows from the list. It keeps other processes' builds that are running or were recently
+// delivered.
+func (r *resume) indexBuilds(ctx context.Context, list []*gavelv1.Build) error {
 	var last int64
 	for _, b := range list {
 		last = max(last, b.SubmittedMillis)

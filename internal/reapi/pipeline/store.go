@@ -104,7 +104,7 @@ func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
 func (b *blobs) patiently(ctx context.Context, d cas.Digest, limit int64) ([]byte, error) {
 	for begun := time.Now(); ; {
 		raw, err := b.read(ctx, d, limit)
-		if !mayPass(err) || time.Since(begun) > storePatience || !retry.Pause(ctx, time.Second) {
+		if !isTemporary(err) || time.Since(begun) > storePatience || !retry.Pause(ctx, time.Second) {
 			return raw, err
 		}
 	}

@@ -8,7 +8,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// InEffect returns the admin's rows, and after them the defaults that those do not replace.
+// InEffect returns the effective platform table: the admin's rows, followed by the default rows that they do not
+// override.
 func InEffect(own []build.PlatformRow) []build.PlatformRow {
 	return slices.Concat(own, slices.DeleteFunc(slices.Clone(defaults), func(d build.PlatformRow) bool {
 		return slices.ContainsFunc(own, func(r build.PlatformRow) bool {
@@ -23,7 +24,7 @@ func Row(property string) build.PlatformRow {
 	return build.PlatformRow{Name: name, Value: cmp.Or(value, "*")}
 }
 
-// rows returns a row like the given one for each property of a list.
+// rows returns a copy of like for each NAME or NAME=VALUE in a list that is separated by white space.
 func rows(like build.PlatformRow, properties string) (all []build.PlatformRow) {
 	for property := range strings.FieldsSeq(properties) {
 		r := Row(property)
@@ -45,8 +46,9 @@ func refuse(why, properties string) []build.PlatformRow {
 	return rows(build.PlatformRow{Means: build.MeansRefuse, Why: why}, properties)
 }
 
-// defaults take what the configurations of other farms send. A hint is ignored. A wish that most actions can do
-// without gets a warning. A demand for other machines, or one whose absence changes results unnoticed, is refused.
+// defaults are the built-in rows of the platform table, for the properties that clients send to other farms. Hints are
+// ignored. A request that most actions can do without causes a warning. A property is refused if it demands other
+// machines, or if ignoring it would silently change results.
 var defaults = slices.Concat(
 	mean(build.MeansImage, "container-image root"),
 	mean(build.MeansIgnore, "container-image=none container-registry-username container-registry-password"),

@@ -13,7 +13,8 @@ import (
 	"gavel/verify/attest"
 )
 
-// ImagesRemembered is how long a coordinator, and a proxy after it, remember which image a name means.
+// ImagesRemembered is how long a coordinator caches the image that a name refers to. A proxy caches the coordinator's
+// answer for as long again.
 const ImagesRemembered = time.Second
 
 // Images finds an image by the value of container-image, or by its config digest. If the farm lacks it, the error
@@ -52,8 +53,8 @@ func StoredImage(root string, config []byte, bytes uint64) (Image, error) {
 	return img, nil
 }
 
-// NoImage refuses an action whose image the farm lacks, with a status after which Bazel does not try again. pulls says
-// whether the farm could be allowed to pull the image.
+// NoImage returns the error for an action whose image the farm does not have. Bazel does not retry after its status. If
+// pulls is true, the message also says how to allow the farm to pull the image.
 func NoImage(ref ociimage.Reference, pulls bool) error {
 	text := fmt.Sprintf("the farm has no image %s. Add it with `%s`", ref, ref.AddCommand())
 	if pulls && ref.Registry != "" {

@@ -15,8 +15,8 @@ import (
 	"gavel/sandbox"
 )
 
-// Limits returns the admin's limits with gavel's own values for those that are not set. No default is above its
-// largest value. MaxMemoryBytes stays 0 if any amount is allowed.
+// Limits fills in gavel's defaults for the limits that the admin has not set. A default never exceeds the corresponding
+// maximum. MaxMemoryBytes stays 0 if any amount is allowed.
 func Limits(l build.PlatformLimits) build.PlatformLimits {
 	l.MaxTimeoutMillis = cmp.Or(l.MaxTimeoutMillis, build.MaxTimeoutMillis)
 	l.TimeoutMillis = cmp.Or(l.TimeoutMillis, min(action.ForeignTimeout, l.MaxTimeoutMillis))
@@ -24,7 +24,7 @@ func Limits(l build.PlatformLimits) build.PlatformLimits {
 	return l
 }
 
-// lower returns the lower of two limits, of which 0 is none.
+// lower returns the lower of two limits, where 0 means no limit.
 func lower(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // Check returns an error if a row is malformed, or names an amount that no action can have.
@@ -42,8 +42,8 @@ func Check(row *build.PlatformRow) error {
 	return new(amounts).take(row, row.To)
 }
 
-// amounts are the limits that properties ask for. Of several ceilings the lowest holds, and of several minimums
-// the highest.
+// amounts collects the resource limits that a platform's properties ask for. Among several maximums the lowest applies,
+// and among several minimums the highest.
 type amounts struct {
 	most               sandbox.Limits
 	minMemory, minDisk int64
@@ -86,9 +86,9 @@ func (a *amounts) take(row *build.PlatformRow, text string) error {
 	return err
 }
 
-// settle sets the limits of a place. One that equals the sandbox's default stays 0 unless a property names it, as
-// in the releases, so the farm's action stays the same.
-func (a *amounts) settle(farm build.PlatformLimits, at *action.Place) error {
+// applyTo sets the resource limits and timeouts of at. A limit that equals the sandbox's default stays 0 unless a
+// property names it, so that the farm's action is the same as in earlier releases.
+func (a *amounts) applyTo(farm build.PlatformLimits, at *action.Place) error {
 	memory := cmp.Or(a.most.MemoryBytes, max(farm.MemoryBytes, a.minMemory))
 	if farm.MaxMemoryBytes > 0 && memory > farm.MaxMemoryBytes {
 		return fmt.Errorf("the platform asks for %d bytes of memory, but this farm allows %d. Ask for less memory, or ask the farm's admin to run: gavel platform limits --max-memory %[1]d", memory, farm.MaxMemoryBytes)
@@ -124,7 +124,7 @@ func size(row *build.PlatformRow, text string) (int64, error) {
 	return quantity.Bytes(text, unit)
 }
 
-// minimum is size for an amount that may be 0.
+// minimum is like size, but also accepts 0.
 func minimum(row *build.PlatformRow, text string) (int64, error) {
 	if text == "0" {
 		return 0, nil

@@ -1,5 +1,6 @@
-// Package platform says what the platform of a client's action means on a farm: which image, which limits, which pool and
-// which kind of machines. It stores nothing. A proxy and every coordinator find the same place for the same platform.
+// Package platform interprets the REAPI platform properties of a client's action. It derives the image, resource
+// limits, pool and kind of machine with which a farm runs the action. It stores nothing. A proxy and every coordinator
+// derive the same result from the same platform.
 package platform
 
 import (
@@ -22,7 +23,7 @@ import (
 // maxProperties bounds the properties of a platform, each of which is compared with every row.
 const maxProperties = 1000
 
-// Farm is what platforms mean on a farm at one time.
+// Farm is a snapshot of the settings with which a farm interprets platform properties.
 type Farm struct {
 	Rules    build.Rules
 	Images   Images
@@ -32,7 +33,7 @@ type Farm struct {
 	unread error // why Settings are not the farm's
 }
 
-// Of returns the platforms of a farm that has described itself.
+// Of returns a Farm with the settings from a farm's InfoResponse.
 func Of(info *gavelv1.InfoResponse, images Images) Farm {
 	f := Farm{Rules: build.Rules(info.Rules), Images: images}
 	f.Settings, f.unread = SettingsOf(info)
@@ -52,9 +53,10 @@ func SettingsOf(info *gavelv1.InfoResponse) (s build.Platforms, err error) {
 	return s, err
 }
 
-// Place returns what a platform means. Errors wrap action.ErrMalformed or have a gRPC status.
+// Place translates a platform to the image, limits, pool and kind with which an action runs. Errors wrap
+// action.ErrMalformed or have a gRPC status.
 func (f Farm) Place(ctx context.Context, p *repb.Platform) (action.Place, error) {
-	r := reading{Farm: &f}
+	r := propertyParser{Farm: &f}
 	err := f.unread
 	if err == nil {
 		err = r.read(p.GetProperties())
@@ -81,21 +83,21 @@ func (f Farm) Place(ctx context.Context, p *repb.Platform) (action.Place, error)
 	return r.at, nil
 }
 
-// reading collects what the properties of one platform ask for.
-type reading struct {
+// propertyParser collects the requirements from the properties of one platform.
+type propertyParser struct {
 	*Farm
 	at            action.Place
 	amounts       amounts
 	images, silos []string
 }
 
-// read fills in all of r.at but the image.
-func (r *reading) read(properties []*repb.Platform_Property) error {
+// read applies all properties, and sets every field of r.at except the image.
+func (r *propertyParser) read(properties []*repb.Platform_Property) error {
 	if len(properties) > maxProperties {
 		return fmt.Errorf("the platform has %d properties, at most %d are allowed", len(properties), maxProperties)
 	}
 	for _, p := range properties {
-		if err := r.take(p.GetName(), p.GetValue()); err != nil {
+		if err := r.applyProperty(p.GetName(), p.GetValue()); err != nil {
 			return err
 		}
 	}
@@ -104,14 +106,14 @@ func (r *reading) read(properties []*repb.Platform_Property) error {
 		slices.Sort(r.silos)
 		r.at.Silo = fmt.Sprintf("%q %q %q", r.at.Pool, r.at.Kind, slices.Compact(r.silos))
 	}
-	return r.amounts.settle(Limits(r.Settings.Limits), &r.at)
+	return r.amounts.applyTo(Limits(r.Settings.Limits), &r.at)
 }
 
-// take reads one property.
-func (r *reading) take(name, value string) (err error) {
-	row := find(r.Settings.Rows, name, value)
+// applyProperty applies one property, as the platform table defines it.
+func (r *propertyParser) applyProperty(name, value string) (err error) {
+	row := findRow(r.Settings.Rows, name, value)
 	if row == nil {
-		return fmt.Errorf("the platform property %.100q is unknown on this farm. If it does not affect results, %s; gavel platform set --help lists the other ways to treat a property", name, r.admin("set", name, "ignore"))
+		return fmt.Errorf("the platform property %.100q is unknown on this farm. If it does not affect results, %s; gavel platform set --help lists the other ways to treat a property", name, r.adminAdvice("set", name, "ignore"))
 	}
 	to := cmp.Or(row.To, value)
 	if to == "" { // clients unset a property in this way
@@ -123,7 +125,7 @@ func (r *reading) take(name, value string) (err error) {
 	case build.MeansWarn:
 		r.at.Warnings = append(r.at.Warnings, fmt.Sprintf("the platform property %.100q has no effect: %s", property, cmp.Or(row.Why, "this farm does not provide it")))
 	case build.MeansRefuse:
-		return fmt.Errorf("the platform property %.100q is refused: %s. Leave it out, or %s", property, cmp.Or(row.Why, "the farm's admin has decided so"), r.mend(property))
+		return fmt.Errorf("the platform property %.100q is refused: %s. Leave it out, or %s", property, cmp.Or(row.Why, "the farm's admin has decided so"), r.remedy(property))
 	case build.MeansSilo:
 		r.silos = append(r.silos, strings.ToLower(name)+"="+value)
 	case build.MeansImage:
@@ -136,7 +138,7 @@ func (r *reading) take(name, value string) (err error) {
 			i = slices.IndexFunc(r.Pools, func(pool string) bool { return strings.EqualFold(pool, to) })
 		}
 		if i < 0 {
-			return fmt.Errorf("the platform property %.100q names an unknown pool. This farm has %s. Name one of them, or %s", property, strings.Join(r.Pools, ", "), r.mend(property))
+			return fmt.Errorf("the platform property %.100q names an unknown pool. This farm has %s. Name one of them, or %s", property, strings.Join(r.Pools, ", "), r.remedy(property))
 		}
 		err = route(&r.at.Pool, r.Pools[i], "pool")
 	case build.MeansKind:
@@ -150,7 +152,8 @@ func (r *reading) take(name, value string) (err error) {
 	return nil
 }
 
-// route sets a pool or a kind, unless another one is set.
+// route stores a pool's or a kind's name in *set. It returns an error if another property has already set a different
+// name.
 func route(set *string, to, what string) error {
 	if len(to) > build.MaxNameBytes {
 		return fmt.Errorf("the %s name is longer than the limit of %d bytes", what, build.MaxNameBytes)
@@ -162,13 +165,13 @@ func route(set *string, to, what string) error {
 	return nil
 }
 
-// mend names the commands that let an action with a property run.
-func (f *Farm) mend(property string) string {
-	return f.admin("set", property, "kind=KIND") + " (workers of that kind run it), or the same with pool=POOL, or with ignore (any worker runs it)"
+// remedy returns advice on the commands with which the admin can allow actions that have a property.
+func (f *Farm) remedy(property string) string {
+	return f.adminAdvice("set", property, "kind=KIND") + " (workers of that kind run it), or the same with pool=POOL, or with ignore (any worker runs it)"
 }
 
-// admin names a command of gavel platform.
-func (f *Farm) admin(args ...string) string {
+// adminAdvice returns advice that the admin should run gavel platform with args.
+func (f *Farm) adminAdvice(args ...string) string {
 	for i := range args {
 		args[i] = fmt.Sprintf("%.*s", build.MaxPlatformText, args[i])
 	}
@@ -179,9 +182,9 @@ func (f *Farm) admin(args ...string) string {
 	return "the farm's admin runs: " + command
 }
 
-// find returns the row of a property, or nil. The row with the most exact name wins, then the admin's before a
-// default, then the one with the most exact value.
-func find(own []build.PlatformRow, name, value string) (best *build.PlatformRow) {
+// findRow returns the row of the platform table that applies to a property, or nil. The row with the most specific name
+// wins. Ties go to the admin's row before a default, and then to the most specific value.
+func findRow(own []build.PlatformRow, name, value string) (best *build.PlatformRow) {
 	var rank []int
 	for source, rows := range [][]build.PlatformRow{defaults, own} {
 		for i := range rows {

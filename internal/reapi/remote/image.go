@@ -39,7 +39,7 @@ func (i images) Image(ctx context.Context, name string) (platform.Image, error) 
 	return i.found.Get(ctx, ref.String(), func() (platform.Image, bool, error) {
 		img, err := i.resolve(ctx, name)
 		if status.Code(err) == codes.Unimplemented {
-			img, err = i.released(ctx, ref)
+			img, err = i.findOnOldFarm(ctx, ref)
 		}
 		return img, img.Bytes > 0, err // an image that was just added must be found at once
 	})
@@ -63,8 +63,9 @@ func (i images) resolve(ctx context.Context, name string) (platform.Image, error
 	}
 }
 
-// released finds an image on a farm of an earlier release, which knows only its own names and config digests.
-func (i images) released(ctx context.Context, ref ociimage.Reference) (platform.Image, error) {
+// findOnOldFarm finds an image on a farm of an earlier release, which knows images only by its own names and by config
+// digests.
+func (i images) findOnOldFarm(ctx context.Context, ref ociimage.Reference) (platform.Image, error) {
 	names := ref.Spellings()
 	if ref.Digest != "" {
 		names = []string{ref.Digest}

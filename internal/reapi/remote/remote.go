@@ -1,4 +1,4 @@
-// Package remote runs the pipeline of an order away from the coordinators, as gavel proxy does. All its calls are
+// Package remote runs an order's action pipeline outside the coordinators, as gavel proxy does. All its calls are
 // signed with the account's key. It writes no file.
 package remote
 
@@ -25,7 +25,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Parts returns what the pipeline of an order needs of a farm.
+// Parts returns a pipeline.Config for the order o, whose parts reach the farm through c.
 func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, error) {
 	blobs, err := client.New([]grpc.ClientConnInterface{c.BlobConn()}, client.Options{})
 	a, memory := account{c}, frontend.NewMemory()
@@ -36,8 +36,8 @@ func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, 
 	}, err
 }
 
-// Serve makes a front end for one pipeline. Its callers have the given session, each with the id that user returns.
-// The zero id is that of the key's owner.
+// Serve creates a pipeline and a REAPI front end for it. Each caller gets a copy of the session `all`, with the id that
+// user returns. The zero id means the owner of the account's key.
 func Serve(ctx context.Context, c *api.Client, parts pipeline.Config, all frontend.Session, user func(context.Context) build.ID) (*frontend.Server, error) {
 	p, err := pipeline.New(ctx, parts)
 	if err != nil {
@@ -81,8 +81,8 @@ func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
 	return s.Upload(ctx, all, func(d cas.Digest) { s.memory.Offer(blobs[d]) }) // a client reads the Tree of an output directory next
 }
 
-// account implements pipeline.Cache, pipeline.Claims and pipeline.Record. The coordinators keep the record, by build,
-// and gavel confirm judges those builds itself.
+// account implements pipeline.Cache, pipeline.Claims and pipeline.Record with calls to the farm. The coordinators store
+// the record by build, and gavel confirm checks those builds itself.
 type account struct{ farm *api.Client }
 
 func (c account) Lookup(ctx context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {

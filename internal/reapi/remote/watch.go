@@ -41,7 +41,7 @@ type stream struct {
 	watches map[uint64]chan *gavelv1.Watched // each has the newest message
 }
 
-// WatchBuild is that of api.Client.
+// WatchBuild is like api.Client.WatchBuild, but uses the shared stream.
 func (f *farm) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.Build, error] {
 	return func(yield func(*gavelv1.Build, error) bool) {
 		for {
@@ -63,7 +63,8 @@ func (f *farm) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.B
 	}
 }
 
-// open returns a stream that has not broken. It lasts until the client is closed.
+// open returns the shared stream, and opens a new one if there is none or it has broken. The stream lasts until the
+// client is closed.
 func (f *farm) open(ctx context.Context) (*stream, error) {
 	select {
 	case f.opening <- struct{}{}:
@@ -116,7 +117,7 @@ func (s *stream) send(q *gavelv1.WatchRequest) {
 	_ = s.call.Send(q)
 }
 
-// watch yields the views of a build until it has settled, or until yield has had enough.
+// watch yields the states of a build until the build has settled, or yield returns false.
 func (s *stream) watch(ctx context.Context, id [32]byte, yield func(*gavelv1.Build, error) bool) error {
 	from, over := make(chan *gavelv1.Watched, 1), false
 	s.mu.Lock()

@@ -78,8 +78,8 @@ func List(ctx context.Context, farm *client.Farm) ([]Listed, error) {
 	return list, nil
 }
 
-// Find returns the token that a user means by its name, by the beginning of its id, or by its text.
-// Names are used again, so a valid token comes before those that have ended.
+// Find returns the token that word identifies by its name, a prefix of its id, or its full text. Names can be reused,
+// so a valid token is preferred to tokens that have ended.
 func Find(list []Listed, word string) (Listed, error) {
 	if strings.Contains(word, Prefix) {
 		t, err := Parse(word)

@@ -21,7 +21,7 @@ import (
 	"gavel/sandbox"
 )
 
-// Order is what a new token may do.
+// Order describes the terms, spending limit and lifetime of a new token.
 type Order struct {
 	Each      client.Order   // of one build; only Pool, Validators, SamplePPM, MaxPrice and Budget count
 	Total     escrow.Credits // of all builds; a priced pool needs it
@@ -32,7 +32,8 @@ type Order struct {
 	Limits    Limits
 }
 
-// Supported describes the farm if its rules have tokens. Otherwise its error says how to upgrade.
+// Supported returns the farm's Info if its rules support tokens. Otherwise it returns an error that says how to
+// upgrade.
 func Supported(ctx context.Context, farm *client.Farm) (*gavelv1.InfoResponse, error) {
 	info, err := farm.Info(ctx)
 	if rule := build.RuleStandingOrders; err == nil && !build.Rules(info.Rules).Has(rule) {
@@ -81,8 +82,9 @@ func New(id build.ID, logKey *seal.PrivateKey, l Limits, o *build.StandingOrder)
 	return t
 }
 
-// In returns the order of one build on a farm. One that names no pool and no flat price takes the farm's rate pool.
-// --max-price and --budget mean what they did before there was one.
+// In returns the terms of one build on the farm that info describes. If the order names no pool, maximum price or
+// budget, In selects the farm's rate pool. An order with --max-price or --budget stays in the default pool, so these
+// flags keep their meaning of flat amounts.
 func (order Order) In(info *gavelv1.InfoResponse) client.Order {
 	each := order.Each
 	if each.Pool == "" && each.MaxPrice == nil && each.Budget == nil {
@@ -102,7 +104,8 @@ func Caps(o *build.StandingOrder) (c sizing.Caps) {
 	return c
 }
 
-// command fills in the pool's defaults, and refuses an order under which no action could be built.
+// command returns the OpenOrder command for order, with the pool's defaults filled in. It returns an error if no action
+// could be built under the order.
 func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error) {
 	each := order.In(info)
 	each.Action = action.Action{Root: sandbox.HostRoot, TimeoutMillis: action.ForeignTimeout}

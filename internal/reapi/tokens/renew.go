@@ -19,8 +19,8 @@ import (
 // ErrRevoked says that the token of a Holder was revoked. A Holder never replaces such a token.
 var ErrRevoked = errors.New("its token was revoked")
 
-// Holder has the token of a process that runs for long. A renewal opens a new standing order, so an order with a
-// total must not be renewed.
+// Holder holds and renews the token of a long-running process. A renewal opens a new standing order, so an order with a
+// total spending limit must not be renewed.
 type Holder struct {
 	farm   *client.Farm
 	order  Order
@@ -30,14 +30,16 @@ type Holder struct {
 	newest   atomic.Pointer[held]
 }
 
-// held is a token, and the one that it replaced. That one stays valid for the calls that have begun with it.
+// held is the current token together with the token that it replaced. The previous token stays valid for the calls that
+// began with it.
 type held struct {
 	token    Token
 	previous *Token
 	opened   time.Time // by the wall clock, which goes on while the machine sleeps
 }
 
-// Hold opens a standing order. With renews, the Holder replaces it when half of its time has passed.
+// Hold opens a standing order and returns a Holder for its token. If renews is true, the Holder replaces the order when
+// half of its lifetime has passed.
 func Hold(ctx context.Context, farm *client.Farm, order Order, renews bool) (*Holder, error) {
 	opened := time.Now().Round(0)
 	token, err := Open(ctx, farm, order)
@@ -62,8 +64,8 @@ func (h *Holder) Token(ctx context.Context) (string, error) {
 	return h.newest.Load().token.String(), nil
 }
 
-// Keep renews the token if that is due, or if the farm calls it expired. Call it often. After any other error than
-// ErrRevoked, the next call tries again.
+// Keep renews the token if the renewal is due, or if the farm rejects the token. Call it periodically. After any error
+// except ErrRevoked, the next call tries again.
 func (h *Holder) Keep(ctx context.Context) error {
 	now := h.newest.Load()
 	if !h.renews || time.Since(now.opened) < h.order.For/2 {
@@ -76,7 +78,8 @@ func (h *Holder) Keep(ctx context.Context) error {
 	return h.renew(ctx, now)
 }
 
-// renew replaces old, unless another call has done so. A Holder that does not renew only looks for a revocation.
+// renew replaces the token old, unless another call has already done so. If the Holder is not set to renew, it only
+// checks whether the token was revoked.
 func (h *Holder) renew(ctx context.Context, old *held) error {
 	h.renewing.Lock()
 	defer h.renewing.Unlock()

@@ -1,6 +1,6 @@
-// Package tokens owns the bearer tokens with which plain Bazel uses a farm: their text, how they are made
-// and revoked, and how a coordinator checks one. A token names a standing order, and the farm state has
-// only a hash of its secret. It is no key: it signs nothing, and only the Remote Execution API takes it.
+// Package tokens implements the bearer tokens with which Bazel uses a farm without a proxy: their text, their creation
+// and revocation, and a coordinator's check of them. A token names a standing order, and the farm state has only a hash
+// of its secret. A token is not a signing key, and only the Remote Execution API accepts it.
 package tokens
 
 import (
@@ -33,13 +33,13 @@ const Prefix = "gaveltoken1_"
 
 const (
 	logKeyBytes = 32
-	// randomBytes follow the log key in the secret. Several accounts may share the owner's log key, so
-	// that key must be enough to read logs, but not to spend.
+	// randomBytes is the number of random bytes that follow the log key in a token's secret. Several accounts may share the
+	// owner's log key, so that key alone must allow reading logs, but not spending.
 	randomBytes = 16
 	rawBytes    = len(build.ID{}) + logKeyBytes + randomBytes
 )
 
-// text needs no quotes in a shell, a .bazelrc or a header.
+// text is the base32 encoding of tokens. Its alphabet needs no quotes in a shell, a .bazelrc or a header.
 var text = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
 var anyToken = regexp.MustCompile(`(?i)` + Prefix + `[a-z0-9]+`)
@@ -64,7 +64,8 @@ func (t Token) LogValue() slog.Value { return slog.StringValue(fmt.Sprintf("%x",
 // Order is the id of the token's standing order, which is public.
 func (t Token) Order() build.ID { return t.order }
 
-// LogKey opens the logs of the order's builds. It costs a scalar multiplication, so keep the result.
+// LogKey returns the key that decrypts the logs of the order's builds. It costs a scalar multiplication, so callers
+// should cache the result.
 func (t Token) LogKey() *seal.PrivateKey {
 	k, err := seal.NewKey(t.secret[:logKeyBytes])
 	if err != nil {
@@ -91,7 +92,8 @@ func (t Token) hash(l Limits) build.ID {
 	return wire.NewHasher("token-secret").Fixed(t.order).Var(secret).Sum()
 }
 
-// Limits returns the limits with which the token was made for an order. ok is false if it lacks that order's secret.
+// Limits returns the limits with which the token was created for the order o. ok is false if the token's secret does
+// not match the order.
 func (t Token) Limits(o *build.StandingOrder) (_ Limits, ok bool) {
 	for l := range allLimits + 1 {
 		if hash := t.hash(l); subtle.ConstantTimeCompare(hash[:], o.SecretHash[:]) == 1 {
@@ -138,14 +140,14 @@ func FromCall(ctx context.Context) (t Token, present bool, err error) {
 		}
 		t, present = next, true
 	}
-	if from, ok := peer.FromContext(ctx); present && ok && exposed(from) {
+	if from, ok := peer.FromContext(ctx); present && ok && isExposed(from) {
 		return Token{}, true, status.Error(codes.Unauthenticated, "the token was sent in plain text from another machine, so others may have read it: revoke it, and use a new one with grpcs:// (gavel bazelrc prints the lines)")
 	}
 	return t, present, nil
 }
 
-// exposed reports whether a call has crossed a network without encryption.
-func exposed(p *peer.Peer) bool {
+// isExposed reports whether a call has crossed a network without encryption.
+func isExposed(p *peer.Peer) bool {
 	if info, ok := p.AuthInfo.(interface {
 		GetCommonAuthInfo() credentials.CommonAuthInfo
 	}); ok && info.GetCommonAuthInfo().SecurityLevel == credentials.PrivacyAndIntegrity {

@@ -1,5 +1,5 @@
-// Package held keeps small blobs in memory that arrived unasked or passed through, so that reading them takes no round
-// trip. It computes each digest itself, so no sender is trusted. Any blob may be forgotten.
+// Package held is an in-memory cache of small blobs that were pushed to this process or passed through it. Reading them
+// then needs no round trip. It computes each digest itself, so no sender is trusted. Any blob may be evicted.
 package held
 
 import (
@@ -18,14 +18,15 @@ import (
 const (
 	// MaxBlobBytes is the size of the largest blob that is kept.
 	MaxBlobBytes = 1 << 20
-	// maxBytes bounds the memory of all blobs, each with entryBytes for its digest and its place in the list.
+	// maxBytes limits the memory of all cached blobs. Each blob counts with entryBytes extra, for its digest and its list
+	// entry.
 	maxBytes   = 64 << 20
 	entryBytes = 256
 	// unusedFor is how long a shrinking set keeps a blob that nobody uses.
 	unusedFor = 10 * time.Second
 )
 
-// Blobs forgets the blob that was used longest ago. It is safe for concurrent use. A nil Blobs keeps nothing.
+// Blobs is an LRU cache of blobs. It is safe for concurrent use. A nil Blobs stores nothing.
 type Blobs struct {
 	mu       sync.Mutex
 	known    *simplelru.LRU[cas.Digest, *entry]
@@ -41,8 +42,8 @@ type entry struct {
 // New returns an empty set.
 func New() *Blobs { return NewShrinking(maxBytes) }
 
-// NewShrinking returns an empty set whose memory follows the work in progress. Above minBytes it forgets the blobs
-// that nobody has used for ten seconds.
+// NewShrinking returns an empty cache that frees memory when it is idle. While it is larger than minBytes, it evicts
+// blobs that were unused for ten seconds.
 func NewShrinking(minBytes int) *Blobs {
 	b := &Blobs{minBytes: minBytes}
 	b.known, _ = simplelru.NewLRU(math.MaxInt, func(_ cas.Digest, e *entry) { b.bytes -= len(e.raw) + entryBytes }) // it fails only without a size
@@ -101,8 +102,9 @@ type before struct {
 	next cas.Fetcher
 }
 
-// ForTree returns the fetcher for one walk over the directories under root. That is from, unless it has a method Tree,
-// as a client has that gets all directories in one call. A fetcher around another passes Tree on.
+// ForTree returns the fetcher for one walk over the directories under root. If from has a method Tree, as a client does
+// that fetches all directories in one call, ForTree returns the result of Tree. Otherwise it returns from. A fetcher
+// that wraps another should forward Tree.
 func ForTree(from cas.Fetcher, root cas.Digest) cas.Fetcher {
 	if whole, ok := from.(interface{ Tree(cas.Digest) cas.Fetcher }); ok {
 		return whole.Tree(root)
@@ -110,7 +112,7 @@ func ForTree(from cas.Fetcher, root cas.Digest) cas.Fetcher {
 	return from
 }
 
-// Tree serves ForTree.
+// Tree implements the optional method that ForTree calls.
 func (f before) Tree(root cas.Digest) cas.Fetcher { return before{f.kept, ForTree(f.next, root)} }
 
 // Fetch implements cas.Fetcher.

@@ -2,7 +2,7 @@ package kv
 
 import "bytes"
 
-// Batch is changes that are made together, in their order. The zero value is ready.
+// Batch is a list of changes that are applied atomically and in order. The zero value is an empty batch.
 type Batch struct{ changes []change }
 
 type change struct {

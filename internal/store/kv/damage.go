@@ -27,15 +27,15 @@ var errGone = errors.New("it is missing")
 // Damage returns the first damage that was found since Open, or nil. Rows of other tables can still be read.
 func (db *DB) Damage() *Damage { return db.damage.Load() }
 
-// found records damage.
-func (db *DB) found(path string, why error) *Damage {
+// recordDamage returns a Damage error for path, and saves it if it is the first damage found.
+func (db *DB) recordDamage(path string, why error) *Damage {
 	d := &Damage{path, why}
 	db.damage.CompareAndSwap(nil, d)
 	return d
 }
 
-// inspect looks for damage before Pebble may change anything. It checks the size of every table, and the checksums of
-// the first inspectBytes.
+// inspect checks the engine's files for damage before Pebble can change them. It checks the size of every table file,
+// and the checksums of the first inspectBytes of these files.
 func (db *DB) inspect() error {
 	if exists, err := db.checkFiles(); !exists || err != nil {
 		return err
@@ -44,13 +44,13 @@ func (db *DB) inspect() error {
 	e := db.open(true)
 	db.resized = false
 	if pebble.IsCorruptionError(e.refusal) {
-		return db.found(filepath.Join(db.dir, "*.log"), e.refusal)
+		return db.recordDamage(filepath.Join(db.dir, "*.log"), e.refusal)
 	} else if e.refusal != nil {
 		return e.refusal
 	}
 	tables, err := tablesOf(e)
 	if err = errors.Join(err, e.Close()); errors.Is(err, os.ErrNotExist) {
-		return db.found(filepath.Join(db.dir, "*.sst"), err) // err has the number
+		return db.recordDamage(filepath.Join(db.dir, "*.sst"), err) // err has the number
 	} else if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (db *DB) inspect() error {
 			if why, err := db.checkTable(t); err != nil {
 				return err
 			} else if why != nil {
-				return db.found(db.pathOf(t), why)
+				return db.recordDamage(db.pathOf(t), why)
 			}
 		}
 		db.resized = db.resized || resized
@@ -70,7 +70,8 @@ func (db *DB) inspect() error {
 	return nil
 }
 
-// Scrub checks all blocks of all tables. pace is told the size of each table, and ends the scrub by returning false.
+// Scrub verifies the checksums of all blocks in all table files. It calls pace with each file's size before checking
+// the file, and stops if pace returns false.
 func (db *DB) Scrub(pace func(bytes int64) bool) error {
 	list := func() (tables []pebble.SSTableInfo, err error) {
 		err = db.use(func(e *engine) (err error) { tables, err = tablesOf(e); return err })
@@ -84,7 +85,7 @@ func (db *DB) Scrub(pace func(bytes int64) bool) error {
 		}
 		var now []pebble.SSTableInfo // a compaction may have deleted the table
 		if now, err = list(); slices.ContainsFunc(now, func(t pebble.SSTableInfo) bool { return t.FileNum == tables[i].FileNum }) {
-			return db.found(db.pathOf(tables[i]), why)
+			return db.recordDamage(db.pathOf(tables[i]), why)
 		}
 	}
 	return err

@@ -16,7 +16,7 @@ import (
 
 func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// failures tells all that wait for the engine that the disk has refused a write.
+// failures broadcasts a failed disk write to all goroutines that wait for the engine.
 type failures struct {
 	next   atomic.Pointer[failure]
 	closed chan struct{} // closed when the DB is
@@ -39,7 +39,7 @@ func (f *failures) report(err error) {
 	close(last.happened)
 }
 
-// await receives from ready, unless the disk refuses a write before.
+// await receives from ready. It returns an error instead if a disk write fails first, or the DB is closed.
 func await[T any](f *failures, ready <-chan T) (v T, err error) {
 	next := f.next.Load()
 	select {
@@ -52,7 +52,8 @@ func await[T any](f *failures, ready <-chan T) (v T, err error) {
 	}
 }
 
-// run returns the error of do, or that of a write which the disk refuses before. do then goes on alone.
+// run calls do in a goroutine and returns its error. If a disk write fails first, run returns that error at once, and
+// do continues in the background.
 func (f *failures) run(do func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- do() }()
@@ -63,9 +64,9 @@ func (f *failures) run(do func() error) error {
 	return result
 }
 
-// files is the file system as Pebble sees it. Pebble ends the process if a write to its log or manifest fails. So
-// here a write waits until the disk takes it, and each refusal goes to failures instead. Only a compaction gets its
-// error, so that it gives back the room that it has taken.
+// files is the file system that Pebble uses. Pebble ends the process if a write to its log or manifest fails, so files
+// retries such a write until it succeeds, and reports each error to failures. Only a compaction gets its error, so that
+// it frees the space that it has taken.
 type files struct {
 	vfs.FS
 	dir      string
@@ -92,8 +93,8 @@ func (f *files) haltIfAbandoned() {
 	}
 }
 
-// insist calls write until it succeeds.
-func (f *files) insist(write func() error) error {
+// retryUntilWritten calls write until it succeeds, and reports each error to f.failures.
+func (f *files) retryUntilWritten(write func() error) error {
 	f.haltIfAbandoned()
 	err := write()
 	if err == nil {
@@ -110,8 +111,9 @@ func (f *files) insist(write func() error) error {
 	return nil
 }
 
-// once calls write for a compaction. It pauses after an error, because Pebble begins again at once.
-func (f *files) once(write func() error) error {
+// tryOnce calls write once, for a compaction. It sleeps after an error, because Pebble restarts a failed compaction
+// immediately.
+func (f *files) tryOnce(write func() error) error {
 	f.haltIfAbandoned()
 	err := write()
 	if err != nil {
@@ -148,10 +150,11 @@ func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 	return created, nil
 }
 
-// syncDir never fails, because Pebble would end the process.
+// syncDir syncs the engine's directory. It blocks instead of failing, because Pebble would end the process after an
+// error.
 func (f *files) syncDir() error {
 	var dir vfs.File
-	_ = f.insist(func() (err error) { dir, err = f.OpenDir(f.dir); return err })
+	_ = f.retryUntilWritten(func() (err error) { dir, err = f.OpenDir(f.dir); return err })
 	defer dir.Close()
 	return dir.Sync()
 }
@@ -165,7 +168,7 @@ func (f *files) OpenDir(name string) (vfs.File, error) {
 }
 
 func (f *files) Rename(from, to string) error {
-	return f.insist(func() error { return f.FS.Rename(from, to) })
+	return f.retryUntilWritten(func() error { return f.FS.Rename(from, to) })
 }
 
 func (f *files) Remove(name string) error {
@@ -173,7 +176,7 @@ func (f *files) Remove(name string) error {
 	return f.FS.Remove(name)
 }
 
-// file is written by one goroutine at a time.
+// file is a file of Pebble whose writes are retried as files describes. Only one goroutine writes it at a time.
 type file struct {
 	vfs.File
 	files           *files
@@ -182,7 +185,7 @@ type file struct {
 	written, zeroed int64
 }
 
-// What Pebble says of the files that it creates.
+// These are the categories with which Pebble creates its write-ahead logs and the outputs of compactions.
 const (
 	ofLog        vfs.DiskWriteCategory = "pebble-wal"
 	ofCompaction vfs.DiskWriteCategory = "pebble-compaction"
@@ -190,9 +193,9 @@ const (
 
 func (f *file) try(write func() error) error {
 	if f.category == ofCompaction {
-		return f.files.once(write)
+		return f.files.tryOnce(write)
 	}
-	return f.files.insist(write)
+	return f.files.retryUntilWritten(write)
 }
 
 func (f *file) Write(p []byte) (done int, err error) {
@@ -231,7 +234,8 @@ func (f *file) SyncTo(length int64) (whole bool, err error) {
 	return whole, err
 }
 
-// sync never repeats a sync that has failed: the kernel may have dropped the data, and would report success.
+// sync calls the given sync function. After a failure it never calls the function again, because the kernel may have
+// dropped the data and would then report success.
 func (f *file) sync(sync func() error) error {
 	if f.category == ofCompaction {
 		return f.try(sync)

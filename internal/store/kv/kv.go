@@ -1,6 +1,6 @@
-// Package kv owns the embedded key-value engine of a store's directory, which is Pebble. One process has it open at
-// a time. A batch is stored whole or not at all, and one that Write has confirmed outlasts a power cut. A disk that
-// refuses writes ends neither the process nor reading. Open refuses a damaged engine, and deletes nothing of it.
+// Package kv wraps Pebble, the embedded key-value engine in a store's directory. Only one process has the engine open
+// at a time. A batch is atomic, and survives a power cut once Write has returned. If the disk refuses writes, the
+// process keeps running and reads still work. Open refuses a damaged engine, and deletes none of its files.
 package kv
 
 import (
@@ -25,14 +25,14 @@ var ErrOwned = errors.New("another process has it open")
 
 var errClosed = errors.New("the store is closed")
 
-// Options are the settings of a DB. The zero value is that of a coordinator.
+// Options are the settings of a DB. The zero value suits a coordinator.
 type Options struct {
-	// Cache says that everything can be fetched again. Then Write does not wait for the disk either.
+	// Cache marks the data as a cache that can be fetched again. Write then does not wait for the disk.
 	Cache bool
-	// Shared lets processes take turns: each opens the engine when it needs it, and closes it a moment later. That is
-	// slow, and only for released constructors that promise a directory which processes share.
+	// Shared lets several processes take turns: each opens the engine when it needs it, and closes it a moment later. That
+	// is slow. It exists only for released constructors, whose API promises that processes can share a directory.
 	Shared bool
-	// Log is told what fails in the background. It may be nil.
+	// Log receives the errors of background work. It may be nil.
 	Log *slog.Logger
 	// FS has the engine's files. Nil means those of the operating system.
 	FS vfs.FS
@@ -49,7 +49,8 @@ type DB struct {
 	closed   atomic.Bool
 	damage   atomic.Pointer[Damage]
 
-	// turn has a token unless a batch is being applied. So a batch whose caller has given up cannot overtake a later one.
+	// turn is a semaphore that is held while a batch is being applied. It keeps a batch whose caller has given up from
+	// being applied after a later batch.
 	turn          chan struct{}
 	noted, synced atomic.Uint64 // how many batches Note has taken, and how many of them are on the disk
 	syncDue       atomic.Bool
@@ -57,12 +58,12 @@ type DB struct {
 
 	mu     sync.RWMutex           // held for reading while the engine is used, and for writing while it is replaced
 	engine atomic.Pointer[engine] // never nil after Open
-	// inspected says that inspect has found no damage. resized says that a table is whole, but has another size than the
-	// manifest says: the release beabdd49 wrote damaged tables again. Both are guarded by mu.
+	// inspected is true once inspect has found no damage. resized is true if a table file is intact but its size differs
+	// from the manifest's, because the release beabdd49 rewrote damaged tables. Both are guarded by mu.
 	inspected, resized bool
 }
 
-// engine is Pebble from one opening to its closing.
+// engine is one instance of Pebble, from its opening to its closing.
 type engine struct {
 	*pebble.DB // nil if it could not be opened
 	files      *files
@@ -71,8 +72,8 @@ type engine struct {
 	away       bool // see Options.Shared
 }
 
-// Open opens the engine in dir, and creates the directory if necessary. On a full disk it opens an engine that exists
-// for reading, and the first write that finds room opens it again.
+// Open opens the engine in dir, and creates the directory if necessary. If the disk is full, an existing engine is
+// opened read-only, and the first write that finds free space reopens it for writing.
 func Open(dir string, o Options) (*DB, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -82,7 +83,7 @@ func Open(dir string, o Options) (*DB, error) {
 	}
 	db := &DB{dir: filepath.Clean(dir), options: o, failures: newFailures(), turn: make(chan struct{}, 1)}
 	db.turn <- struct{}{}
-	if err := db.own(); err != nil {
+	if err := db.lockDir(); err != nil {
 		return nil, fmt.Errorf("opening the store %s: %w", dir, err)
 	}
 	if o.Shared {
@@ -98,8 +99,9 @@ func Open(dir string, o Options) (*DB, error) {
 	return db, nil
 }
 
-// own locks the directory. It waits a moment, because a process that has just ended may have a child that is starting.
-func (db *DB) own() (err error) {
+// lockDir creates and locks the directory. It retries for a moment, because a process that has just ended may have left a
+// starting child that still holds the lock.
+func (db *DB) lockDir() (err error) {
 	if err := os.MkdirAll(db.dir, 0o755); err != nil {
 		return err
 	}
@@ -118,7 +120,7 @@ func (db *DB) own() (err error) {
 	return errors.Join(fmt.Errorf("%w: %w", ErrOwned, err), db.lock.Close())
 }
 
-// start opens Pebble, if necessary only for reading; db.mu is held.
+// start opens Pebble, read-only if the disk is full. The caller must hold db.mu.
 func (db *DB) start() *engine {
 	e := &engine{files: new(files)}
 	if !db.inspected {
@@ -158,7 +160,8 @@ func (db *DB) open(readOnly bool) *engine {
 	return e
 }
 
-// stop closes Pebble; db.mu is held. If the disk refuses, Pebble is left as a crash would leave it.
+// stop closes Pebble. If the disk refuses a write, Pebble's files are left as after a crash. The caller must hold
+// db.mu.
 func (db *DB) stop(e *engine) error {
 	if e.DB == nil {
 		return nil
@@ -167,7 +170,7 @@ func (db *DB) stop(e *engine) error {
 	return db.failures.run(e.Close)
 }
 
-// restart replaces an engine, unless another call has.
+// restart closes and reopens the engine old, unless another call has already replaced it.
 func (db *DB) restart(old *engine) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
@@ -204,8 +207,9 @@ func (db *DB) use(do func(*engine) error) error {
 	return do(e)
 }
 
-// Close closes the engine. Later calls fail. It does not wait for room on a full disk: what Write has confirmed is safe.
-// It empties the log into a table if it can, because damage to the log's end looks like a torn write.
+// Close closes the engine, after which calls fail. It does not wait for space on a full disk, because everything that
+// Write has confirmed is already safe. If possible, it flushes the write-ahead log into a table file, because later
+// damage to the log's end would look like a torn write.
 func (db *DB) Close() error {
 	if db.closed.Swap(true) {
 		return nil
@@ -232,7 +236,7 @@ func (db *DB) Close() error {
 // CopyTo writes a consistent copy of the engine to a directory that does not exist yet. On the same file system, most
 // of it is hard links.
 func (db *DB) CopyTo(dir string) error {
-	if err := errors.Join(db.writable(), db.Sync()); err != nil {
+	if err := errors.Join(db.checkWritable(), db.Sync()); err != nil {
 		return err
 	}
 	return db.failures.run(func() error {

@@ -72,20 +72,20 @@ func (db *DB) checkFiles() (exists bool, _ error) {
 	case !used && state.FormatMajorVersion == pebble.FormatDefault:
 		return false, nil
 	case !state.Exists:
-		return true, db.found(filepath.Join(db.dir, "marker.manifest.*"), errGone)
+		return true, db.recordDamage(filepath.Join(db.dir, "marker.manifest.*"), errGone)
 	case state.FormatMajorVersion == pebble.FormatDefault:
-		return true, db.found(filepath.Join(db.dir, "marker.format-version.*"), errGone)
+		return true, db.recordDamage(filepath.Join(db.dir, "marker.format-version.*"), errGone)
 	case !slices.Contains(names, manifest):
-		return true, db.found(state.ManifestFilename, errGone)
+		return true, db.recordDamage(state.ManifestFilename, errGone)
 	case !has(".log") && options > highest([]string{manifest}, "MANIFEST-"): // otherwise a start was cut between two logs
-		return true, db.found(filepath.Join(db.dir, "*.log"), errGone)
+		return true, db.recordDamage(filepath.Join(db.dir, "*.log"), errGone)
 	}
 	raw, err := readFile(fs, state.ManifestFilename)
 	if err != nil {
 		return true, err
 	}
 	if why := checkManifest(raw, highest(names, syncedPrefix+manifest+".")); why != nil {
-		return true, db.found(state.ManifestFilename, why)
+		return true, db.recordDamage(state.ManifestFilename, why)
 	}
 	// Pebble refuses damaged options, although it uses none of them and writes them again at each start.
 	if raw, err := readFile(fs, state.OptionsFilename); options > 0 && err == nil && db.settings(away(), true).CheckCompatibility(db.dir, string(raw)) != nil {
@@ -103,8 +103,8 @@ func readFile(fs vfs.FS, path string) ([]byte, error) {
 	return io.ReadAll(f)
 }
 
-// checkManifest fails unless whole records fill the synced bytes. Copies and engines of data format 10 have no such
-// number. There only a last record that is cut short counts as a torn write.
+// checkManifest returns an error unless the first `synced` bytes of Pebble's manifest are complete records. synced is 0
+// for copies and for engines of data format 10. In that case only a truncated last record is accepted, as a torn write.
 func checkManifest(raw []byte, synced int64) error {
 	const headerBytes = 7 // checksum, length, type
 	var end int64

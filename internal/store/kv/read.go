@@ -8,14 +8,14 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// read is use, and names a damaged table.
+// read is like use, but converts Pebble's corruption errors to a Damage that names the file.
 func (db *DB) read(do func(*engine) error) error {
 	err := db.use(do)
 	if err == nil {
 		return nil
 	}
 	if c := pebble.ExtractDataCorruptionInfo(err); c != nil {
-		return db.found(c.Path, c.Details)
+		return db.recordDamage(c.Path, c.Details)
 	}
 	return err
 }
@@ -54,7 +54,7 @@ func (db *DB) GetAll(t Table, keys [][]byte, visit func(i int, value []byte)) er
 // Scan calls visit for every key with a prefix, in order, until visit fails. visit may keep key and value, and
 // may write. Changes that are made meanwhile may or may not be seen.
 func (db *DB) Scan(ctx context.Context, t Table, prefix []byte, visit func(key, value []byte) error) error {
-	for from, end := t.key(prefix), after(t.key(prefix)); from != nil; {
+	for from, end := t.key(prefix), prefixEnd(t.key(prefix)); from != nil; {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -93,8 +93,9 @@ func (db *DB) page(from, end []byte) (page []change, next []byte, err error) {
 	return page, next, err
 }
 
-// after changes a prefix into the first key behind all that have it, or returns nil if there is none.
-func after(prefix []byte) []byte {
+// prefixEnd modifies prefix in place to the first key that sorts after all keys with that prefix. It returns nil if there
+// is no such key.
+func prefixEnd(prefix []byte) []byte {
 	for i := len(prefix) - 1; i >= 0; i-- {
 		if prefix[i]++; prefix[i] != 0 {
 			return prefix[:i+1]

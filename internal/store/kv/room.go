@@ -29,7 +29,7 @@ func (db *DB) TablesSize(first, last Table) (size int64, err error) {
 	return size, err
 }
 
-// end returns a key behind those of the table.
+// end returns a key that sorts after all keys of the table.
 func (t Table) end() []byte { return t.key(bytes.Repeat([]byte{0xff}, 256)) }
 
 // RoomToReclaim returns about how much free room Reclaim needs.
@@ -87,9 +87,9 @@ func (d *deadRows) count(changes []change) {
 	}
 }
 
-// ReclaimDead is Reclaim for the tables in which so much was deleted that it is worth the writes. So its work follows
-// the deletions, and not the engine's size. With needed, less is enough, and the first such call rewrites all tables,
-// because an earlier process may have deleted from them.
+// ReclaimDead is like Reclaim, but rewrites only the tables with enough deleted data to be worth the writes. So its
+// work depends on the deletions, not on the engine's size. If needed is true, the threshold is lower. The first such
+// call rewrites all tables, because an earlier process may have deleted from them.
 func (db *DB) ReclaimDead(ctx context.Context, needed bool) error {
 	factor := int64(worthFactor)
 	if needed {
@@ -132,9 +132,9 @@ func (db *DB) reclaim(ctx context.Context, first, last Table) error {
 		dead[t] = db.dead.bytes[t].Load()
 	}
 	var ends [][]byte
-	err := db.change(func(e *engine) (err error) {
+	err := db.runWrite(func(e *engine) (err error) {
 		if err = e.Flush(); err == nil {
-			ends, err = parts(e)
+			ends, err = splitKeyRanges(e)
 		}
 		return err
 	})
@@ -142,7 +142,7 @@ func (db *DB) reclaim(ctx context.Context, first, last Table) error {
 		// Compact includes its end, and wants it behind the start.
 		start, end := from, slices.MinFunc([][]byte{append(ends[0], 0), last.end()}, bytes.Compare)
 		if bytes.Compare(start, end) < 0 {
-			err, from = db.change(func(e *engine) error { return e.Compact(ctx, start, end, false) }), end
+			err, from = db.runWrite(func(e *engine) error { return e.Compact(ctx, start, end, false) }), end
 		}
 	}
 	if err == nil {
@@ -162,7 +162,7 @@ func (db *DB) reclaim(ctx context.Context, first, last Table) error {
 func (db *DB) awaitDeletion(ctx context.Context) error {
 	for began := time.Now(); ctx.Err() == nil; time.Sleep(deletionPoll) {
 		var kept int64
-		err := db.change(func(e *engine) error {
+		err := db.runWrite(func(e *engine) error {
 			e.TestOnlyWaitForCleaning() // despite its name, this only waits for the deletions that are queued
 			tables := e.Metrics().Table
 			kept = tables.ZombieCount + tables.ObsoleteCount
@@ -175,16 +175,16 @@ func (db *DB) awaitDeletion(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// change runs something that writes to the disk.
-func (db *DB) change(do func(*engine) error) error {
-	if err := db.writable(); err != nil {
+// runWrite calls do, which writes to the disk. It returns early with an error if the disk refuses a write.
+func (db *DB) runWrite(do func(*engine) error) error {
+	if err := db.checkWritable(); err != nil {
 		return err
 	}
 	return db.failures.run(func() error { return db.read(do) })
 }
 
-// parts divides the keys into ranges of about equal size, and returns their ends.
-func parts(e *engine) (ends [][]byte, err error) {
+// splitKeyRanges divides the keys into ranges of about equal size, and returns their ends.
+func splitKeyRanges(e *engine) (ends [][]byte, err error) {
 	levels, err := e.SSTables()
 	tables := slices.Concat(levels...)
 	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })

@@ -9,7 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 )
 
-// format is part of the data format: an engine that has used a later one cannot be opened by earlier releases.
+// format is the Pebble format version that the engine uses. It is part of Gavel's data format, because earlier releases
+// cannot open an engine that has used a later version.
 const format = pebble.FormatTableFormatV6
 
 const filter = bloom.FilterPolicy(10)
@@ -27,7 +28,7 @@ func (db *DB) settings(e *engine, readOnly bool) *pebble.Options {
 		DisableConsistencyCheck: db.resized, // then inspect makes that check
 		EventListener: &pebble.EventListener{
 			BackgroundError: func(err error) { e.files.warn(err) },
-			DataCorruption:  func(c pebble.DataCorruptionInfo) { db.found(c.Path, c.Details) },
+			DataCorruption:  func(c pebble.DataCorruptionInfo) { db.recordDamage(c.Path, c.Details) },
 			WriteStallBegin: func(pebble.WriteStallBeginInfo) { e.files.stalled.Store(true) },
 			WriteStallEnd:   func() { e.files.stalled.Store(false) },
 		},
@@ -38,8 +39,9 @@ func (db *DB) settings(e *engine, readOnly bool) *pebble.Options {
 	return o
 }
 
-// deleter deletes the files that Pebble no longer needs. It embeds an ArchiveCleaner, because Pebble then keeps no
-// old logs for later use, which would take 20 MB of an idle engine. The methods are those of the shallower field.
+// deleter deletes the files that Pebble no longer needs. It embeds an ArchiveCleaner only so that Pebble does not
+// recycle old logs, which would take 20 MB in an idle engine. Its methods come from DeleteCleaner, the less deeply
+// embedded field.
 type deleter struct {
 	pebble.DeleteCleaner
 	archiver

@@ -9,10 +9,11 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// away returns what stands for a shared engine while this process does not have it.
+// away returns a placeholder for a shared engine that this process does not have open.
 func away() *engine { return &engine{files: new(files), away: true} }
 
-// takeTurn opens a shared engine for turnLasts, unless another call has.
+// takeTurn waits for a shared engine's lock and opens the engine for the time turnLasts, unless another call has
+// already done so.
 func (db *DB) takeTurn(old *engine) error {
 	db.mu.Lock()
 	defer db.mu.Unlock()

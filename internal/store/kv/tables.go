@@ -1,6 +1,7 @@
 package kv
 
-// Table is a set of keys with values. Its number is stored, so it never changes and is never used again.
+// Table is the number of a key space within the engine. The number is stored on disk, so it must never change or be
+// reused.
 type Table byte
 
 // The tables. Each owner's package describes its keys and values.
@@ -8,7 +9,8 @@ const (
 	// Marks says which moves from older formats are complete: internal/store/oldstore.
 	Marks Table = 1
 
-	// Small blobs of three stores: internal/store/smallblobs. Each has the table that follows it too.
+	// These tables contain the small blobs of three stores (internal/store/smallblobs). Each store also uses the table with
+	// the next number.
 	Blobs       Table = 2
 	KeptBlobs   Table = 4
 	ImageLayers Table = 6

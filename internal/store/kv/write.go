@@ -8,9 +8,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Write makes a batch's changes, and returns when they are on the disk, with all earlier ones. All callers that wait
-// share one sync. Readers may see the changes before that. After an error they may still be made, but before those of
-// any later call.
+// Write applies a batch, and returns when it and all earlier batches are on the disk. Concurrent callers share one
+// sync. Readers may see the changes before Write returns. After an error the changes may still be applied, but never
+// after the changes of a later call.
 func (db *DB) Write(b *Batch) error {
 	if b.Len() == 0 {
 		return nil
@@ -18,7 +18,7 @@ func (db *DB) Write(b *Batch) error {
 	return db.commit(b.changes, !db.options.Cache)
 }
 
-// Note is Write, but it does not wait for the disk. A crash within notesWait may undo the batch.
+// Note is like Write, but does not wait for the disk. A crash within notesWait may undo the batch.
 func (db *DB) Note(b *Batch) error {
 	if b.Len() == 0 {
 		return nil
@@ -26,7 +26,7 @@ func (db *DB) Note(b *Batch) error {
 	return db.commit(b.changes, false)
 }
 
-// Sync returns when all batches that Note has taken before are on the disk.
+// Sync returns when all batches from earlier calls of Note are on the disk.
 func (db *DB) Sync() error {
 	if db.synced.Load() >= db.noted.Load() {
 		return nil
@@ -35,7 +35,7 @@ func (db *DB) Sync() error {
 }
 
 func (db *DB) commit(changes []change, sync bool) error {
-	err := db.writable()
+	err := db.checkWritable()
 	if err == nil {
 		_, err = await(db.failures, db.turn)
 	}
@@ -43,7 +43,7 @@ func (db *DB) commit(changes []change, sync bool) error {
 		err = db.failures.run(func() error { return db.apply(changes, sync) })
 	}
 	if err == nil && sync {
-		err = db.present()
+		err = db.checkDirPresent()
 	}
 	if err != nil {
 		return fmt.Errorf("writing to the store %s: %w", db.dir, err)
@@ -55,7 +55,8 @@ func (db *DB) commit(changes []change, sync bool) error {
 	return nil
 }
 
-// apply gives the turn back as soon as the batch has its place in the log.
+// apply writes changes to Pebble, and waits for the disk if sync is true. It releases db.turn as soon as the batch has
+// its position in the write-ahead log.
 func (db *DB) apply(changes []change, sync bool) error {
 	passed := false
 	pass := func() {
@@ -69,7 +70,7 @@ func (db *DB) apply(changes []change, sync bool) error {
 		if e.refusal != nil {
 			return e.refusal
 		}
-		b := fill(e, changes)
+		b := pebbleBatch(e, changes)
 		defer b.Close()
 		if !sync {
 			defer db.syncSoon()
@@ -90,8 +91,9 @@ func (db *DB) apply(changes []change, sync bool) error {
 	})
 }
 
-// fill returns Pebble's form of a batch. Its methods fail only if it has an index.
-func fill(e *engine, changes []change) *pebble.Batch {
+// pebbleBatch converts changes to a Pebble batch. It ignores the errors of the batch's methods, which fail only for an indexed
+// batch.
+func pebbleBatch(e *engine, changes []change) *pebble.Batch {
 	size := 64
 	for _, c := range changes {
 		size += 12 + len(c.key) + len(c.value)
@@ -110,7 +112,7 @@ func fill(e *engine, changes []change) *pebble.Batch {
 	return b
 }
 
-// syncSoon counts a batch that is not synced.
+// syncSoon counts an unsynced batch, and schedules a Sync within notesWait.
 func (db *DB) syncSoon() {
 	db.noted.Add(1)
 	if !db.syncDue.Swap(true) {
@@ -121,8 +123,8 @@ func (db *DB) syncSoon() {
 	}
 }
 
-// writable fails while the disk refuses writes, so that no batches gather in memory.
-func (db *DB) writable() error {
+// checkWritable returns an error while the disk refuses writes, so that batches do not pile up in memory.
+func (db *DB) checkWritable() error {
 	e := db.engine.Load()
 	if db.closed.Load() {
 		return errClosed
@@ -142,8 +144,9 @@ func (db *DB) writable() error {
 	return e.refusal
 }
 
-// present fails if the directory was removed or replaced. Writes to the open log would still succeed.
-func (db *DB) present() error {
+// checkDirPresent returns an error if the engine's directory was removed or replaced. Writes to the open log would still
+// succeed in that case.
+func (db *DB) checkDirPresent() error {
 	now, err := os.Stat(db.lock.Name())
 	if err != nil {
 		return err

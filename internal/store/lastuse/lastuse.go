@@ -1,5 +1,5 @@
-// Package lastuse marks the contexts of a farm's own routine work, such as mirroring and indexing. What a store reads
-// under such a context is not a use. What it writes is a copy, which takes the last use of its source.
+// Package lastuse marks the contexts of a farm's own maintenance, such as mirroring and indexing. A read under such a
+// context does not update a blob's last use. A write under it is a copy, and gets the last-use time of its source.
 package lastuse
 
 import (
@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// Times has the last uses of some items at their source, by the keys of the mirror.
+// Times maps the mirror's keys of some items to the times at which they were last used at their source.
 type Times map[string]time.Time
 
-// Of returns the last use of an item. An unknown one is long ago, until a comparison of the mirrors corrects it.
+// Of returns the last use of an item. For an unknown item it returns a time in 1970, which a later comparison of the
+// mirrors corrects.
 func (t Times) Of(key string) time.Time {
 	if used, ok := t[key]; ok {
 		return used
@@ -20,18 +21,18 @@ func (t Times) Of(key string) time.Time {
 
 type timesKey struct{}
 
-// Routine returns the context for routine work. t may be nil.
+// Routine returns a context that is marked as maintenance, and carries the last-use times t. t may be nil.
 func Routine(ctx context.Context, t Times) context.Context {
 	return context.WithValue(ctx, timesKey{}, t)
 }
 
-// From reports whether a context is of routine work, and returns its times.
+// From returns the last-use times of a context, and reports whether Routine has marked the context.
 func From(ctx context.Context) (t Times, routine bool) {
 	t, routine = ctx.Value(timesKey{}).(Times)
 	return t, routine
 }
 
-// IsRoutine reports whether a context is of routine work.
+// IsRoutine reports whether Routine has marked a context as maintenance.
 func IsRoutine(ctx context.Context) bool {
 	_, routine := From(ctx)
 	return routine

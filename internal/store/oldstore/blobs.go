@@ -13,7 +13,8 @@ import (
 	"gavel/internal/store/smallblobs"
 )
 
-// moveFiles moves a store of files: blobs/ab/HASH, and swept/HASH for a blob that a sweep had not decided on.
+// moveFiles migrates an old store that has one file per blob. The files are blobs/ab/HASH, and swept/HASH for a blob on
+// which an unfinished sweep had not decided.
 func moveFiles(ctx context.Context, from *source, name string, to Target, large *disk.Store, t kv.Table) error {
 	w := to.writer(t)
 	var linked []cas.Digest

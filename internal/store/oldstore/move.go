@@ -1,6 +1,6 @@
-// Package oldstore moves what earlier formats have stored in a directory into a store with an engine. The move
-// never changes the old directory, never replaces a later use by an earlier one, and may be cut at any point. It then
-// goes on where it was. Only Remove deletes the old files.
+// Package oldstore migrates a store's directory from earlier data formats to the key-value engine. The migration never
+// changes the old directory, and never replaces a blob's last use with an earlier one. It may be interrupted at any
+// point, and then resumes where it stopped. Only Remove deletes the old files.
 package oldstore
 
 import (
@@ -32,10 +32,10 @@ type Target struct {
 	every int // in place of placeEvery, unless it is 0
 }
 
-// placeEvery is how many files are moved before the place is recorded, which takes a sync.
+// placeEvery is the number of files that are migrated between two saves of the progress. Each save needs a sync.
 const placeEvery = 4096
 
-// part is one kind of things in an old store.
+// part is one category of data in an old store, which is migrated as a unit.
 type part struct {
 	name string   // its key in kv.Marks
 	dirs []string // what it reads, and Remove removes
@@ -71,7 +71,7 @@ func oldDirs() (dirs []string) {
 	return append(dirs, oldjournal.Dir)
 }
 
-// Present reports whether a directory has files of an old store, or cannot tell.
+// Present reports whether a directory has files of an old store. It also returns true if it cannot tell.
 func Present(dir string) bool {
 	return slices.ContainsFunc(oldDirs(), func(name string) bool {
 		_, err := os.Lstat(filepath.Join(dir, name))

@@ -30,7 +30,8 @@ type oldFile struct {
 	read     func() ([]byte, error) // the error wraps fs.ErrNotExist if the file has gone since
 }
 
-// openSource reads the journal, before any file: a segment goes only when its files are in their places.
+// openSource opens an old store and loads its journal. The journal must be read before any other file, because a
+// segment is deleted only after its files have been written.
 func openSource(dir string, walks *resume.Walks) (*source, error) {
 	s := &source{dir: dir, walks: walks, journal: map[string]oldFile{}}
 	segments, err := oldjournal.Segments(dir)
@@ -53,9 +54,9 @@ func openSource(dir string, walks *resume.Walks) (*source, error) {
 	return s, nil
 }
 
-// files calls visit for each file below a directory of the store, with its path below that. A file that the journal
-// has comes with the journal's content, because a power cut may have damaged or removed it in its place. files
-// skips what an earlier run has moved. flush must store all files that were visited.
+// files calls visit for each file in the store's subdirectory `below`, with a path relative to that subdirectory. If
+// the journal has a file, visit gets the journal's content, because a power cut may have damaged or removed the file
+// itself. files skips the files that an earlier run has migrated. flush must store all files that were visited so far.
 func (s *source) files(ctx context.Context, below string, flush func() error, visit func(oldFile) error) error {
 	walk, err := s.walks.Begin(below)
 	if err != nil {

@@ -21,8 +21,9 @@ type Row struct {
 	Time         time.Time // of its last write or use, in whole milliseconds
 }
 
-// withSize returns the digest with a sum and the size that is all of rest.
-func withSize(sum, rest []byte) (cas.Digest, bool) {
+// decodeDigest builds a digest from a hash and from rest, which must be exactly one varint with the size. It reports
+// whether the digest is valid.
+func decodeDigest(sum, rest []byte) (cas.Digest, bool) {
 	size, n := binary.Uvarint(rest)
 	d := cas.OfSum([sumBytes]byte(sum), int64(size))
 	return d, n > 0 && n == len(rest) && d.Validate() == nil
@@ -39,14 +40,15 @@ func GrantOf(key []byte) (account [32]byte, d cas.Digest, ok bool) {
 	if len(key) < 2*sumBytes {
 		return account, d, false
 	}
-	d, ok = withSize(key[sumBytes:], key[2*sumBytes:])
+	d, ok = decodeDigest(key[sumBytes:], key[2*sumBytes:])
 	return [32]byte(key), d, ok
 }
 
-// Function is the hash function of a name in kv.Names.
+// Function identifies the hash function of a key in kv.Names, the table that translates between BLAKE3 and SHA-256
+// digests.
 type Function byte
 
-// A name by one function leads to the name by the other.
+// These are the hash functions. A row of kv.Names maps a digest by one function to the digest by the other.
 const (
 	Blake3 Function = 'b'
 	SHA256 Function = 's'
@@ -58,7 +60,8 @@ func (f Function) Key(d cas.Digest) []byte {
 	return append([]byte{byte(f)}, sum[:]...)
 }
 
-// Name returns the row that leads from a name by f to the other name. Its content is the other sum and the size.
+// Name returns the row that maps the digest `from`, whose hash function is f, to the digest `to`. The row's content is
+// the hash and the size of `to`.
 func (f Function) Name(from, to cas.Digest, made time.Time) Row {
 	sum := to.Sum()
 	return Row{f.Key(from), binary.AppendUvarint(sum[:], uint64(to.Size)), made}
@@ -69,12 +72,13 @@ func NameOf(r Row) (f Function, from, to cas.Digest, ok bool) {
 	if len(r.Key) != 1+sumBytes || len(r.Content) < sumBytes {
 		return 0, from, to, false
 	}
-	to, ok = withSize(r.Content[:sumBytes], r.Content[sumBytes:])
+	to, ok = decodeDigest(r.Content[:sumBytes], r.Content[sumBytes:])
 	return Function(r.Key[0]), cas.OfSum([sumBytes]byte(r.Key[1:]), to.Size), to, ok
 }
 
-// Form is the patterns that keys have between coordinators, with an x for each digit in lower-case hex. The engine has the
-// bytes of these digits. No two patterns of a form have as many.
+// Form lists the text patterns in which coordinators exchange a table's keys. Each x in a pattern stands for a
+// lower-case hex digit, and the engine stores the bytes that the digits encode. The patterns of one Form all have
+// different numbers of digits.
 type Form []string
 
 var hash = strings.Repeat("x", 2*sumBytes)
@@ -86,7 +90,7 @@ var (
 	HitKeys    = Form{"xx/" + hash + "." + hash[:16]}
 )
 
-// Parse returns the bytes of a key, if it has the form.
+// Parse converts a key from text to bytes, and reports whether the text matches one of the patterns.
 func (f Form) Parse(text string) ([]byte, bool) {
 	key, err := hex.DecodeString(strings.Map(func(r rune) rune {
 		if r == '-' || r == '/' || r == '.' {

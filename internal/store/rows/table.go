@@ -14,12 +14,13 @@ import (
 // removedAtOnce bounds the rows that a sweep removes in one batch, and so the time for which writers wait.
 const removedAtOnce = 512
 
-// The engine has the time as a varint, and then the content.
+// value encodes a row for the engine: its time in Unix milliseconds as a varint, followed by its content.
 func (r Row) value() []byte {
 	return append(binary.AppendVarint(nil, r.Time.UnixMilli()), r.Content...)
 }
 
-// parse reads a value. A damaged one has no content, and is old enough for every sweep.
+// parse decodes a row from the engine. A damaged value gives a row with no content and the zero time, so every sweep
+// treats it as old.
 func parse(key, value []byte) Row {
 	millis, n := binary.Varint(value)
 	if n <= 0 {
@@ -28,8 +29,9 @@ func parse(key, value []byte) Row {
 	return Row{key, value[n:], time.UnixMilli(millis)}
 }
 
-// locks has a lock for each table. Put shares it, and a change that depends on a row holds it alone. Nobody waits for a
-// sync under it. The engines of a process share the locks, so any number of Table values may write one table.
+// locks has a lock for each table. Put takes the read lock, and a read-modify-write change takes the write lock. No
+// sync runs while a lock is held. All engines of a process share the locks, so any number of Table values may write to
+// one table.
 var locks [256]sync.RWMutex
 
 // Table is a table of the engine. A change is visible at once, and durable after Sync. It is safe for concurrent use.
@@ -95,8 +97,8 @@ func (t *Table) Put(rows ...Row) error {
 	return db.Note(&b)
 }
 
-// Change replaces the rows with these keys in one step. change gets the index of a key and its row, or nil, and returns
-// the new row. It returns nil to remove the row, and its argument to leave it. It must not use the table.
+// Change atomically updates the rows with the given keys. It calls change with each key's index and its current row, or
+// nil. change returns the new row, nil to remove the row, or its argument to keep it. change must not use the table.
 func (t *Table) Change(keys [][]byte, change func(i int, old *Row) *Row) error {
 	db, err := t.db()
 	if err != nil {
@@ -130,7 +132,8 @@ func (t *Table) Sync() error {
 	return db.Sync()
 }
 
-// Sweep removes the rows from before a time that are unwanted. With a nil function all of them are.
+// Sweep removes the rows that are older than before and for which unwanted returns true. If unwanted is nil, it removes
+// all older rows.
 func (t *Table) Sweep(ctx context.Context, before time.Time, unwanted func(Row) bool) error {
 	var keys [][]byte
 	var times []time.Time

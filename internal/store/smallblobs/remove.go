@@ -10,8 +10,8 @@ import (
 	"gavel/internal/store/kv"
 )
 
-// Remove removes those of the blobs that have no recorded use since before, and returns them. A power cut may
-// bring them back. Their room on the disk is free after the engine's Reclaim, or some time later.
+// Remove removes each of the blobs that has not been used since before, and returns the removed ones. A power cut may
+// bring them back. Their disk space is freed by the engine's Reclaim, or some time later.
 func (s *Store) Remove(ds []cas.Digest, before time.Time) (gone []cas.Digest, err error) {
 	for some := range slices.Chunk(ds, atOnce) {
 		unused, err := s.removeUnused(some, before)
@@ -49,8 +49,9 @@ func (s *Store) remove(ds []cas.Digest) error {
 	return s.db.Note(&b)
 }
 
-// Sweep removes the blobs without a recorded use since before, except those for whose hash keep returns true, which
-// counts as a use. It returns their number and total size. Their room is free if that is worth a rewrite.
+// Sweep removes the blobs that have not been used since before, and returns their number and total size. A blob for
+// whose hash keep returns true is spared, and is marked as used. The disk space is freed at once only if that is worth
+// rewriting the table.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	var kept, unused []cas.Digest
 	settle := func() error {
@@ -82,8 +83,8 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	return blobs, bytes, err
 }
 
-// Check reads a blob without recording a use. A damaged blob leaves the store, and only then the error wraps
-// cas.ErrNotFound.
+// Check verifies a blob without recording a use. It removes a damaged blob. The error wraps cas.ErrNotFound only in
+// that case, and not for a blob that is simply absent.
 func (s *Store) Check(d cas.Digest) error {
 	_, err := s.read(d)
 	if errors.Is(err, cas.ErrNotFound) && !errors.Is(err, errDamaged) {

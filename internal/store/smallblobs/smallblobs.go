@@ -1,6 +1,6 @@
-// Package smallblobs keeps blobs of up to MaxBytes, with their last uses, as rows of a store's engine. It
-// verifies each blob that it returns; its callers verify those that they add. A blob whose use was recorded
-// is not removed by a call that asks for blobs without a use since an earlier time.
+// Package smallblobs stores blobs of up to MaxBytes, with their last-use times, in a store's key-value engine. It
+// verifies each blob that it returns, but callers must verify the blobs that they add. Removing unused blobs never
+// removes a blob for which a later use has been recorded.
 package smallblobs
 
 import (
@@ -21,11 +21,12 @@ import (
 )
 
 const (
-	// MaxBytes is the largest small blob. A file for a larger one wastes less than a sixteenth in its last block.
+	// MaxBytes is the size of the largest small blob. A larger blob is stored as a file, whose last block wastes less than
+	// a sixteenth of its size.
 	MaxBytes = 64 << 10
-	// atOnce is how many blobs are changed in one batch, while others wait.
+	// atOnce limits the blobs that are removed in one batch, during which other callers wait.
 	atOnce = 512
-	// maxUnrecorded limits the uses that a store remembers while its disk is full, with some 250 bytes each.
+	// maxUnrecorded limits the uses that a store keeps in memory while its disk is full. Each takes some 250 bytes.
 	maxUnrecorded = 1 << 18
 )
 
@@ -43,12 +44,13 @@ type Store struct {
 	unrecorded     *lru.Cache[cas.Digest, time.Time] // uses that the engine has refused
 	unsynced       unsynced
 
-	// removing is held while blobs are checked and removed, and for reading while they are added or used.
+	// removing is write-locked while blobs are checked and removed, and read-locked while they are added or used.
 	removing sync.RWMutex
 }
 
-// New returns the store in a table and the one that follows it. Only one Store may use them at a time. A use of a
-// blob is recorded at most once in recordUse; zero records only that it was added.
+// New returns a Store that uses the tables t and t+1. Only one Store may use these tables at a time. A blob's use is
+// recorded at most once per interval recordUse. If recordUse is zero, only the time at which a blob was added is
+// recorded.
 func New(db *kv.DB, t kv.Table, recordUse time.Duration) *Store {
 	unrecorded, _ := lru.New[cas.Digest, time.Time](maxUnrecorded) // fails only without a size
 	s := &Store{db: db, uses: t, contents: t + 1, unrecorded: unrecorded}
@@ -56,7 +58,7 @@ func New(db *kv.DB, t kv.Table, recordUse time.Duration) *Store {
 	return s
 }
 
-// SetRecordUse changes the time that New was given.
+// SetRecordUse changes the minimum interval between two recorded uses of a blob.
 func (s *Store) SetRecordUse(every time.Duration) { s.recordUse.Store(int64(every)) }
 
 type use struct {
@@ -102,8 +104,8 @@ func (s *Store) lastUses(ds []cas.Digest) ([]time.Time, error) {
 	})
 }
 
-// Add stores small blobs that match their digests, durably. It writes those that exist too, so its duration does
-// not show who has what. It takes all of them.
+// Add durably stores small blobs, which the caller has checked against their digests. It also rewrites blobs that
+// exist, so that its duration does not reveal which blobs the store has. taken is always true.
 func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
 	var b kv.Batch
 	now := time.Now()
@@ -115,7 +117,8 @@ func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
 	return true, s.unsynced.watch(func() error { return s.db.Write(&b) }, func(failed *span) { failed.cover(now) })
 }
 
-// Restore is Add for blobs that were last used at these times. A later use that is recorded stays.
+// Restore is like Add, but sets each blob's last use to the corresponding time in used. If a later use is already
+// recorded, it is kept.
 func (s *Store) Restore(blobs []cas.Content, used []time.Time) error {
 	if len(blobs) == 0 {
 		return nil
@@ -179,21 +182,23 @@ func (s *Store) SizeOf(sum [sha256.Size]byte) (size int64, found bool, err error
 	return u.size, found, err
 }
 
-// Missing returns the digests that the store does not have, in their order. Of the other blobs it records a use at
-// a time, unless one is recorded that is later or nearly as late. A blob of a failed Add is missing, even if it can be read.
+// Missing returns the digests that the store does not have, in their given order. For the blobs that it has, it records
+// a use at the time `used`, unless a later or nearly as recent use is recorded. A blob from a failed Add counts as
+// missing, even if it can be read.
 func (s *Store) Missing(ds []cas.Digest, used time.Time) (missing []cas.Digest, err error) {
 	// A use of the past, as a peer reports it, must not replace one that is being recorded. So it is written
 	// while nobody else writes.
 	past := time.Since(used) >= time.Duration(s.recordUse.Load())
-	missing, due, err := s.look(s.removing.RLocker(), ds, used, !past)
+	missing, due, err := s.findMissing(s.removing.RLocker(), ds, used, !past)
 	if due && past {
-		missing, _, err = s.look(&s.removing, ds, used, true)
+		missing, _, err = s.findMissing(&s.removing, ds, used, true)
 	}
 	return missing, err
 }
 
-// look looks for blobs under a lock. due says that some have a use to record, which it does if record is set.
-func (s *Store) look(lock sync.Locker, ds []cas.Digest, used time.Time, record bool) (missing []cas.Digest, due bool, err error) {
+// findMissing returns the blobs that the store does not have, while holding lock. due is true if the last use of some other
+// blob needs an update. The update is written only if record is true.
+func (s *Store) findMissing(lock sync.Locker, ds []cas.Digest, used time.Time, record bool) (missing []cas.Digest, due bool, err error) {
 	lock.Lock()
 	defer lock.Unlock()
 	last, err := s.lastUses(ds)
@@ -209,12 +214,12 @@ func (s *Store) look(lock sync.Locker, ds []cas.Digest, used time.Time, record b
 		}
 	}
 	if record && s.db.Note(&b) != nil { // a full disk must not end reading
-		s.remember(ds, last, used)
+		s.rememberUses(ds, last, used)
 	}
 	return missing, b.Len() > 0, nil
 }
 
-// SetBack records the present as a blob's last use, even if a later one is recorded.
+// SetBack sets a blob's last use to the current time, even if a later time is recorded.
 func (s *Store) SetBack(d cas.Digest) error {
 	s.removing.Lock()
 	defer s.removing.Unlock()
@@ -227,8 +232,9 @@ func (s *Store) SetBack(d cas.Digest) error {
 	return s.db.Note(&b)
 }
 
-// remember keeps the uses of the blobs that exist in memory, where Remove finds them.
-func (s *Store) remember(ds []cas.Digest, last []time.Time, used time.Time) {
+// rememberUses saves the uses of existing blobs in memory after the engine has refused to write them. Remove respects these
+// uses too.
+func (s *Store) rememberUses(ds []cas.Digest, last []time.Time, used time.Time) {
 	for i, d := range ds {
 		if known, _ := s.unrecorded.Get(d); !last[i].IsZero() && used.After(known) {
 			s.unrecorded.Add(d, used)

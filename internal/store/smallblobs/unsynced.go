@@ -9,14 +9,15 @@ import (
 	"gavel/cas"
 )
 
-// unsynced knows which blobs may be only in memory. The engine shows a batch before it is on the disk, and goes on
-// showing one that the disk has refused. A client that tries again must not hear that such a blob is there.
+// unsynced tracks the blobs that may exist only in memory. The engine makes a batch readable before it is on the disk,
+// and keeps it readable even if the disk write fails. A client that retries must not be told that such a blob is
+// stored.
 type unsynced struct {
 	failed atomic.Pointer[span] // nil if a write has succeeded that began after the last failure
 }
 
-// span has the times that failed writes have given their blobs, in nanoseconds since 1970. Copies share their times
-// with blobs that are safe, so it names them.
+// span identifies the blobs of failed writes by the range of their last-use times, in Unix nanoseconds. Copied blobs
+// are listed by digest instead, because they share their times with blobs that are safely stored.
 type span struct {
 	first, last int64
 	copies      map[cas.Digest]bool
@@ -26,7 +27,8 @@ func (s *span) cover(at time.Time) {
 	s.first, s.last = min(s.first, at.UnixNano()), max(s.last, at.UnixNano())
 }
 
-// watch calls write. If that fails, mark adds its blobs to a span.
+// watch calls write. If write fails, watch calls mark to add the written blobs to the span of failed writes. A
+// successful write clears the failures that came before it.
 func (u *unsynced) watch(write func() error, mark func(*span)) error {
 	earlier := u.failed.Load()
 	err := write()

@@ -96,7 +96,7 @@ func MovePacks(ctx context.Context, dir string, w *Writer) error {
 	return err
 }
 
-// read returns what a pack has at the place of a small blob. It is shorter if the pack ends before.
+// read returns a small blob's bytes from its pack file. The result is shorter than the blob if the pack is truncated.
 func (p *Packs) read(c oldcatalog.Change) ([]byte, error) {
 	f, err := os.Open(fmt.Sprintf("%s/%016x%s", p.dir, c.Pack, packSuffix))
 	if err != nil {

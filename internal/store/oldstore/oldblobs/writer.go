@@ -26,8 +26,8 @@ type Writer struct {
 	bytes int
 }
 
-// Add takes a blob with the error of reading it. A blob that is gone or damaged is left out: the old store would not
-// have served it either.
+// Add queues a blob for writing. reading is the error from reading the blob in the old store. A missing or damaged blob
+// is skipped, because the old store would not have served it either.
 func (w *Writer) Add(d cas.Digest, content []byte, used time.Time, reading error) error {
 	switch {
 	case errors.Is(reading, fs.ErrNotExist):

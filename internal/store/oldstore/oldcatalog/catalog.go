@@ -22,14 +22,14 @@ type Catalog struct {
 	named  atomic.Pointer[file] // the last one whose name is known to be on the disk
 	length atomic.Int64         // of entries, so that Len need not wait while a file is read
 
-	// updating keeps Close from emptying the copy from which an update decides what the file is to have.
+	// updating keeps Close from clearing the in-memory entries while an update uses them to decide what to write.
 	updating sync.RWMutex
 
 	mu    sync.RWMutex
 	state // guarded by mu
 }
 
-// state is what has been read of a file.
+// state is the in-memory copy of a catalog file, as far as the file has been read.
 type state struct {
 	entries map[Key]Entry
 	file    *file // nil if there is none, or it was not looked for
@@ -51,11 +51,11 @@ func (c *Catalog) Close() error {
 	defer c.updating.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.become(state{})
+	return c.setState(state{})
 }
 
-// become replaces the copy; mu is held.
-func (c *Catalog) become(next state) (err error) {
+// setState replaces the in-memory copy, and closes the previous file. The caller must hold mu.
+func (c *Catalog) setState(next state) (err error) {
 	if c.file != nil {
 		err = c.file.Close()
 	}
@@ -86,11 +86,12 @@ func (c *Catalog) All() []Change {
 	return all
 }
 
-// Follow learns every change that any process has made before. Without one it takes a single system call.
+// Follow updates the in-memory copy with all changes that any process has made to the file. If nothing has changed, it
+// costs a single system call.
 func (c *Catalog) Follow() error {
 	c.mu.RLock()
 	about, err := small.Stat(c.path)
-	current := c.file == nil && errors.Is(err, fs.ErrNotExist) || err == nil && c.has(&about) && about.Size < c.read+recordBytes
+	current := c.file == nil && errors.Is(err, fs.ErrNotExist) || err == nil && c.isCopyOf(&about) && about.Size < c.read+recordBytes
 	c.mu.RUnlock()
 	if current {
 		return nil
@@ -103,15 +104,15 @@ func (c *Catalog) Follow() error {
 	return nil
 }
 
-// has reports whether the copy is of the file that is described; mu is held.
-func (c *Catalog) has(about *unix.Stat_t) bool {
+// isCopyOf reports whether the in-memory copy was read from the file that about describes. The caller must hold mu.
+func (c *Catalog) isCopyOf(about *unix.Stat_t) bool {
 	return c.file != nil && c.file.inode == about.Ino && about.Size >= c.read
 }
 
 // follow is Follow; mu is held. After an error the copy has at least what it had before.
 func (c *Catalog) follow() error {
 	about, err := small.Stat(c.path)
-	if err == nil && c.has(&about) {
+	if err == nil && c.isCopyOf(&about) {
 		err = c.readTo(about.Size)
 		c.length.Store(int64(len(c.entries)))
 		return err
@@ -121,7 +122,7 @@ func (c *Catalog) follow() error {
 		next.file, about, err = open(c.path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return c.become(state{})
+		return c.setState(state{})
 	}
 	if err != nil {
 		return err
@@ -129,7 +130,7 @@ func (c *Catalog) follow() error {
 	if err := next.readTo(about.Size); err != nil {
 		return errors.Join(err, next.file.Close())
 	}
-	return c.become(next)
+	return c.setState(next)
 }
 
 // readTo reads the records that a file of this size has beyond those that are known.

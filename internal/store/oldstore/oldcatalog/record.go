@@ -21,7 +21,7 @@ func KeyOf(d cas.Digest) Key { return Key{d.Sum(), d.Size} }
 // Digest returns the blob's digest.
 func (k Key) Digest() cas.Digest { return cas.OfSum(k.Sum, k.Size) }
 
-// Entry is what a catalog says of a blob. The meaning of its fields is the caller's.
+// Entry is a catalog's value for one blob. The caller defines the meaning of its fields.
 type Entry struct {
 	Nanos  int64 // a time, since 1970
 	Pack   uint64

@@ -12,7 +12,8 @@ import (
 	"gavel/cas/small"
 )
 
-// spareRecords is how many more outdated records than entries a file may have before it is written anew.
+// spareRecords is the slack before a catalog file is compacted: it is rewritten once its outdated records exceed its
+// live entries by this number.
 const spareRecords = 4096
 
 // Update makes the changes that decide returns. While decide runs, the copy is current and no process
@@ -92,8 +93,8 @@ func (c *Catalog) lock() (*os.File, int64, error) {
 	}
 }
 
-// syncName puts the name of the catalog's file on the disk, unless that was done for f before. The
-// process that has created the file may have died before it did.
+// syncName syncs the directory of the catalog's file, unless that was already done for f. The process that created the
+// file may have died before it synced the directory.
 func (c *Catalog) syncName(f *file) error {
 	if f != nil && c.named.Load() == f {
 		return nil

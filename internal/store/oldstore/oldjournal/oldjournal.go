@@ -1,5 +1,5 @@
-// Package oldjournal reads the write-ahead files through which earlier formats made small files durable. After a
-// power cut, such a file may be only there. The package never writes one.
+// Package oldjournal reads the write-ahead journal with which earlier data formats made small files durable. After a
+// power cut, such a file may exist only in the journal. The package never writes a journal.
 package oldjournal
 
 import (
@@ -55,8 +55,8 @@ func Segments(store string) (paths []string, err error) {
 	return paths, err
 }
 
-// Parse returns the records of a segment up to the first one that is not whole. Only the last write of a
-// journal can be cut short, and nobody was told that it had succeeded.
+// Parse returns the records of a segment, up to the first incomplete or damaged one. Only a journal's last write can be
+// truncated, and that write was never acknowledged.
 func Parse(raw []byte) (records []Record) {
 	for len(raw) >= headBytes {
 		pathEnd := headBytes + int64(binary.LittleEndian.Uint16(raw[4:]))
@@ -73,8 +73,8 @@ func Parse(raw []byte) (records []Record) {
 	return records
 }
 
-// Replay gives restore the records of each segment whose process has died, and then removes the segment. One that
-// fails stays, and does not hold up the others.
+// Replay calls restore for the records of each segment whose process has died, and then removes the segment. A segment
+// that fails is kept, and the remaining segments are still replayed.
 func Replay(store string, restore func(Record) error) error {
 	segments, err := Segments(store)
 	for _, path := range segments {

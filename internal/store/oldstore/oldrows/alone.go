@@ -9,27 +9,29 @@ import (
 	"gavel/internal/store/rows"
 )
 
-// place is a part in a directory.
-type place struct {
+// partInDir identifies one Part within one engine's directory.
+type partInDir struct {
 	part *Part
 	dir  string
 }
 
-// process has the engines that Alone has opened, by directory. The released constructors have no Close.
+// process caches the engines that Alone has opened, by directory. They stay open, because the released constructors
+// have no Close.
 var process = struct {
 	sync.Mutex
 	engines map[string]*kv.DB
-	moved   map[place]bool
-}{engines: map[string]*kv.DB{}, moved: map[place]bool{}}
+	moved   map[partInDir]bool
+}{engines: map[string]*kv.DB{}, moved: map[partInDir]bool{}}
 
-// Alone returns the table for a released constructor, which is given the directory of one part. The first use opens an
-// engine below that directory, at which processes take turns, and moves the files into it.
+// Alone returns the table of p for a released constructor, which gets only the directory of that one part. On first use
+// it opens an engine below dir, which processes share by taking turns, and migrates the old files into it.
 func (p *Part) Alone(dir string) *rows.Table {
 	dir = absolute(dir)
 	return rows.Lazy(func() (*kv.DB, error) { return p.Into(dir, dir) }, p.table)
 }
 
-// Into returns the engine that Alone has for a directory, after the part's files in from were moved into it once.
+// Into returns the shared engine below dir that Alone uses. The first call also migrates the part's files from the
+// directory `from` into it.
 func (p *Part) Into(dir, from string) (db *kv.DB, err error) {
 	dir = absolute(dir)
 	process.Lock()
@@ -40,14 +42,15 @@ func (p *Part) Into(dir, from string) (db *kv.DB, err error) {
 		}
 		process.engines[dir] = db
 	}
-	if !process.moved[place{p, dir}] {
+	if !process.moved[partInDir{p, dir}] {
 		err = p.moveOnce(from, db)
-		process.moved[place{p, dir}] = err == nil
+		process.moved[partInDir{p, dir}] = err == nil
 	}
 	return db, err
 }
 
-// moveOnce leaves a mark, because a second move would bring back the rows that were swept.
+// moveOnce migrates the part's files unless the engine has a mark that this was done. A second migration would bring
+// back rows that have been swept since.
 func (p *Part) moveOnce(dir string, db *kv.DB) error {
 	if _, done, err := db.Get(kv.Marks, []byte(p.dir)); done || err != nil {
 		return err

@@ -23,7 +23,7 @@ func accountOf(name string) ([32]byte, bool) {
 	return [32]byte(raw), true
 }
 
-// A grant is the empty file ACCOUNT/HASH-SIZE.
+// readGrant converts a grant, which old stores keep as the empty file ACCOUNT/HASH-SIZE.
 func readGrant(f file) ([]rows.Row, error) {
 	account, ok := accountOf(path.Dir(f.name))
 	d, err := cas.ParseDigest(strings.Replace(path.Base(f.name), "-", "/", 1))
@@ -33,7 +33,7 @@ func readGrant(f file) ([]rows.Row, error) {
 	return []rows.Row{{Key: rows.GrantKey(account, d), Time: f.time}}, nil
 }
 
-// The file ACCOUNT lists grants that were made many at a time.
+// readGrantList converts the file ACCOUNT, in which old stores list the grants that were made in bulk.
 func readGrantList(f file) (found []rows.Row, _ error) {
 	account, ok := accountOf(f.name)
 	if !ok {
@@ -66,7 +66,8 @@ func ParseGrantList(raw []byte) map[cas.Digest]time.Time {
 	return made
 }
 
-// A name is the symbolic link FUNCTION/HA/HASH, whose target is the other name.
+// readName converts a mapping between a BLAKE3 and a SHA-256 digest. Old stores keep it as the symbolic link
+// FUNCTION/HA/HASH, whose target is the other digest.
 func readName(f file) ([]rows.Row, error) {
 	function, ok := map[string]rows.Function{"blake3": rows.Blake3, "sha256": rows.SHA256}[path.Dir(path.Dir(f.name))]
 	if !ok || f.mode != fs.ModeSymlink {
@@ -81,13 +82,14 @@ func readName(f file) ([]rows.Row, error) {
 	return []rows.Row{function.Name(from, to, f.time)}, nil
 }
 
-// A cache entry is the file KE/KEY.
+// readAction converts an entry of the action cache, which old stores keep as the file KE/KEY.
 func readAction(f file) ([]rows.Row, error) {
 	f.name = path.Base(f.name)
 	return readKeyed(rows.ActionKeys)(f)
 }
 
-// readKeyed returns the reader of files that have a row's key as their name, and its content as theirs.
+// readKeyed returns a function that converts a file to a row. The file's name is the row's key, and the file's content
+// is the row's content.
 func readKeyed(keys rows.Form) func(file) ([]rows.Row, error) {
 	return func(f file) ([]rows.Row, error) {
 		key, ok := keys.Parse(f.name)
@@ -102,8 +104,9 @@ func readKeyed(keys rows.Form) func(file) ([]rows.Row, error) {
 	}
 }
 
-// actionVersion is 1 unless the entry is a list of uploads, whose id begins with 8 zeros. A list has its version behind
-// the owner, a flag, the length of the result and a zero.
+// actionVersion returns the version of an action cache entry. It is 1, except for a list of uploads, which is
+// recognised by an id that begins with 8 zero bytes. A list stores its version after the owner, a flag, the length of
+// the result and a zero.
 func actionVersion(r rows.Row) uint64 {
 	if len(r.Key) < 40 || binary.BigEndian.Uint64(r.Key[32:]) != 0 {
 		return 1
@@ -111,12 +114,13 @@ func actionVersion(r rows.Row) uint64 {
 	return numberAt(r.Content, 32+1+4+1)
 }
 
-// assetVersion is the time of the push. It follows two ids, and a text with its length in 4 bytes.
+// assetVersion returns the time at which an asset was pushed. In the row's content, the time follows two ids and a text
+// with a 4-byte length.
 func assetVersion(r rows.Row) uint64 {
 	return numberAt(r.Content, 64+4+numberAt(r.Content, 64)>>32)
 }
 
-// numberAt returns 0 if a content is too short.
+// numberAt returns the big-endian 64-bit number at offset, or 0 if content is too short.
 func numberAt(content []byte, offset uint64) uint64 {
 	if offset+8 > uint64(len(content)) {
 		return 0

@@ -20,7 +20,7 @@ import (
 // A batch ends at one of these limits.
 const batchRows, batchBytes = 4096, 4 << 20
 
-// Part is one kind of files.
+// Part describes one category of small files in an old store, and the table into which they are migrated.
 type Part struct {
 	dir   string // in a store
 	table kv.Table
@@ -49,8 +49,8 @@ var (
 	parts = []*Part{Grants, GrantLists, Names, Actions, assets, hits}
 )
 
-// Dirs returns the directories of a store that Move reads, with slashes. That of the action cache stays, because a release
-// looks there for the mark of the data format.
+// Dirs returns the directories of a store that Move reads, with slashes. For the action cache it lists only the
+// subdirectories. The cache's own directory must stay, because an earlier release looks there for the format mark.
 func Dirs() (dirs []string) {
 	for _, p := range parts {
 		if p != Actions {
@@ -63,8 +63,8 @@ func Dirs() (dirs []string) {
 	return dirs
 }
 
-// Move copies the small files of a store's directory into an engine, with their times. They are durable when it returns.
-// With walks it goes on where an earlier call was stopped.
+// Move copies the small files of a store's directory into an engine, with their times. They are durable when it
+// returns. If walks is not nil, Move resumes where an earlier call was stopped.
 func Move(ctx context.Context, store string, db *kv.DB, walks *resume.Walks) error {
 	for _, p := range parts {
 		if err := p.move(ctx, filepath.Join(store, p.dir), db, walks); err != nil {
@@ -74,8 +74,9 @@ func Move(ctx context.Context, store string, db *kv.DB, walks *resume.Walks) err
 	return db.Sync()
 }
 
-// File takes a record of an old journal, if it is a grant. name is its path in the store, with slashes. The journal had no
-// other file of this package. The grant is durable after the next Move.
+// File migrates a record of an old journal if it is a grant, and ignores other records. Grants are the only files of
+// this package that the journal had. name is the record's path in the store, with slashes. The grant is durable after
+// the next Move.
 func File(db *kv.DB, name string, at time.Time) error {
 	below, err := filepath.Rel(Grants.dir, name)
 	if err != nil {

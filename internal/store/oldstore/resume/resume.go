@@ -1,5 +1,6 @@
-// Package resume lets the conversion of a store go on where it was stopped. It keeps the place of each walk in the
-// engine, behind the rows that the walk has written. A crash loses only the work since the last place.
+// Package resume lets an interrupted migration of a store continue where it stopped. It saves the position of each
+// directory walk in the engine, after the rows that the walk has written. A crash loses only the work since the last
+// saved position.
 package resume
 
 import (
@@ -9,7 +10,7 @@ import (
 	"gavel/internal/store/kv"
 )
 
-// Walks holds what the walks of one conversion share.
+// Walks contains the settings that all directory walks of one migration share.
 type Walks struct {
 	DB    *kv.DB
 	Every int               // files between two places
@@ -17,7 +18,8 @@ type Walks struct {
 	Tell  func(path string) // is called for each file
 }
 
-// Walk visits paths in the order of fs.WalkDir. A nil Walk skips nothing and records nothing.
+// Walk tracks the progress of one directory walk, whose paths must come in the order of fs.WalkDir. A nil Walk skips
+// nothing and records nothing.
 type Walk struct {
 	*Walks
 	name  string
@@ -25,7 +27,7 @@ type Walk struct {
 	files int
 }
 
-// Begin returns the walk with a name, or nil if ws is nil.
+// Begin returns the walk with the given name, at its saved position. It returns nil if ws is nil.
 func (ws *Walks) Begin(name string) (*Walk, error) {
 	if ws == nil {
 		return nil, nil
@@ -49,7 +51,8 @@ func (w *Walk) Passed(path string) bool {
 	return slices.Compare(parts, w.place[:min(len(parts), len(w.place))]) < 0
 }
 
-// Reach is called before a file is converted. flush must store all earlier ones.
+// Reach reports that the file at path is about to be converted, and periodically saves that position. Before saving, it
+// calls flush, which must store all earlier files.
 func (w *Walk) Reach(path string, flush func() error) error {
 	if w == nil {
 		return nil
