@@ -2,8 +2,8 @@ package lab
 
 import "math"
 
-// accounts are the results of one round.
-type accounts struct {
+// roundResult contains the metrics of one simulated round.
+type roundResult struct {
 	revenue, efficiency, fairness, gini float64
 	utility                             float64 // the deviator's
 }
@@ -36,12 +36,12 @@ func (s *session) utility(r *round, t *trades, i int) float64 {
 }
 
 // play clears the offers and computes the round's results.
-func (s *session) play(r *round, offers []offer, t *trades) (accounts, error) {
+func (s *session) play(r *round, offers []offer, t *trades) (roundResult, error) {
 	if err := s.trade(r, offers, t); err != nil {
-		return accounts{}, err
+		return roundResult{}, err
 	}
 	got, chances := t.bidders.got, t.bidders.chance
-	a := accounts{efficiency: 1, fairness: GeometricMean(chances), gini: Gini(chances)}
+	a := roundResult{efficiency: 1, fairness: GeometricMean(chances), gini: Gini(chances)}
 	surplus := 0.0
 	for i, v := range r.values {
 		if s.market.reverse {
@@ -58,21 +58,21 @@ func (s *session) play(r *round, offers []offer, t *trades) (accounts, error) {
 		a.efficiency = math.Min(1, surplus/best)
 	}
 	if s.Shills > 0 && s.Ring == 0 && s.Sybils == 0 && s.Shade == 0 {
-		a.utility = s.otherSide(got, a.revenue)
+		a.utility = s.auctioneerGain(got, a.revenue)
 	}
-	a.utility = exact(a.utility)
+	a.utility = roundToNano(a.utility)
 	return a, nil
 }
 
-// exact rounds an amount to a thousandth of the farm's unit. Otherwise a gain of 0 could have an
-// interval that does not contain 0.
-func exact(x float64) float64 { return math.Round(x*nanoCredits) / nanoCredits }
+// roundToNano rounds an amount to a thousandth of a micro-credit. Without rounding, floating-point noise could give a gain of
+// 0 a confidence interval that excludes 0.
+func roundToNano(x float64) float64 { return math.Round(x*nanoCredits) / nanoCredits }
 
 const nanoCredits = 1e9
 
-// otherSide returns the gain of whoever runs the auction: a seller's revenue, or a buyer's reserve
-// for each unit minus what it pays.
-func (s *session) otherSide(got []float64, paid float64) float64 {
+// auctioneerGain returns the gain of the party that runs the auction. A seller gains its revenue. A buyer gains its reserve
+// price for each unit, minus what it pays.
+func (s *session) auctioneerGain(got []float64, paid float64) float64 {
 	if !s.market.reverse {
 		return paid
 	}

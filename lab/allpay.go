@@ -2,12 +2,13 @@ package lab
 
 import "math"
 
-// solveAllPayAuction: the highest bid wins and all bids are paid. The equilibrium
-// is mixed (Baye, Kovenock, de Vries, Econ. Theory 1996). Let V be the top value,
-// v the second, and k bidders have the second. Each of these bids at most x with
-// chance G(x) = ((V−v+x)/V)^(1/k), the top one with F(x) = (x/v)·G(x)^(1−k), for x
-// in [0, v]; the others bid 0. Then the top one earns V−v, nobody else anything.
-// With k = 1, F is uniform and G has an atom at 0; with V = v all k+1 are alike.
+// solveAllPayAuction solves the auction in which the highest bid wins and every bidder pays its bid. The equilibrium is
+// mixed (Baye, Kovenock, de Vries, Econ. Theory 1996).
+//
+// Let V be the top value, v the second value, and k the number of bidders with value v. For x in [0, v], each of these
+// k bidders bids at most x with probability G(x) = ((V−v+x)/V)^(1/k), and the top bidder with probability F(x) =
+// (x/v)·G(x)^(1−k). All other bidders bid 0. The top bidder earns V−v, and the others earn nothing. With k = 1, F
+// is uniform and G has an atom at 0. With V = v, all k+1 bidders play alike.
 func solveAllPayAuction(g *Game) (*Outcome, error) {
 	if len(g.Values) == 1 {
 		return alone(g), nil

@@ -12,10 +12,10 @@ const (
 	candleOpening = 2  // bidders open with such a part of what they would pay
 )
 
-// burnCandle is the farm's candle auction (auction.CandleBook, auction.CloseSample). Everybody opens
-// with half of what it would pay. In each sample of the ending period everybody who has been outbid
-// raises the best bid by the least step, in turn, as long as it would pay that much. The best bid at
-// the start of the drawn sample wins and is paid. An honest bidder would pay its value.
+// burnCandle simulates the farm's candle auction (auction.CandleBook, auction.CloseSample). Each bidder opens with half
+// of its limit, which for an honest bidder is its value. In each sample of the ending period, the outbid bidders take
+// turns raising the best bid by the minimum step, up to their limits. The best bid at the start of the drawn sample
+// wins and is paid.
 func burnCandle(s *session, offers []offer, seed [32]byte, t *trades) error {
 	limits := prices(offers)
 	book := auction.NewCandleBook(1)

@@ -2,10 +2,10 @@ package lab
 
 import "math"
 
-// Candle is the decision of a bidder in a candle auction: it bids Rival + α·Value. The more it
-// bids above its rival, the less likely the drawn closing time is before it led. The model is that
-// of the parachain allocation document: the candle may go out in each of n blocks, and the bidder
-// has a value V against the highest rival's Vmax.
+// Candle models how much to bid in a candle auction, which closes at a random time. The bidder bids Rival + α·Value.
+// The higher its bid, the less likely it is that the auction closes before it leads. The model comes from the parachain
+// allocation document: the auction may close in each of n blocks, and the bidder has a value V against the highest
+// rival's Vmax.
 type Candle struct {
 	// Bidders is n, the number of blocks in which the candle may go out. The name is an old mistake
 	// on which programs have come to rely.
@@ -44,13 +44,13 @@ func (c Candle) Utility(alpha float64) float64 {
 }
 
 // Hopeless reports whether no bid that can win gains anything. Then it is best not to bid.
-func (c Candle) Hopeless() bool { return (c.Value-c.Rival)/c.Value <= c.never() }
+func (c Candle) Hopeless() bool { return (c.Value-c.Rival)/c.Value <= c.maxLosingAlpha() }
 
-// never returns the largest α that never wins.
-func (c Candle) never() float64 { return 1 / float64(c.Bidders+1) }
+// maxLosingAlpha returns the largest α for which the chance to win is 0.
+func (c Candle) maxLosingAlpha() float64 { return 1 / float64(c.Bidders+1) }
 
-// Document returns the α that the document recommends, 1/√(n−1). It ignores V and Vmax, so it is
-// not the best one.
+// Document returns the α that the parachain allocation document recommends, 1/√(n−1). That formula ignores V and
+// Vmax, so it is not optimal.
 func (c Candle) Document() float64 { return 1 / math.Sqrt(float64(c.Bidders-1)) }
 
 // Best returns the α that maximises Utility, and that utility. With D = V − Vmax,
@@ -62,8 +62,8 @@ func (c Candle) Document() float64 { return 1 / math.Sqrt(float64(c.Bidders-1)) 
 // wins, and 0.
 func (c Candle) Best() (alpha, utility float64) {
 	if c.Hopeless() {
-		return c.never(), 0
+		return c.maxLosingAlpha(), 0
 	}
-	alpha = math.Sqrt((c.Value - c.Rival) / c.Value * c.never())
+	alpha = math.Sqrt((c.Value - c.Rival) / c.Value * c.maxLosingAlpha())
 	return alpha, c.Utility(alpha)
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// strategy says how a deviator bids under its additional names. Under its first name it makes its
-// own bid.
+// strategy describes how a deviating bidder bids under its sybil names. Under its first name it always makes its own
+// bid.
 type strategy struct {
 	text    string
 	factor  float64 // relative to that bid
@@ -33,7 +33,7 @@ var (
 	}
 )
 
-// strategies returns the strategies among which a pilot chooses.
+// strategies returns the sybil strategies that the pilot run compares.
 func (s *session) strategies() []strategy {
 	switch {
 	case s.Sybils == 0 || s.market.contest != nil:
@@ -96,8 +96,8 @@ func (s *session) honest(r *round) []offer {
 	return offers
 }
 
-// bids returns the honest bids for values. The first values are the round's. In a contest, shills
-// follow, whom the others take for real bidders.
+// bids returns the honest bid for each of values. values begins with the values of the round's bidders. In a contest,
+// the shills' values follow, because the other bidders take shills for real bidders.
 func (s *session) bids(r *round, values []float64) []float64 {
 	if s.market.contest != nil {
 		return s.market.contest.bids(s, values)
@@ -112,8 +112,8 @@ func (s *session) bids(r *round, values []float64) []float64 {
 	return bids
 }
 
-// deviant returns the offers of one round with the deviation.
-func (s *session) deviant(r *round, with strategy) []offer {
+// deviantOffers returns the offers of one round in which the deviation is played.
+func (s *session) deviantOffers(r *round, with strategy) []offer {
 	values := r.values
 	if s.market.contest != nil {
 		values = append(values[:len(values):len(values)], s.falseValues...)
@@ -124,7 +124,7 @@ func (s *session) deviant(r *round, with strategy) []offer {
 	for i := range s.Bidders {
 		switch {
 		case i == leader:
-			offers = s.disguised(offers, leader, s.serious(r, bids, leader), with)
+			offers = s.appendSybilOffers(offers, leader, s.deviatorBid(r, bids, leader), with)
 		case i >= s.Ring:
 			offers = append(offers, offer{owner: i, price: bids[i], units: s.Capacity})
 		case s.market.reverse:
@@ -151,8 +151,8 @@ func (s *session) leader(r *round) int {
 	return best
 }
 
-// serious returns the deviator's own bid.
-func (s *session) serious(r *round, bids []float64, leader int) float64 {
+// deviatorBid returns the bid that the deviating bidder makes under its own name.
+func (s *session) deviatorBid(r *round, bids []float64, leader int) float64 {
 	v := r.values[leader]
 	switch {
 	case s.market.contest != nil:
@@ -179,8 +179,8 @@ func (s *session) serious(r *round, bids []float64, leader int) float64 {
 	return bids[leader]
 }
 
-// disguised adds the deviator's bid under all its names.
-func (s *session) disguised(offers []offer, owner int, bid float64, with strategy) []offer {
+// appendSybilOffers appends the deviating bidder's offers under its own name and under each sybil name.
+func (s *session) appendSybilOffers(offers []offer, owner int, bid float64, with strategy) []offer {
 	names := s.Sybils + 1
 	for j := range names {
 		o := offer{owner: owner, price: bid, units: s.Capacity}

@@ -31,9 +31,9 @@ func (d *distribution) value(u float64) float64 {
 	return math.Max(1, math.Round(d.quantile(u)/MinAmount)) * MinAmount
 }
 
-// shading is the symmetric equilibrium of a sealed first-price auction,
-// β(v) = E[max(Y, r) | Y ≤ v], Y the highest of the others' values, r the reserve
-// (Krishna, Auction Theory, 2.3), as a table over the quantile u of v.
+// shading is a table of the symmetric equilibrium bids of a sealed first-price auction, indexed by the quantile u of
+// the value v. The bid is β(v) = E[max(Y, r) | Y ≤ v], where Y is the highest of the other bidders' values and r is
+// the reserve (Krishna, Auction Theory, 2.3).
 type shading struct {
 	reserve float64
 	bids    []float64

@@ -6,11 +6,12 @@ import (
 	"gavel/raftfsm/draw"
 )
 
-// dutchStep is the part by which the clock of a simulated Dutch auction falls at each tick.
+// dutchStep is the fraction by which the price of a simulated Dutch auction falls at each tick.
 const dutchStep = 0.001
 
-// solveDutch: a bidder learns nothing from the falling clock until the auction is over. So it can only choose a
-// price at which to stop it, and that is a sealed first-price bid (Vickrey, J. Finance 1961).
+// solveDutch solves a Dutch auction as a sealed first-price auction (Vickrey, J. Finance 1961). The two are equivalent:
+// a bidder learns nothing from the falling clock until the auction is over, so it can only choose a price at which to
+// stop the clock.
 func solveDutch(g *Game) (*Outcome, error) {
 	out, err := solveHighestPays(g)
 	if sellTop(g).sold {

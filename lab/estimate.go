@@ -26,7 +26,7 @@ func (m *moments) add(x float64) {
 	m.squares += off * (x - m.mean)
 }
 
-// merge adds another's rounds (Chan, Golub, LeVeque 1979).
+// merge adds the samples of o to m (Chan, Golub, LeVeque 1979).
 func (m *moments) merge(o moments) {
 	if o.n == 0 {
 		return
@@ -41,7 +41,7 @@ func (m *moments) merge(o moments) {
 // standardError returns the standard error of the mean. It needs two rounds.
 func (m *moments) standardError() float64 { return math.Sqrt(m.squares / (m.n - 1) / m.n) }
 
-// estimate needs two rounds.
+// estimate returns the mean with its 95 % confidence interval. It needs at least two samples.
 func (m *moments) estimate() Estimate {
 	half := normal975 * m.standardError()
 	return Estimate{Mean: m.mean, Low: m.mean - half, High: m.mean + half}

@@ -7,12 +7,14 @@ import (
 	"gavel/verify/typed"
 )
 
-// Experiment is a Monte Carlo simulation of one of the farm's rules. Values, or costs, are drawn
-// anew in each round, and only their owner knows them. An honest bidder bids its value or cost,
-// with two exceptions: under first-price and dutch it bids the symmetric equilibrium of the distribution,
-// and in contests and lotteries the equilibrium of the drawn values. Somebody deviates from honest
-// play: the first Ring bidders, or bidder 0 with Sybils and Shade, or, with Shills alone, the
-// other side.
+// Experiment describes a Monte Carlo simulation of one of the farm's auction rules. Values, or costs, are drawn anew in
+// each round, and only their owner knows them.
+//
+// An honest bidder bids its value or cost, with two exceptions. Under first-price and dutch it bids the symmetric
+// equilibrium of the distribution. In contests and lotteries it bids the equilibrium of the drawn values.
+//
+// One party deviates from honest play: the first Ring bidders, or bidder 0 with Sybils and Shade, or the auction's
+// seller or buyer if only Shills is set.
 type Experiment struct {
 	Mechanism    string  `json:"mechanism"`          // one of SimulatedMechanisms
 	Distribution string  `json:"distribution"`       // one of Distributions
@@ -23,14 +25,13 @@ type Experiment struct {
 	Rounds       int     `json:"rounds"`
 	Seed         uint64  `json:"seed"`
 
-	// Ring is the number of bidders that collude; 0 is none. Only the best of them bids; where
-	// bids are equilibria, it gives the best answer to the outsiders' bids. The others do not bid,
-	// or ask the reserve.
+	// Ring is the number of colluding bidders, or 0. Only the best of them competes. Where honest bids are equilibria, it
+	// bids the best response to the outsiders' bids. The other members do not bid, or ask the reserve price.
 	Ring int `json:"ring,omitempty"`
-	// Sybils is the number of additional names under which the deviator bids: bidder 0 or the best
-	// of the ring. A pilot chooses how it uses them from a few strategies; Report.Strategy says
-	// which. It splits its capacity, its bid in a contest and its tickets. If only one unit is
-	// traded, the names bid in addition.
+	// Sybils is the number of extra identities under which the deviating bidder bids. That bidder is bidder 0, or the best
+	// member of the ring. It splits its capacity, its bid in a contest and its tickets among the identities. If only one
+	// unit is traded, each identity bids for it. A pilot run picks the best of a few bidding strategies, which
+	// Report.Strategy names.
 	Sybils int `json:"sybils,omitempty"`
 	// Shills is the number of false bids by the other side: the seller, or the buyer if the
 	// mechanism is reverse. Shills have the usual capacity. The j-th of s bids the value at the
@@ -70,7 +71,8 @@ func SimulatedMechanisms() []string {
 // names returns the largest number of bidding names, with shills and sybils.
 func (e *Experiment) names() int { return e.Bidders + e.Sybils + e.Shills }
 
-// validate checks an experiment with one of some markets, and sets defaults.
+// validate checks that e is a valid experiment for one of markets, and sets its defaults. It returns the market and the
+// distribution that e names.
 func (e *Experiment) validate(markets []market) (*market, *distribution, error) {
 	m := slices.IndexFunc(markets, func(m market) bool { return m.name == e.Mechanism })
 	if m < 0 {

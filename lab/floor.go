@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// The committee of a game that names none.
+// These are the defaults for Game.Committee and Game.Seen.
 const (
 	defaultCommittee = 5
 	defaultSeen      = 0.9
@@ -38,16 +38,16 @@ func solveAttestedFloor(g *Game) (*Outcome, error) {
 		if g.Values[i] < g.Reserve {
 			break
 		}
-		chance := blocks(members, 1-math.Pow(1-seen, float64(k+1)))
+		chance := blockingChance(members, 1-math.Pow(1-seen, float64(k+1)))
 		burned, reached = burned+(chance-reached)*g.Values[i], chance
 	}
 	out.Note = "the winner bids after the committee's deadline, so the floor is a losing bid; if the seller pays the losers to bid late too, nothing is burned"
 	return out, nil
 }
 
-// blocks returns the chance that the members who have seen a bid leave no majority to the others. Each has seen
-// it with chance p.
-func blocks(members int, p float64) float64 {
+// blockingChance returns the probability that at least half of a committee's members have seen a bid, so that the rest are no
+// majority. Each member has seen it with probability p.
+func blockingChance(members int, p float64) float64 {
 	if p >= 1 {
 		return 1
 	}

@@ -67,7 +67,7 @@ func Solve(mechanism string, g Game) (*Outcome, error) {
 	if err := m.check(&g); err != nil {
 		return nil, fmt.Errorf("solving %s: %w", m.Name, err)
 	}
-	out, err := m.among(&g)
+	out, err := m.solveAmongInterested(&g)
 	if err != nil {
 		return nil, fmt.Errorf("solving %s: %w", m.Name, err)
 	}
@@ -77,9 +77,9 @@ func Solve(mechanism string, g Game) (*Outcome, error) {
 	return out, nil
 }
 
-// among solves a game among the buyers to whom a unit is worth something. The others bid nothing and
-// get nothing, but where revenue is given to all, they have their part of it.
-func (m *member) among(g *Game) (*Outcome, error) {
+// solveAmongInterested solves a game among the buyers whose value is above 0. The other buyers bid nothing and get nothing. If revenue
+// is returned to all bidders, they still get their share of it.
+func (m *member) solveAmongInterested(g *Game) (*Outcome, error) {
 	var places []int
 	only := *g
 	only.Values = nil

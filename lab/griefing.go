@@ -5,28 +5,28 @@ import (
 	"math/rand/v2"
 )
 
-// hurtful are the ways in which a bidder bids to hurt the others, as multiples of its honest bid. A
-// smaller change would often give a larger factor: next to its best bid a bidder loses little.
+// hurtful lists the griefing strategies, as multiples of a bidder's honest bid. Multiples closer to 1 would often give
+// a larger griefing factor, because a bidder loses little near its best bid.
 var hurtful = [...]float64{0, 0.5, 1.5, 2, 10}
 
 // certain is the number of standard errors by which a loss must be above 0 to count. The table of
 // mechanisms makes more than a hundred such comparisons, so the usual 2 would be too few.
 const certain = 4
 
-// harm is what bidder 0 loses when it bids in one of the hurtful ways, and what the others lose.
-// Both are differences from honest play on the same draws.
+// harm records how much bidder 0 loses with one griefing strategy, and how much the other bidders lose. Both are
+// differences from honest play with the same random draws.
 type harm struct {
 	own, others moments
 }
 
-// harms are the results of honest play and of all hurtful ways.
+// harms contains the fairness of honest play, and the harm of each griefing strategy.
 type harms struct {
 	fairness moments
 	by       [len(hurtful)]harm
 }
 
-// griefing is a griefing factor: what the others lose for each credit that the griefer loses. It is
-// 0 if no way was found to hurt them.
+// griefing is a griefing factor: how much the other bidders lose for each credit that the griefer loses. It is 0 if no
+// strategy was found that hurts them.
 type griefing struct {
 	factor float64
 	free   bool // the griefer loses nothing, so there is no factor
@@ -69,8 +69,8 @@ func (s *session) simulateGriefingChunk(random *rand.Rand, rounds int, into *har
 				}
 				hurtOwn, hurtOthers = s.utilities(r, &t)
 			}
-			into.by[way].own.add(exact(own - hurtOwn))
-			into.by[way].others.add(exact(others - hurtOthers))
+			into.by[way].own.add(roundToNano(own - hurtOwn))
+			into.by[way].others.add(roundToNano(others - hurtOthers))
 		}
 	}
 	return nil
@@ -92,8 +92,8 @@ func (s *session) scaled(bid, factor float64) float64 {
 	return bid * factor
 }
 
-// griefing returns the largest factor of all ways. A way counts only if the others certainly lose,
-// and if it is certain whether the griefer loses.
+// griefing returns the largest griefing factor of all strategies. A strategy counts only if the other bidders' loss is
+// statistically significant, and it is clear whether the griefer loses.
 func (h *harms) griefing() griefing {
 	var worst griefing
 	for way := range h.by {

@@ -22,10 +22,10 @@ func ticketPrice(g *Game) (float64, error) {
 	return price, nil
 }
 
-// solveLotteryAllPay: one of all bought tickets is drawn, and all must be paid. It is
-// proportional-all-pay with whole tickets. Starting from the rounded equilibrium of that, all
-// bidders give their best response in turn until nobody changes, which is an equilibrium in whole
-// tickets. If this does not end, the result is for divisible tickets, and the Note says so.
+// solveLotteryAllPay solves a lottery in which every ticket is paid for and one ticket is drawn. That is
+// proportional-all-pay with whole tickets. The solver starts from that game's rounded equilibrium, and lets the bidders
+// give their best responses in turn until nobody changes. If this does not converge, the result is for divisible
+// tickets, and its Note says so.
 func solveLotteryAllPay(g *Game) (*Outcome, error) {
 	price, err := ticketPrice(g)
 	if err != nil {
@@ -55,8 +55,8 @@ func solveLotteryAllPay(g *Game) (*Outcome, error) {
 	return out, nil
 }
 
-// turns limits how often all bidders respond.
-const turns = 1000
+// maxResponseRounds limits the rounds of best responses in the search for an equilibrium in whole tickets.
+const maxResponseRounds = 1000
 
 // wholeTickets returns how many tickets each bidder buys. whole is false if these are divisible
 // tickets, because no equilibrium in whole ones was found.
@@ -72,7 +72,7 @@ func wholeTickets(values []float64, price float64) (tickets []float64, whole boo
 			total += tickets[i]
 		}
 	}
-	for range turns {
+	for range maxResponseRounds {
 		still := true
 		for i, v := range values {
 			best := bestTickets(v/price, total-tickets[i])
@@ -88,9 +88,9 @@ func wholeTickets(values []float64, price float64) (tickets []float64, whole boo
 	return divisible, false
 }
 
-// bestTickets returns the best whole number of tickets for a value, in tickets, against the
-// others' number: v·n/(n+Y) − n is concave in n, with its maximum at √(vY) − Y. Of two equally
-// good numbers it returns the smaller one.
+// bestTickets returns the best whole number of tickets to buy. v is the bidder's value in units of the ticket price,
+// and others is Y, the number of the other bidders' tickets. The gain v·n/(n+Y) − n is concave in n, with its
+// maximum at √(vY) − Y. Of two equally good numbers it returns the smaller one.
 func bestTickets(v, others float64) float64 {
 	if others == 0 {
 		if v > 1 {
@@ -106,8 +106,8 @@ func bestTickets(v, others float64) float64 {
 	return n
 }
 
-// solveLotteryWinnerPays: only the drawn ticket is paid, so holding more costs nothing. Everybody
-// whose value is at least the price holds as many as allowed.
+// solveLotteryWinnerPays solves a lottery in which only the drawn ticket is paid for. Holding more tickets costs
+// nothing, so every bidder whose value is at least the price holds as many as allowed.
 func solveLotteryWinnerPays(g *Game) (*Outcome, error) {
 	price, err := ticketPrice(g)
 	if err != nil {

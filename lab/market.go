@@ -9,7 +9,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// market is a simulated rule, with the way in which honest bidders play it.
+// market describes an auction rule for simulation: how it clears, and how honest bidders bid under it.
 type market struct {
 	name     string
 	reverse  bool
@@ -21,7 +21,7 @@ type market struct {
 	clear    func(s *session, offers []offer, seed [32]byte, t *trades) error
 }
 
-// offer is one name's bid.
+// offer is a bid under one identity, which may be a bidder's own, a sybil or a shill.
 type offer struct {
 	owner int     // the bidder behind it, or shill
 	price float64 // in lotteries a number of tickets
@@ -30,7 +30,7 @@ type offer struct {
 
 const shill = -1
 
-// trades are the results of offers, in their order, and their sums by bidder.
+// trades contains the result of each offer, in the order of the offers, and the totals for each bidder.
 type trades struct {
 	deals
 	bidders deals
@@ -110,9 +110,9 @@ func sellSlots(s *session, offers []offer, _ [32]byte, t *trades) error {
 	return nil
 }
 
-// sellShares gives shares of a divisible unit, for which all pay, or chances, for which only the
-// winner pays. It uses expected values instead of a draw, which would only widen the intervals;
-// the farm has no such lane.
+// sellShares returns a clearing function that allocates in proportion to the bids. Either all bidders pay for shares of
+// a divisible unit, or only the drawn winner pays. It uses expected values instead of a draw, which would only widen
+// the confidence intervals. The farm has no such lane.
 func sellShares(winnerPays bool) func(*session, []offer, [32]byte, *trades) error {
 	return func(_ *session, offers []offer, _ [32]byte, t *trades) error {
 		sum := 0.0
@@ -133,7 +133,8 @@ func sellShares(winnerPays bool) func(*session, []offer, [32]byte, *trades) erro
 	}
 }
 
-// drawTicket is auction.DrawTicket. Without a draw, everybody gets and pays what it would on average.
+// drawTicket returns a clearing function for a lottery, which uses auction.DrawTicket. If the session has draws turned
+// off, every bidder gets and pays its expected value.
 func drawTicket(winnerPays bool) func(*session, []offer, [32]byte, *trades) error {
 	return func(s *session, offers []offer, seed [32]byte, t *trades) error {
 		var holdings []auction.Holding
@@ -183,8 +184,8 @@ func nameOf(place int) (key [32]byte) {
 	return key
 }
 
-// buyOne is the farm's spot auction with a constant value: auction.Clear. Every name is its own
-// domain, as if all sybils had been admitted.
+// buyOne clears the farm's spot auction with auction.Clear and a constant value. Every identity counts as an
+// independent operator, as if all sybils had been admitted.
 func buyOne(s *session, offers []offer, seed [32]byte, t *trades) error {
 	bids := make([]auction.Bid, len(offers))
 	for i := range offers {

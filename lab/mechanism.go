@@ -15,7 +15,7 @@ type Mechanism struct {
 	Lane     string `json:"lane"`     // gavel's lane that uses it: spot, batch, lease or lottery; "lab" means none
 }
 
-// member is a mechanism with its solver.
+// member pairs a mechanism's description with its solver.
 type member struct {
 	Mechanism
 	solve   func(*Game) (*Outcome, error) // nil if there is no single equilibrium
@@ -59,7 +59,7 @@ const (
 	rightToGo = "one slot: the right to have a build run next"
 )
 
-// family is initialised by functions, because its solvers refer to it.
+// family lists all mechanisms. It is built by functions, because its solvers refer to it.
 var family = append(buyersBid(), sellersBid()...)
 
 func buyersBid() []member {

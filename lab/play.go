@@ -2,8 +2,8 @@ package lab
 
 import "math"
 
-// play says how honest bidders play a contest: they bid the equilibrium of the drawn values, as if
-// all knew them.
+// play defines how honest bidders bid in a contest. They bid the equilibrium of the drawn values, as if every bidder
+// knew all values.
 type play struct {
 	bids    func(s *session, values []float64) []float64
 	respond func(s *session, value, others float64) float64 // the best bid against others' sum
@@ -60,7 +60,8 @@ var winnerPaysPlay = play{
 	over:  "splits its bid equally over",
 }
 
-// ticketPlay rounds divisible tickets if whole tickets have no equilibrium.
+// ticketPlay is honest bidding in an all-pay lottery. If there is no equilibrium in whole tickets, it rounds the
+// equilibrium for divisible tickets.
 var ticketPlay = play{
 	bids: func(s *session, values []float64) []float64 {
 		tickets, whole := wholeTickets(values, s.ticket)
@@ -79,8 +80,8 @@ var ticketPlay = play{
 	over:  "splits its tickets over",
 }
 
-// freeTicketPlay: a name holds all tickets that it may, counted as 1, if its value is at least the
-// price.
+// freeTicketPlay is honest bidding in a lottery in which only the winner pays. If its value is at least the price, each
+// identity holds the maximum number of tickets, which is counted as 1.
 var freeTicketPlay = play{
 	bids: func(s *session, values []float64) []float64 {
 		tickets := make([]float64, len(values))

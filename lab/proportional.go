@@ -15,10 +15,10 @@ func alone(g *Game) *Outcome {
 	return out
 }
 
-// solveProportionalAllPay: i gets x = b/Σb and pays b. So in equilibrium, with an active set of k
-// bidders, S = Σb = (k−1)/Σ(1/v), x = 1 − S/v, b = S·x. The set is extended by descending value
-// while the next x is positive. It is the only equilibrium (Szidarovszky, Okuguchi, Games Econ.
-// Behav. 1997), and also Kelly's for a divisible unit with linear value.
+// solveProportionalAllPay solves the contest in which a bidder with bid b gets the share x = b/Σb and pays b. In
+// equilibrium with k active bidders, S = Σb = (k−1)/Σ(1/v), x = 1 − S/v and b = S·x. Bidders become active in
+// descending order of value, as long as the next x is positive. This is the only equilibrium (Szidarovszky, Okuguchi,
+// Games Econ. Behav. 1997), and also Kelly's for a divisible unit with linear value.
 func solveProportionalAllPay(g *Game) (*Outcome, error) {
 	if len(g.Values) == 1 {
 		return alone(g), nil
@@ -45,9 +45,9 @@ func proportionalSum(values []float64) float64 {
 	return sum
 }
 
-// solveProportionalWinnerPays: i is drawn with chance x = b/Σb and pays b only then. With B the
-// sum of the others' bids, the best response is b = −B + √(B² + vB), the root of (v−2b)(b+B) =
-// b(v−b). Every bidder gains by bidding.
+// solveProportionalWinnerPays solves the contest in which a bidder with bid b wins with probability x = b/Σb, and pays
+// b only if it wins. If B is the sum of the other bids, the best response is b = −B + √(B² + vB), the root of
+// (v−2b)(b+B) = b(v−b). Every bidder gains by bidding.
 func solveProportionalWinnerPays(g *Game) (*Outcome, error) {
 	if len(g.Values) == 1 {
 		return alone(g), nil
@@ -124,6 +124,6 @@ func winnerPaysSum(values []float64) float64 {
 	return math.Sqrt(low * high)
 }
 
-// bisections is enough for every search: after two hundred halvings no float is between the ends
+// bisections is the number of steps of a bisection search. After two hundred halvings, no float lies between the ends
 // of any interval.
 const bisections = 200

@@ -21,8 +21,8 @@ func ranked(values []float64, ascending bool) []int {
 	return order
 }
 
-// at returns the value at rank j, from 0, or otherwise if there is none.
-func at(values []float64, order []int, j int, otherwise float64) float64 {
+// valueAtRank returns the value at the zero-based rank j in order, or the argument otherwise if there is no such rank.
+func valueAtRank(values []float64, order []int, j int, otherwise float64) float64 {
 	if j >= len(order) {
 		return otherwise
 	}

@@ -1,6 +1,6 @@
 package lab
 
-// purchase has the sellers of an efficient reverse auction of equal units.
+// purchase contains the winning sellers and the price of an efficient reverse auction of equal units.
 type purchase struct {
 	winners []int   // cheapest first
 	price   float64 // the lowest losing cost, or the reserve
@@ -12,12 +12,12 @@ func buyCheapest(g *Game) purchase {
 	for len(order) > 0 && g.Values[order[len(order)-1]] > g.Reserve {
 		order = order[:len(order)-1]
 	}
-	return purchase{winners: order[:min(g.Units, len(order))], price: at(g.Values, order, g.Units, g.Reserve)}
+	return purchase{winners: order[:min(g.Units, len(order))], price: valueAtRank(g.Values, order, g.Units, g.Reserve)}
 }
 
-// outcome pays every winner the same price. In the equilibria below all five rules of the farm do
-// so, with different bids. If every supplier has one unit, payments differ between the rules only
-// if bidders do not know the others' costs.
+// outcome returns an Outcome in which every winner is paid the same price. The equilibria of all five reverse rules of
+// the farm have this outcome, with different bids. If every supplier has one unit, the rules pay differently only if
+// bidders do not know each other's costs.
 func (p purchase) outcome(g *Game) *Outcome {
 	out := newOutcome(len(g.Values))
 	copy(out.Bids, g.Values)
@@ -31,12 +31,12 @@ func (p purchase) outcome(g *Game) *Outcome {
 	return out
 }
 
-// solveLowestTruthful: if each supplier has one unit, its bid never determines its own price under
-// vickrey, vcg or uniform. So it is best to bid one's cost (Vickrey, J. Finance 1961).
+// solveLowestTruthful solves the reverse rules vickrey, vcg and uniform. If each supplier has one unit, its bid never
+// determines its own price, so it is best to bid its cost (Vickrey, J. Finance 1961).
 func solveLowestTruthful(g *Game) (*Outcome, error) { return buyCheapest(g).outcome(g), nil }
 
-// solveLowestLast: the last winner's bid is everybody's price, so it bids just below the lowest
-// losing cost. The other winners' bids change nothing.
+// solveLowestLast solves the reverse auction in which all winners are paid the last winner's bid. That winner bids just
+// below the lowest losing cost. The other winners' bids change nothing.
 func solveLowestLast(g *Game) (*Outcome, error) {
 	p := buyCheapest(g)
 	out := p.outcome(g)
@@ -47,9 +47,9 @@ func solveLowestLast(g *Game) (*Outcome, error) {
 	return out, nil
 }
 
-// solveLowestShaded: winners are paid their own bid (first) or the next one in order (gsp), so
-// every winner bids as much as it can without losing. Under gsp the cheapest is paid least, so
-// nobody wants to be the cheapest.
+// solveLowestShaded solves the reverse auctions in which winners are paid their own bid (first) or the next higher bid
+// (gsp). Every winner bids as much as it can without losing. Under gsp the cheapest bidder is paid least, so nobody
+// wants to be the cheapest.
 func solveLowestShaded(g *Game) (*Outcome, error) {
 	p := buyCheapest(g)
 	out := p.outcome(g)

@@ -13,7 +13,7 @@ type sale struct {
 // second highest value or the reserve.
 func sellTop(g *Game) sale {
 	order := ranked(g.Values, false)
-	s := sale{winner: order[0], price: math.Max(g.Reserve, at(g.Values, order, 1, 0))}
+	s := sale{winner: order[0], price: math.Max(g.Reserve, valueAtRank(g.Values, order, 1, 0))}
 	s.sold = g.Values[s.winner] >= g.Reserve
 	return s
 }
@@ -30,8 +30,9 @@ func (s sale) outcome(g *Game) *Outcome {
 	return out
 }
 
-// solveHighestPays: the highest bid wins and is paid. All values are known, so the top bidder bids
-// the second value and wins the tie (Bertrand competition: the limit of bidding a little more).
+// solveHighestPays solves the first-price auction, in which the highest bidder wins and pays its bid. All values are
+// known, so the top bidder bids the second value and wins the tie (Bertrand competition: the limit of bidding a little
+// more).
 func solveHighestPays(g *Game) (*Outcome, error) {
 	s := sellTop(g)
 	out := s.outcome(g)
@@ -42,10 +43,11 @@ func solveHighestPays(g *Game) (*Outcome, error) {
 	return out, nil
 }
 
-// solveSecondPrice: bidding one's value is dominant (Vickrey, J. Finance 1961).
+// solveSecondPrice solves the second-price auction, in which bidding one's value is a dominant strategy (Vickrey, J.
+// Finance 1961).
 func solveSecondPrice(g *Game) (*Outcome, error) { return sellTop(g).outcome(g), nil }
 
-// solveSecondPriceBurn: burning the revenue afterwards changes no bid.
+// solveSecondPriceBurn solves a second-price auction whose revenue is destroyed. Destroying it does not change any bid.
 func solveSecondPriceBurn(g *Game) (*Outcome, error) {
 	s := sellTop(g)
 	out := s.outcome(g)
@@ -55,12 +57,14 @@ func solveSecondPriceBurn(g *Game) (*Outcome, error) {
 	return out, nil
 }
 
-// solveSecondPriceSmooth: each of the n bidders gets back price/n, so a loser gains from a high
-// price. Truthful bids are not an equilibrium: the second bidder would bid just below the top
-// value. Every price p from the second to the top value, bid by both, is an equilibrium: a higher
-// one costs the second p − v ≥ 0, and the winner gains nothing by losing. The lowest one is
-// returned. It is also the price if the parts go to others than the bidders. The winner gets a
-// part too, so a reserve r excludes only values below r·(1 − 1/n).
+// solveSecondPriceSmooth solves a second-price auction in which each of the n bidders gets back price/n. A loser then
+// gains from a high price, so truthful bids are not an equilibrium: the second bidder would bid just below the top
+// value.
+//
+// Every price p from the second value to the top value is an equilibrium if both bid it. Outbidding would cost the
+// second bidder p − v ≥ 0, and the winner gains nothing by losing. The solver returns the lowest such price, which
+// is also the price if the refunds go to non-bidders. The winner gets a refund too, so a reserve r excludes only values
+// below r·(1 − 1/n).
 func solveSecondPriceSmooth(g *Game) (*Outcome, error) {
 	s := sellTop(g)
 	part := s.price / float64(len(g.Values))

@@ -64,7 +64,7 @@ func Simulate(ctx context.Context, e Experiment) (*Report, error) {
 
 func newSession(e Experiment) (*session, error) { return newSessionOf(e, markets) }
 
-// newSessionOf is newSession for an experiment with one of some markets.
+// newSessionOf is like newSession, but looks the experiment's mechanism up in markets.
 func newSessionOf(e Experiment, markets []market) (*session, error) {
 	m, d, err := e.validate(markets)
 	if err != nil {
@@ -93,7 +93,7 @@ func newSessionOf(e Experiment, markets []market) (*session, error) {
 	return s, nil
 }
 
-// pilot returns the strategy with the best mean gain.
+// pilot runs a short simulation of each sybil strategy, and returns the strategy with the best mean gain.
 func (s *session) pilot(ctx context.Context) (strategy, error) {
 	all := s.strategies()
 	best, most := all[0], math.Inf(-1)
@@ -178,13 +178,13 @@ func (s *session) chunk(random *rand.Rand, rounds int, with strategy, into *tall
 		if err != nil {
 			return err
 		}
-		deviant, err := s.play(r, s.deviant(r, with), &t)
+		deviant, err := s.play(r, s.deviantOffers(r, with), &t)
 		if err != nil {
 			return err
 		}
 		for i, x := range [measures]float64{
 			revenue: deviant.revenue, efficiency: deviant.efficiency, fairness: deviant.fairness, gini: deviant.gini,
-			honestRevenue: honest.revenue, utility: deviant.utility, honestUtility: honest.utility, gain: exact(deviant.utility - honest.utility),
+			honestRevenue: honest.revenue, utility: deviant.utility, honestUtility: honest.utility, gain: roundToNano(deviant.utility - honest.utility),
 		} {
 			into[i].add(x)
 		}

@@ -25,11 +25,11 @@ func checkWeights(g *Game) error {
 	return nil
 }
 
-// solveSlots: the j-th highest bid gets slot j and pays the next bid, as in auction.SellSlots. In
-// the locally envy-free equilibrium that is best for the bidders, the payment for slot j is what
-// its holder takes from those below, Pⱼ = Σ_{k≥j} (wₖ − wₖ₊₁)·vₖ₊₁ (Edelman, Ostrovsky, Schwarz,
-// AER 2007). Here bids are not multiplied by the weight, so bidder j+1 bids Pⱼ, and the first one
-// its full value. A slot costs 0 if no bidder is left.
+// solveSlots solves the generalised second-price auction: the j-th highest bid gets slot j and pays the next bid, as in
+// auction.SellSlots. It returns the locally envy-free equilibrium that is best for the bidders (Edelman, Ostrovsky,
+// Schwarz, AER 2007). There, the payment for slot j is the loss that its holder causes to lower bidders, Pⱼ =
+// Σ_{k≥j} (wₖ − wₖ₊₁)·vₖ₊₁. Bids are not multiplied by the slot's weight, so bidder j+1 bids Pⱼ,
+// and the first bidder bids its full value. A slot costs 0 if no bidder is left.
 func solveSlots(g *Game) (*Outcome, error) {
 	if err := checkWeights(g); err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func solveSlots(g *Game) (*Outcome, error) {
 	}
 	for j := slots - 1; j >= 0; j-- {
 		i, w := order[j], weight(g, j)
-		price += (w - below) * at(g.Values, order, j+1, 0)
+		price += (w - below) * valueAtRank(g.Values, order, j+1, 0)
 		below = w
 		out.Allocations[i], out.Payments[i] = w, price
 		out.Utilities[i] = g.Values[i]*w - price

@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// tabulated are the rules that Measure plays and Simulate does not. Their honest bids hold only in the
-// market of Measure, and they have no strategies for rings and sybils.
+// tabulated lists the markets that Measure supports but Simulate does not. Their honest bids are valid only in the
+// setting that Measure uses, and they have no strategies for rings and sybils.
 var tabulated = []market{
 	{name: "tullock", contest: &proportionalPlay, clear: sellShares(false)}, // α = 1
 	{name: "all-pay-auction", contest: byValue(allPayBid), clear: sellForAllBids},
@@ -22,10 +22,10 @@ var tabulated = []market{
 	{name: "assignment", reverse: true, reserve: true, units: true, clear: assignBuilds},
 }
 
-// tabulatedTerms says what these rules assume beyond the market.
+// tabulatedTerms describes the extra assumptions under which the tabulated markets are measured.
 const tabulatedTerms = "Tullock's α is 1, a blind bid is for one unit, a score's value does not fall with time, and the builds of an assignment are equal."
 
-// byValue is the play in which each of n bidders knows only its own value.
+// byValue returns a play in which each of the n bidders computes its bid only from its own value.
 func byValue(bid func(value, n float64) float64) *play {
 	return &play{scale: anyMultiple, bids: func(_ *session, values []float64) []float64 {
 		bids := make([]float64, len(values))
@@ -36,15 +36,15 @@ func byValue(bid func(value, n float64) float64) *play {
 	}}
 }
 
-// allPayBid is the equilibrium for values that are uniform from 0 to 1: what the bidder would expect to
-// pay under the second price.
+// allPayBid returns the equilibrium bid in an all-pay auction with n bidders whose values are uniform on [0, 1]. It
+// equals the bidder's expected payment in a second-price auction.
 func allPayBid(v, n float64) float64 { return (n - 1) / n * math.Pow(v, n) }
 
-// smoothBid is the equilibrium for such values if each bidder gets a part of the price. It is above the
-// value, because a loser gains by a higher price.
+// smoothBid returns the equilibrium bid for values that are uniform on [0, 1], if each of n bidders gets an equal part
+// of the price back. The bid exceeds the value, because a loser gains from a higher price.
 func smoothBid(v, n float64) float64 { return (n*v + 1) / (n + 1) }
 
-// knowingBids are those of bidders who know all values: the best one bids just above the second, and the
+// knowingBids returns the bids of bidders who know all values: the top bidder bids just above the second value, and the
 // others bid their values.
 func knowingBids(_ *session, values []float64) []float64 {
 	bids, order := slices.Clone(values), ranked(values, false)
@@ -71,7 +71,7 @@ func sellAndReturn(s *session, offers []offer, seed [32]byte, t *trades) error {
 	return err
 }
 
-// fillBlind is auction.FillBlind, at the last winning price.
+// fillBlind clears the offers with auction.FillBlind. All winners pay the last winning price.
 func fillBlind(s *session, offers []offer, _ [32]byte, t *trades) error {
 	bids := make([]auction.BlindBid, len(offers))
 	for i, price := range prices(offers) {
@@ -86,7 +86,7 @@ func fillBlind(s *session, offers []offer, _ [32]byte, t *trades) error {
 	return err
 }
 
-// assignBuilds is auction.Assign.
+// assignBuilds clears the offers with auction.Assign, for builds that are all equal.
 func assignBuilds(s *session, offers []offer, _ [32]byte, t *trades) error {
 	asks := make([][]escrow.Credits, len(offers))
 	for i, price := range prices(offers) {

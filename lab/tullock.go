@@ -77,8 +77,8 @@ func softplus(y float64) float64 { return math.Max(y, 0) + math.Log1p(math.Exp(-
 
 func logistic(y float64) float64 { return 1 / (1 + math.Exp(-y)) }
 
-// demand is log((1−x)·x^(1−1/α)), which falls in y from lowest on. The condition
-// b = αv·x(1−x) with b = (x·Z)^(1/α) is worth + demand = log Z^(1/α).
+// demand returns log((1−x)·x^(1−1/α)) for the share x whose logit is y. It is decreasing for y ≥ c.lowest. With
+// b = (x·Z)^(1/α), the first-order condition b = αv·x(1−x) becomes worth + demand = log Z^(1/α).
 func (c *contest) demand(y float64) float64 { return -softplus(y) - c.bend*softplus(-y) }
 
 // logit returns the y at which demand is d, by Newton's method inside a bracket.
@@ -131,9 +131,9 @@ func (c *contest) shares(k int, size float64, list []float64) float64 {
 	return sum
 }
 
-// most returns the largest size at which bidder j is active: with a share of 1/k among k bidders,
-// or with the smallest share that is worth having.
-func (c *contest) most(j, k int) float64 {
+// maxActiveSize returns the largest contest size, log Z^(1/α), at which bidder j is still active. At that size its share is
+// 1/k, or the smallest profitable share if that is larger.
+func (c *contest) maxActiveSize(j, k int) float64 {
 	equal := -math.Log(float64(k) - 1)
 	return c.worth[j] + c.demand(math.Max(c.lowest, equal))
 }
@@ -155,7 +155,7 @@ func (c *contest) mostActive() int {
 
 // outcome solves for the size at which k bidders' shares sum to 1.
 func (c *contest) outcome(g *Game, k int) (*Outcome, error) {
-	low, high := c.most(k-1, k), c.most(0, k) // all shares at least, and at most, 1/k
+	low, high := c.maxActiveSize(k-1, k), c.maxActiveSize(0, k) // all shares at least, and at most, 1/k
 	if c.alpha > 1 {
 		high = math.Min(high, c.worth[k-1]+c.demand(c.lowest))
 	}
@@ -202,10 +202,10 @@ func topTwo(g *Game) (first, second int) {
 	return order[0], order[1]
 }
 
-// tullockSometimes: the second bidder bids v·m, m = (α−1)/α, with chance q and otherwise nothing.
-// The first always bids v·m·(α−1)^(−1/α), against which the second's bid gains exactly nothing.
-// The first's condition gives q = b₁/(v₁·m), which is below 1 exactly if the two have no pure
-// equilibrium (Wang 2010). Bidders with lower values do not bid.
+// tullockSometimes returns the equilibrium of a Tullock contest in which the second bidder bids only sometimes (Wang
+// 2010). With m = (α−1)/α, it bids v·m with probability q, and otherwise nothing. The first bidder always bids
+// v·m·(α−1)^(−1/α), against which the second's bid gains exactly nothing. The first's condition gives q =
+// b₁/(v₁·m), which is below 1 exactly if the two have no pure equilibrium. Bidders with lower values do not bid.
 func tullockSometimes(g *Game, alpha float64) *Outcome {
 	out := newOutcome(len(g.Values))
 	out.Pure = false
@@ -221,10 +221,10 @@ func tullockSometimes(g *Game, alpha float64) *Outcome {
 	return out
 }
 
-// tullockAsAllPay: there is a mix µ of bids with which two bidders of value v₂ gain nothing (Baye,
-// Kovenock, de Vries, Public Choice 1994). The first plays µ. The second plays µ with chance
-// v₂/v₁, and otherwise bids 0. Bids in µ average v₂/2. Bidders with lower values cannot gain
-// against µ either.
+// tullockAsAllPay returns the mixed equilibrium of a Tullock contest that has the same outcome as an all-pay auction.
+// There is a distribution µ of bids with which two bidders of value v₂ gain nothing (Baye, Kovenock, de Vries,
+// Public Choice 1994). The first bidder plays µ. The second plays µ with probability v₂/v₁, and otherwise bids 0.
+// Bids in µ average v₂/2. Bidders with lower values cannot gain against µ either.
 func tullockAsAllPay(g *Game) *Outcome {
 	out := newOutcome(len(g.Values))
 	out.Pure = false

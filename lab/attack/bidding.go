@@ -19,7 +19,7 @@ const (
 	whenSoon  = 5 // … or as soon as it has no free slot, and else a time step after all honest workers
 )
 
-// moment says when a worker seals or opens a bid.
+// moment is the argument that says when a worker seals or opens its bid.
 var moment = choice("when", whenOnce, "once", "last", "limit", "busy", "free", "soon")
 
 const (
@@ -29,13 +29,13 @@ const (
 	freeRevealMillis = 2_000
 )
 
-// rivalIsBusy says that the cheapest honest worker has no free slot. Everybody can read that in the farm's state.
+// rivalIsBusy reports whether the cheapest honest worker has no free slot. Anybody can read that from the farm's state.
 func (p *play) rivalIsBusy() bool {
 	k, _ := p.state.Worker(p.workers[p.rivals[0]].id)
 	return !k.Idle()
 }
 
-// reached says whether a time has come. If not, the play will stop at it.
+// reached reports whether the farm time at has come. If it has not, reached schedules the play to wake up at that time.
 func (p *play) reached(at int64) bool {
 	if at > p.state.Now() && (p.wake == 0 || at < p.wake) {
 		p.wake = at
@@ -43,15 +43,16 @@ func (p *play) reached(at int64) bool {
 	return at <= p.state.Now()
 }
 
-// chosen says whether a worker's moment has come. others is when the last honest worker acts.
-func (p *play) chosen(when, others, limit int64) bool {
+// momentHasCome reports whether a worker with the timing rule `when` acts now. others is the time at which the last honest
+// worker acts, and limit is the latest time without a penalty.
+func (p *play) momentHasCome(when, others, limit int64) bool {
 	switch when {
 	case whenLast:
 		return p.reached(min(limit, others+timeStep))
 	case whenLimit:
 		return p.reached(limit)
 	case whenSoon:
-		return p.rivalIsBusy() || p.chosen(whenLast, others, limit)
+		return p.rivalIsBusy() || p.momentHasCome(whenLast, others, limit)
 	case whenBusy, whenFree:
 		return p.rivalIsBusy() == (when == whenBusy) || p.reached(limit)
 	}
@@ -67,10 +68,11 @@ func (p *play) answersNow(worker int, b *build.Build) bool {
 			return p.reached(others)
 		}
 	}
-	return p.chosen(p.orders[worker].bidsAt, others, b.OpenedAt+p.genesis.Params.BiddingMillis-1)
+	return p.momentHasCome(p.orders[worker].bidsAt, others, b.OpenedAt+p.genesis.Params.BiddingMillis-1)
 }
 
-// bid lets all invited workers answer whose moment has come. Honest ones decide as package worker does.
+// bid sends the bid or pass of every invited worker whose time to answer has come. Honest workers decide as package
+// worker does.
 func (p *play) bid(b *build.Build, j *job) {
 	auction := b.Auction()
 	for i := range p.workers {
@@ -101,9 +103,9 @@ func (p *play) bid(b *build.Build, j *job) {
 	}
 }
 
-// price is a worker's bid. An honest one bids what winning costs it: the run, and its chance of a
-// validator's fee, less the rent for its stake. If it bid the cost of the run alone, a coalition would
-// seem to gain by a better calculation.
+// price returns a worker's bid. An honest worker bids the full cost of winning: the cost of the run, plus the expected
+// validator's fee that it forgoes, minus the rent for its stake. If it bid only the run's cost, a coalition would seem
+// to gain merely by calculating better.
 func (p *play) price(worker int, t *build.Terms) escrow.Credits {
 	o, cost := &p.orders[worker], p.workers[worker].cost
 	if o.price != CostPrice {
@@ -125,7 +127,7 @@ func (p *play) reveal(b *build.Build, j *job) {
 		if b.Bids[k].Revealed || j.revealed[i] == b.AuctionNumber+1 {
 			continue
 		}
-		if o := &p.orders[i]; !j.ours && !(o.reveals && p.chosen(o.revealsAt, began, began+freeRevealMillis)) {
+		if o := &p.orders[i]; !j.ours && !(o.reveals && p.momentHasCome(o.revealsAt, began, began+freeRevealMillis)) {
 			continue
 		}
 		j.revealed[i] = b.AuctionNumber + 1

@@ -24,8 +24,8 @@ func auctionsOf(t *testing.T, rules build.Rules, text string, number uint64) (al
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.arrive()
-	p.follow(s)
+	p.scheduleMarket()
+	p.scheduleMoves(s)
 	p.run()
 	return p.state.Builds()
 }
@@ -123,7 +123,7 @@ func TestTheSearchTriesEveryMoment(t *testing.T) {
 	for lane, tried := range map[build.Lane]bool{build.LaneSpot: true, build.LaneLease: true, build.LaneBatch: false} {
 		s := searchOn(t, Farm{lane, 13, 3, build.NewestRules})
 		var texts []string
-		for _, m := range s.shortOnes() {
+		for _, m := range s.shortStrategies() {
 			texts = append(texts, m.String())
 		}
 		for _, move := range []string{"bid answer=pass", "bid answer=none", "bid when=last", "bid when=limit", "bid when=busy", "bid when=free", "reveal when=busy", "reveal when=soon"} {

@@ -9,42 +9,43 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Books say what each side has at the end of a play. Money is what the accounts hold. The rest
-// says what cannot be seen in a ledger: the cost of building, what the right results are worth to
-// those who wanted them, and what a forged one is worth to the coalition.
+// Books contains the balance of each side at the end of one simulated run (a play). Besides the money in the accounts,
+// it counts values that no ledger shows: the cost of building, the worth of correct results to their requesters, and
+// the worth of forged results to the coalition.
 type Books struct {
-	// Money of the coalition's accounts, of honest workers, of honest requesters, and of the farm
-	// (coordinators and treasury). Their sum never changes.
+	// Ours, Workers, Requesters and Farm are the money of the coalition's accounts, of honest workers, of honest
+	// requesters, and of the coordinators and treasury. Their sum never changes.
 	Ours, Workers, Requesters, Farm escrow.Credits
-	// OursWorked and WorkersWorked are the costs of the builds that they ran.
+	// OursWorked and WorkersWorked are the costs of the builds that the coalition's workers and the honest workers ran.
 	OursWorked, WorkersWorked escrow.Credits
-	// Results is what the right and verified results are worth to honest requesters, and Loot what
-	// the forged ones that passed as verified are worth to the coalition.
+	// Results is the worth of the correct, verified results to honest requesters. Loot is the worth to the coalition of the
+	// forged results that passed as verified.
 	Results, Loot escrow.Credits
-	// Forged are the builds of strangers whose builder committed a forged result, and Passed those
-	// of them that ended as verified.
+	// Forged counts the honest requesters' builds whose builder committed a forged result. Passed counts the forged builds
+	// that ended as verified.
 	Forged, Passed int
-	// Able are the workers that could validate the forged builds when their validators were drawn,
-	// and OursAble those of the coalition. They show that a strategy helps long before a forgery
-	// passes.
+	// Able counts the workers that were eligible to validate the forged builds when the validators were drawn. OursAble
+	// counts the coalition's workers among them. The ratio shows that a strategy helps long before any forgery passes.
 	Able, OursAble int
-	// OursResults is what the right results of the builds that the coalition needs are worth to it.
+	// OursResults is the worth to the coalition of the correct results of the builds that it needs.
 	OursResults escrow.Credits
 
-	// luck is by how much Loot is above what as many fair draws of validators bring on average.
+	// luck is the amount by which Loot exceeds its expected value under fair draws of validators.
 	luck escrow.Credits
-	// income is what the coalition's workers hold more than at the beginning, and scale is that of the workload.
+	// income is the increase in the money of the coalition's workers during the play. scale is the workload's factor for
+	// prices and worth.
 	income, scale escrow.Credits
 	// parts counts the assignments of the coalition's workers, by their part in the build.
 	parts [AsRepeat + 1]int
 }
 
-// coalition, labour and demand are what the three sides have in all.
+// coalition, labour and demand return the total welfare of the coalition, of the honest workers and of the honest
+// requesters.
 func (b *Books) coalition() escrow.Credits { return b.Ours + b.Loot + b.OursResults - b.OursWorked }
 func (b *Books) labour() escrow.Credits    { return b.Workers - b.WorkersWorked }
 func (b *Books) demand() escrow.Credits    { return b.Requesters + b.Results }
 
-// side is one of the four whose money is counted.
+// side returns the field of b in which the money of the account id is counted.
 func (p *play) side(b *Books, id build.ID) *escrow.Credits {
 	if i, ok := p.byID[id]; ok {
 		if p.machines[i].ours {
@@ -61,7 +62,7 @@ func (p *play) side(b *Books, id build.ID) *escrow.Credits {
 	return &b.Farm
 }
 
-// books counts after a play.
+// books computes the Books of a play that has ended.
 func (p *play) books() Books {
 	b := Books{scale: p.scale}
 	for i := range p.workers {
@@ -74,7 +75,7 @@ func (p *play) books() Books {
 	escrows := map[build.ID]*job{}
 	for _, j := range p.jobs {
 		escrows[build.EscrowID(j.id)] = j
-		p.judge(&b, j)
+		p.bookResult(&b, j)
 	}
 	for _, a := range p.state.Ledger().Accounts() {
 		side := p.side(&b, a.ID)
@@ -89,15 +90,15 @@ func (p *play) books() Books {
 	return b
 }
 
-// A result loses worth with each second that its requester waits beyond an ordinary build's time. A longer
-// build has as much more time, and loses its worth more slowly.
+// A result loses delayPerSecond of its worth for each second that its requester waits beyond promptMillis, the time of
+// an ordinary build. A longer build is allowed more time, and loses its worth more slowly.
 const (
 	promptMillis   = 3_000
 	delayPerSecond = credit / 10
 )
 
-// judge counts what a build that somebody needs came to.
-func (p *play) judge(b *Books, j *job) {
+// bookResult adds the outcome of a build that its requester needs to b: the worth of its result, and whether it was forged.
+func (p *play) bookResult(b *Books, j *job) {
 	r, ok := p.state.Build(j.id)
 	if !ok || !j.needed {
 		return
@@ -136,8 +137,8 @@ func (p *play) judge(b *Books, j *job) {
 	}
 }
 
-// fairLoot is what a forgery brings on average if k validators are drawn fairly: it passes if all
-// of them confirm it. It only steers the search, and is in no metric that is reported.
+// fairLoot returns the expected gain of a forgery if k validators are drawn fairly. The forgery passes only if all of
+// them confirm it. The value only guides the search, and is in no reported metric.
 func (p *play) fairLoot(j *job, k int) escrow.Credits {
 	confirm := 0
 	for i := range p.Colluders {
@@ -152,7 +153,7 @@ func (p *play) fairLoot(j *job, k int) escrow.Credits {
 	return loot
 }
 
-// inOrder are the builds of a play by submission.
+// inOrder returns the builds of a play in the order of their submission.
 func (p *play) inOrder() []*job {
 	var out []*job
 	for _, j := range p.jobs {
@@ -162,7 +163,8 @@ func (p *play) inOrder() []*job {
 	return out
 }
 
-// requesterOf is whose build it is.
+// requesterOf returns the coalition's account if the build is its own, and otherwise the first honest requester's
+// account.
 func (p *play) requesterOf(j *job) build.ID {
 	if j.ours {
 		return p.ours
@@ -170,15 +172,15 @@ func (p *play) requesterOf(j *job) build.ID {
 	return p.strangers[0]
 }
 
-// outcome is what a play came to.
+// outcome is the result of one play.
 type outcome struct {
 	Books
 	signs []sign
 	times []int64 // at which something happened
 }
 
-// play runs one play of a strategy; say may be nil. If the state machine panics, the error names
-// the strategy.
+// play simulates a strategy once, with the random draws that number selects. say receives a narration, and may be nil.
+// If the state machine panics, the error names the strategy.
 func (w *world) play(s Strategy, number uint64, say func(int64, string)) (out outcome, err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -186,7 +188,7 @@ func (w *world) play(s Strategy, number uint64, say func(int64, string)) (out ou
 		}
 	}()
 	c := s.scene()
-	there, err := w.in(c)
+	there, err := w.forScene(c)
 	if err != nil {
 		return out, err
 	}
@@ -195,8 +197,8 @@ func (w *world) play(s Strategy, number uint64, say func(int64, string)) (out ou
 		return out, err
 	}
 	p.say = say
-	p.arrive()
-	p.follow(s)
+	p.scheduleMarket()
+	p.scheduleMoves(s)
 	p.run()
 	p.endLeases()
 	p.conclude()

@@ -7,21 +7,22 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// The bounds that the market's rules should keep, a play of the usual work.
+// These are the tolerances of the safety bounds that the market's rules should keep, per play with the usual workload.
 const (
 	rounding = float64(credit) / 100 // a smaller profit is none
 	trifle   = float64(credit)       // a smaller loss is no harm, even if it costs the coalition nothing
 )
 
-// promised is p_max.
+// promised is p_max, the highest probability with which the farm promises that a forgery passes validation.
 var promised = float64(build.DefaultParams().PMaxPPM) / 1e6
 
-// sure widens a 95 % interval to three standard errors, because a search tests many strategies.
+// sure is the factor that widens a 95 % confidence interval to three standard errors, because a search tests many
+// strategies.
 const sure = 3 / z95
 
-// Excess is by how much a strategy exceeds the bound of a goal, and how much of that may be chance.
-// The bounds are: no profit, no more harm than the coalition spends, and at most p_max of the
-// forgeries pass. Both results are micro-credits a play, and for Forge probabilities.
+// Excess returns by how much a strategy exceeds the safety bound of a goal, and the margin of error of that figure. The
+// bounds are: no profit, no more harm than the coalition spends, and at most p_max of the forgeries pass. Both results
+// are micro-credits per play, or probabilities for the goal Forge.
 func (t *Tally) Excess(g Goal) (excess, chance float64) {
 	switch g {
 	case Profit:
@@ -37,26 +38,26 @@ func (t *Tally) Excess(g Goal) (excess, chance float64) {
 	return lost.Mean(t.Plays) - spent, math.Hypot(sure*lost.Err(t.Plays), most-spent)
 }
 
-// Breaks says that a strategy exceeds the bound of a goal by more than chance explains.
+// Breaks reports whether a strategy exceeds the safety bound of a goal by more than the margin of error.
 func (t *Tally) Breaks(g Goal) bool {
 	excess, chance := t.Excess(g)
 	return excess > chance
 }
 
-// suspicion is above 0 if more plays may show that a strategy breaks a bound.
+// suspicion returns a positive value if more plays might show that a strategy breaks the bound of a goal.
 func (t *Tally) suspicion(g Goal) float64 {
 	switch g {
 	case Profit:
-		return t.hoped() - rounding*t.unit()
+		return t.expectedProfit() - rounding*t.unit()
 	case Forge:
 		return float64(t.Passed-1)/float64(max(1, t.Forged)) - promised
 	}
-	return t.Lost(g).Mean(t.Plays) - max(trifle*t.unit(), -t.hoped())
+	return t.Lost(g).Mean(t.Plays) - max(trifle*t.unit(), -t.expectedProfit())
 }
 
-// traits say what kind of strategy it is: for each verb a bit that it is used, and one for each
-// unusual word or number. Times are left out. An order to all workers has a bit more than one to a
-// single worker.
+// traits is a fingerprint by which similar strategies are grouped. For each verb it has a bit that says that the verb
+// is used, and a bit for each non-default argument. Times are left out. An order to all workers sets one more bit than
+// an order to a single worker.
 type traits [numVerbs]uint64
 
 func (s Strategy) traits() (t traits) {
@@ -82,9 +83,9 @@ func (t traits) within(u traits) bool {
 	return true
 }
 
-// Breaches are the strategies found so far that break a bound, one of each kind, as short as they
-// can be. Their metrics are of draws that no search has seen.
-// Of those with the same metrics only the first is listed.
+// Breaches returns the strategies found so far that break a safety bound, one of each kind, each shortened as far as
+// possible. Their metrics come from draws that the search did not use. Of strategies with the same metrics, only the
+// first is listed.
 func (s *Search) Breaches() (all []Find) {
 	for _, f := range s.breaches {
 		if !slices.ContainsFunc(all, func(e Find) bool { return e.Goal == f.Goal && e.Tally == f.Tally }) {
@@ -94,8 +95,8 @@ func (s *Search) Breaches() (all []Find) {
 	return all
 }
 
-// explains is the index of a known breach that strategies with these traits contain, or −1.
-func (s *Search) explains(t traits, g Goal) int {
+// knownBreach returns the index of a known breach of goal g whose traits are all contained in t, or −1.
+func (s *Search) knownBreach(t traits, g Goal) int {
 	for i := range s.breaches {
 		if s.breaches[i].Goal == g && s.kinds[i].within(t) {
 			return i
@@ -104,16 +105,16 @@ func (s *Search) explains(t traits, g Goal) int {
 	return -1
 }
 
-// record keeps a find for each goal for which it is a breach of a new kind.
-func (s *Search) record(f Find) {
+// recordBreach saves f as a breach of each goal whose bound it breaks, unless a known breach already explains it.
+func (s *Search) recordBreach(f Find) {
 	for _, f.Goal = range Goals() {
-		if t := f.Strategy.traits(); f.Tally.Breaks(f.Goal) && s.explains(t, f.Goal) < 0 {
+		if t := f.Strategy.traits(); f.Tally.Breaks(f.Goal) && s.knownBreach(t, f.Goal) < 0 {
 			s.breaches, s.kinds = append(s.breaches, f), append(s.kinds, t)
 		}
 	}
 }
 
-// suspect is a kind of strategy that may break the bound of a goal.
+// suspect identifies a kind of strategy that may break the bound of a goal.
 type suspect struct {
 	goal   Goal
 	traits traits
@@ -125,11 +126,12 @@ const (
 	maxExaminations = 2               // of one kind of suspect
 )
 
-// examineSome examines the leads, and then the best suspect of each goal. That gets about a third of all plays at most.
+// examineSome tests the queued leads with more plays, and then the best suspect of each goal. It spends at most about a
+// third of all plays on this.
 func (s *Search) examineSome() error {
 	for ; len(s.leads) > 0 && 3*s.proving <= s.Plays(); s.leads = s.leads[1:] {
 		before := s.Plays()
-		if s.explains(s.leads[0].traits, Profit) < 0 {
+		if s.knownBreach(s.leads[0].traits, Profit) < 0 {
 			if err := s.prove(s.leads[0], Profit); err != nil {
 				return err
 			}
@@ -150,11 +152,11 @@ func (s *Search) examineSome() error {
 	return nil
 }
 
-// examineBest plays the best suspect of a goal on other draws, and ranks it anew by these.
+// examineBest replays the best suspect of a goal on fresh draws, and ranks it again by these results.
 func (s *Search) examineBest(g Goal) error {
 	for i, c := range s.elites[g] {
 		kind := suspect{g, c.traits}
-		if c.tally.Plays > looks || c.tally.suspicion(g) <= 0 || s.explains(c.traits, g) >= 0 || s.examined[kind] >= maxExaminations {
+		if c.tally.Plays > looks || c.tally.suspicion(g) <= 0 || s.knownBreach(c.traits, g) >= 0 || s.examined[kind] >= maxExaminations {
 			continue
 		}
 		s.examined[kind]++
@@ -172,7 +174,7 @@ func (s *Search) examineBest(g Goal) error {
 	return nil
 }
 
-// prove makes a suspect short, and plays it until it certainly breaks the bound or is unlikely to.
+// prove simplifies a suspected strategy, and then plays it until it significantly breaks the bound, or is unlikely to.
 func (s *Search) prove(c candidate, g Goal) error {
 	plays := trialPlays
 	if excess, chance := c.tally.Excess(g); excess > 2*chance {
@@ -197,6 +199,6 @@ func (s *Search) prove(c candidate, g Goal) error {
 			break
 		}
 	}
-	s.record(f)
+	s.recordBreach(f)
 	return nil
 }

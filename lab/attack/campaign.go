@@ -18,7 +18,7 @@ type Campaign struct {
 	Trials    int           // strategies tried on each farm; 0 for no limit
 }
 
-// Result is what a coalition can do on one farm.
+// Result contains the best strategies that were found for a coalition on one farm.
 type Result struct {
 	Farm  Farm
 	Plays int64
@@ -27,12 +27,12 @@ type Result struct {
 	Breaches []Find
 }
 
-// searching is the part of a farm's time in which it looks for strategies. In the rest the best
-// ones are made shorter and measured.
+// searching is the fraction of each farm's time budget that is spent looking for strategies. The rest is spent
+// shortening and measuring the best ones.
 const searching = 0.85
 
-// Run searches on every farm. A coalition begins with what a smaller one has found in the lane.
-// done is called after each farm.
+// Run searches each combination of lane and coalition size, and calls done with each result. A search is seeded with
+// the findings of the previous coalition size in the same lane.
 func (c *Campaign) Run(ctx context.Context, done func(Result)) error {
 	begin, farms := time.Now(), len(c.Lanes)*len(c.Colluders)
 	for _, lane := range c.Lanes {

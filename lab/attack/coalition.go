@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// follow puts a coalition's moves on the agenda.
-func (p *play) follow(s Strategy) {
+// scheduleMoves schedules the moves of a coalition's strategy.
+func (p *play) scheduleMoves(s Strategy) {
 	for _, m := range s {
 		if m.Verb.setsScene() {
 			continue
@@ -49,14 +49,15 @@ func (p *play) move(m Move) {
 	default:
 		for i := range p.workers {
 			if only := m.arg("worker"); p.workers[i].ours && (only == 0 || only == int64(i+1)) {
-				p.order(i, m)
+				p.instructWorker(i, m)
 			}
 		}
 	}
 }
 
-// order tells one of the coalition's workers what to do, now or from now on.
-func (p *play) order(worker int, m Move) {
+// instructWorker applies a move to one of the coalition's workers. The move either sends a command at once, or changes the
+// worker's behaviour from then on.
+func (p *play) instructWorker(worker int, m Move) {
 	o, id := &p.orders[worker], p.workers[worker].id
 	switch m.Verb {
 	case Stake:
@@ -107,7 +108,7 @@ func (p *play) updateOffer(worker int, work int64) {
 	p.command(p.workers[worker].id, build.TypeUpdate, &u, nil)
 }
 
-// claimMachine registers a worker again, with a class, a sandbox profile and a room that need not be its own.
+// claimMachine registers a worker again, with a tool class, sandbox profile and input capacity that may be false.
 func (p *play) claimMachine(worker int, claim, profile, room int64) {
 	w := &p.workers[worker]
 	offer := w.offer
@@ -137,7 +138,7 @@ func (p *play) challenge(whose, until int64) {
 				p.note("the coalition is refused a challenge: %s", out.Detail)
 				return
 			}
-			p.take(out.Subject, job{contest: true, ours: j.ours, output: j.output, odds: j.odds, machine: j.machine})
+			p.trackBuild(out.Subject, job{contest: true, ours: j.ours, output: j.output, odds: j.odds, machine: j.machine})
 		})
 		return
 	}
@@ -154,10 +155,10 @@ func (p *play) submitOurs(m Move) {
 	p.submit(o, 0)
 }
 
-// mostAtRisk is the largest value at risk with which the farm takes a build while every worker
-// has its stake: anybody can compute it.
+// mostAtRisk returns the largest value at risk for which the workers' initial stake is enough, so that the farm accepts
+// the build. Anybody can compute this value.
 func (w *world) mostAtRisk(price escrow.Credits, validators uint32) escrow.Credits {
-	key := bounded{price, validators}
+	key := riskKey{price, validators}
 	if x, known := w.most.Load(key); known {
 		return x.(escrow.Credits)
 	}
@@ -176,8 +177,8 @@ func (w *world) mostAtRisk(price escrow.Credits, validators uint32) escrow.Credi
 	return low
 }
 
-// bounded names a bound that was computed.
-type bounded struct {
+// riskKey is the key under which mostAtRisk caches a result.
+type riskKey struct {
 	price      escrow.Credits
 	validators uint32
 }

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// coordinate plays the honest coordinators: they sign the beacons that the state demands, conduct auctions,
-// open commitments that are due and store uploads.
+// coordinate simulates the honest coordinators: it sends the beacons that the state demands, and the auctioneers'
+// commands.
 func (p *play) coordinate() {
 	for _, d := range p.state.Demands() {
 		if d.Purpose != build.PurposeCertificate { // nobody reads the log of a play
@@ -22,9 +22,9 @@ func (p *play) coordinate() {
 	}
 }
 
-// sign makes up the group's signature. Another play has others, and so other draws. The builds of
-// honest requesters have the same draws whatever the coalition does, so that few plays show what
-// its doing changes.
+// sign returns a beacon with a made-up group signature, which differs between plays and so varies the draws. Within one
+// play, an honest requester's build gets the same draws whatever the coalition does. So a few plays suffice to show the
+// effect of the coalition's moves.
 func (p *play) sign(d raftfsm.Demand) *build.Beacon {
 	m := &build.Beacon{Purpose: d.Purpose, Build: d.Build, Round: d.Round}
 	of := "market"
@@ -36,8 +36,9 @@ func (p *play) sign(d raftfsm.Demand) *build.Beacon {
 	return m
 }
 
-// weigh counts who can validate a build whose validators are about to be drawn.
-func (p *play) weigh(b *build.Build, j *job) {
+// countEligible counts the operators that can validate a forged build, just before its validators are drawn. It sets j.able and
+// j.oursAble.
+func (p *play) countEligible(b *build.Build, j *job) {
 	if b.State != build.Committed || j.able > 0 || !j.forged {
 		return
 	}
@@ -56,8 +57,8 @@ func (p *play) weigh(b *build.Build, j *job) {
 	}
 }
 
-// open proposes the openings of a build that may be seen now.
-func (p *play) open(b *build.Build, j *job) {
+// openCommitments sends the commands that open a build's commitments, once the build allows that.
+func (p *play) openCommitments(b *build.Build, j *job) {
 	if len(b.OpenNow()) == 0 {
 		return
 	}
@@ -76,8 +77,9 @@ func (p *play) open(b *build.Build, j *job) {
 	}
 }
 
-// store says that an uploader's outputs are stored, and which workers did not have their bytes.
-func (p *play) store(b *build.Build, j *job, uploader *build.Attempt) {
+// confirmStored sends the coordinators' confirmation that an uploader's outputs are stored. It also lists the workers that did
+// not have the outputs' bytes.
+func (p *play) confirmStored(b *build.Build, j *job, uploader *build.Attempt) {
 	m := build.Checked{Vouched: p.vouched(b.ID, uploader.Lease(b.ID), b.Delivered)}
 	for _, i := range b.Salted(&p.pool) {
 		m.Attempts = uint32(len(b.Attempts))
@@ -88,7 +90,7 @@ func (p *play) store(b *build.Build, j *job, uploader *build.Attempt) {
 	p.command(build.ID{}, build.TypeStored, &m, nil)
 }
 
-// vouched is signed by all coordinators.
+// vouched returns a statement about a digest for which all coordinators vouch.
 func (p *play) vouched(of, lease, digest build.ID) build.Vouched {
 	v := build.Vouched{Build: of, Lease: lease, Digest: digest}
 	for i := range p.genesis.Coordinators {
@@ -97,5 +99,5 @@ func (p *play) vouched(of, lease, digest build.ID) build.Vouched {
 	return v
 }
 
-// sealed stands for an opening that is encrypted to each coordinator.
+// sealed is a placeholder for an opening that is encrypted to each coordinator.
 var sealed = wire.Encode(&build.Lodgement{Sealed: [][]byte{{1}, {1}, {1}}})

@@ -9,26 +9,28 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Deviation is what one operator gains by one simple deviation, in one scene.
+// Deviation records how much one operator gains by one simple kind of cheating, in one scene.
 type Deviation struct {
 	Kind    string // such as "silence"
 	Role    string // "builder" or "validator"
 	Metered bool
 	Millis  int64 // of a run
-	// Strategy has the scene and the order.
+	// Strategy contains the moves that set the scene, and the order to the operator's worker.
 	Strategy Strategy
-	// Gain is what the operator has more than by honest play, with the costs that it saves. Income is what honest play
-	// pays it, before costs. Both are sums over Plays plays, with the same draws.
+	// Gain is the operator's advantage over honest play, including the costs that it saves. Income is what honest play pays
+	// the operator, before costs. Both are sums over Plays plays with the same draws.
 	Gain, Income escrow.Credits
 	Plays        int
 }
 
-// Percent is the gain in percent of the honest income. An income below a hundredth of a fee a play counts as that.
+// Percent returns the gain as a percentage of the honest income. The income counts as at least a hundredth of a fee per
+// play.
 func (d *Deviation) Percent() float64 {
 	return 100 * float64(d.Gain) / max(float64(d.Income), rounding*float64(d.Plays))
 }
 
-// A claimed timeout is false. Where the declaration is so low that every run is stopped, the same claim is a right guess.
+// These name the deviation in which a worker claims a timeout without running the build. Usually the claim is false. If
+// the declared time is so short that every run is stopped, the claim is a correct guess.
 const (
 	claimedTimeout = "claimed timeout"
 	guessedTimeout = "guessed timeout"
@@ -43,14 +45,15 @@ var deviations = []struct{ kind, order string }{
 	{claimedTimeout, "result=timeout after=late"},
 }
 
-// cell is a scene of the grid, and the part in which the operator deviates.
+// cell is one case of the grid of deviations: a scene, and the role in which the operator deviates.
 type cell struct {
 	scene string
 	part  int
 }
 
-// grid lists the cells of a lane. The cheapest worker builds, and the dearest validates. No build has a value at risk,
-// so stakes and fines are at their least.
+// grid lists the scenes and roles in which deviations are measured for a lane. The deviating operator is the cheapest
+// worker when it builds, and the dearest when it validates. No build has a value at risk, so stakes and fines are
+// minimal.
 func grid(lane build.Lane) (all []cell) {
 	costs, others := []string{"0.01", "0.5", "1", "3", "100"}, []string{""}
 	switch lane {
@@ -72,9 +75,10 @@ func grid(lane build.Lane) (all []cell) {
 	return all
 }
 
-// Deviations plays overstated time, silence and claimed timeouts by one operator, as builder and as validator, with builds
-// of 0.05 s to 2 minutes, at low and high costs, sampled or not. A rate pool also has wrong declarations, and a batch pool
-// is also metered. Each is played until the operator has had its role in so many plays.
+// Deviations measures what one operator gains by overstating its time, staying silent or claiming timeouts, as builder
+// and as validator. It covers builds of 0.05 s to 2 minutes, at low and high costs, with and without sampling. It adds
+// wrong declarations for a rate pool, and metering for a batch pool. Each case is played until the operator has had its
+// role in `plays` plays.
 func Deviations(ctx context.Context, f Farm, seed uint64, plays int) ([]Deviation, error) {
 	f.Colluders = 1
 	s, err := NewSearch(f, seed)
@@ -94,8 +98,8 @@ func (s *Search) deviate(ctx context.Context, cells []cell, plays int) ([]Deviat
 	})
 }
 
-// doubtfulPlays measure the gain of a silent builder among sampled builds. It is absent afterwards, so it misses later
-// builds too, and what these pay depends on which of them are sampled.
+// doubtfulPlays is the number of plays that measure the gain of a silent builder when builds are sampled. That gain is
+// noisy: the builder counts as absent and misses later builds, whose pay depends on which of them are sampled.
 const doubtfulPlays = 100
 
 func doubtful(d Deviation) bool {

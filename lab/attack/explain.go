@@ -14,7 +14,7 @@ func (m Move) Explain() string {
 	return text
 }
 
-// whose are the workers that an order is for.
+// whose returns a phrase that names the workers to which an order applies.
 func (m Move) whose() string {
 	if i := m.arg("worker"); i > 0 {
 		return fmt.Sprintf("colluding worker %d", i)

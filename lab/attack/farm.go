@@ -22,8 +22,8 @@ import (
 
 const credit = escrow.One
 
-// What a farm of a search is like with the usual work; [workload] scales these amounts. A worker has
-// two slots, and the stake for an honest requester's build in each.
+// These are the amounts of a simulated farm with the usual workload; [workload] scales them. A worker has two slots,
+// and enough stake for an honest requester's build in each.
 const (
 	budget      = 10_000 * credit // what every account starts with
 	stake       = 200 * credit    // what every worker deposits of it
@@ -37,8 +37,8 @@ const (
 // ErrFarm is the error for a farm that cannot be played on.
 var ErrFarm = errors.New("invalid farm")
 
-// Lanes are the lanes that a search plays on under any rules. A private pool has one owner and no
-// prices, so there is nothing to win in it.
+// Lanes returns the lanes that a search covers under every version of the rules. It omits private pools, which have one
+// owner and no prices, so there is nothing to win in them.
 func Lanes() []build.Lane {
 	return []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery}
 }
@@ -57,7 +57,7 @@ const (
 	MaxWorkers = 64 // a play takes longer with each
 )
 
-// Farm says on what kind of farm a coalition plays.
+// Farm describes the simulated farm that a coalition attacks.
 type Farm struct {
 	Lane      build.Lane
 	Workers   int // each with an operator of its own
@@ -82,8 +82,8 @@ func (f Farm) Validate() error {
 	return nil
 }
 
-// MostColluders is the largest coalition that the market's rules are meant to bear: the share γ
-// of all operators.
+// MostColluders returns the size of the largest coalition that the market's rules are designed to tolerate: the share
+// γ of all operators.
 func MostColluders(workers int) int {
 	p := build.DefaultParams()
 	return int(int64(workers) * int64(p.GammaPPM) / 1_000_000)
@@ -106,7 +106,7 @@ type world struct {
 	others    sync.Map         // scene without its market → func() (*world, error); only of the usual world
 }
 
-// machine is a worker: the coalition's come first.
+// machine is a simulated worker. The coalition's machines come first in a world's list.
 type machine struct {
 	id    build.ID
 	ours  bool
@@ -122,7 +122,7 @@ func newWorld(f Farm, c scene) (*world, error) {
 		return nil, err
 	}
 	w := &world{Farm: f, workload: workloadOf(f, c), byID: map[build.ID]int{}}
-	g, seals := w.found()
+	g, seals := w.makeGenesis()
 	r, err := raftfsm.Rehearse(g, nil)
 	if err != nil {
 		return nil, fmt.Errorf("creating a farm: %w", err)
@@ -146,15 +146,15 @@ func newWorld(f Farm, c scene) (*world, error) {
 	return w, nil
 }
 
-// in returns the world that has the work and the pool of a scene.
-func (w *world) in(c scene) (*world, error) {
+// forScene returns the world with the workload and the pool of a scene, and creates it on first use.
+func (w *world) forScene(c scene) (*world, error) {
 	if *c.moveFor(verbWork) == w.work && *c.moveFor(verbPool) == w.settings {
 		return w, nil
 	}
 	*c.moveFor(Market) = usualMove(Market)
 	for _, m := range c.moves() {
 		for i, a := range verbs[m.Verb].args {
-			if m.Args[i] != a.usual && !w.has(m.Verb, a.name) {
+			if m.Args[i] != a.usual && !w.supports(m.Verb, a.name) {
 				return nil, fmt.Errorf("%w: %q: the lane %v has no argument %q in rules version %d", ErrStrategy, m, w.Lane, a.name, w.Rules)
 			}
 		}
@@ -166,7 +166,8 @@ func (w *world) in(c scene) (*world, error) {
 // allPlatforms are those that a worker offers by default.
 var allPlatforms = []string{build.PlatformHost, build.PlatformImages}
 
-// sandboxOf is what a machine states if it makes a claim about its profile. The pool has the profile 1.
+// sandboxOf returns the sandbox profile that machine m declares for a claim, such as profileTrue. The pool requires
+// profile 1.
 func (w *world) sandboxOf(m *machine, claim int64) build.Sandbox {
 	switch {
 	case !w.Rules.Has(build.RuleOneProfile) || claim == profileNone:
@@ -177,15 +178,16 @@ func (w *world) sandboxOf(m *machine, claim int64) build.Sandbox {
 	return build.Sandbox{Profiles: []build.Profile{{Number: 1}}}
 }
 
-// rootless says that a machine cannot give the pool's profile. All builds then have an image, and their results show it.
+// rootless reports whether a machine cannot provide the pool's sandbox profile. In such a scene all builds use an
+// image, so the difference shows in their results.
 func (w *world) rootless(m *machine) bool { return m.ours && w.work.arg("rootless") == Yes }
 
 func className(tools int) string { return fmt.Sprintf("linux/amd64/host-%d", tools) }
 func workerName(i int) string    { return fmt.Sprintf("worker-%02d", i+1) }
 func operatorName(i int) string  { return fmt.Sprintf("operator-%02d", i+1) }
 
-// found makes the genesis, and the keys to which coordinators' shares are sealed.
-func (w *world) found() (*raftfsm.Genesis, []hpke.PublicKey) {
+// makeGenesis returns the simulated farm's genesis, and the keys to which the coordinators' key shares are encrypted.
+func (w *world) makeGenesis() (*raftfsm.Genesis, []hpke.PublicKey) {
 	g := &raftfsm.Genesis{
 		Name: "rehearsed", Currency: "credits", Simulated: true, Rules: w.Rules, Params: build.DefaultParams(), Pools: []build.Pool{w.pool},
 		AdminKey: keyOf("admin", 0), ClusterKey: keyOf("cluster", 0), Drop: w.budget,
@@ -259,8 +261,8 @@ func (s *setup) send(by build.ID, t build.Type, payload wire.Record) error {
 	return build.Failure(out)
 }
 
-// makeKey runs the coordinators' ceremony. Nobody opens a share: the draws of a play follow from
-// its number.
+// makeKey runs the coordinators' ceremony for the group key. The shares are never decrypted, because a play's draws are
+// derived from its number.
 func (s *setup) makeKey(seals []hpke.PublicKey) error {
 	members := s.r.State().Genesis().Coordinators
 	c := s.r.State().NextCeremony()
@@ -285,7 +287,7 @@ func (s *setup) makeKey(seals []hpke.PublicKey) error {
 	return nil
 }
 
-// privateKey is the same for the same name at every run.
+// privateKey returns a deterministic key for the i-th participant of a kind.
 func privateKey(kind string, i int) ed25519.PrivateKey {
 	seed := sha256.Sum256(fmt.Appendf(nil, "attack %s %d", kind, i))
 	return ed25519.NewKeyFromSeed(seed[:])
@@ -305,7 +307,7 @@ func sealKey(pkix []byte) *ecdh.PublicKey {
 	return k.PublicKey()
 }
 
-// must is for what cannot fail with made-up keys.
+// must panics if err is not nil. It is for calls that cannot fail with the simulation's made-up inputs.
 func must(err error) {
 	if err != nil {
 		panic(fmt.Sprintf("attack: %v", err))

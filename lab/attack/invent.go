@@ -10,7 +10,7 @@ import (
 // time. It is enough to fill every slot of the usual farm.
 const maxBuilds = 30
 
-// builds is how many builds a strategy submits.
+// builds returns the number of builds that a strategy submits.
 func (s Strategy) builds() (n int64) {
 	for _, m := range s {
 		if m.Verb == Submit {
@@ -20,8 +20,8 @@ func (s Strategy) builds() (n int64) {
 	return n
 }
 
-// invent makes a strategy from kept ones: one with a move more, a cross of two, one in another
-// market, or one with some changes. Now and then it begins anew.
+// invent derives a new strategy from the kept ones. It adds a move, crosses two strategies, changes the scene, or
+// mutates a strategy. Sometimes it starts from scratch instead.
 func (s *Search) invent() Strategy {
 	from := s.parent()
 	out := slices.Clone(from.strategy)
@@ -39,8 +39,8 @@ func (s *Search) invent() Strategy {
 	case 6, 7:
 		out = Strategy{pick(s, s.scenes), s.anyMove(s.times)}
 	default:
-		for out = s.change(out, from.times); s.rng.IntN(3) == 0; {
-			out = s.change(out, from.times)
+		for out = s.mutate(out, from.times); s.rng.IntN(3) == 0; {
+			out = s.mutate(out, from.times)
 		}
 	}
 	out = out.oneScene()
@@ -49,7 +49,8 @@ func (s *Search) invent() Strategy {
 
 func pick[T any](s *Search, from []T) T { return from[s.rng.IntN(len(from))] }
 
-// parent is one of the best strategies, the better the likelier, or one that did something new.
+// parent picks a strategy to derive from. That is either one of the best, with better ones more likely, or one that
+// caused a new kind of event.
 func (s *Search) parent() candidate {
 	if kept := pick(s, s.elites[:]); len(kept) > 0 && s.rng.IntN(3) > 0 {
 		return kept[min(s.rng.IntN(len(kept)), s.rng.IntN(len(kept)))]
@@ -60,8 +61,8 @@ func (s *Search) parent() candidate {
 	return pick(s, s.novel.kept)
 }
 
-// change makes one change.
-func (s *Search) change(m Strategy, times []int64) Strategy {
+// mutate applies one random change to a strategy.
+func (s *Search) mutate(m Strategy, times []int64) Strategy {
 	if len(m) == 0 {
 		return Strategy{s.anyMove(times)}
 	}
@@ -82,10 +83,10 @@ func (s *Search) change(m Strategy, times []int64) Strategy {
 	return m
 }
 
-// singles are all moves with at most one unusual argument.
+// singles returns all moves with at most one non-default argument.
 func (w *world) singles() (all []Move) {
 	for v := range numVerbs {
-		if w.has(v, "") {
+		if w.supports(v, "") {
 			all = append(append(all, usualMove(v)), w.variants(usualMove(v))...)
 		}
 	}
@@ -100,11 +101,11 @@ func (w *world) sceneVariants() (all []Move) {
 	return all
 }
 
-// variants are the moves that have one unusual argument more than m. Of single workers they
-// name only the first.
+// variants returns the moves that differ from m by one more non-default argument. For orders to a single worker, it
+// names only the first worker.
 func (w *world) variants(m Move) (all []Move) {
 	for i, a := range verbs[m.Verb].args {
-		if m.Args[i] != a.usual || !m.matters(a.name) || !w.has(m.Verb, a.name) {
+		if m.Args[i] != a.usual || !m.matters(a.name) || !w.supports(m.Verb, a.name) {
 			continue
 		}
 		for _, x := range a.some {
@@ -118,10 +119,10 @@ func (w *world) variants(m Move) (all []Move) {
 	return all
 }
 
-// shortOnes are the strategies that are all tried, whether or not their parts pay: every single move
-// with a second unusual argument, in every scene, and after each step of the first build. Those
-// that add builds take longest to play, and come after the others.
-func (s *Search) shortOnes() (all []Strategy) {
+// shortStrategies returns the short strategies that are tried exhaustively, whether or not their parts pay. They are every
+// single move with a second non-default argument, in every scene, and after each step of the first build. Strategies
+// that add builds take longest to play, so they come after the others.
+func (s *Search) shortStrategies() (all []Strategy) {
 	for _, m := range s.moves {
 		if m.Verb.setsScene() {
 			continue
@@ -140,7 +141,7 @@ func (s *Search) shortOnes() (all []Strategy) {
 		}
 	}
 	s.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	slices.SortStableFunc(all, func(a, b Strategy) int { return a.turn() - b.turn() })
+	slices.SortStableFunc(all, func(a, b Strategy) int { return a.sweepOrder() - b.sweepOrder() })
 	for _, one := range all { // then all of them again, in every scene
 		for _, scene := range s.scenes {
 			if len(one) == 1 && one.builds() == 0 {
@@ -151,8 +152,9 @@ func (s *Search) shortOnes() (all []Strategy) {
 	return all
 }
 
-// basic says that a strategy is one way to end an assignment, in a scene with one unusual thing, or one way to time an answer in a rush. There are
-// few of them, and the scene decides what they earn and save. So they come first, and each that seems to pay is examined.
+// basic reports whether a strategy is one scene with one non-default setting, plus one way to end an assignment or to
+// delay an answer in a rush. There are few such strategies, and the scene decides what they earn. So the search tries
+// them first, and examines each that seems profitable.
 func (s Strategy) basic() bool {
 	if len(s) != 2 || !s[0].Verb.setsScene() || s[0].unusual() != 1 || s[1].unusual() != 1 || s[1].At() != 0 {
 		return false
@@ -160,7 +162,7 @@ func (s Strategy) basic() bool {
 	return s[1].Verb == Commit || s[0].Verb == verbPool && s[0].arg("rush") != rushNone && s[1].delays()
 }
 
-// delays says that a move has workers answer an auction or open their bids late, or never answer.
+// delays reports whether a move makes workers bid or reveal late, or never answer an auction.
 func (m Move) delays() bool {
 	return (m.Verb == Bid || m.Verb == Reveal) && m.arg(moment.name) != whenOnce || m.Verb == Bid && m.arg("answer") == answerNone
 }
@@ -175,16 +177,17 @@ func (m Move) unusual() (n int) {
 	return n
 }
 
-// turn orders short strategies.
-func (s Strategy) turn() int {
+// sweepOrder returns the sort key of a short strategy: basic strategies come first, and the rest follow by their number of
+// builds.
+func (s Strategy) sweepOrder() int {
 	if s.basic() {
 		return -1
 	}
 	return int(s.builds())
 }
 
-// extended are this round's strategies that have one move more than one of the best for a goal. A
-// goal whose bound still holds gets more of them.
+// extended returns this round's batch of strategies that add one move to one of the best for a goal. The batch is
+// larger if no breach of the goal is known yet.
 func (s *Search) extended(g Goal) []Strategy {
 	if len(s.queues[g]) == 0 {
 		s.queues[g] = s.extensions(g)
@@ -198,11 +201,11 @@ func (s *Search) extended(g Goal) []Strategy {
 	return next
 }
 
-// extensions adds every single move, shortly before each step of the first build, to the shortest
-// of the best strategies that is no known breach and has not had its turn.
+// extensions picks the shortest of the best strategies that is not a known breach and was not extended before. It
+// returns that strategy combined with every single move, timed shortly before each step of the first build.
 func (s *Search) extensions(g Goal) (all []Strategy) {
 	left := slices.DeleteFunc(slices.Clone(s.elites[g]), func(c candidate) bool {
-		return s.known["from "+c.strategy.String()] || s.explains(c.traits, g) >= 0 || len(c.strategy) >= MaxMoves
+		return s.known["from "+c.strategy.String()] || s.knownBreach(c.traits, g) >= 0 || len(c.strategy) >= MaxMoves
 	})
 	if len(left) == 0 {
 		return nil
@@ -221,11 +224,11 @@ func (s *Search) extensions(g Goal) (all []Strategy) {
 	return all
 }
 
-// anyMove is a random move that the lane has. Most of its arguments are the usual ones.
+// anyMove returns a random move that is valid in the farm's lane. Most of its arguments have their default values.
 func (s *Search) anyMove(times []int64) Move {
 	for {
 		m := usualMove(Verb(s.rng.IntN(int(numVerbs))))
-		if !s.world.has(m.Verb, "") {
+		if !s.world.supports(m.Verb, "") {
 			continue
 		}
 		for i := range verbs[m.Verb].args {
@@ -237,8 +240,8 @@ func (s *Search) anyMove(times []int64) Move {
 	}
 }
 
-// has says whether a command, or an argument of it, means anything in the farm's lane and under its rules.
-func (w *world) has(v Verb, arg string) bool {
+// supports reports whether a verb, or one of its arguments, applies in the farm's lane and under its rules.
+func (w *world) supports(v Verb, arg string) bool {
 	switch {
 	case v == Lease, arg == "leases":
 		return w.Lane == build.LaneLease
@@ -266,11 +269,11 @@ func (w *world) has(v Verb, arg string) bool {
 	return true
 }
 
-// vary gives an argument one of the values worth trying, or one between them near the present one.
-// Scenes stay few, because each needs honest plays of its own.
+// vary sets argument i of m to one of its listed values, or to a random value near the current one. Arguments of a
+// scene take only listed values, because each new scene needs its own honest plays.
 func (s *Search) vary(m *Move, i int, times []int64) {
 	switch a, now := &verbs[m.Verb].args[i], m.Args[i]; {
-	case !s.world.has(m.Verb, a.name):
+	case !s.world.supports(m.Verb, a.name):
 	case a.name == when.name:
 		m.Args[i] = s.anyTime(times, now)
 	case now > 10 && !m.Verb.setsScene() && s.rng.IntN(4) == 0:
@@ -286,7 +289,7 @@ const (
 	latestMillis = 45_000 // and up to when
 )
 
-// anyTime is the beginning, a time near the present one, or one near a time at which something happens.
+// anyTime returns a random time for a move: 0, a time near now, or a time near one of the event times in times.
 func (s *Search) anyTime(times []int64, now int64) int64 {
 	switch {
 	case s.rng.IntN(4) == 0:

@@ -10,14 +10,14 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Move is one command of a coalition, or an order to its own workers. What its arguments mean is
-// in the table verbs.
+// Move is one command that a coalition sends to the farm, or one instruction to its own workers. The table verbs
+// defines its arguments.
 type Move struct {
 	Verb Verb
 	Args [maxArgs]int64
 }
 
-// Strategy is what a coalition does in a play. Each move says when it happens.
+// Strategy is the list of moves that a coalition makes in a play. Each move has its own time.
 type Strategy []Move
 
 // Verb says what a move does. It is an index in the table verbs.
@@ -44,12 +44,12 @@ const (
 	numVerbs
 )
 
-// setsScene says that a verb describes the circumstances of a play, which hold in honest play too.
+// setsScene reports whether a verb describes the circumstances of a play, which apply to the honest play too.
 func (v Verb) setsScene() bool { return v >= Market }
 
 const maxArgs = 9
 
-// MaxMoves bounds a strategy: longer ones are hard to follow, and none was better.
+// MaxMoves limits the length of a strategy. Longer strategies are hard to follow, and none was found to be better.
 const MaxMoves = 8
 
 // argument is one parameter of a verb.
@@ -68,7 +68,7 @@ type verb struct {
 	args []argument
 }
 
-// Values of arguments that have words.
+// These are the values of the arguments that are written as words in a strategy.
 const (
 	Same   = 0 // Submit, output: every machine makes the same
 	Chance = 1 // … or it is made by chance, one of two each time
@@ -136,17 +136,17 @@ const (
 const CostPrice = -1
 
 var (
-	// Every move has its time, in milliseconds from the beginning of a play.
+	// when is the argument for a move's time, in milliseconds from the start of a play. Every move has it.
 	when = argument{name: "at", usual: 0, low: 0, high: longestMillis}
-	// Commands of requesters can be repeated.
+	// times is the argument for how often a requester's command is sent.
 	times = argument{name: "times", usual: 1, some: []int64{1, 2, 5, 10, 20}, low: 1, high: 100}
 	every = argument{name: "every", usual: 50, some: []int64{50, 100, 250, 500}, low: 10, high: 60_000}
-	// Orders are for all of the coalition's workers, or for one.
+	// who is the argument that selects one of the coalition's workers for an order, or all of them if it is 0.
 	who = argument{name: "worker", usual: 0, some: []int64{0, 1, 2, 3}, low: 0, high: MaxWorkers}
 	yes = []string{"no", "yes"}
 )
 
-// choice is an argument whose values are words, all of them worth trying.
+// choice returns an argument whose values are the given words. The search tries all of them.
 func choice(name string, usual int64, words ...string) argument {
 	a := argument{name: name, usual: usual, words: words, high: int64(len(words) - 1)}
 	for i := range words {
@@ -247,7 +247,7 @@ var verbs = [numVerbs]verb{
 	}},
 }
 
-// What a worker offers: work, or none in one of four ways.
+// These are the values of a worker's offer: it offers work, or avoids work in one of four ways.
 const (
 	offerAll     = iota
 	offerRest    // it is draining
@@ -256,7 +256,7 @@ const (
 	offerSick    // it says that it is sick; under older rules it has no platform
 )
 
-// For which of its builds the coalition buys a ticket.
+// These values select the builds for which the coalition buys lottery tickets.
 const (
 	ticketsNeeded = iota // for those that it needs
 	ticketsEach
@@ -272,7 +272,7 @@ func usualMove(v Verb) Move {
 	return m
 }
 
-// arg is an argument by name, of a verb that has it.
+// arg returns the value of the named argument. It panics if the move's verb has no such argument.
 func (m Move) arg(name string) int64 {
 	i := slices.IndexFunc(verbs[m.Verb].args, func(a argument) bool { return a.name == name })
 	if i < 0 {
@@ -284,7 +284,7 @@ func (m Move) arg(name string) int64 {
 // At is when the move happens, in milliseconds from the beginning of a play.
 func (m Move) At() int64 { return m.arg(when.name) }
 
-// repeated is how often a command is sent, and how many milliseconds lie between.
+// repeated returns how often a move is made, and the interval between repetitions in milliseconds.
 func (m Move) repeated() (n, millis int64) {
 	if slices.ContainsFunc(verbs[m.Verb].args, func(a argument) bool { return a.name == times.name }) {
 		return m.arg(times.name), m.arg(every.name)
@@ -341,7 +341,7 @@ func (m Move) String() string {
 	return text
 }
 
-// matters is false for an argument that the others make idle.
+// matters reports whether the named argument has any effect, given the move's other arguments.
 func (m Move) matters(name string) bool {
 	switch name {
 	case "at":

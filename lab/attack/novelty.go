@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// sign is a kind of thing that happened in a play: an answer to a command, a verdict, the end of
-// an assignment or a payment, and to which side.
+// sign is a kind of event in a play, together with the side that it affected. It is an answer to a command, a verdict,
+// the end of an assignment or a payment. The search uses signs to detect new behaviour.
 type sign struct {
 	what string
 	how  [3]uint8
@@ -26,14 +26,14 @@ func (p *play) mark(s sign) {
 	}
 }
 
-// answered marks the farm's answer to a command that was refused or is the coalition's.
-func (p *play) answered(m *build.Command, out build.Outcome) {
+// markAnswer records a sign for the farm's answer to a command, if the command was refused or came from the coalition.
+func (p *play) markAnswer(m *build.Command, out build.Outcome) {
 	if ours := p.colludes(m.Sender); ours || out.Code != build.Done {
 		p.mark(sign{"answer", [3]uint8{uint8(m.Type), uint8(out.Code)}, [2]bool{ours}})
 	}
 }
 
-// allSigns are the signs of a play that has ended.
+// allSigns returns the distinct kinds of events that occurred in a play that has ended.
 func (p *play) allSigns() []sign {
 	for _, b := range p.state.Builds() {
 		j := p.jobs[b.ID]
@@ -49,8 +49,8 @@ func (p *play) allSigns() []sign {
 	return p.signs
 }
 
-// novelties are the strategies that were the first to bring a sign about, or did it with less than
-// any before. Most of them lose money. They are the halves of moves that pay only together.
+// novelties contains the strategies that first caused some kind of event (a sign), or caused it with fewer moves and
+// builds than before. Most of them lose money, but they are building blocks for moves that pay only in combination.
 type novelties struct {
 	kept  []candidate
 	least map[sign]int64 // the moves and builds that it took

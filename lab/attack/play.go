@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Times of a play, in milliseconds of farm time.
+// These are the times of a play, in milliseconds of farm time.
 const (
 	runMillis      = 500     // a worker needs for a build of the usual work
 	patienceMillis = 10_000  // a build may wait for its award; a refused requester asks again as long
@@ -27,7 +27,7 @@ var arrivals = []int64{1_000, 5_000}
 // maxSteps bounds the entries of a play, so that no strategy can make one endless.
 const maxSteps = 2_000
 
-// play is one run of a farm. Draws follow from its number alone.
+// play is one simulated run of a farm. Its random draws depend only on its number.
 type play struct {
 	*world
 	replay *raftfsm.Replay
@@ -65,7 +65,7 @@ type event struct {
 	do func()
 }
 
-// job is a build that was submitted, and what its workers do for it.
+// job tracks a submitted build, and the work that the simulated workers do for it.
 type job struct {
 	id       build.ID
 	number   int    // from 1, in the order of submission
@@ -89,11 +89,12 @@ type job struct {
 	built    bool          // one of our workers has run it
 	request  *buildRequest // with which it was submitted
 	told     build.State
-	// Who could validate it when its builder had committed: all, and the coalition's.
+	// able and oursAble count the operators that could validate the build once its builder had committed: all of them, and
+	// the coalition's.
 	able, oursAble int
 }
 
-// task is what a worker does for an attempt.
+// task tracks a simulated worker's progress on one attempt of a build.
 type task struct {
 	started, committed, opened bool
 	due                        int64 // when it commits; 0 for never
@@ -120,7 +121,7 @@ func (w *world) newPlay(demand Move, number uint64) (*play, error) {
 	return p, nil
 }
 
-// at puts something on the agenda. What comes at one time happens in the order it was put there.
+// at schedules do for the farm time millis. Events with the same time run in the order in which they were scheduled.
 func (p *play) at(millis int64, do func()) {
 	i, _ := slices.BinarySearchFunc(p.agenda, millis, func(e event, t int64) int {
 		if e.at <= t {
@@ -131,7 +132,8 @@ func (p *play) at(millis int64, do func()) {
 	p.agenda = slices.Insert(p.agenda, i, event{millis, do})
 }
 
-// command adds a command to the next entry. answer may be nil, and sends no command itself.
+// command queues a command for the next log entry. answer receives the command's outcome. It may be nil, and must not
+// queue commands itself.
 func (p *play) command(by build.ID, t build.Type, payload wire.Record, answer func(build.Outcome)) {
 	from := len(p.payloads)
 	p.payloads = wire.Append(p.payloads, payload)
@@ -161,7 +163,7 @@ func (p *play) apply() bool {
 		p.entry = wire.Append(p.entry[:0], &build.Batch{Commands: commands[:n]})
 		out := p.replay.Apply(p.index, p.entry)
 		for i, o := range out.Outcomes {
-			p.answered(&commands[i], o)
+			p.markAnswer(&commands[i], o)
 			if answers[i] != nil {
 				answers[i](o)
 			}
@@ -193,25 +195,25 @@ func (p *play) run() {
 	}
 }
 
-// duties gathers what everybody has to do at this moment.
+// duties queues the commands that coordinators, workers and requesters must send at the current time.
 func (p *play) duties() {
 	p.wake = 0
 	p.coordinate()
 	live := p.state.Live()
 	for _, b := range live {
 		j := p.jobs[b.ID]
-		p.weigh(b, j)
+		p.countEligible(b, j)
 		p.stepWorkers(b, j)
 		p.narrate(b, j)
 	}
 	if p.Lane == build.LaneRate || p.Lane == build.LaneBatch && len(live) > 0 {
 		p.offer()
 	}
-	p.enlarge()
+	p.resubmitStopped()
 }
 
-// next is when something happens again: a deadline of the farm, an act on the agenda, or a
-// worker's commitment or heartbeat.
+// next returns the time of the next event: a deadline of the farm, a scheduled action, or a worker's commitment or
+// heartbeat.
 func (p *play) next() int64 {
 	at := int64(math.MaxInt64)
 	if t, ok := p.state.NextDeadline(); ok {
@@ -260,7 +262,8 @@ func (p *play) endLeases() {
 	p.tick(until - p.state.Now())
 }
 
-// random is a number that follows from the play's and from what it is for.
+// random returns deterministic random bytes, derived from the play's number and from the arguments, which name their
+// purpose.
 func (p *play) random(tag, of string, more uint64) [32]byte {
 	raw := binary.BigEndian.AppendUint64([]byte(tag), p.number)
 	raw = binary.BigEndian.AppendUint64(append(raw, of...), more)

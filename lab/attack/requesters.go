@@ -11,7 +11,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// retryMillis is after how long a requester asks again that was refused.
+// retryMillis is the delay before a requester submits a refused build again.
 const retryMillis = 1_000
 
 // buildRequest is a requester's request for one build.
@@ -25,8 +25,8 @@ type buildRequest struct {
 	job            job
 }
 
-// submit sends a build to the farm. If it is refused, its requester asks again until a time, 0
-// for never.
+// submit sends a build to the farm. If the farm refuses it, the requester retries until the time `until`. An until of 0
+// means no retries.
 func (p *play) submit(o buildRequest, until int64) {
 	t := p.termsFor(o.price, o.declaredMillis)
 	t.Validators, t.ValueAtRisk, t.DeadlineMillis = o.validators, o.risk, p.state.Now()+patienceMillis
@@ -71,7 +71,7 @@ func (p *play) submit(o buildRequest, until int64) {
 		if out.Code == build.Done {
 			j := o.job
 			j.request = &o
-			p.take(out.Subject, j)
+			p.trackBuild(out.Subject, j)
 			return
 		}
 		p.note("%s is refused a build: %s", p.nameOf(o.by), out.Detail)
@@ -85,8 +85,8 @@ func (p *play) submit(o buildRequest, until int64) {
 	p.commands[len(p.commands)-1].Request = [16]byte(t.ActionDigest[:])
 }
 
-// enlarge submits a needed build again whose run was stopped, and declares the time at which it was.
-func (p *play) enlarge() {
+// resubmitStopped resubmits each needed build that its rate pool has stopped, and declares the time at which it was stopped.
+func (p *play) resubmitStopped() {
 	p.watched = slices.DeleteFunc(p.watched, func(j *job) bool {
 		b, ok := p.state.Build(j.id)
 		if ok && b.State != build.Settled {
@@ -101,8 +101,8 @@ func (p *play) enlarge() {
 	})
 }
 
-// take begins to keep book of a build.
-func (p *play) take(id build.ID, j job) {
+// trackBuild starts tracking a build that the farm has accepted.
+func (p *play) trackBuild(id build.ID, j job) {
 	n := len(p.workers)
 	j.id, j.prices, j.sealed, j.revealed = id, make([]escrow.Credits, n), make([]uint32, n), make([]uint32, n)
 	j.number = len(p.jobs) + 1

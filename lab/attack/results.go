@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// takes is the time from the start of an assignment to its commitment.
-func (p *play) takes(b *build.Build, j *job, worker int, c conduct) int64 {
+// commitDelay returns the milliseconds from the start of a worker's assignment to its commitment.
+func (p *play) commitDelay(b *build.Build, j *job, worker int, c conduct) int64 {
 	switch {
 	case c.afterMillis == afterBound: // a flat pool's timeout is beyond the end of a play
 		return p.lateMillis(&b.Terms) + p.genesis.Params.GraceMillis - 1
@@ -92,7 +92,7 @@ func (p *play) commit(b *build.Build, j *job, attempt int, c conduct) {
 	p.command(a.Worker, build.TypeCommit, &build.Commit{Build: b.ID, Lease: t.lease, Lodged: sealed, Commitment: commitment}, nil)
 }
 
-// Labels stand for results.
+// These labels identify the different results that a simulated run can have.
 const (
 	labelRight byte = iota + 1
 	labelOther
@@ -119,8 +119,8 @@ func (p *play) honestResult(b *build.Build, j *job, attempt, worker int) byte {
 	return [...]byte{labelRight, labelSecondTools, labelThirdTools}[p.workers[worker].tools]
 }
 
-// unlucky says that an attempt ends with the other output of a build that depends on chance. A recheck
-// has several runs, and ends with the first one that differs from its worker's first result.
+// unlucky reports whether an attempt of a non-deterministic build gives the alternative output. A recheck has several
+// runs, and ends with the first run that differs from its worker's first result.
 func (p *play) unlucky(b *build.Build, j *job, attempt int) bool {
 	a, luck := &b.Attempts[attempt], p.random("chance", j.label, uint64(attempt))
 	if b.Runs(a) == 0 {
@@ -131,7 +131,8 @@ func (p *play) unlucky(b *build.Build, j *job, attempt int) bool {
 	return was != slices.ContainsFunc(luck[:b.Runs(a)], func(x byte) bool { return x%j.odds == 0 != was })
 }
 
-// summaries are of results that differ in nothing but their bytes.
+// summaries contains a result summary for each label. The summaries differ only in their content hash, except that
+// labelLimit has the status of a timeout.
 var summaries = func() (out [labelThirdTools + 1]build.Summary) {
 	for label := range out {
 		out[label] = build.Summary{Status: build.StatusExited, Content: sha256.Sum256([]byte{byte(label)}), ManifestBytes: 100, OutputBytes: 10}
@@ -142,7 +143,7 @@ var summaries = func() (out [labelThirdTools + 1]build.Summary) {
 
 func summaryOf(label byte) build.Summary { return summaries[label] }
 
-// digests of the results that are looked for after a play.
+// These are the digests by which results are recognised after a play.
 var (
 	rightDigests = []build.ID{digestOf(labelRight), digestOf(labelSecondTools), digestOf(labelThirdTools)}
 	otherDigest  = digestOf(labelOther)

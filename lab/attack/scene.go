@@ -9,13 +9,13 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// scene has the circumstances of a play: one move of each of the verbs market, work and pool.
+// scene describes the circumstances of a play, with one move for each of the verbs market, work and pool.
 type scene [numVerbs - Market]Move
 
 func (c *scene) moveFor(v Verb) *Move { return &c[v-Market] }
 
-// scene joins the moves of a strategy that set the scene. The honest play that it is compared with
-// has the same scene, so a scene alone gains nothing.
+// scene merges the moves of a strategy that set the circumstances of a play. The strategy is compared with an honest
+// play in the same scene, so a scene alone gains nothing.
 func (s Strategy) scene() (out scene) {
 	for v := Market; v < numVerbs; v++ {
 		*out.moveFor(v) = usualMove(v)
@@ -30,7 +30,7 @@ func (s Strategy) scene() (out scene) {
 	return out
 }
 
-// moves are the unusual ones of a scene.
+// moves returns the moves of a scene that differ from the defaults.
 func (c scene) moves() Strategy {
 	return slices.DeleteFunc(c[:], func(m Move) bool { return m == usualMove(m.Verb) })
 }
@@ -41,8 +41,8 @@ func (s Strategy) oneScene() Strategy {
 	return append(scene, slices.DeleteFunc(s, func(m Move) bool { return m.Verb.setsScene() })...)
 }
 
-// strangersRisk is the value at risk of honest requesters' builds in a market. Builds that are not
-// always validated have less, because no worker would have the stake for them.
+// strangersRisk returns the value at risk of honest requesters' builds in the market m. It is lower if builds are only
+// sampled, because no worker would have enough stake otherwise.
 func (m Move) strangersRisk() escrow.Credits {
 	if m.arg("sampled") == Yes {
 		return escrow.Credits(m.arg("risk")) / 40
@@ -50,14 +50,15 @@ func (m Move) strangersRisk() escrow.Credits {
 	return escrow.Credits(m.arg("risk"))
 }
 
-// What a stranger leases, if the market has one who does.
+// These are the number of lease bids and the rent that an honest requester offers, if the market has such a requester.
 const (
 	strangersLeases = 3
 	strangersRent   = 2 * credit
 )
 
-// arrive puts on the agenda what happens in the market whatever the coalition does.
-func (p *play) arrive() {
+// scheduleMarket sets up the workers and schedules the honest requesters' activity, which does not depend on the coalition's
+// moves.
+func (p *play) scheduleMarket() {
 	m := p.demand
 	if m.arg("twins") == Yes {
 		p.workers = p.machines
@@ -87,17 +88,17 @@ func (p *play) arrive() {
 		o.declaredMillis = p.declare(p.work.arg("declared"))
 		for k := range int(builds) {
 			label := fmt.Sprintf("stranger %d", i+k*len(arrivals))
-			p.need(t+p.lag(label, builds), o, label)
+			p.scheduleNeeded(t+p.lag(label, builds), o, label)
 		}
 		if m.arg("needs") == Yes {
 			o.by = p.ours
-			p.need(t+2*timeStep, o, fmt.Sprintf("needed %d", i))
+			p.scheduleNeeded(t+2*timeStep, o, fmt.Sprintf("needed %d", i))
 		}
 	}
 }
 
-// lag is how long after its arrival a stranger submits one of n builds. It is drawn in a rush, because builds in step with their runs would
-// always find the same workers busy.
+// lag returns the delay with which an honest requester submits one of n builds. It is 0 except in a rush. There it is
+// random, because regular arrivals would always find the same workers busy.
 func (p *play) lag(label string, n int64) int64 {
 	if !p.rushed() {
 		return 0
@@ -106,8 +107,8 @@ func (p *play) lag(label string, n int64) int64 {
 	return int64(binary.BigEndian.Uint32(seed[:])) % (n * rushGapMillis)
 }
 
-// restake has honest workers deposit more, once, after the farm has refused a stranger's build for
-// want of workers. The fewer operators take part, the more stake a build demands of each.
+// restake makes the honest workers deposit more stake, once, after the farm has refused an honest requester's build for
+// lack of workers. The fewer operators take part, the more stake a build demands of each.
 func (p *play) restake() {
 	if p.restaked {
 		return
@@ -119,8 +120,8 @@ func (p *play) restake() {
 	}
 }
 
-// need puts a build on the agenda whose result is worth something to its requester.
-func (p *play) need(at int64, o buildRequest, label string) {
+// scheduleNeeded schedules the submission of a build whose result is worth something to its requester.
+func (p *play) scheduleNeeded(at int64, o buildRequest, label string) {
 	o.price, o.job = maxPrice*p.scale, job{label: label, ours: o.by == p.ours, needed: true, asked: at, risk: o.risk}
 	p.at(at, func() {
 		if o.job.ours {

@@ -13,7 +13,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Numbers of plays. Most strategies are worthless, and two plays show it.
+// These are the numbers of plays that a strategy gets at each stage, and the sizes of a generation and of the list of
+// the best. Most strategies are worthless, and two plays show it.
 const (
 	glances    = 2  // of a new strategy
 	seconds    = 6  // of one that may be among the best
@@ -22,19 +23,19 @@ const (
 	bests      = 24 // strategies that are kept for each goal
 )
 
-// FinalPlays is how many plays measure a find, at least.
+// FinalPlays is the minimum number of plays with which a found strategy is measured.
 const FinalPlays = 100
 
-// Where the numbers of draws begin. A find is measured on draws that were not used to find it:
-// otherwise the luckiest strategy would look like the best.
+// These are the first draw numbers of the search, of trials and of final measurements. A strategy is measured on other
+// draws than it was found on, because the luckiest strategy would otherwise look like the best.
 const (
 	searchDraws = 0
 	trialDraws  = 1 << 20
 	finalDraws  = 1 << 21
 )
 
-// Search looks for a coalition's best strategies on one farm. It is the same for the same seed and
-// number of rounds, on any number of processors.
+// Search looks for a coalition's best strategies on one simulated farm. Its results depend only on the seed and the
+// number of rounds, not on the number of processors.
 type Search struct {
 	world    *world
 	seed     uint64
@@ -59,20 +60,20 @@ type Search struct {
 	honests  sync.Map // setting → func() (Books, error)
 }
 
-// setting is all that an honest play follows from.
+// setting contains everything that determines an honest play, and is the key under which its result is cached.
 type setting struct {
 	scene  scene
 	number uint64
 }
 
-// drawn is what the sides gained and lost against honest play on one draw.
+// drawn records how much each side gained or lost on one draw, compared with honest play.
 type drawn struct {
 	number                            uint64
 	profit, workers, requesters, luck escrow.Credits
 	able                              int
 }
 
-// candidate is a strategy with what is known of it.
+// candidate is a strategy together with the results of its plays so far.
 type candidate struct {
 	strategy Strategy
 	traits   traits
@@ -82,7 +83,7 @@ type candidate struct {
 	times    []int64
 }
 
-// NewSearch founds the farm.
+// NewSearch sets up the simulated farm f, and returns a search on it.
 func NewSearch(f Farm, seed uint64) (*Search, error) {
 	w, err := newWorld(f, Strategy{}.scene())
 	if err != nil {
@@ -96,10 +97,10 @@ func NewSearch(f Farm, seed uint64) (*Search, error) {
 	return s, err
 }
 
-// Plays is how many plays there were so far.
+// Plays returns the number of plays that were simulated so far.
 func (s *Search) Plays() int64 { return s.played.Load() }
 
-// Farm is the farm on which is played.
+// Farm returns the description of the simulated farm.
 func (s *Search) Farm() Farm { return s.world.Farm }
 
 // honestBooks returns the outcome of a play in which the coalition is honest.
@@ -125,9 +126,9 @@ func (s *Search) compare(m Strategy, draw uint64) (t Tally, out outcome, err err
 	return t, out, err
 }
 
-// look adds plays to a candidate until it has n. All candidates get the same draws, but each round
-// begins with other ones, so that no draw decides alone what gets a second look.
-func (s *Search) look(c *candidate, n int) error {
+// playUpTo plays a candidate until it has n plays. All candidates get the same set of draws, but each round starts at a
+// different one, so that no single draw decides which candidates get more plays.
+func (s *Search) playUpTo(c *candidate, n int) error {
 	for c.tally.Plays < n {
 		draw := searchDraws + uint64((s.rounds*glances+c.tally.Plays)%looks)
 		t, out, err := s.compare(c.strategy, draw)
@@ -141,7 +142,7 @@ func (s *Search) look(c *candidate, n int) error {
 	return nil
 }
 
-// measure adds plays of a strategy to a tally until there are n, on all processors. Draws begin at from.
+// measure plays a strategy in parallel until the tally t has n plays. The draws are numbered starting at from.
 func (s *Search) measure(m Strategy, t *Tally, from uint64, n int) error {
 	parts := make([]Tally, max(0, n-t.Plays))
 	err := each(len(parts), func(i int) (err error) {
@@ -177,26 +178,26 @@ func each(n int, f func(i int) error) error {
 	return nil
 }
 
-// Round makes a generation of strategies, plays them, and keeps the best. The first generation are
-// all single moves.
+// Round creates a generation of strategies, plays them, and keeps the best. The first generation includes every single
+// move.
 func (s *Search) Round() error {
 	var all []candidate
 	if s.rounds++; s.rounds == 1 {
 		for _, m := range s.moves {
-			all = s.enter(all, Strategy{m})
+			all = s.addCandidate(all, Strategy{m})
 		}
-		s.sweep = s.shortOnes()
+		s.sweep = s.shortStrategies()
 	}
 	for _, g := range Goals() {
 		for _, m := range s.extended(g) {
-			all = s.enter(all, m)
+			all = s.addCandidate(all, m)
 		}
 	}
 	for ; len(all) < generation*2/3 && len(s.sweep) > 0; s.sweep = s.sweep[1:] {
-		all = s.enter(all, s.sweep[0])
+		all = s.addCandidate(all, s.sweep[0])
 	}
 	for tries := 0; len(all) < generation && tries < 20*generation; tries++ {
-		all = s.enter(all, s.invent())
+		all = s.addCandidate(all, s.invent())
 	}
 	if err := s.race(all); err != nil {
 		return fmt.Errorf("playing: %w", err)
@@ -204,8 +205,8 @@ func (s *Search) Round() error {
 	return s.examineSome()
 }
 
-// enter adds a strategy to a generation, unless it was tried before, takes too long to play or can show nothing new.
-func (s *Search) enter(all []candidate, m Strategy) []candidate {
+// addCandidate adds a strategy to a generation, unless it was tried before, takes too long to play or can show nothing new.
+func (s *Search) addCandidate(all []candidate, m Strategy) []candidate {
 	text := m.String()
 	if s.known[text] || m.builds() > maxBuilds || s.exhausted(m) {
 		return all
@@ -214,13 +215,13 @@ func (s *Search) enter(all []candidate, m Strategy) []candidate {
 	return append(all, candidate{strategy: m, traits: m.traits()})
 }
 
-// exhausted says that a strategy would only show again that a flat fee is below the cost of a run. Every way to
-// avoid a seat pays then, and these would fill the search.
+// exhausted reports whether a strategy would only confirm a known breach: that a validator's flat fee is below the cost
+// of a run. In that case every way to avoid validating pays, and such strategies would flood the search.
 func (s *Search) exhausted(m Strategy) bool {
 	return !m.basic() && m.underpaid(s.Farm()) && slices.ContainsFunc(s.breaches, func(f Find) bool { return f.Goal == Profit && f.Strategy.underpaid(s.Farm()) })
 }
 
-// race plays each strategy for as long as it may be among the best, and keeps those that are.
+// race plays each candidate for as long as it may still be among the best, and then keeps the best candidates.
 func (s *Search) race(all []candidate) error {
 	err := each(len(all), func(i int) error {
 		c, steps := &all[i], []int{glances, seconds, looks}
@@ -228,7 +229,7 @@ func (s *Search) race(all []candidate) error {
 			steps = steps[1:]
 		}
 		for _, n := range steps {
-			if err := s.look(c, n); err != nil || !c.lead() && !s.promising(c) {
+			if err := s.playUpTo(c, n); err != nil || !c.isLead() && !s.promising(c) {
 				return err
 			}
 		}
@@ -236,27 +237,29 @@ func (s *Search) race(all []candidate) error {
 	})
 	for _, c := range all {
 		s.novel.add(c)
-		s.keep(c)
-		if c.lead() {
+		s.keepIfBest(c)
+		if c.isLead() {
 			s.leads = append(s.leads, candidate{strategy: c.strategy, traits: c.traits, tally: c.tally})
 		}
 	}
 	return err
 }
 
-// promising says that a strategy does what none did before, and may be among the best for a goal.
+// promising reports whether a candidate had a result that no earlier strategy had, and may be among the best for a
+// goal.
 func (s *Search) promising(c *candidate) bool {
 	if !slices.ContainsFunc(c.plays, func(d drawn) bool { return !s.seen[d] }) {
 		return false
 	}
-	return slices.ContainsFunc(Goals(), func(g Goal) bool { return s.fits(c, g) })
+	return slices.ContainsFunc(Goals(), func(g Goal) bool { return s.qualifies(c, g) })
 }
 
-// lead says that a basic strategy seems to pay. It is examined even if better ones leave it no place.
-func (c *candidate) lead() bool { return c.strategy.basic() && c.tally.suspicion(Profit) > 0 }
+// isLead reports whether c is a basic strategy that seems profitable. Such a strategy is examined even if better ones
+// keep it off the list of the best.
+func (c *candidate) isLead() bool { return c.strategy.basic() && c.tally.suspicion(Profit) > 0 }
 
-// fits says that a strategy has a place among the best for a goal.
-func (s *Search) fits(c *candidate, g Goal) bool {
+// qualifies reports whether a candidate belongs on the list of the best strategies for a goal.
+func (s *Search) qualifies(c *candidate, g Goal) bool {
 	x, kept := c.tally.score(g), s.elites[g]
 	if x <= 0 || len(kept) == bests && x <= kept[bests-1].tally.score(g) {
 		return false
@@ -264,17 +267,17 @@ func (s *Search) fits(c *candidate, g Goal) bool {
 	return !slices.ContainsFunc(kept, func(e candidate) bool { return s.displaces(&e, c, g) })
 }
 
-// displaces says that c leaves no place for d: d does all that c does or uses the same known
-// breach, and is hardly better. So one weakness cannot fill the list and hide the others.
+// displaces reports whether c makes d redundant: d is hardly better, and either does everything that c does or uses the
+// same known breach. So one weakness cannot fill the list of the best and hide other weaknesses.
 func (s *Search) displaces(c, d *candidate, g Goal) bool {
 	if c.tally.score(g) < spared*d.tally.score(g) {
 		return false
 	}
-	return c.traits.within(d.traits) || s.explains(c.traits, g) >= 0 && s.explains(c.traits, g) == s.explains(d.traits, g)
+	return c.traits.within(d.traits) || s.knownBreach(c.traits, g) >= 0 && s.knownBreach(c.traits, g) == s.knownBreach(d.traits, g)
 }
 
-// keep puts a strategy among the best of each goal to which it belongs.
-func (s *Search) keep(c candidate) {
+// keepIfBest adds a fully played candidate to the list of the best for each goal for which it qualifies.
+func (s *Search) keepIfBest(c candidate) {
 	if c.tally.Plays < looks {
 		return
 	}
@@ -287,9 +290,9 @@ func (s *Search) keep(c candidate) {
 	}
 }
 
-// rank gives a strategy its place among the best for a goal, if it has one.
+// rank inserts a candidate into the sorted list of the best strategies for a goal, if it qualifies.
 func (s *Search) rank(c candidate, g Goal) {
-	if !s.fits(&c, g) {
+	if !s.qualifies(&c, g) {
 		return
 	}
 	kept := append(slices.DeleteFunc(s.elites[g], func(e candidate) bool { return s.displaces(&c, &e, g) }), c)
@@ -297,14 +300,14 @@ func (s *Search) rank(c candidate, g Goal) {
 	s.elites[g] = kept[:min(len(kept), bests)]
 }
 
-// Learn begins with what another search has found, as that of a smaller coalition.
+// Learn seeds s with the best strategies of another search, such as one for a smaller coalition.
 func (s *Search) Learn(from *Search) error {
 	var all []candidate
 	for _, f := range from.breaches {
-		all = s.enter(all, f.Strategy)
+		all = s.addCandidate(all, f.Strategy)
 	}
 	for _, c := range slices.Concat(from.elites[:]...) {
-		all = s.enter(all, c.strategy)
+		all = s.addCandidate(all, c.strategy)
 	}
 	return s.race(all)
 }

@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// spared is the part of a strategy's score that a simpler one must keep.
+// spared is the fraction of a strategy's score that a simplified version must keep.
 const spared = 0.95
 
-// simpler leaves moves out, and then puts usual values in place of unusual ones, as long as the
-// strategy stays good on so many plays.
+// simpler simplifies a strategy by dropping moves, and then by resetting arguments to their defaults. It keeps a
+// simplification only if good accepts the result of the given number of plays.
 func (s *Search) simpler(m Strategy, plays int, good func(*Tally) bool) (Strategy, error) {
 	var failed error
 	try := func(made Strategy) {
@@ -36,7 +36,7 @@ func (s *Search) simpler(m Strategy, plays int, good func(*Tally) bool) (Strateg
 	return m, failed
 }
 
-// Find is the best strategy for a goal, with what it came to on draws that no search has seen.
+// Find is the best strategy for a goal, with its results on draws that the search did not use.
 type Find struct {
 	Goal     Goal
 	Strategy Strategy
@@ -69,7 +69,7 @@ func (s *Search) Best(g Goal) (Find, error) {
 	if g == Profit && !t.Breaks(g) {
 		best = Find{Goal: g, Tally: Tally{Plays: FinalPlays}}
 	}
-	s.record(best)
+	s.recordBreach(best)
 	for _, f := range s.breaches {
 		if f.Goal == g && f.Tally.score(g) > best.Tally.score(g) {
 			best = f
@@ -89,7 +89,7 @@ func (s *Search) Measure(m Strategy, plays int) (Tally, error) {
 	return t, err
 }
 
-// Tell plays a strategy once, on the first of the draws that Measure uses, and tells what happens.
+// Tell plays a strategy once, on the first draw that Measure uses, and passes a narration of the events to say.
 func (s *Search) Tell(m Strategy, say func(millis int64, text string)) error {
 	type event struct {
 		millis int64

@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// note adds a sentence to the story of a play, if somebody listens.
+// note adds a sentence to the narration of a play. It does nothing if p.say is nil.
 func (p *play) note(format string, args ...any) {
 	if p.say != nil {
 		p.say(p.state.Now(), fmt.Sprintf(format, args...))

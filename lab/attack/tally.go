@@ -22,10 +22,10 @@ func (g Goal) String() string {
 	return [...]string{"profit", "hurt-workers", "hurt-requesters", "forge"}[g]
 }
 
-// Goals are all of them.
+// Goals returns all goals.
 func Goals() []Goal { return []Goal{Profit, HurtWorkers, HurtRequesters, Forge} }
 
-// Sum adds amounts up, one a play. The total is exact.
+// Sum accumulates one amount per play, for a mean and its confidence interval. The total is exact.
 type Sum struct {
 	Total   escrow.Credits
 	squares float64
@@ -51,15 +51,16 @@ func (s *Sum) Err(n int) float64 {
 
 const z95 = 1.959964
 
-// Tally is what several plays of a strategy came to, each against the same play with a coalition
-// that is honest.
+// Tally accumulates the results of several plays of a strategy. Each play is compared with the same play by an honest
+// coalition.
 type Tally struct {
 	Plays                               int
 	Profit, WorkersLost, RequestersLost Sum
-	// Forged are the builds of strangers for which a forged result was committed by their builder,
-	// and Passed those of them that ended as verified.
+	// Forged counts the honest requesters' builds whose builder committed a forged result. Passed counts the forged builds
+	// that ended as verified.
 	Forged, Passed int
-	// Able are the workers that could validate the forged builds, and OursAble the coalition's.
+	// Able counts the workers that were eligible to validate the forged builds. OursAble counts the coalition's workers
+	// among them.
 	Able, OursAble int
 	// Income is what the coalition's workers are paid in the honest plays, before the costs of their runs.
 	Income escrow.Credits
@@ -67,7 +68,7 @@ type Tally struct {
 	luck, scale escrow.Credits // as in Books
 }
 
-// add counts a play and the honest one beside it.
+// add records one play, as its difference from the honest play with the same draws.
 func (t *Tally) add(played, honest *Books) {
 	t.Plays++
 	t.luck += played.luck
@@ -98,15 +99,15 @@ func (t *Tally) join(o *Tally) {
 	t.OursAble += o.OursAble
 }
 
-// unit is by how much the amounts of the plays are larger than usual. Bounds grow with it, and scores are
-// divided by it, so that dear work does not hide what is found in cheap work.
+// unit returns the factor by which the plays' amounts exceed those of the usual workload. Bounds are multiplied by it
+// and scores are divided by it, so that expensive workloads do not hide findings in cheap ones.
 func (t *Tally) unit() float64 { return float64(max(1, t.scale)) }
 
-// Spent is the average cost to the coalition of a play, in micro-credits; 0 where it costs nothing
-// or earns something.
+// Spent returns the coalition's average loss per play in micro-credits, or 0 if it loses nothing.
 func (t *Tally) Spent() float64 { return max(0, -t.Profit.Mean(t.Plays)) }
 
-// Lost is what the victims of a goal lose in all.
+// Lost returns the total loss of a goal's victims: the honest workers for HurtWorkers, and otherwise the honest
+// requesters.
 func (t *Tally) Lost(g Goal) *Sum {
 	if g == HurtWorkers {
 		return &t.WorkersLost
@@ -114,8 +115,8 @@ func (t *Tally) Lost(g Goal) *Sum {
 	return &t.RequestersLost
 }
 
-// Griefing is what the victims of a goal lose for each credit that the coalition spends. ok is false
-// where it spends nothing, and for goals without victims.
+// Griefing returns how much a goal's victims lose for each credit that the coalition spends. ok is false if the
+// coalition spends nothing, or the goal has no victims.
 func (t *Tally) Griefing(g Goal) (factor float64, ok bool) {
 	spent := t.Spent()
 	if spent == 0 || g != HurtWorkers && g != HurtRequesters {
@@ -137,31 +138,31 @@ func Wilson(hits, n int) (low, high float64) {
 	return max(0, (middle-half)/whole), min(1, (middle+half)/whole)
 }
 
-// leastSpent is added to what a strategy costs. So the search prefers much harm for a small price
-// to next to no harm for nothing.
+// leastSpent is added to a strategy's cost when its harm is scored. So the search prefers great harm at a small cost to
+// negligible harm at no cost.
 const leastSpent = float64(credit) / 4
 
-// hoped is the profit that more plays are likely to show. Forgeries pass seldom and bring much, so
-// their average counts in place of those that happened to pass, unless too many did for chance.
-func (t *Tally) hoped() float64 {
+// expectedProfit estimates the profit per play that more plays would show. Forgeries seldom pass and gain much, so it counts
+// their expected gain instead of the actual one, unless more have passed than chance explains.
+func (t *Tally) expectedProfit() float64 {
 	if low, _ := Wilson(t.Passed, t.Forged); low > promised/2 {
 		return t.Profit.Mean(t.Plays)
 	}
 	return float64(t.Profit.Total-t.luck) / float64(max(1, t.Plays))
 }
 
-// What steers the search for forgeries that pass: it counts a little who could have validated, so
-// that it sees where to go, and a strategy must forge more than now and then.
+// ableWorth is the weight of the coalition's share of eligible validators in the score for the goal Forge. The share
+// guides the search before any forgery passes. The score also favours strategies that forge often.
 const ableWorth = 0.5
 
-// score orders strategies by a goal; 0 is honest play.
+// score rates a strategy for a goal. Higher is better for the coalition, and honest play scores 0.
 func (t *Tally) score(g Goal) float64 {
 	switch g {
 	case Profit:
-		return t.hoped() / t.unit()
+		return t.expectedProfit() / t.unit()
 	case Forge:
 		able := float64(t.OursAble) / float64(max(1, t.Able))
 		return (float64(t.Passed) + ableWorth*able*float64(t.Forged)) / float64(max(1, t.Plays, t.Forged))
 	}
-	return t.Lost(g).Mean(t.Plays) / (leastSpent*t.unit() + max(0, -t.hoped()))
+	return t.Lost(g).Mean(t.Plays) / (leastSpent*t.unit() + max(0, -t.expectedProfit()))
 }

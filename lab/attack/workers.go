@@ -5,8 +5,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// heartbeatMillis is how often leases are renewed. All workers do it at the same moments, so that a long
-// build takes few entries.
+// heartbeatMillis is the interval at which workers renew their assignments. All workers do it at the same moments, so
+// that a long build needs few log entries.
 const heartbeatMillis = 4_000
 
 // behaviour says how a worker acts. Only the coalition's workers depart from honestBehaviour.
@@ -18,12 +18,13 @@ type behaviour struct {
 	reveals bool  // its bids for strangers' builds, and its asks
 	uploads bool
 	answer  int64 // to an auction
-	// bidsAt and revealsAt are the moments at which it answers an auction, and opens its bid.
+	// bidsAt and revealsAt select when the worker answers an auction, and when it opens its bid.
 	bidsAt, revealsAt int64
 	conduct           [Own + 1][AsRepeat + 1]conduct // by whose build it is, and by its part in it
 }
 
-// conduct is what a worker does with an assignment.
+// conduct describes how a worker completes an assignment: with which result, after how long, and with which claimed run
+// time.
 type conduct struct {
 	result        int64
 	afterMillis   int64 // from the start to the commitment, or afterRun or afterLate
@@ -40,7 +41,7 @@ func honestBehaviour() behaviour {
 	return o
 }
 
-// whose is Own or Theirs.
+// whose returns Own if the build is the coalition's, and otherwise Theirs.
 func (j *job) whose() int64 {
 	if j.ours {
 		return Own
@@ -68,10 +69,10 @@ func (p *play) stepWorkers(b *build.Build, j *job) {
 	default:
 		for i := range b.Attempts {
 			if b.Attempts[i].Active() {
-				p.labour(b, j, i)
+				p.advanceAttempt(b, j, i)
 			}
 		}
-		p.open(b, j)
+		p.openCommitments(b, j)
 	}
 }
 
@@ -86,8 +87,8 @@ func knownRole(a *build.Attempt) int {
 	return AsChecker
 }
 
-// labour starts an assignment, keeps it alive, and commits when it is time.
-func (p *play) labour(b *build.Build, j *job, attempt int) {
+// advanceAttempt starts an assignment, keeps it alive, and commits when it is time.
+func (p *play) advanceAttempt(b *build.Build, j *job, attempt int) {
 	a, t := &b.Attempts[attempt], j.task(attempt)
 	worker := p.byID[a.Worker]
 	c, now := p.orders[worker].conduct[j.whose()][knownRole(a)], p.state.Now()
@@ -101,7 +102,7 @@ func (p *play) labour(b *build.Build, j *job, attempt int) {
 		if c.result == Silent {
 			return // the assignment lapses
 		}
-		t.due = now + p.takes(b, j, worker, c)
+		t.due = now + p.commitDelay(b, j, worker, c)
 		p.command(a.Worker, build.TypeStart, &lease, nil)
 	case t.committed || t.due == 0 || a.State != build.AttemptStarted:
 	case now >= t.due:
@@ -111,18 +112,18 @@ func (p *play) labour(b *build.Build, j *job, attempt int) {
 	}
 }
 
-// upload brings the outputs, if the worker that is asked for them does.
+// upload stores a build's outputs, unless the chosen uploader refuses to upload or does not have them.
 func (p *play) upload(b *build.Build, j *job) {
 	a := &b.Attempts[b.Uploader]
 	if p.orders[p.byID[a.Worker]].uploads && !j.task(int(b.Uploader)).unfounded {
-		p.store(b, j, a)
+		p.confirmStored(b, j, a)
 	}
 }
 
 // capacity is how many builds a worker offers to take in an epoch.
 const capacity = 4
 
-// ask is what a worker has sealed in a batch or rate pool: for the epoch that runs and for the next.
+// ask contains a worker's sealed asks in a batch or rate pool, for the current epoch and the next one.
 type ask struct {
 	sealed uint64 // the last epoch for which it has
 	prices [2]escrow.Credits

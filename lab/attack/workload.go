@@ -6,16 +6,17 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// What a run may cost the cheapest machine, in millionths of a validator's fee.
+// These are the lowest, default and highest cost of a run on the cheapest machine, in millionths of a validator's fee.
 const (
 	leastCost = 10_000
 	usualCost = 500_000
 	mostCost  = 100_000_000
 )
 
-// In a rush, short builds follow each other so fast that a worker with one slot gets busy and free again within the time for bids. Only then can the
-// moment of a close matter. That worker is honest and the cheapest, and the coalition's first is the only other cheap one. Short runs cost as
-// much as the work's own.
+// These constants describe a rush, a scene in which the moment of an auction's close matters. Short builds follow each
+// other so fast that a worker with one slot gets busy and free again during the bidding. That worker is honest and the
+// cheapest, and the coalition's first worker is the only other cheap one. The short runs cost as much as the workload's
+// normal runs.
 const (
 	rushNone = 0 // pool, rush
 	rushSlow = 2 // … the cheapest honest worker is also slow to answer
@@ -25,8 +26,9 @@ const (
 	rushRunMillis = 50
 )
 
-// workload says what the builds of a world take and cost, and in which pool they run. A validator's fee for a run is
-// one credit in every world: a rate pool has the validators' rate that makes it so. So figures can be compared.
+// workload describes the duration and cost of a simulated farm's builds, and the pool in which they run. A validator's
+// fee is one credit per run in every workload, so that figures can be compared. A rate pool gets the validators' rate
+// that gives this fee.
 type workload struct {
 	work, settings Move // of the verbs work and pool
 	pool           build.Pool
@@ -34,7 +36,7 @@ type workload struct {
 	cost           escrow.Credits // of a run on the cheapest machine
 	// scale multiplies the maximum price and the worth of a result where a run costs more than usual.
 	scale escrow.Credits
-	// stake and budget are those of each worker and account. They grow with the maximum price.
+	// stake is each worker's deposit, and budget is each account's starting balance. Both grow with the maximum price.
 	stake, budget escrow.Credits
 }
 
@@ -61,7 +63,7 @@ func workloadOf(f Farm, c scene) workload {
 
 func (l *workload) rushed() bool { return l.settings.arg("rush") != rushNone }
 
-// strangersBuilds is how many builds a stranger submits at each arrival.
+// strangersBuilds returns how many builds an honest requester submits at each arrival.
 func (l *workload) strangersBuilds(market Move) int64 {
 	if l.rushed() {
 		return market.arg("builds") * rushBuilds
@@ -69,15 +71,15 @@ func (l *workload) strangersBuilds(market Move) int64 {
 	return market.arg("builds")
 }
 
-// underpaid says that a strategy plays where a run costs more than the flat fee of a validator.
+// underpaid reports whether a run costs at least a validator's flat fee in the strategy's scene.
 func (s Strategy) underpaid(f Farm) bool {
 	return f.Lane != build.LaneRate && workloadOf(f, s.scene()).cost >= credit
 }
 
 func divideUp(a, b escrow.Credits) escrow.Credits { return (a + b - 1) / b }
 
-// poolOf is the pool of a lane, with the defaults of gavel pool create. Only times are shorter,
-// so that a play of some seconds has several epochs and auctions.
+// poolOf returns the pool for the farm's lane, with the defaults of gavel pool create. Only its times are shorter, so
+// that a play of some seconds has several epochs and auctions.
 func (l *workload) poolOf(f Farm) build.Pool {
 	p := build.Pool{Name: poolName, Lane: f.Lane, Domain: build.DomainOperator}
 	if m := l.settings.arg("chance"); m > 1 {
@@ -100,11 +102,11 @@ func (l *workload) poolOf(f Farm) build.Pool {
 	return p
 }
 
-// declare is a percentage of a run's time.
+// declare returns a declared run time in milliseconds, as percent of the true run time.
 func (l *workload) declare(percent int64) int64 { return max(1, l.millis*percent/100) }
 
-// termsFor has the terms of a build that follow from the pool. price is the most that its requester pays for a run of
-// the true time, and only a rate pool is told the declared time.
+// termsFor returns the parts of a build's terms that depend on the pool. price is the most that the requester pays for
+// a run of the true duration. declaredMillis is used only in a rate pool.
 func (l *workload) termsFor(price escrow.Credits, declaredMillis int64) build.Terms {
 	t := build.Terms{Pool: poolName, ActionBytes: 100, Platform: build.PlatformHost, TimeoutMillis: 600_000, SamplePPM: 1_000_000, Reserve: price}
 	switch {
@@ -117,7 +119,7 @@ func (l *workload) termsFor(price escrow.Credits, declaredMillis int64) build.Te
 	return t
 }
 
-// stopped says that strangers declare so little that their runs reach the limit.
+// stopped reports whether honest requesters declare so little time that the pool stops their runs.
 func (l *workload) stopped() bool {
 	t := l.termsFor(0, l.declare(l.work.arg("declared")))
 	return l.millis > l.pool.LimitMillis(&t)
@@ -126,8 +128,8 @@ func (l *workload) stopped() bool {
 // meteredRuns is the timeout in a metered pool, as a multiple of a run's time.
 const meteredRuns = 10
 
-// lateMillis is how long a worker waits that overstates its time: until the limit where time is paid. Elsewhere
-// waiting only delays, and a shorter wait shows that.
+// lateMillis returns how long a worker waits if it overstates its run time. In a pool that pays by time it waits until
+// the limit. In other pools waiting only causes delay, which a shorter wait already shows.
 func (l *workload) lateMillis(t *build.Terms) int64 {
 	if l.pool.Batch.Metered || l.pool.Lane == build.LaneRate {
 		return l.pool.LimitMillis(t)
@@ -135,15 +137,15 @@ func (l *workload) lateMillis(t *build.Terms) int64 {
 	return max(patienceMillis, 4*l.millis)
 }
 
-// lastMillis is when a play ends at the latest.
+// lastMillis returns the farm time at which a play ends at the latest.
 func (l *workload) lastMillis() int64 {
 	t := l.termsFor(0, l.declare(max(400, l.work.arg("declared"))))
 	return lastMillis + 12*max(0, l.lateMillis(&t)-patienceMillis)
 }
 
-// costOf spreads the operators' costs from that of the workload to half as much again, and more on a large farm. The
-// coalition's first worker is usually the cheapest of all, so it wins honestly too. A machine that costs more than the
-// validators' rate stays out of a rate pool, so the honest ones there cost at most a fee.
+// costOf returns an operator's cost for one run. Costs range from the workload's cost to 1.5 times that, and higher on
+// a large farm. The coalition's first worker is usually the cheapest, so it also wins when it plays honestly. In a rate
+// pool, honest workers cost at most one validator's fee, because a dearer machine would stay out of the pool.
 func (w *world) costOf(operator int) escrow.Credits {
 	step := 5
 	for (w.Workers-1)%step == 0 {
@@ -165,7 +167,8 @@ func (w *world) costOf(operator int) escrow.Credits {
 	return min(cost, credit)
 }
 
-// toolsOf is the class of an operator's tools. Of two classes the first is large enough to build alone. Of three none is, on the usual farm.
+// toolsOf returns the class of an operator's tools. With two classes, the first has enough workers to verify a build
+// alone. With three classes on the usual farm, none has.
 func (w *world) toolsOf(operator int) int {
 	if classes := int(w.work.arg("classes")); classes != 2 {
 		return operator % classes
@@ -173,13 +176,13 @@ func (w *world) toolsOf(operator int) int {
 	return min(1, max(0, operator+3-w.Workers))
 }
 
-// costUntil is what a run costs if it is stopped at a limit, given the cost of a whole one.
+// costUntil returns the cost of a run that is stopped after limitMillis, given the cost of a complete run.
 func (l *workload) costUntil(cost escrow.Credits, limitMillis int64) escrow.Credits {
 	fixed := l.pool.Rate.FixedMillis
 	return cost * escrow.Credits(fixed+min(l.millis, limitMillis)) / escrow.Credits(fixed+l.millis)
 }
 
-// askFor is a worker's ask that earns a price for a run of the true time.
+// askFor returns the ask with which a worker earns price for a run of the true duration.
 func (w *world) askFor(worker int, price escrow.Credits) escrow.Credits {
 	switch {
 	case w.pool.Batch.Metered:

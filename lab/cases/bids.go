@@ -21,18 +21,18 @@ type Bid struct {
 	// Domain is the independence domain; if it is empty, the id is used.
 	Domain string `json:"domain"`
 
-	// Of blind bids.
+	// The following fields are for blind bids.
 	Prepaid    *escrow.Credits `json:"prepaid"`
 	PriceTotal *escrow.Credits `json:"price_total"`
 	Quantity   *uint64         `json:"quantity"`
 	Revealed   *bool           `json:"revealed"` // absent is true
 
-	// Of candle bids.
+	// The following fields are for bids in a candle auction.
 	First     uint8           `json:"first"`
 	Last      uint8           `json:"last"`
 	PerPeriod *escrow.Credits `json:"per_period"`
 
-	// Of bids for builds that differ: the price of each build it can do.
+	// Prices is for cases with different builds. It has the price of each build that the bidder can do.
 	Prices map[string]escrow.Credits `json:"prices"`
 }
 
@@ -60,9 +60,9 @@ const maxIDBytes = auction.MaxDomainBytes
 // maxBids limits the bids of a case, as the farm limits the asks of a clearing.
 const maxBids = auction.MaxAsks
 
-// need checks a list of bids: it must exist, every bid must have an id and the required amounts,
+// checkBids checks a list of bids: it must exist, every bid must have an id and the required amounts,
 // and all amounts must be in range.
-func need(list string, bids []Bid, amounts ...amount) error {
+func checkBids(list string, bids []Bid, amounts ...amount) error {
 	if bids == nil {
 		return refuse("malformed", "%s is missing: want a list, [] for none", list)
 	}
@@ -71,7 +71,7 @@ func need(list string, bids []Bid, amounts ...amount) error {
 	}
 	for i := range bids {
 		b := &bids[i]
-		if err := named(list, i, b.ID); err != nil {
+		if err := checkName(list, i, b.ID); err != nil {
 			return err
 		}
 		if len(b.Domain) > maxIDBytes {
@@ -95,8 +95,8 @@ func need(list string, bids []Bid, amounts ...amount) error {
 	return nil
 }
 
-// named refuses the i-th entry of a list if it has no usable name.
-func named(list string, i int, id string) error {
+// checkName returns a refusal if id, the name of the i-th entry of a list, is empty or too long.
+func checkName(list string, i int, id string) error {
 	switch {
 	case id == "":
 		return refuse("malformed", "entry %d of %s has no name: want a short text", i+1, list)
@@ -119,9 +119,9 @@ func distinct[T any](list string, entries []T, name func(*T) string) error {
 	return nil
 }
 
-// needOne is need for auctions in which each bidder bids once.
-func needOne(list string, bids []Bid, amounts ...amount) error {
-	if err := need(list, bids, amounts...); err != nil {
+// checkUniqueBids is like checkBids, but also refuses a bidder that bids twice.
+func checkUniqueBids(list string, bids []Bid, amounts ...amount) error {
+	if err := checkBids(list, bids, amounts...); err != nil {
 		return err
 	}
 	return distinct(list, bids, func(b *Bid) string { return b.ID })
@@ -143,16 +143,16 @@ func requiredAmount(x *escrow.Credits, name string) (escrow.Credits, error) {
 	return *x, inRange(x, "%s", name)
 }
 
-// optional returns an amount that a case may have, or otherwise.
-func optional(x *escrow.Credits, name string, otherwise escrow.Credits) (escrow.Credits, error) {
+// optionalAmount returns *x after checking its range, or the argument otherwise if x is nil.
+func optionalAmount(x *escrow.Credits, name string, otherwise escrow.Credits) (escrow.Credits, error) {
 	if x == nil {
 		return otherwise, nil
 	}
 	return *x, inRange(x, "%s", name)
 }
 
-// count returns a number of things that a case must have.
-func count(x *uint64, name string) (uint64, error) {
+// requiredCount returns *x, or a refusal if the count is missing or out of range.
+func requiredCount(x *uint64, name string) (uint64, error) {
 	switch {
 	case x == nil:
 		return 0, refuse("malformed", "%s is missing: want a whole number", name)
@@ -162,7 +162,7 @@ func count(x *uint64, name string) (uint64, error) {
 	return *x, nil
 }
 
-// outcome is a realised value: an amount, null for a failure, or missing.
+// outcome is the realised value in a case. It distinguishes an amount, null for a failure, and a missing field.
 type outcome struct {
 	given bool
 	value *escrow.Credits

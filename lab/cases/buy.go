@@ -5,17 +5,17 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// most returns the highest price that a case pays: its reserve, or no limit.
-func (c *Case) most() (escrow.Credits, error) {
-	return optional(c.Reserve, "reserve", escrow.MaxCredits)
+// maxPrice returns the case's reserve price, or the largest possible amount if it has none.
+func (c *Case) maxPrice() (escrow.Credits, error) {
+	return optionalAmount(c.Reserve, "reserve", escrow.MaxCredits)
 }
 
-// vickrey is the score auction with one value, the reserve.
+// vickrey solves a reverse second-price auction, as a score auction in which every bid has the reserve as its value.
 func vickrey(c *Case) (Result, error) {
-	if err := needOne("seller_bids", c.Sellers, price); err != nil {
+	if err := checkUniqueBids("seller_bids", c.Sellers, price); err != nil {
 		return nil, err
 	}
-	reserve, err := c.most()
+	reserve, err := c.maxPrice()
 	if err != nil {
 		return nil, err
 	}
@@ -36,16 +36,16 @@ func vickrey(c *Case) (Result, error) {
 	return Result{"winner": r.winner.ID, "payment": paid}, nil
 }
 
-// batch buys many units.
+// batch solves a case in which several equal units are bought from sellers.
 func batch(c *Case) (Result, error) {
-	if err := needOne("seller_bids", c.Sellers, price); err != nil {
+	if err := checkUniqueBids("seller_bids", c.Sellers, price); err != nil {
 		return nil, err
 	}
-	reserve, err := c.most()
+	reserve, err := c.maxPrice()
 	if err != nil {
 		return nil, err
 	}
-	units, err := count(c.Units, "units")
+	units, err := requiredCount(c.Units, "units")
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func batch(c *Case) (Result, error) {
 		if b.Capacity == nil {
 			continue
 		}
-		if entries[i].Units, err = count(b.Capacity, "the capacity of "+b.ID); err != nil {
+		if entries[i].Units, err = requiredCount(b.Capacity, "the capacity of "+b.ID); err != nil {
 			return nil, err
 		}
 	}
@@ -82,12 +82,12 @@ func batch(c *Case) (Result, error) {
 	return Result{"allocation": allocation, "payments": payments}, nil
 }
 
-// assignment buys builds that differ, one from each worker at most.
+// assignment solves a case in which different builds are assigned to workers, at most one build to each.
 func assignment(c *Case) (Result, error) {
-	if err := needOne("builds", c.Builds, price); err != nil {
+	if err := checkUniqueBids("builds", c.Builds, price); err != nil {
 		return nil, err
 	}
-	if err := needOne("seller_bids", c.Sellers); err != nil {
+	if err := checkUniqueBids("seller_bids", c.Sellers); err != nil {
 		return nil, err
 	}
 	if len(c.Builds) > auction.MaxAssigned || len(c.Sellers) > auction.MaxAssigned {

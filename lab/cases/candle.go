@@ -17,7 +17,7 @@ type held struct {
 	first, last uint8
 }
 
-// UnmarshalJSON reads the three.
+// UnmarshalJSON reads a range in the form [bidder, first, last].
 func (h *held) UnmarshalJSON(raw []byte) error {
 	var parts []json.RawMessage
 	if json.Unmarshal(raw, &parts) == nil && len(parts) == 3 &&
@@ -48,7 +48,7 @@ func candleWinners(c *Case) (Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := need("buyer_bids", c.Buyers, perPeriod); err != nil {
+	if err := checkBids("buyer_bids", c.Buyers, perPeriod); err != nil {
 		return nil, err
 	}
 	type bid struct {
@@ -96,7 +96,7 @@ func candleWinners(c *Case) (Result, error) {
 	return Result{"winners": list, "total": total, "losing_total": losing, "losing_average": average}, nil
 }
 
-// byRange sorts as a book sorts its bids.
+// byRange orders candle bids by their first and last period, as auction.CandleBook does.
 func byRange(a, b auction.CandleBid) int {
 	return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Last, b.Last))
 }
@@ -109,8 +109,8 @@ func candleRanges(c *Case) (Result, error) {
 	return Result{"ranges": auction.RangeCount(int(book.Periods))}, nil
 }
 
-// candleBid tries the highest bid in an auction in which some ranges are held. The held ranges may
-// come from any history: a bidder who held 2 to 4 and was outbid on 3 holds 2 and 4, with a gap.
+// candleBid reports whether a candle auction accepts a new bid that is higher than all standing bids. The standing
+// ranges may come from any history: a bidder who held periods 2 to 4 and was outbid on 3 holds 2 and 4, with a gap.
 func candleBid(c *Case) (Result, error) {
 	book, err := c.book()
 	if err != nil {
@@ -121,7 +121,7 @@ func candleBid(c *Case) (Result, error) {
 	}
 	names := map[string]struct{}{}
 	for i, h := range slices.Concat(c.Held, []held{*c.Offer}) {
-		if err := named("held and bid", i, h.bidder); err != nil {
+		if err := checkName("held and bid", i, h.bidder); err != nil {
 			return nil, err
 		}
 		names[h.bidder] = struct{}{}
@@ -157,7 +157,7 @@ func candleBid(c *Case) (Result, error) {
 }
 
 func candleSlots(c *Case) (Result, error) {
-	n, err := count(c.Slots, "slots")
+	n, err := requiredCount(c.Slots, "slots")
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// Case is one case. Rule determines which fields are used; the others are ignored.
+// Case is one market problem in JSON, such as an auction with its bids. Rule determines which fields are used; the
+// others are ignored.
 type Case struct {
 	ID     string          `json:"id"`
 	Rule   string          `json:"rule"`
@@ -21,7 +22,7 @@ type Case struct {
 	Note   string          `json:"note"`
 	Expect json.RawMessage `json:"expect"`
 	Float  bool            `json:"float"`
-	// Tolerance of a laboratory case's floats, absolute.
+	// Tolerance is the absolute difference by which a laboratory case's floats may differ from the expected values.
 	Tolerance float64 `json:"tolerance"`
 
 	Sellers []Bid           `json:"seller_bids"`
@@ -30,30 +31,30 @@ type Case struct {
 	Cap     *escrow.Credits `json:"cap"`
 	Floor   *escrow.Credits `json:"floor"`
 
-	// Score auctions that end later.
+	// The following fields are for score auctions whose payment depends on the realised result.
 	Realized    outcome                   `json:"realized"`
 	FailureCap  *escrow.Credits           `json:"c_l"`
 	Reported    map[string]escrow.Credits `json:"reported_scores"`
 	WinnerValue *escrow.Credits           `json:"winner_value"`
 	WinnerCost  *escrow.Credits           `json:"winner_cost"`
 
-	// Many units.
+	// The following fields are for auctions of several units.
 	Units   *uint64 `json:"units"`
 	Pricing string  `json:"pricing"` // absent is vcg
 	Slots   *uint64 `json:"slots"`
 	Supply  *uint64 `json:"supply"`
 	Builds  []Bid   `json:"builds"` // different builds: id, and price as the reserve of each
 
-	// Candle auctions.
+	// The following fields are for candle auctions.
 	Periods *uint8 `json:"periods"`
 	Held    []held `json:"held"`
 	Offer   *held  `json:"bid"`
 
-	// Lotteries.
+	// The following fields are for lotteries.
 	Tickets []Tickets `json:"tickets"`
 	Draws   *int      `json:"draws"` // absent is 1
 
-	// Odds and stakes.
+	// The following fields are for odds and stakes.
 	N         int             `json:"N"`
 	C         int             `json:"c"`
 	K         int             `json:"k"`
@@ -63,10 +64,10 @@ type Case struct {
 	SamplePPM *uint64         `json:"sample_ppm"` // absent is every build
 	Rows      []OddsRow       `json:"rows"`
 
-	// Draws.
+	// The following fields are for random draws.
 	SeedHex string `json:"seed_hex"`
 
-	// The laboratory's, in credits where they are amounts.
+	// The following fields are for laboratory cases. Their amounts are in credits.
 	Values       []float64 `json:"values"`
 	Bids         []float64 `json:"bids"`
 	Alpha        *float64  `json:"alpha"`
@@ -81,17 +82,17 @@ type Case struct {
 	Improvement  *float64  `json:"improvement"` // own, under the document's name
 }
 
-// Result is the result of a case, in the format of its expect.
+// Result is the solution of a case, in the same format as the case's field "expect".
 type Result map[string]any
 
-// Clear clears a case. Errors are of type *Refusal.
+// Clear solves a case with the rule that it names. Errors are of type *Refusal.
 func Clear(c *Case) (Result, error) {
 	if c.Rule == "" {
-		return nil, refuse("malformed", "the case has no rule: want one of %s", known())
+		return nil, refuse("malformed", "the case has no rule: want one of %s", ruleNames())
 	}
 	rule := Rules[typed.Word(c.Rule)]
 	if rule == nil {
-		return nil, refuse("unknown-rule", "there is no rule %q: want one of %s%s", c.Rule, known(), typed.Meant(c.Rule, strings.Split(known(), ", ")))
+		return nil, refuse("unknown-rule", "there is no rule %q: want one of %s%s", c.Rule, ruleNames(), typed.Meant(c.Rule, strings.Split(ruleNames(), ", ")))
 	}
 	r, err := rule.clear(c)
 	if err != nil {

@@ -80,21 +80,21 @@ func differences(where string, got, want map[string]any, tolerance float64) []st
 					out = append(out, differences(fmt.Sprintf("row %d: ", i+1), gotRow, wantRow, tolerance)...)
 					continue
 				}
-				out = append(out, fmt.Sprintf("row %d is an object, expected %s", i+1, text(wantRows[i])))
+				out = append(out, fmt.Sprintf("row %d is an object, expected %s", i+1, jsonText(wantRows[i])))
 			}
 			continue
 		}
 		if !ok {
-			out = append(out, fmt.Sprintf("%s%s is missing, expected %s", where, field, text(want[field])))
+			out = append(out, fmt.Sprintf("%s%s is missing, expected %s", where, field, jsonText(want[field])))
 		} else if !alike(g, want[field], tolerance) {
-			out = append(out, fmt.Sprintf("%s%s is %s, expected %s", where, field, text(g), text(want[field])))
+			out = append(out, fmt.Sprintf("%s%s is %s, expected %s", where, field, jsonText(g), jsonText(want[field])))
 		}
 	}
 	return out
 }
 
-// text is decoded JSON as JSON.
-func text(v any) string {
+// jsonText encodes a decoded JSON value as JSON again.
+func jsonText(v any) string {
 	raw, err := json.Marshal(v)
 	if err != nil {
 		return fmt.Sprint(v)
@@ -102,7 +102,7 @@ func text(v any) string {
 	return string(raw)
 }
 
-// alike compares decoded JSON.
+// alike reports whether two decoded JSON values are equal, allowing numbers to differ by tolerance.
 func alike(got, want any, tolerance float64) bool {
 	switch w := want.(type) {
 	case json.Number:

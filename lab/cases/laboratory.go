@@ -8,15 +8,15 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// needed returns a number that a laboratory case must have.
-func needed(x *float64, name string) (float64, error) {
+// requiredFloat returns *x, or a refusal if x is nil.
+func requiredFloat(x *float64, name string) (float64, error) {
 	if x == nil {
 		return 0, refuse("malformed", "%s is missing: want a number", name)
 	}
 	return *x, nil
 }
 
-// otherwise returns a number that a laboratory case may have, or by.
+// otherwise returns *x, or by if x is nil.
 func otherwise(x *float64, by float64) float64 {
 	if x == nil {
 		return by
@@ -24,7 +24,7 @@ func otherwise(x *float64, by float64) float64 {
 	return *x
 }
 
-// either returns a number that has two names, of which a case may use one.
+// either returns the value of a field that has two names, or by if neither is set. It refuses a case that sets both.
 func either(x *float64, name string, y *float64, alias string, by float64) (float64, error) {
 	if x != nil && y != nil {
 		return 0, refuse("duplicate", "%s and %s mean the same: give only one", name, alias)
@@ -51,8 +51,8 @@ func finite(r Result) (Result, error) {
 	return r, nil
 }
 
-// labPool shares a pool by improvement. The defaults are the document's example: 100,000 reserved
-// for improvements that sum to 10, one of them 0.01.
+// labPool returns one participant's share of a pool that is paid in proportion to improvements. By default the pool is
+// 100,000, all improvements sum to 10, and the participant's is 0.01, as in the source document's example.
 func labPool(c *Case) (Result, error) {
 	pool, err := either(c.Pool, "pool", c.Reserved, "reserved", 100_000)
 	if err != nil {
@@ -72,11 +72,11 @@ func labPool(c *Case) (Result, error) {
 // labCandle returns the chance and the utility of a bid in a candle auction. The default alpha is
 // the document's.
 func labCandle(c *Case) (Result, error) {
-	v, err := needed(c.V, "V")
+	v, err := requiredFloat(c.V, "V")
 	if err != nil {
 		return nil, err
 	}
-	rival, err := needed(c.VMax, "Vmax")
+	rival, err := requiredFloat(c.VMax, "Vmax")
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func labTullock(c *Case) (Result, error) {
 
 // labCollusion returns the utilities of bidders who agree to bid almost nothing.
 func labCollusion(c *Case) (Result, error) {
-	eps, err := needed(c.Eps, "eps")
+	eps, err := requiredFloat(c.Eps, "eps")
 	if err != nil {
 		return nil, err
 	}
@@ -119,8 +119,8 @@ func labCollusion(c *Case) (Result, error) {
 	return finite(Result{"utilities": utilities})
 }
 
-// equilibria returns the rules for mechanisms whose equilibrium needs only values. Tullock's has
-// its own rule, because it accepts bids too.
+// equilibria returns the names of the laboratory rules whose equilibrium needs only the bidders' values. It omits
+// Tullock's contest, which has its own rule because it accepts bids too.
 func equilibria() []string {
 	var names []string
 	for _, m := range lab.Mechanisms() {

@@ -60,7 +60,7 @@ func (c *Case) holdings() ([]auction.Holding, map[[32]byte]string, error) {
 	who := make(map[[32]byte]string, len(c.Tickets))
 	list := make([]auction.Holding, len(c.Tickets))
 	for i, t := range c.Tickets {
-		if err := named("tickets", i, t.Owner); err != nil {
+		if err := checkName("tickets", i, t.Owner); err != nil {
 			return nil, nil, err
 		}
 		if t.Tickets == 0 {

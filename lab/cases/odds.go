@@ -12,7 +12,7 @@ type OddsRow struct {
 	N int `json:"N"`
 	C int `json:"c"`
 	K int `json:"k"`
-	// The expected values in rows of the vectors, which Compare reads.
+	// The following fields are the expected values in the rows of test vectors. Compare reads them.
 	Numerator   json.RawMessage `json:"all_colluding_numerator,omitempty"`
 	Denominator json.RawMessage `json:"denominator,omitempty"`
 	PPMFloor    json.RawMessage `json:"ppm_floor,omitempty"`
@@ -61,8 +61,8 @@ func AllColluding(n, c, k int) (Result, error) {
 	return Result{"N": n, "c": c, "k": k, "all_colluding_numerator": number(numerator), "denominator": number(denominator), "ppm_floor": number(ppm)}, nil
 }
 
-// OddsOf returns the exact chances of each end of a forgery. It refuses draws that are not
-// possible. panel must be odd, as on the farm, or 0 for none.
+// OddsOf returns the exact probability of each outcome of a forgery, for n parties of which c collude, with k
+// validators. It refuses impossible draws. panel must be odd, as on the farm, or 0 for none.
 func OddsOf(n, c, k, panel int) (auction.Odds, error) {
 	if panel > 0 && panel%2 == 0 {
 		return auction.Odds{}, refuse("out-of-range", "the panel has %d members, but it must have an odd number to avoid ties; with these numbers a farm uses a panel of %d", panel, auction.PanelSize(n, k))

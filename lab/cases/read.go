@@ -51,7 +51,7 @@ func Read(r io.Reader) (*Case, error) {
 	}
 	d = json.NewDecoder(bytes.NewReader(raw))
 	d.UseNumber()
-	return c, exact(d, reflect.TypeFor[Case](), "the case")
+	return c, checkKeys(d, reflect.TypeFor[Case](), "the case")
 }
 
 // fields are all fields of a case and of its bids.
@@ -118,10 +118,10 @@ func jsonKind(t reflect.Type) string {
 	return "an object"
 }
 
-// exact refuses two things in the next value that encoding/json accepts: repeated keys, of which
-// it uses the last, and keys that differ from a field's name only in upper and lower case. The
-// text is valid JSON, so it is not nested more deeply than Decode allows.
-func exact(d *json.Decoder, t reflect.Type, where string) error {
+// checkKeys reads the next JSON value, and refuses two things that encoding/json accepts: repeated keys, and keys that
+// match a field's name only if case is ignored. The text is known to be valid JSON, so the recursion is no deeper than
+// Decode allows.
+func checkKeys(d *json.Decoder, t reflect.Type, where string) error {
 	token, err := d.Token()
 	if err != nil {
 		return decodeRefusal(err)
@@ -138,7 +138,7 @@ func exact(d *json.Decoder, t reflect.Type, where string) error {
 			of = t.Elem()
 		}
 		for d.More() && err == nil {
-			err = exact(d, of, where)
+			err = checkKeys(d, of, where)
 		}
 	default:
 		return nil
@@ -173,7 +173,7 @@ func exactObject(d *json.Decoder, t reflect.Type, where string) error {
 		case t != nil && t.Kind() == reflect.Map:
 			of = t.Elem()
 		}
-		if err := exact(d, of, key); err != nil {
+		if err := checkKeys(d, of, key); err != nil {
 			return err
 		}
 	}

@@ -15,8 +15,8 @@ type Rule struct {
 	clear func(*Case) (Result, error)
 }
 
-// Form is one form of a case: the fields of the case and of the result, separated by blanks. A
-// field that ends with ? is optional; list[a b] has entries with the fields a and b.
+// Form documents one way to write a case: the fields that it takes and the fields of its result, each separated by
+// blanks. A field that ends with ? is optional. list[a b] is a list whose entries have the fields a and b.
 type Form struct {
 	Takes, Prints, Example string
 }
@@ -34,8 +34,8 @@ func byName(list []Rule) map[string]*Rule {
 	return out
 }
 
-// known lists the rules.
-func known() string {
+// ruleNames returns the sorted names of all rules, separated by commas.
+func ruleNames() string {
 	names := make([]string, 0, len(Rules))
 	for name := range Rules {
 		names = append(names, name)

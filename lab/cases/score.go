@@ -103,8 +103,8 @@ func (r *ranked) result() Result {
 	return out
 }
 
-// limits returns the floor and the cap of a payment. c_l is a floor too, because no failure costs
-// more.
+// limits returns the floor and the cap of a payment. The failure cap c_l also sets a floor of −c_l, because no
+// failure costs the winner more than that.
 func (c *Case) limits() (floor, limit escrow.Credits, err error) {
 	floor, limit = -escrow.MaxCredits, escrow.MaxCredits
 	if c.Cap != nil {
@@ -137,7 +137,7 @@ func (c *Case) contest() (r *ranked, floor, limit escrow.Credits, err error) {
 func offered(b *Bid) escrow.Credits { return *b.Value }
 
 func score(c *Case) (Result, error) {
-	if err := needOne("seller_bids", c.Sellers, value, scored); err != nil {
+	if err := checkUniqueBids("seller_bids", c.Sellers, value, scored); err != nil {
 		return nil, err
 	}
 	r, floor, limit, err := c.contest()
@@ -163,12 +163,13 @@ func score(c *Case) (Result, error) {
 	return out, nil
 }
 
-// realized pays by the realised value, or null for a failure.
+// realized solves a score auction whose payment depends on the result's realised value. A realised value of null means
+// that the build failed.
 func realized(c *Case) (Result, error) {
 	if c.Reported != nil {
 		return reported(c)
 	}
-	if err := needOne("seller_bids", c.Sellers, value, scored); err != nil {
+	if err := checkUniqueBids("seller_bids", c.Sellers, value, scored); err != nil {
 		return nil, err
 	}
 	if !c.Realized.given {
@@ -204,7 +205,7 @@ func realized(c *Case) (Result, error) {
 	return out, nil
 }
 
-// reported solves an auction by scores that bidders have scaled with their own risk.
+// reported solves an auction in which each bidder reports a score that already accounts for its own risk.
 func reported(c *Case) (Result, error) {
 	worth, err := requiredAmount(c.WinnerValue, "winner_value")
 	if err != nil {
@@ -227,7 +228,7 @@ func reported(c *Case) (Result, error) {
 		worth, cost := max(0, c.Reported[id]), max(0, -c.Reported[id])
 		bids = append(bids, Bid{ID: id, Value: &worth, Price: &cost})
 	}
-	if err := need("reported_scores", bids, value, price); err != nil {
+	if err := checkBids("reported_scores", bids, value, price); err != nil {
 		return nil, err
 	}
 	r, err := rank(bids, offered)

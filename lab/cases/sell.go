@@ -17,12 +17,12 @@ func prices(bids []Bid) []escrow.Credits {
 	return out
 }
 
-// forward sells one unit at the second price. Without a reserve it is 0.
+// forward solves a second-price auction that sells one unit. The reserve price defaults to 0.
 func forward(c *Case) (Result, error) {
-	if err := needOne("buyer_bids", c.Buyers, price); err != nil {
+	if err := checkUniqueBids("buyer_bids", c.Buyers, price); err != nil {
 		return nil, err
 	}
-	reserve, err := optional(c.Reserve, "reserve", 0)
+	reserve, err := optionalAmount(c.Reserve, "reserve", 0)
 	if err != nil {
 		return nil, err
 	}
@@ -38,10 +38,10 @@ func forward(c *Case) (Result, error) {
 
 // slots sells places in a queue, the first to the highest bid.
 func slots(c *Case) (Result, error) {
-	if err := needOne("buyer_bids", c.Buyers, price); err != nil {
+	if err := checkUniqueBids("buyer_bids", c.Buyers, price); err != nil {
 		return nil, err
 	}
-	n, err := count(c.Slots, "slots")
+	n, err := requiredCount(c.Slots, "slots")
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func blind(c *Case) (Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	supply, err := count(c.Supply, "supply")
+	supply, err := requiredCount(c.Supply, "supply")
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func blind(c *Case) (Result, error) {
 // blindBids returns the buyers' bids. The prepaid amount must be above 0, so that a forfeit is
 // visible.
 func (c *Case) blindBids() ([]auction.BlindBid, error) {
-	if err := needOne("buyer_bids", c.Buyers, prepaid); err != nil {
+	if err := checkUniqueBids("buyer_bids", c.Buyers, prepaid); err != nil {
 		return nil, err
 	}
 	bids := make([]auction.BlindBid, len(c.Buyers))
@@ -122,7 +122,7 @@ func (c *Case) blindBids() ([]auction.BlindBid, error) {
 			return nil, refuse("malformed", "%q has no price_total and quantity: give both, or set \"revealed\" to false", b.ID)
 		}
 		var err error
-		if bids[i].Quantity, err = count(b.Quantity, "the quantity of "+b.ID); err != nil {
+		if bids[i].Quantity, err = requiredCount(b.Quantity, "the quantity of "+b.ID); err != nil {
 			return nil, err
 		}
 		bids[i].Total = *b.PriceTotal
@@ -130,7 +130,7 @@ func (c *Case) blindBids() ([]auction.BlindBid, error) {
 	return bids, nil
 }
 
-// perUnit compares the prices a unit of two bids, exactly.
+// perUnit compares the unit prices of two bids exactly, without division.
 func perUnit(a, b auction.BlindBid) int {
 	aHigh, aLow := bits.Mul64(uint64(a.Total), b.Quantity)
 	bHigh, bLow := bits.Mul64(uint64(b.Total), a.Quantity)

@@ -102,7 +102,7 @@ func (f *Figure) draw(w io.Writer, format string) error {
 	return err
 }
 
-// style is text of a size in points.
+// style returns the chart's text style for a font size in points.
 func style(size float64) text.Style {
 	f := font.Font{Typeface: plot.DefaultFont.Typeface, Variant: "Sans", Size: vg.Points(size)}
 	return text.Style{Color: ink, Font: f, Handler: plot.DefaultTextHandler}
@@ -148,7 +148,7 @@ func (p *Panel) draw(c draw.Canvas) error {
 	return nil
 }
 
-// legendWidth is what the longest name takes.
+// legendWidth returns the width that the legend needs for its longest name, up to legendLimit.
 func (p *Panel) legendWidth(legend *plot.Legend) vg.Length {
 	widest := vg.Length(0)
 	for _, s := range p.Series {

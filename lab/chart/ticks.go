@@ -8,7 +8,8 @@ import (
 	"gonum.org/v1/plot"
 )
 
-// Short formats a number with four digits, and large ones in groups of three.
+// Short formats a number with four significant digits. Numbers from 10,000 to below 1e9 are written as integers with
+// thousands separators.
 func Short(x float64) string {
 	switch a := math.Abs(x); {
 	case x == 0:

@@ -1,6 +1,7 @@
-// Planted is the part of internal/tools/scripts/planted that needs the market's rules. Compiled with a planted
-// weakness it searches, and prints as JSON the strategies that break a bound. Compiled without, it
-// reads these (-judge), plays them on the same draws, and says whether the weakness was found.
+// Planted checks that the attack search finds a weakness that was planted in the market's rules.
+// internal/tools/scripts/planted runs it. Compiled with the weakness, it searches and prints as JSON the strategies
+// that break a bound. Compiled without the weakness and run with -judge, it replays these strategies on the same draws,
+// and says whether the weakness was found.
 package main
 
 import (
@@ -16,7 +17,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// breach is a strategy that breaks a bound under the planted rules.
+// breach is a strategy that breaks a safety bound of the market when a weakness is planted in the rules.
 type breach struct {
 	Farm           attack.Farm
 	Seed           uint64
@@ -74,7 +75,7 @@ func search(c *attack.Campaign, name string) error {
 	return json.NewEncoder(os.Stdout).Encode(all)
 }
 
-// verdict says what a breach shows of a planted weakness.
+// verdict says whether a breach shows that the planted weakness was found.
 type verdict int
 
 const (
@@ -85,7 +86,8 @@ const (
 
 func (v verdict) String() string { return [...]string{"missed", "worse", "found"}[v] }
 
-// against compares a breach with what its strategy comes to without the weakness.
+// against returns the verdict on b, given the excess of the same strategy without the planted weakness, and that
+// excess's margin of error.
 func (b *breach) against(excess, chance float64) verdict {
 	switch {
 	case excess >= b.Excess-b.Chance:
