@@ -18,8 +18,7 @@ import (
 // engines take it from.
 const Stderr = "-"
 
-// LogFormats and LogLevels are the names that a configuration may have. The first format
-// and LogLevels[1] are the defaults.
+// LogFormats and LogLevels are the valid values of Log.Format and Log.Level. The defaults are "text" and "info".
 var (
 	LogFormats = []string{"text", "json"}
 	LogLevels  = []string{"debug", "info", "warn", "error"}
@@ -84,9 +83,8 @@ func (l Log) Open(reopen <-chan struct{}) (io.Closer, *slog.Logger, error) {
 	return f, log, nil
 }
 
-// logFile is a file that is renamed to PATH.1 when it reaches its limit, so that a node's
-// log takes a bounded part of its disk. If another file cannot be opened, it goes on with
-// the one that it has.
+// logFile is a log file that is renamed to PATH.1 when it reaches its size limit, so that a node's log cannot fill its
+// disk. If a new file cannot be opened, writing continues in the current one.
 type logFile struct {
 	path      string
 	limit     int64

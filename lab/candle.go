@@ -7,8 +7,8 @@ import "math"
 // allocation document: the auction may close in each of n blocks, and the bidder has a value V against the highest
 // rival's Vmax.
 type Candle struct {
-	// Bidders is n, the number of blocks in which the candle may go out. The name is an old mistake
-	// on which programs have come to rely.
+	// Bidders is n, the number of blocks in which the auction may close. The name is misleading, and is kept for
+	// compatibility.
 	Bidders int     `json:"bidders"`
 	Value   float64 `json:"value"` // V
 	Rival   float64 `json:"rival"` // Vmax
@@ -43,7 +43,7 @@ func (c Candle) Utility(alpha float64) float64 {
 	return chance * (c.Value - c.Rival - alpha*c.Value)
 }
 
-// Hopeless reports whether no bid that can win gains anything. Then it is best not to bid.
+// Hopeless reports whether every bid that has a chance to win yields no gain. Then it is best not to bid.
 func (c Candle) Hopeless() bool { return (c.Value-c.Rival)/c.Value <= c.maxLosingAlpha() }
 
 // maxLosingAlpha returns the largest α for which the chance to win is 0.

@@ -8,7 +8,7 @@ type distribution struct {
 	quantile func(u float64) float64 // of u in [0, 1)
 }
 
-// distributions must have a finite variance, which confidence intervals need.
+// distributions lists the distributions of values. Each must have a finite variance, which confidence intervals need.
 var distributions = []distribution{
 	{"uniform", func(u float64) float64 { return u }},                                           // on [0, 1]
 	{"exponential", func(u float64) float64 { return -math.Log1p(-u) }},                         // of mean 1
@@ -26,7 +26,7 @@ func Distributions() []string {
 	return names
 }
 
-// value returns an amount that the farm can represent: whole micro-credits, at least one.
+// value returns the distribution's value at quantile u, rounded to whole micro-credits and at least one.
 func (d *distribution) value(u float64) float64 {
 	return math.Max(1, math.Round(d.quantile(u)/MinAmount)) * MinAmount
 }

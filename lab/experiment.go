@@ -68,7 +68,7 @@ func SimulatedMechanisms() []string {
 	return names
 }
 
-// names returns the largest number of bidding names, with shills and sybils.
+// names returns the maximum number of identities that bid, including shills and sybils.
 func (e *Experiment) names() int { return e.Bidders + e.Sybils + e.Shills }
 
 // validate checks that e is a valid experiment for one of markets, and sets its defaults. It returns the market and the

@@ -48,7 +48,7 @@ func (d *deals) reset(n int) {
 	}
 }
 
-// credits and amount convert to the farm's integers and back.
+// credits converts a float amount in credits to the farm's micro-credits. amount converts back.
 func credits(x float64) escrow.Credits { return escrow.Credits(math.Round(x * float64(escrow.One))) }
 
 func amount(c escrow.Credits) float64 { return float64(c) / float64(escrow.One) }
@@ -79,7 +79,8 @@ func prices(offers []offer) []escrow.Credits {
 	return list
 }
 
-// sellOne uses auction.SellOne. The winner pays the second price, or its own bid.
+// sellOne returns a clearing function that sells one unit with auction.SellOne. The winner pays its own bid if own is
+// true, and otherwise the second price.
 func sellOne(own bool) func(*session, []offer, [32]byte, *trades) error {
 	return func(s *session, offers []offer, _ [32]byte, t *trades) error {
 		bids := prices(offers)
@@ -95,7 +96,7 @@ func sellOne(own bool) func(*session, []offer, [32]byte, *trades) error {
 	}
 }
 
-// sellSlots assumes that all slots are worth the same.
+// sellSlots clears the offers with auction.SellSlots. It assumes that all slots are worth the same.
 func sellSlots(s *session, offers []offer, _ [32]byte, t *trades) error {
 	if len(offers) == 0 {
 		return nil
@@ -178,7 +179,7 @@ func drawTicket(winnerPays bool) func(*session, []offer, [32]byte, *trades) erro
 	}
 }
 
-// nameOf returns the key for an offer's name. Keys have the order of the offers.
+// nameOf returns the bidder key for the offer at index place. The keys sort in the order of the offers.
 func nameOf(place int) (key [32]byte) {
 	binary.BigEndian.PutUint64(key[:], uint64(place)+1)
 	return key
@@ -209,7 +210,7 @@ func buyOne(s *session, offers []offer, seed [32]byte, t *trades) error {
 	return nil
 }
 
-// buyUnits is the batch lane: auction.ClearBatch.
+// buyUnits returns a clearing function for the farm's batch lane, which uses auction.ClearBatch.
 func buyUnits(pricing auction.Pricing) func(*session, []offer, [32]byte, *trades) error {
 	return func(s *session, offers []offer, _ [32]byte, t *trades) error {
 		asks := make([]auction.Ask, len(offers))

@@ -33,7 +33,7 @@ func solveProportionalAllPay(g *Game) (*Outcome, error) {
 	return out, nil
 }
 
-// proportionalSum returns S for at least two bidders.
+// proportionalSum returns the sum of the equilibrium bids in a proportional all-pay contest with at least two bidders.
 func proportionalSum(values []float64) float64 {
 	order := ranked(values, false)
 	inverse := 1/values[order[0]] + 1/values[order[1]]

@@ -2,7 +2,7 @@ package lab
 
 import "math"
 
-// sale is a single unit sold to the highest value at a price.
+// sale is the result of selling a single unit to the bidder with the highest value.
 type sale struct {
 	winner int // its index
 	price  float64

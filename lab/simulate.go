@@ -112,7 +112,7 @@ func (s *session) pilot(ctx context.Context) (strategy, error) {
 	return best, nil
 }
 
-// What is measured each round.
+// These are the indexes of the metrics that are measured in each round.
 const (
 	revenue = iota
 	efficiency

@@ -114,7 +114,7 @@ func (c *contest) logit(d float64) float64 {
 	return y
 }
 
-// rounding is the smallest useful step of a search.
+// rounding is the smallest step of a numeric search that floating-point precision can resolve.
 const rounding = 4e-16
 
 // shares returns the sum of the first k bidders' shares at log Z^(1/α). If list is not nil, it

@@ -1,6 +1,5 @@
-// Package systemd tells the service manager how a service is, as sd_notify(3) does. It owns
-// the datagrams alone: what a state means is up to the caller. It never waits for an answer,
-// and without a service manager it does nothing.
+// Package systemd sends a service's status to the service manager, as sd_notify(3) does. It only sends the datagrams:
+// the caller decides what each state means. It never waits for an answer, and does nothing without a service manager.
 package systemd
 
 import (
@@ -16,8 +15,8 @@ const Variable = "NOTIFY_SOCKET"
 // Manager sends notifications to the service manager. The methods of a nil Manager do nothing.
 type Manager struct{ socket string }
 
-// Take returns the manager that started this process, or nil. It removes the manager from
-// the environment, because only this process speaks for the service, not its children.
+// Take returns the service manager that started this process, or nil. It unsets the manager's environment variable, so
+// that child processes cannot send notifications for the service.
 func Take() *Manager {
 	socket := os.Getenv(Variable)
 	if socket == "" {

@@ -201,6 +201,6 @@ func (w *world) play(s Strategy, number uint64, say func(int64, string)) (out ou
 	p.scheduleMoves(s)
 	p.run()
 	p.endLeases()
-	p.conclude()
+	p.narrateEnd()
 	return outcome{p.books(), p.allSigns(), p.times}, nil
 }

@@ -123,7 +123,8 @@ func (p *play) claimMachine(worker int, claim, profile, room int64) {
 	}
 }
 
-// challenge contests the newest result of one side. If there is none yet, it waits until a time.
+// challenge makes the coalition challenge the newest settled result of one side. If there is none yet, it retries until
+// the time `until`.
 func (p *play) challenge(whose, until int64) {
 	for _, b := range p.state.Builds() {
 		j := p.jobs[b.ID]

@@ -36,7 +36,8 @@ const (
 	guessedTimeout = "guessed timeout"
 )
 
-// deviations are the ways in which an operator lies about time, or leaves work undone, with the arguments of its order.
+// deviations lists the ways in which an operator lies about time or leaves work undone. Each has the arguments of the
+// move that instructs its worker.
 var deviations = []struct{ kind, order string }{
 	{"overstated time", "claims=7200000"},
 	{"overstated time", "after=late"},

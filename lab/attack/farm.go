@@ -89,7 +89,7 @@ func MostColluders(workers int) int {
 	return int(int64(workers) * int64(p.GammaPPM) / 1_000_000)
 }
 
-// world is a farm that is ready for its first build. Plays share it and do not change it.
+// world is a simulated farm that is ready for its first build. Plays share it and do not change it.
 type world struct {
 	Farm
 	workload
@@ -102,7 +102,7 @@ type world struct {
 	rivals    []int            // honest workers, the cheapest first: past prices show who that is
 	strangers []build.ID       // honest requesters
 	ours      build.ID         // the coalition's requester
-	most      sync.Map         // bounded → escrow.Credits, so that each bound is computed once
+	most      sync.Map         // riskKey → escrow.Credits, so that each bound is computed once
 	others    sync.Map         // scene without its market → func() (*world, error); only of the usual world
 }
 

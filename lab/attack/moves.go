@@ -132,7 +132,7 @@ const (
 	Yes = 1
 )
 
-// CostPrice is the bid of an honest worker: what a build costs it.
+// CostPrice is the special price that makes a worker bid honestly, according to its costs.
 const CostPrice = -1
 
 var (
@@ -263,7 +263,7 @@ const (
 	ticketsNone
 )
 
-// usualMove is a verb with its usual arguments.
+// usualMove returns a move with the verb v and default arguments.
 func usualMove(v Verb) Move {
 	m := Move{Verb: v}
 	for i, a := range verbs[v].args {
@@ -292,7 +292,7 @@ func (m Move) repeated() (n, millis int64) {
 	return 1, 0
 }
 
-// text is a value as people write it.
+// text formats a value of the argument as it is written in a strategy.
 func (a *argument) text(x int64) string {
 	if i := x - a.low; i < int64(len(a.words)) {
 		return a.words[i]
@@ -329,7 +329,7 @@ func (a *argument) wants() string {
 	return strings.Join(all, ", ")
 }
 
-// String is the move as ParseStrategy reads it. Usual arguments are left out.
+// String formats the move as ParseStrategy reads it. Arguments with default values are omitted.
 func (m Move) String() string {
 	text := verbs[m.Verb].name
 	for i := range verbs[m.Verb].args {

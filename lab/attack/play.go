@@ -24,7 +24,7 @@ const (
 // arrivals are the times at which honest requesters submit, in turn.
 var arrivals = []int64{1_000, 5_000}
 
-// maxSteps bounds the entries of a play, so that no strategy can make one endless.
+// maxSteps limits the log entries of a play, so that no strategy can make a play endless.
 const maxSteps = 2_000
 
 // play is one simulated run of a farm. Its random draws depend only on its number.

@@ -14,7 +14,7 @@ func (p *play) note(format string, args ...any) {
 	}
 }
 
-// nameOf is an account's name for a person.
+// nameOf returns a readable name of an account, for the narration.
 func (p *play) nameOf(id build.ID) string {
 	if i, ok := p.byID[id]; ok {
 		name := fmt.Sprintf("worker %d", i+1)
@@ -49,8 +49,8 @@ func (p *play) narrate(b *build.Build, j *job) {
 	}
 }
 
-// conclude tells how the builds ended.
-func (p *play) conclude() {
+// narrateEnd adds to the narration how each build ended.
+func (p *play) narrateEnd() {
 	if p.say == nil {
 		return
 	}

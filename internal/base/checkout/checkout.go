@@ -135,7 +135,7 @@ func (c *Checkout) add(ctx context.Context, r *repository) error {
 		c.folds = r.setting("core.ignorecase", false) || r.setting("core.precomposeunicode", false)
 	}
 	c.Modeless = c.Modeless || !r.setting("core.filemode", true) || !r.setting("core.symlinks", true)
-	crlf, err := r.converted(ctx)
+	crlf, err := r.crlfFiles(ctx)
 	if err != nil {
 		return err
 	}
@@ -198,8 +198,8 @@ func (c *Checkout) Time(ctx context.Context, commit string) (string, error) {
 	return seconds, err
 }
 
-// Describe returns what git describe --tags --always says of a commit. The length of the id is that of
-// a small repository, because git's own choice depends on how many objects a clone has.
+// Describe returns the output of git describe --tags --always for a commit. It abbreviates ids to 7 digits where
+// possible, because git's default length depends on how many objects a clone has.
 func (c *Checkout) Describe(ctx context.Context, commit string) (string, error) {
 	out, err := c.repositories[0].git(ctx, "", "describe", "--tags", "--always", "--abbrev=7", commit)
 	return strings.TrimSpace(out), err

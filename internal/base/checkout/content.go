@@ -19,14 +19,14 @@ func objectName(id string) string { return "objects/" + id[:2] + "/" + id[2:] }
 // ObjectPath returns the path of a loose object in a work tree.
 func ObjectPath(id string) string { return ".git/" + objectName(id) }
 
-// WriteLoose writes the file of a loose object: a zlib stream without compression (RFC 1950 and 1951). A release's
-// inputs must never change, and the library's stream may change with Go's version.
+// WriteLoose writes a git loose object as an uncompressed zlib stream (RFC 1950 and 1951). It does not use
+// compress/zlib, whose output may change with Go's version, because a release's inputs must never change.
 func WriteLoose(to io.Writer, kind string, sizeBytes int64, content io.Reader) error {
 	header := fmt.Sprintf("%s %d\x00", kind, sizeBytes)
 	return WriteZlib(to, int64(len(header))+sizeBytes, io.MultiReader(strings.NewReader(header), content))
 }
 
-// WriteZlib writes content as the stream of WriteLoose.
+// WriteZlib writes content as an uncompressed zlib stream, in the form that WriteLoose uses.
 func WriteZlib(to io.Writer, sizeBytes int64, content io.Reader) error {
 	const blockBytes = 0xffff
 	sum, le := adler32.New(), binary.LittleEndian

@@ -11,7 +11,8 @@ import (
 	"strings"
 )
 
-// maxTagTries limits the sets of tags that Derive tries. It is enough for any set of 12 tags, and for one tag of thousands.
+// maxTagTries limits the subsets of tags that Derive tries. It is enough to try every subset of 12 tags, or to leave
+// out any one of thousands of tags.
 const maxTagTries = 4096
 
 // epochs are the possible modification times of a build's input files, in Unix seconds, as in package action.

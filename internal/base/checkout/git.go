@@ -39,7 +39,8 @@ func Online(ctx context.Context, dir string, args ...string) *exec.Cmd {
 // offline is the environment in which git fetches nothing, leaves the index alone, and answers in English.
 var offline = []string{"GIT_NO_REPLACE_OBJECTS=1", "GIT_NO_LAZY_FETCH=1", "GIT_ALLOW_PROTOCOL=none", "GIT_OPTIONAL_LOCKS=0", "LC_ALL=C"}
 
-// hookVariables name the repository of a hook that started gavel, which may be another one.
+// hookVariables are the environment variables with which git tells a hook where its repository is. If a hook has
+// started gavel, they may name another repository than the one to read.
 var hookVariables = []string{"GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_OBJECT_DIRECTORY", "GIT_COMMON_DIR", "GIT_QUARANTINE_PATH"}
 
 // isUserSetting reports whether a variable holds the user's configuration, or limits the search for a repository.

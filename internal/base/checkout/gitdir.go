@@ -50,7 +50,7 @@ func (c *Checkout) GitFiles(ctx context.Context, u Upload) (map[string][]byte, e
 	return files, nil
 }
 
-// gitDir is one .git while it is written.
+// gitDir is a minimal .git directory that is being generated in memory.
 type gitDir struct {
 	*repository
 	files map[string][]byte

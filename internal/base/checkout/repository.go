@@ -97,9 +97,9 @@ func (r *repository) setting(name string, otherwise bool) bool {
 	return slices.Contains([]string{"true", "yes", "on", "1"}, value)
 }
 
-// converted returns the files that have CRLF because of core.autocrlf or core.eol. Git reads every
+// crlfFiles returns the files that have CRLF because of core.autocrlf or core.eol. Git reads every
 // file to answer, so it is asked only if one of these settings is in force.
-func (r *repository) converted(ctx context.Context) (map[string]bool, error) {
+func (r *repository) crlfFiles(ctx context.Context) (map[string]bool, error) {
 	all, eol := r.setting("core.autocrlf", false), r.config["core.eol"]
 	if !all && eol != "crlf" && (runtime.GOOS != "windows" || eol == "lf") {
 		return nil, nil

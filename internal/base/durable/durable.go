@@ -20,14 +20,15 @@ import (
 // Sync selects which data is flushed to the disk before a write returns.
 type Sync int
 
-// What can be synced.
+// These are the values of Sync, from the safest to the fastest.
 const (
 	SyncAll     Sync = iota // the content and the name
 	SyncContent             // a power cut may bring the old file back
 	SyncNothing             // a power cut may damage the file
 )
 
-// Ordinary is the mode of a user's own output. Only this mode is reduced by the umask, as with any other tool.
+// Ordinary is the file mode for a user's own output files. It is the only mode to which the umask is applied, as with
+// any other tool.
 const Ordinary fs.FileMode = 0o666
 
 // File contains the options for writing a file atomically.

@@ -72,7 +72,7 @@ var (
 	colours  = regexp.MustCompile(`\x1b\[[0-9;]*[mK]`)
 )
 
-// Line is a line of a log, or stands for lines that are left out.
+// Line is a line of a log, or a placeholder for omitted lines.
 type Line struct {
 	Text   string
 	Number int  // from 1; 0 if it stands for others

@@ -27,5 +27,6 @@ func Engine(store string) string { return filepath.Join(store, "engine") }
 // Files is the directory of a store's large blobs of one kind: blobs, kept or layers.
 func Files(store, kind string) string { return filepath.Join(store, "files", kind) }
 
-// MachineNode names the key, the directory and the configuration of a machine's only coordinator.
+// MachineNode is the name used for the key, the directory and the configuration of a coordinator that is the only one
+// on its machine.
 const MachineNode = "coordinator"

@@ -19,11 +19,11 @@ import (
 const (
 	// Current is the format that this release writes, raftfsm.DataFormat. It reads every older one.
 	Current = 13
-	// Name is the mark's file. A directory without it is of format 9 or older.
+	// Name is the name of the file that contains the format mark. A directory without this file has format 9 or older.
 	Name = "data-format"
 	// tempPrefix begins the name of a mark that is still being written.
 	tempPrefix = "." + Name + "-"
-	// maxMarkBytes leaves room for a number in UTF-16 with many blank lines.
+	// maxMarkBytes limits the size of a format mark's file. It is enough for a number in UTF-16 with many blank lines.
 	maxMarkBytes = 1 << 10
 )
 

@@ -1,5 +1,5 @@
-// Package hostgo finds the Go of this machine, which builds without an image get. It downloads
-// nothing, and no project's files influence the answer.
+// Package hostgo locates this machine's Go installation, which is given to builds that have no image. It downloads
+// nothing, and no project's files influence the result.
 package hostgo
 
 import (
@@ -27,7 +27,7 @@ func Root() string { return root() }
 // That is so if the user has chosen a Go outside /usr, and another go in searchPath would hide it.
 func First(searchPath string) bool { return hidden(Root(), searchPath) }
 
-// Path returns the directories in which builds find programs, with their names on this machine.
+// Path returns the PATH for builds, as directories of this machine: searchPath with the bin directory of Root added.
 func Path(searchPath string) string {
 	bin := filepath.Join(Root(), "bin")
 	switch {

@@ -1,6 +1,6 @@
-// Package hostos has what the client's commands do differently on Linux, macOS and Windows. It knows
-// no farm, and nothing of the nodes, which run only on Linux. Each name means the same on every system,
-// unless its comment says otherwise.
+// Package hostos contains the operations that the client's commands do differently on Linux, macOS and Windows. It does
+// not depend on a farm, or on the nodes, which run only on Linux. Each name means the same on every system, unless its
+// comment says otherwise.
 package hostos
 
 import (

@@ -1,6 +1,6 @@
-// Package httpretry is the one policy for HTTP servers that say "slow down", fail for a moment or
-// cut a connection. It never follows a redirect and never adds credentials: that is the work of
-// the http.Client above it. Every wait is bounded, and ends with its request's context.
+// Package httpretry is the common retry policy for HTTP servers that limit the rate of requests, fail temporarily or
+// break a connection. It never follows a redirect and never adds credentials, which is left to the http.Client above
+// it. Every wait is bounded, and ends with its request's context.
 package httpretry
 
 import (
@@ -28,7 +28,7 @@ type Policy struct {
 	Within time.Duration
 }
 
-// ErrBusy is for callers to wrap if the last try's answer still said "slow down".
+// ErrBusy is the error that callers wrap if the server still asked them to slow down after the last retry.
 var ErrBusy = errors.New("the service is busy")
 
 // Passing reports whether an HTTP status indicates a temporary failure, so that a retry may succeed.
@@ -59,7 +59,7 @@ func (s *series) next(ctx context.Context, h http.Header) (time.Duration, bool) 
 	return pause, ctx.Err() == nil && s.failures < cmp.Or(s.Tries, 10) && pause < time.Until(end)
 }
 
-// wait makes the next pause. It returns false if no try follows.
+// wait counts a failure and sleeps until the next retry. It returns false if no retry is allowed.
 func (s *series) wait(ctx context.Context) bool {
 	pause, ok := s.next(ctx, nil)
 	return ok && retry.Pause(ctx, pause)

@@ -11,7 +11,7 @@ import (
 	"sync"
 )
 
-// errChanged says that a download cannot go on, because its parts would not belong together.
+// errChanged means that a download cannot be resumed, because the content on the server has changed.
 var errChanged = errors.New("the content has changed meanwhile")
 
 // ErrExpired says that a download cannot go on, because its token or signed address is no longer accepted.

@@ -30,8 +30,8 @@ func Measure(dir string) (size Size, err error) {
 	return size, err
 }
 
-// Fill writes the content of the files in dir to their empty copies below `to`, and keeps their modes and times. It leaves out
-// the paths in `whole`, with all that is below them. Nobody else may change the copy meanwhile.
+// Fill copies the content of the files in dir into their existing empty copies below `to`, and preserves their modes
+// and times. It skips the paths in `whole` and everything below them. Nobody else may change the copy meanwhile.
 func Fill(ctx context.Context, dir string, to *os.File, whole []string) error {
 	whole = slices.Sorted(slices.Values(whole))
 	return walk(dir, "", func(name string, info fs.FileInfo) error {

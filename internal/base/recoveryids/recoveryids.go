@@ -15,7 +15,7 @@ import (
 // Variable is the environment variable with accepted ids, with commas between them.
 const Variable = "GAVEL_RECOVERY"
 
-// fileName is the list in a directory, with one id in a line.
+// fileName is the name of the file that lists accepted recovery ids, one per line.
 const fileName = "recoveries"
 
 // Parse reads an id.

@@ -15,9 +15,9 @@ const (
 	MinDigits = 8
 	// shownDigits is the length of an id in messages and logs.
 	shownDigits = 12
-	// wholeDigits is the length of an id.
+	// wholeDigits is the number of hex digits of a complete id.
 	wholeDigits = 64
-	// shownCandidates keeps an error on one screen.
+	// shownCandidates limits the matches that the error for an ambiguous id lists, so that it fits on one screen.
 	shownCandidates = 8
 )
 
@@ -32,7 +32,7 @@ func Valid(word string) bool {
 	return len(word) >= MinDigits && len(word) <= wholeDigits && strings.Trim(strings.ToLower(word), "0123456789abcdef") == ""
 }
 
-// Whole reads an id or a SHA-256 of 64 hex digits.
+// Whole parses a complete id or SHA-256 hash of 64 hex digits.
 func Whole(text string) (id [32]byte, ok bool) {
 	raw, err := hex.DecodeString(text)
 	if err != nil || len(raw) != len(id) {

@@ -24,17 +24,17 @@ const (
 	Skew = 2 * time.Minute
 	// usualPause is the longest downtime between a stop and a start that the node does not log.
 	usualPause = 24 * time.Hour
-	// checkEvery is the interval at which the clock is checked for a jump, which is then logged and saved. looksPerSave
+	// checkEvery is the interval at which the clock is checked for a jump, which is then logged and saved. checksPerSave
 	// limits the recorded running time that a crash can lose.
-	checkEvery   = time.Minute
-	looksPerSave = 10
+	checkEvery    = time.Minute
+	checksPerSave = 10
 	// maxSpans limits the number of recorded spans. It is enough for one start a day for ten years.
 	maxSpans = 4096
 	// maxDoubt keeps sums of durations from overflowing.
 	maxDoubt = 100 * 365 * 24 * time.Hour
 )
 
-// span is a time in which the node ran and its clock did not jump, in Unix milliseconds.
+// span is an interval, in Unix milliseconds, during which the node ran and its clock did not jump.
 type span struct{ From, Until int64 }
 
 // Clock records when one node has run. It is safe for concurrent use. A nil Clock trusts the wall clock: its Doubt is
@@ -117,7 +117,7 @@ func (c *Clock) Start() (stop func() error) {
 		for looks, running := 1, true; running; looks++ {
 			running = retry.Pause(ctx, checkEvery)
 			c.Doubt(0)
-			if !running || looks%looksPerSave == 0 || c.jumped.Load() {
+			if !running || looks%checksPerSave == 0 || c.jumped.Load() {
 				c.save()
 			}
 		}
@@ -125,7 +125,8 @@ func (c *Clock) Start() (stop func() error) {
 	return func() error { cancel(); keeping.Wait(); return nil }
 }
 
-// save writes the file. After a failure or a crash, the time since the last write counts as a pause.
+// save writes the record to its file, and ignores errors. After a failed write or a crash, the time since the last save
+// counts as downtime.
 func (c *Clock) save() {
 	c.mu.Lock()
 	raw, _ := json.Marshal(c.spans) // numbers always encode

@@ -92,7 +92,7 @@ func TestACrashLosesLittleRunningTime(t *testing.T) {
 		path, quiet := filepath.Join(t.TempDir(), File), slog.New(slog.DiscardHandler)
 		defer Open(path, quiet).Start()()
 		time.Sleep(day + 9*time.Minute + time.Second)
-		if doubt := Open(path, quiet).Doubt(day); doubt <= 0 || doubt > looksPerSave*checkEvery {
+		if doubt := Open(path, quiet).Doubt(day); doubt <= 0 || doubt > checksPerSave*checkEvery {
 			t.Errorf("the doubt is %v", doubt)
 		}
 	})

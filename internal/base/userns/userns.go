@@ -13,7 +13,7 @@ import (
 	"gavel/internal/base/apparmor"
 )
 
-// Kubernetes is the Container of a pod.
+// Kubernetes is the value that Container returns inside a Kubernetes pod.
 const Kubernetes = "kubernetes"
 
 // ErrRefused is wrapped by a sandbox's error if Change has found why the machine forbids user namespaces.
@@ -86,11 +86,11 @@ func (m machine) change() string {
 	case m.container() != "" && (limited || filtered): // its settings are the host's, and cannot be changed in it
 		return Privilege(m.container())
 	case m.setting("user.max_user_namespaces") == "0":
-		return set("user.max_user_namespaces=10000")
+		return sysctlAdvice("user.max_user_namespaces=10000")
 	case m.root && limited:
 		return "root lacks the capability CAP_SYS_ADMIN here: give it back, or run gavel as an ordinary user"
 	case !m.root && m.setting("kernel.unprivileged_userns_clone") == "0":
-		return set("kernel.unprivileged_userns_clone=1")
+		return sysctlAdvice("kernel.unprivileged_userns_clone=1")
 	case !m.root && m.setting("kernel.apparmor_restrict_unprivileged_userns") == "1" && !strings.HasPrefix(profile, "gavel"):
 		return fmt.Sprintf("allow this program user namespaces: printf %%s '%s' | sudo tee /etc/apparmor.d/%s | sudo apparmor_parser -r",
 			strings.ReplaceAll(strings.TrimSpace(apparmor.Profile(m.program)), "\n", " "), apparmor.Name(m.program))
@@ -100,8 +100,8 @@ func (m machine) change() string {
 	return ""
 }
 
-// set returns the command that changes a setting of the kernel, now and at each boot.
-func set(setting string) string {
+// sysctlAdvice returns advice with a command that changes a kernel setting, at once and at each boot.
+func sysctlAdvice(setting string) string {
 	return "allow user namespaces: echo " + setting + " | sudo tee -a /etc/sysctl.d/60-gavel.conf | sudo sysctl -p -"
 }
 

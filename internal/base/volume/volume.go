@@ -20,7 +20,7 @@ import (
 const (
 	// spareBytes is the disk space that volumes leave free for the worker and the machine.
 	spareBytes = 2 << 30
-	// loopTries bounds the races with other processes for a free loop device.
+	// loopTries limits the attempts to get a free loop device, which another process may take first.
 	loopTries = 100
 )
 
@@ -66,8 +66,8 @@ func printed(out []byte) error {
 	return errors.New(strings.TrimSpace(string(out)))
 }
 
-// Mount returns the file system in a file as a mount that is attached nowhere. The kernel keeps f open, with its locks,
-// until the last user of the mount is gone. options are flags of ext4.
+// Mount mounts the file system in f as a detached mount, and returns its descriptor. The kernel keeps f open, with its
+// locks, until the last user of the mount is gone. options are mount flags of ext4.
 func Mount(f *os.File, options ...string) (*os.File, error) {
 	device, err := attach(f)
 	if err != nil {
@@ -130,7 +130,7 @@ func attach(f *os.File) (*os.File, error) {
 // Path returns the name by which this process reaches the root of a mount.
 func Path(mount *os.File) string { return fmt.Sprintf("/proc/self/fd/%d/.", mount.Fd()) }
 
-// Tmp is the directory of a Scratch that is to be shown as /tmp.
+// Tmp is the directory in a Scratch file system that serves as a command's /tmp.
 const Tmp = "tmp"
 
 // Scratch creates and mounts a temporary file system that can store the given bytes. Its space is preallocated in an

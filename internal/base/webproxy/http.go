@@ -14,8 +14,8 @@ var shared struct {
 	http.RoundTripper
 }
 
-// Default returns a copy of http.DefaultTransport with the errors of Named. It is made on first use, so that the
-// checker for browsers links no HTTP client.
+// Default returns a shared copy of http.DefaultTransport that is wrapped by Named. It is created on first use, so that
+// the proof checker for browsers does not link an HTTP client.
 func Default() http.RoundTripper {
 	shared.Do(func() { shared.RoundTripper = Named(http.DefaultTransport.(*http.Transport).Clone()) })
 	return shared.RoundTripper

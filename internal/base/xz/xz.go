@@ -38,9 +38,9 @@ type Reader struct {
 	written, windows int64 // number of bytes decompressed so far, and the sum of all blocks' windows
 }
 
-// Each block gets its own window, and clearing it takes time. Without a limit, a file of
-// tiny blocks could take forever. Blocks are usually larger than their windows; with
-// special options, tools write blocks of a hundredth of the window.
+// These limit the total size of the decompression windows, relative to the output. Each block gets its own window, and
+// clearing it takes time, so a file of tiny blocks could otherwise take forever. Blocks are usually larger than their
+// windows; with special options, tools write blocks of a hundredth of the window.
 const (
 	windowsPerByte = 256
 	windowsAtFirst = 1 << 30 // allowed in addition, for the first blocks of any size
@@ -240,7 +240,7 @@ var checkBytes = [16]int{0, 4, 4, 4, 8, 8, 8, 16, 16, 16, 32, 32, 32, 64, 64, 64
 
 var crc64Table = crc64.MakeTable(crc64.ECMA)
 
-// newCheck returns nil for no checksum, and if the kind is unknown.
+// newCheck returns the hash for a kind of checksum. It returns nil if the kind is "none" or unknown.
 func newCheck(kind byte) hash.Hash {
 	switch kind {
 	case checkCRC32:

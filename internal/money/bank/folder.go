@@ -102,7 +102,7 @@ func (f Folder) Incoming(context.Context) (payments []Payment, problems []error)
 	return payments, problems
 }
 
-// readFile reads a table that nobody is writing.
+// readFile reads the given columns of a CSV file. It returns an error if the file may still be half written.
 func readFile(path string, columns ...string) (rows []row, err error) {
 	defer func() {
 		if err != nil {

@@ -22,7 +22,7 @@ type Payment struct {
 	Amount    escrow.Credits
 }
 
-// The answers to an order to pay. The first two are final.
+// These are the statuses with which a bank answers a payout order. Paid and Refused are final.
 const (
 	Paid    = "paid"
 	Refused = "refused"

@@ -16,7 +16,8 @@ import (
 // maxReferences limits the deposit references in one request, so that the request holds the state's lock only briefly.
 const maxReferences = 1000
 
-// View answers a caller's question from the farm state. Errors are gRPC statuses.
+// View returns the caller's balances and payouts from the farm state, and the deposits with the given references.
+// Errors are gRPC statuses.
 func View(st *raftfsm.State, caller build.ID, references []string) (*gavelv1.BooksResponse, error) {
 	own, ok := st.Ledger().Account(caller)
 	treasurer := st.Treasurer()

@@ -14,7 +14,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// Invoice is the sums of a statement. Amounts are micro-credits.
+// Invoice contains the totals of a monthly statement. Amounts are micro-credits.
 type Invoice struct {
 	Cluster   string `json:"cluster"`
 	Simulated bool   `json:"simulated"`
@@ -36,8 +36,8 @@ type Invoice struct {
 	Teams    []Team    `json:"teams"`
 }
 
-// Account is the sums of one account. Its balances include stake, held credits, the escrow of its live builds and the
-// budgets of its CI jobs.
+// Account contains the totals of one account in an invoice. Its balances include stake, held credits, the escrow of its
+// running builds and the budgets of its CI jobs.
 type Account struct {
 	ID      string                    `json:"id"`
 	Name    string                    `json:"name"`
@@ -48,13 +48,14 @@ type Account struct {
 	first string // the name at its first line, which earlier releases wrote as Name
 }
 
-// Team is the sums of the statement's builds whose requesters were in a team when they settled.
+// Team contains the totals of one team in an invoice. A build counts for the team that its requester was in when the
+// build settled.
 type Team struct {
 	Name string `json:"name"`
 	Usage
 }
 
-// Usage is the sums of some builds.
+// Usage contains the number, core time and cost of a set of builds.
 type Usage struct {
 	Builds            int            `json:"builds"`
 	CoreMillis        int64          `json:"core_milliseconds"`

@@ -35,7 +35,7 @@ const (
 	formatName, headName, sumName = "gavel-backup", "backup.json", "checksum"
 )
 
-// maxOwnBytes bounds the three files that describe a backup.
+// maxOwnBytes limits the size of each of a backup's three metadata files: format, head and checksum.
 const maxOwnBytes = 1 << 20
 
 // Head is the metadata of a backup: the farm, the coordinator, and the point in the farm's history at which it was
@@ -53,11 +53,11 @@ type Head struct {
 	Service string `json:"service,omitempty"`
 	// Lacks says why blobs of other coordinators may be missing.
 	Lacks string `json:"lacks,omitempty"`
-	// Keys are the names of the private keys. Writer and Read set them by the files.
+	// Keys lists the names of the private keys in the backup. Writer and Read derive the list from the archived files.
 	Keys []string `json:"keys"`
 }
 
-// File describes one file or directory. A later one of the same name replaces it.
+// File describes one file or directory in a backup. A later entry with the same name replaces an earlier one.
 type File struct {
 	Name     string // with slashes
 	Size     int64

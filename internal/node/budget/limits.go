@@ -51,7 +51,7 @@ const (
 	// rowBytes is the assumed overhead of a blob in addition to its content. The estimate applies until the store is
 	// measured again.
 	rowBytes = 256
-	// smallBytes is the largest blob that lies in the store's engine.
+	// smallBytes is the size of the largest blob that is kept in the storage engine and not in a file.
 	smallBytes = 64 << 10
 
 	// A reserve uses 1/diskParts of its disk, up to reserveBytes. Blob writes leave the same amount free in addition. A

@@ -22,7 +22,7 @@ import (
 // Holder is the party to which stored blobs are charged: an account, together with its users, tokens and CI jobs.
 type Holder = scope.Family
 
-// claim says who is charged for a write.
+// claim records the holder that is charged for a write, between Check and Admit.
 type claim struct {
 	holder Holder
 	output bool // of a running build

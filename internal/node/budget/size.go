@@ -13,7 +13,7 @@ import (
 // Unlimited is the size of a store that has no budget.
 const Unlimited = "unlimited"
 
-// Size is a budget as people write it. The zero value is no budget.
+// Size is a store's size limit, either in bytes or as a percentage of its disk. The zero value means no limit.
 type Size struct{ bytes, percent int64 }
 
 // ParseSize reads bytes such as "200GB", a share of the disk such as "25%", or Unlimited. Empty is Unlimited.

@@ -107,7 +107,8 @@ type diagAnswer struct {
 	UID, Inode          uint32
 }
 
-// askKernel returns the user of the socket at one address that is connected to another, by sock_diag.
+// askKernel returns the user of the TCP socket with the local address `at` and the remote address `to`. It queries the
+// kernel with sock_diag.
 func askKernel(at, to netip.AddrPort) (uint32, error) {
 	q := diagRequest{Family: unix.AF_INET6, Protocol: unix.IPPROTO_TCP, States: 1 << established, ID: socketID{Cookie: ^uint64(0)}}
 	q.NlMsghdr = unix.NlMsghdr{Len: uint32(binary.Size(q)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// maxFileBytes is far above a chain of certificates, which has a few KiB.
+	// maxFileBytes limits the size of a PEM file. It is far above a chain of certificates, which has a few KiB.
 	maxFileBytes = 1 << 20
 	// A certificate counts as expiring soon in its last two weeks, or in the last sixth of its lifetime if that is shorter.
 	// ACME clients renew it earlier, when a third is left.
@@ -62,8 +62,9 @@ func Warning(file string, c *tls.Certificate) string {
 	return ""
 }
 
-// Current reads the files and returns their certificate, or the last good one if they cannot be used.
-// Reading for each handshake costs about as much as its signature, and notices every kind of renewal.
+// Current reads the files and returns their certificate, or the last good one if they cannot be used. It is meant to be
+// called for each TLS handshake. That costs about as much as the handshake's signature, and notices every kind of
+// renewal.
 func (p *Pair) Current() *tls.Certificate {
 	if !p.reading.TryLock() { // so a disk that hangs holds up only one caller
 		return p.good.Load()

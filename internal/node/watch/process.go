@@ -53,7 +53,8 @@ func (r *Registry) Free(name, help, dir string) {
 	})
 }
 
-// Inodes adds the metrics prefix_inodes and prefix_free_inodes for the disk that has dir. disk names it in their help.
+// Inodes adds the gauges PREFIX_inodes and PREFIX_free_inodes for the file system that contains dir. disk is that file
+// system's name in the help texts.
 func (r *Registry) Inodes(prefix, disk, dir string) {
 	r.Gauge(prefix+"_inodes", "Inodes of "+disk+", or 0 if it has no limit.", nil, func(set Set) { set(float64(hostos.InodesOf(dir).Total)) })
 	r.Gauge(prefix+"_free_inodes", "Free inodes of "+disk+", or 0 if it has no limit.", nil, func(set Set) { set(float64(hostos.InodesOf(dir).Free)) })

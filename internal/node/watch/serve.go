@@ -12,7 +12,7 @@ import (
 	"golang.org/x/net/netutil"
 )
 
-// Bounds on those who watch a node.
+// These are the limits and the media type of the HTTP server for metrics.
 const (
 	maxWatchers      = 64
 	headerPatience   = 10 * time.Second

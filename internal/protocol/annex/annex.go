@@ -19,11 +19,11 @@ const (
 	Grace = 5 * time.Second
 	// MaxBytes bounds an encoded annex. One run may list as many files as a manifest.
 	MaxBytes = build.MaxManifestBytes + 1024
-	// sealBytes is what encryption adds to a stream: a key of X25519 and a tag.
+	// sealBytes is the overhead of encrypting a stream: an X25519 public key and an authentication tag.
 	sealBytes = 32 + 16
 )
 
-// The bits of a byte of streams_compared.
+// These are the flags in the field streams_compared, which has one byte for each row.
 const (
 	StdoutCompared = 1 << iota
 	StderrCompared

@@ -85,7 +85,7 @@ func Contradicted(b *gavelv1.Build) error {
 	return nil
 }
 
-// The headers of a call that carry an order.
+// These gRPC headers carry an assurance.Order, which says how well a result must be checked.
 const validatorsHeader, poolHeader, testsHeader = "gavel-validators", "gavel-pool-bin", "gavel-tests"
 
 // WithOrder returns a context whose calls tell the action cache how well a result must be checked.

@@ -17,7 +17,8 @@ func DrawMessage(d assurance.Draw) *gavelv1.ValidatorDraw {
 	}
 }
 
-// Draw reads the draw of a message. It caps each count at what a build can have, so that the odds are cheap to compute.
+// Draw converts a protocol message to an assurance.Draw. It caps each count at the maximum that a build can have, so
+// that the odds are cheap to compute.
 func Draw(m *gavelv1.ValidatorDraw) assurance.Draw {
 	count := func(n uint32) int { return int(min(n, build.MaxAttempts)) }
 	return assurance.Draw{

@@ -16,9 +16,10 @@ type Origin uint8
 const (
 	// Unnamed is the origin of a call that states none, such as a call from a proxy of an earlier release.
 	Unnamed Origin = iota
-	// Client is a client of the proxy, whose call is passed on.
+	// Client is the origin of calls that the proxy forwards for one of its clients.
 	Client
-	// Execute is the proxy's pipeline, which looks for the farm's results and offers them.
+	// Execute is the origin of calls from the proxy's own pipeline, which looks up the farm's results and offers them to
+	// the cache.
 	Execute
 )
 

@@ -22,7 +22,7 @@ func RowChecks(b *build.Build) *gavelv1.RowChecks {
 	return out
 }
 
-// DifferingRows lists the rows of a shift of which some runs claim different digests.
+// DifferingRows returns the rows of a shift for which the workers have revealed different digests.
 func DifferingRows(b *build.Build) (out []uint32) {
 	var first []build.ID
 	for i := range b.Attempts {

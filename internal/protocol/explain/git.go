@@ -21,8 +21,8 @@ const (
 // changed sources.
 var commitChanged = Change{Kind: Setting, Name: commitName, How: Changed}
 
-// compareGit returns one change for two versions of a directory .git. In an upload, HEAD has the commit's id. With the
-// same HEAD, the tags or the index differ.
+// compareGit summarises the differences between two versions of a .git directory as one change. If HEAD, which holds
+// the commit's id, differs, the change is a new commit. Otherwise it is a change of metadata: the tags or the index.
 func (w walk) compareGit(ctx context.Context, dirs directories) (Difference, error) {
 	before, after, err := w.listBoth(ctx, dirs)
 	if errors.Is(err, cas.ErrNotFound) {

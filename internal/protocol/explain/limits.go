@@ -1,7 +1,7 @@
 package explain
 
 const (
-	// maxChanges bounds the changed files of one comparison. A link may have thousands, and each is traced.
+	// maxChanges limits the changed files in one comparison. A linker's action may have thousands, and each is traced.
 	maxChanges = 10_000
 	// maxWork bounds the directories and changes that one Comparer handles, and so its memory: about 50 MB.
 	maxWork = 500_000

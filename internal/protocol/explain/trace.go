@@ -57,8 +57,8 @@ type tracer struct {
 	failure   error                                // of the store
 }
 
-// Trace answers a question. It follows a changed input to the action that made it, until it reaches a change that no
-// action of the invocation has made.
+// Trace explains why the actions in q ran. It follows each changed input to the action that produced it, until it
+// reaches a change that no action of the invocation has produced.
 func Trace(ctx context.Context, q Question) (*gavelv1.Explanation, error) {
 	t := &tracer{Question: q, history: history{next: q.Earlier}, findings: map[*gavelv1.InvocationNote]*finding{}, numbers: map[Change]int{}}
 	bounded, cancel := context.WithTimeout(ctx, q.Patience)

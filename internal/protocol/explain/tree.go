@@ -30,7 +30,7 @@ type entry struct {
 
 const (
 	directoryForm = "a directory"
-	// oldTime is Change.Before of a file of which only the modification time differs.
+	// oldTime is the placeholder in Change.Before for a file that differs only in its modification time.
 	oldTime = "one modification time"
 )
 

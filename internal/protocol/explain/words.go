@@ -106,7 +106,7 @@ func fileName(name string) string {
 	return name
 }
 
-// Example names an action in a list.
+// Example returns the label of an action in a list of examples: its target and its output.
 func Example(a *gavelv1.ExplainedAction) string {
 	output := overview.Name("", "", a.Output)
 	if a.Target == "" || output == "" {
@@ -115,7 +115,7 @@ func Example(a *gavelv1.ExplainedAction) string {
 	return a.Target + " (" + path.Base(output) + ")"
 }
 
-// quote keeps a value on one line, and shows where it ends.
+// quote quotes a value that is empty or contains white space, so that it stays on one line and its end is visible.
 func quote(value string) string {
 	if value == "" || strings.ContainsAny(value, " \t\r\n") {
 		return fmt.Sprintf("%q", value)

@@ -18,7 +18,8 @@ import (
 const (
 	// MaxBytes bounds one reason. It has room for the few wrapped errors of a sandbox.
 	MaxBytes = 400
-	// shownReasons bounds the different reasons in one message, because a large pool may have one for each worker.
+	// shownReasons limits the distinct reasons in one message, because each worker of a large pool may give a different
+	// one.
 	shownReasons = 3
 	cut          = " … "
 )

@@ -37,7 +37,7 @@ type Sender struct {
 	waiting []*answer // guarded by mu; oldest first
 }
 
-// answer is one call of Send.
+// answer is a bid, pass or reveal that waits in a call of Send.
 type answer struct {
 	ctx     context.Context // ends when the caller has stopped waiting
 	kind    build.Type

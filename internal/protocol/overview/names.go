@@ -23,7 +23,8 @@ const (
 	testMarker = "test.exited_prematurely"
 )
 
-// Name names an action for people: by its target, or else by its main output. A job's target is its name.
+// Name returns the display name of an action: its target, or else its main output, with the mnemonic in parentheses.
+// For a job of gavel run, the target is the job's name, and the mnemonic is omitted.
 func Name(target, mnemonic string, outputs ...string) string {
 	name := cmp.Or(target, mainOutput(outputs))
 	if name == "" || mnemonic == "" || mnemonic == JobMnemonic {
@@ -32,7 +33,8 @@ func Name(target, mnemonic string, outputs ...string) string {
 	return name + " (" + mnemonic + ")"
 }
 
-// mainOutput returns the output for which an action runs. For a test it is the directory of its reports.
+// mainOutput returns the most important of an action's outputs, skipping by-products such as dependency files. For a
+// test it returns the directory of the test's reports.
 func mainOutput(outputs []string) string {
 	if i := slices.IndexFunc(outputs, func(o string) bool { return path.Base(o) == testMarker }); i >= 0 {
 		return path.Dir(outputs[i])

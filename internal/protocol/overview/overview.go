@@ -29,7 +29,7 @@ const (
 	Running Outcome = "running"
 	Passed  Outcome = "passed"
 	Failed  Outcome = "failed"
-	// Cancelled is an invocation that its user has interrupted.
+	// Cancelled is the outcome of an invocation that its user has interrupted.
 	Cancelled Outcome = "cancelled"
 	// Ended is the outcome if the reader may not read the blobs that distinguish Passed from Failed, such as the results of
 	// a shift.

@@ -17,7 +17,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// bufferBytes is small enough to stay in a processor's cache while every salt's hash reads it.
+// bufferBytes is the size of the copy buffer. It is small enough to stay in a processor's cache while the hash of each
+// salt reads it.
 const bufferBytes = 128 << 10
 
 // Source opens an output. Its reader must end with an error unless the content has the digest.

@@ -79,8 +79,9 @@ func (c Caps) check(t *build.Terms, pool *build.Pool) error {
 	return nil
 }
 
-// Mark writes the caps into terms that Declare has priced, so that CapsOf finds them in the farm's record of the build.
-// A cap that equals the least amount is written one micro-credit higher. No build can cost that micro-credit.
+// Mark stores the caps in terms that Declare has priced, so that CapsOf can recover them from the farm's record of the
+// build. A cap that equals the lowest possible amount is stored one micro-credit higher, to tell it from no cap. No
+// build can cost that extra micro-credit.
 func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
 	if c.Price != nil {
 		t.Reserve = max(*c.Price, t.Reserve+1)

@@ -14,10 +14,10 @@ import (
 	"gavel/sandbox"
 )
 
-// oneCore is declared for an action that names no CPUs.
+// oneCore is one core in millicores. It is declared for an action that sets no CPU limit.
 const oneCore = 1000
 
-// Rules returns the rules of a pool. For a farm of an earlier release it returns rules of zeros, with no lane.
+// Rules decodes the rules of a pool. For a farm of an earlier release it returns zero rules, which have no lane.
 func Rules(p *gavelv1.Pool) *build.Pool {
 	rules := new(build.Pool)
 	if wire.Decode(p.GetRules(), rules) != nil {

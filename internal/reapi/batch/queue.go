@@ -71,7 +71,7 @@ func (q *Queue) Add(r *Row, now time.Time) error {
 // Remove takes out a row that nobody wants any more. It does nothing to one that has left the queue.
 func (q *Queue) Remove(r *Row) { r.gone = true }
 
-// InFlight returns how many actions wait for the farm, here or in shifts.
+// InFlight returns the number of actions that are queued, or are in shifts at the farm.
 func (q *Queue) InFlight() int { return q.waiting + q.short }
 
 // Next removes and returns the rows of the next build. If no build is ready, wake is the time at which to call Next
@@ -196,7 +196,8 @@ func (q *Queue) nextReady(now time.Time) (_ *Row, ready time.Time) {
 	return nil, ready
 }
 
-// nextAnswered takes the oldest row that has a direct answer, and those that can share its shift.
+// nextAnswered removes and returns the oldest row that already has a direct answer, together with the answered rows
+// that fit into its shift.
 func (q *Queue) nextAnswered() []*Row {
 	var l load
 	for _, r := range q.answered {

@@ -37,7 +37,7 @@ type Key struct {
 	Order  []byte // the standing order that has this key; nil for an account's own
 }
 
-// console encrypts what Bazel prints, in whole lines.
+// console collects Bazel's console output in whole lines, redacts secrets, and emits it as encrypted notes.
 type console struct {
 	key        *Key
 	invocation string
@@ -120,11 +120,11 @@ func partContext(invocation string, sequence int64) [32]byte {
 	return wire.NewHasher("console").Text(invocation).I64(sequence).Sum()
 }
 
-// cursorUp begins the erasing of a line. Bazel erases its progress bar that way on a terminal.
+// cursorUp is the ANSI sequence with which Bazel begins to erase a line of its progress bar on a terminal.
 var cursorUp = []byte("\x1b[1A")
 
-// OpenConsole decrypts the parts of a console with the team key, or with the log key of their account unless that is
-// nil. It drops the lines that Bazel erased.
+// OpenConsole decrypts and joins the parts of Bazel's console output. It tries the team key, and then a key derived
+// from owner, the account's log key, which may be nil. It drops the lines that Bazel erased.
 func OpenConsole(owner *seal.PrivateKey, invocation string, parts []*gavelv1.InvocationNote) (text []byte, _ error) {
 	var printed []byte
 	for _, n := range parts[max(0, len(parts)-maxParts):] {

@@ -2,7 +2,7 @@ package buildevents
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// BazelType names Bazel's own events in a stream.
+// BazelType is the protobuf type URL of Bazel's own events in a build event stream.
 const BazelType = "type.googleapis.com/build_event_stream.BuildEvent"
 
 // The fields that lead from a PublishBuildToolEventStreamRequest to Bazel's event.

@@ -31,8 +31,8 @@ const Incomplete = "incomplete"
 // NotesPause is how long a front end collects notes before it sends them, so that a busy farm gets few calls.
 const NotesPause = 500 * time.Millisecond
 
-// A front end repeats the state Running every Heartbeat while Bazel is connected. An invocation without a note for
-// Silence has ended.
+// Heartbeat is the interval at which a front end repeats the state Running while Bazel is connected. An invocation
+// counts as ended if it has had no note for the duration Silence.
 const (
 	Heartbeat = time.Minute
 	Silence   = 10 * Heartbeat

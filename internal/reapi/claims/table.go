@@ -161,7 +161,8 @@ func (t *Table) upsert(k key, by Asker, c *gavelv1.Claim, now time.Time) (e *ent
 	return e
 }
 
-// decide answers an entry's claim. all are the entries of its action.
+// decide returns the state of e's claim: whether e builds, or follows another request. all are the entries for the same
+// action.
 func (e *entry) decide(all []*entry, farm Farm, now time.Time) *gavelv1.ClaimState {
 	state := new(gavelv1.ClaimState)
 	switch e.Stage {

@@ -18,7 +18,7 @@ func InEffect(own []build.PlatformRow) []build.PlatformRow {
 	}))
 }
 
-// Row returns a row that matches NAME or NAME=VALUE.
+// Row returns a row of the platform table that matches a property, given as NAME or NAME=VALUE.
 func Row(property string) build.PlatformRow {
 	name, value, _ := strings.Cut(property, "=")
 	return build.PlatformRow{Name: name, Value: cmp.Or(value, "*")}

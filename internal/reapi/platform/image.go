@@ -17,8 +17,8 @@ import (
 // answer for as long again.
 const ImagesRemembered = time.Second
 
-// Images finds an image by the value of container-image, or by its config digest. If the farm lacks it, the error
-// has a gRPC status and says how to add it.
+// Images is a function that looks up an image by the value of the property container-image, or by its config digest. If
+// the farm lacks the image, the error has a gRPC status and says how to add it.
 type Images func(ctx context.Context, name string) (Image, error)
 
 // Image is an image of the farm.
@@ -39,7 +39,8 @@ func ImageReference(name string) (ociimage.Reference, error) {
 	return ref, nil
 }
 
-// StoredImage describes an image of the store, with the variables that gavel submit gives a build in it.
+// StoredImage returns the Image for a stored image's config. It has the environment variables that gavel submit gives a
+// build in that image.
 func StoredImage(root string, config []byte, bytes uint64) (Image, error) {
 	s, err := ociimage.SurroundingsOf(config)
 	if err != nil {

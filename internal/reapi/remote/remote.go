@@ -118,7 +118,8 @@ func (c account) Withhold(ctx context.Context, of build.ID) error {
 func (account) Close(*pipeline.Given, pipeline.Outcome) error { return nil }
 func (account) Unconfirmed() []*pipeline.Given                { return nil }
 
-// recent lists the account's newest builds. A farm of an earlier release lists only those of all accounts together.
+// recent lists the account's newest builds. A farm of an earlier release can only list the builds of all accounts, so
+// recent then filters that list.
 func (c account) recent(ctx context.Context) ([]*gavelv1.Build, error) {
 	list, err := gavelv1.NewBuildsClient(c.farm.CASConn()).Recent(ctx, &gavelv1.RecentRequest{})
 	if status.Code(err) != codes.Unimplemented {

@@ -74,8 +74,8 @@ func (t Token) LogKey() *seal.PrivateKey {
 	return k
 }
 
-// Limits restrict what a token does with results that clients upload. They are hashed with the secret, so the
-// holder cannot remove them, and a coordinator that knows no limits refuses the token.
+// Limits restrict what a token may do with results that clients upload. They are part of the hash of the token's
+// secret, so the holder cannot remove them. A coordinator that does not support limits refuses such a token.
 type Limits uint8
 
 const (

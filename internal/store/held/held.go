@@ -22,7 +22,7 @@ const (
 	// entry.
 	maxBytes   = 64 << 20
 	entryBytes = 256
-	// unusedFor is how long a shrinking set keeps a blob that nobody uses.
+	// unusedFor is how long a cache from NewShrinking keeps an unused blob.
 	unusedFor = 10 * time.Second
 )
 
@@ -39,7 +39,7 @@ type entry struct {
 	used time.Time
 }
 
-// New returns an empty set.
+// New returns an empty cache that evicts blobs only when it is full.
 func New() *Blobs { return NewShrinking(maxBytes) }
 
 // NewShrinking returns an empty cache that frees memory when it is idle. While it is larger than minBytes, it evicts
@@ -94,7 +94,7 @@ func (b *Blobs) Get(d cas.Digest) ([]byte, bool) {
 	return e.raw, true
 }
 
-// Before returns a fetcher that asks next only for the blobs that are not kept.
+// Before returns a fetcher that serves cached blobs from b, and fetches the others from next.
 func (b *Blobs) Before(next cas.Fetcher) cas.Fetcher { return before{b, next} }
 
 type before struct {

@@ -100,7 +100,8 @@ func (db *DB) pathOf(t pebble.SSTableInfo) string {
 	return filepath.Join(db.dir, t.BackingSSTNum.String()+".sst")
 }
 
-// checkTable returns why a table is damaged, or an error if it cannot tell, as with too many open files.
+// checkTable verifies the checksums of a table file. why describes the damage, or is nil. err is set if the check could
+// not be made, for example because too many files are open.
 func (db *DB) checkTable(t pebble.SSTableInfo) (why, err error) {
 	f, err := db.options.FS.Open(db.pathOf(t))
 	if errors.Is(err, os.ErrNotExist) {

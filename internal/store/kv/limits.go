@@ -3,8 +3,8 @@ package kv
 import "time"
 
 const (
-	// memtableBytes is how much is gathered in memory and in the log before it becomes a table. Writers wait when
-	// there are maxMemtables.
+	// memtableBytes is the size at which Pebble flushes a memtable to a table file. Writers wait when there are
+	// maxMemtables memtables.
 	memtableBytes = 4 << 20
 	maxMemtables  = 4
 	// The block cache gets 1/cacheShare of the engine's size at start-up, which is enough for filters and indexes.

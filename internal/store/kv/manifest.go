@@ -15,13 +15,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Pebble takes a damaged record of its manifest for the end, and then deletes the tables that it does not know
-// (https://github.com/cockroachdb/pebble/issues/4560). To tell damage from a torn write, the name of an empty file says
-// how many bytes of the manifest were synced: synced.MANIFEST-000007.179. The number is a lower bound, so a crash may
-// lose a change of the name.
+// syncedPrefix begins the name of an empty file that records how many bytes of Pebble's manifest were synced, such as
+// synced.MANIFEST-000007.179. The number tells damage from a torn write. That matters because Pebble takes a damaged
+// record for the manifest's end, and then deletes the tables that it does not know
+// (https://github.com/cockroachdb/pebble/issues/4560). The number is a lower bound, so it is harmless if a crash loses
+// a rename.
 const syncedPrefix = "synced."
 
-// noteSynced records that a manifest has so many bytes on the disk. Pebble writes one manifest at a time.
+// noteSynced records the number of synced bytes of a manifest in the name of a marker file. It needs no lock, because
+// Pebble writes one manifest at a time.
 func (f *files) noteSynced(manifest string, bytes int64) {
 	path := filepath.Join(f.dir, fmt.Sprint(syncedPrefix, manifest, ".", bytes))
 	if f.synced == "" {

@@ -49,7 +49,7 @@ type deleter struct {
 
 type archiver struct{ pebble.ArchiveCleaner }
 
-// logger passes Pebble's errors on.
+// logger forwards Pebble's errors to a slog.Logger.
 type logger struct{ log *slog.Logger }
 
 func (logger) Infof(string, ...any) {}

@@ -6,7 +6,7 @@ type Table byte
 
 // The tables. Each owner's package describes its keys and values.
 const (
-	// Marks says which moves from older formats are complete: internal/store/oldstore.
+	// Marks records the progress of migrations from older data formats (internal/store/oldstore).
 	Marks Table = 1
 
 	// These tables contain the small blobs of three stores (internal/store/smallblobs). Each store also uses the table with

@@ -50,7 +50,8 @@ func moveFiles(ctx context.Context, from *source, name string, to Target, large 
 	return flush()
 }
 
-// linksAtOnce is how many large blobs wait for the disk together.
+// linksAtOnce is the number of large blobs that are linked into the new store concurrently, so that their disk waits
+// overlap.
 const linksAtOnce = 16
 
 func copySwept(ctx context.Context, path string, d cas.Digest, to *disk.Store) error {

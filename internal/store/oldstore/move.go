@@ -26,7 +26,7 @@ type Target struct {
 	DB                  *kv.DB
 	Blobs, Kept, Layers *disk.Store // over kv.Blobs, kv.KeptBlobs and kv.ImageLayers
 	Log                 *slog.Logger
-	// Progress, unless nil, is told the number of files so far and the path of the next one.
+	// Progress, if not nil, is called with the number of files migrated so far and the path of the next one.
 	Progress func(files int, path string)
 
 	every int // in place of placeEvery, unless it is 0
@@ -82,7 +82,8 @@ func Present(dir string) bool {
 // Move moves the parts of the old store in dir that have not been moved yet. When it returns nil, all are on the disk.
 func Move(ctx context.Context, dir string, to Target) error { return move(ctx, dir, to, false) }
 
-// MoveAgain is Move for all parts, because a process of an earlier release has written to dir since.
+// MoveAgain is like Move, but also migrates the parts that were migrated before. Call it if a process of an earlier
+// release has written to dir since.
 func MoveAgain(ctx context.Context, dir string, to Target) error { return move(ctx, dir, to, true) }
 
 func move(ctx context.Context, dir string, to Target, again bool) error {

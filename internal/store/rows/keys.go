@@ -54,7 +54,7 @@ const (
 	SHA256 Function = 's'
 )
 
-// Key is the key of a name: the function and the sum.
+// Key returns the key in kv.Names for a digest whose hash function is f.
 func (f Function) Key(d cas.Digest) []byte {
 	sum := d.Sum()
 	return append([]byte{byte(f)}, sum[:]...)

@@ -43,7 +43,7 @@ type Table struct {
 // New returns a table of an open engine.
 func New(db *kv.DB, id kv.Table) *Table { return Lazy(func() (*kv.DB, error) { return db, nil }, id) }
 
-// Lazy returns a table that asks for its engine at each use.
+// Lazy returns a Table that calls db to get its engine at each use.
 func Lazy(db func() (*kv.DB, error), id kv.Table) *Table { return &Table{id: id, db: db} }
 
 // Get returns the row with a key, or nil.

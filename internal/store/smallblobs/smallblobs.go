@@ -81,7 +81,7 @@ func decodeUse(raw []byte) (u use, ok bool) {
 	return u, Takes(u.size)
 }
 
-// Takes reports whether a blob of this size is small. The empty blob is never stored.
+// Takes reports whether a blob of this size belongs in a Store: it has at most MaxBytes, and is not empty.
 func Takes(size int64) bool { return 0 < size && size <= MaxBytes }
 
 func key(d cas.Digest) []byte {

@@ -18,7 +18,7 @@ import (
 	"gavel/internal/store/smallblobs"
 )
 
-// PacksDir is where a store has its packs.
+// PacksDir is the subdirectory of an old store that contains its pack files.
 const PacksDir = "packs/blobs"
 
 const catalogName, packSuffix = "catalog", ".pack"
@@ -80,7 +80,8 @@ func (p *Packs) CopyTo(ctx context.Context, w *Writer, walk *resume.Walk) error 
 	return w.Flush()
 }
 
-// MovePacks copies the packs in dir, and then removes them. It may be cut at any point and run again.
+// MovePacks copies the blobs of the pack files in dir to w, and then removes the packs. It may be interrupted at any
+// point and run again.
 func MovePacks(ctx context.Context, dir string, w *Writer) error {
 	p := OpenPacks(dir)
 	defer p.Close() // it was only read

@@ -16,7 +16,7 @@ import (
 // readBytes is read from the file at a time.
 const readBytes = 4096 * recordBytes
 
-// Catalog is one process's copy of a catalog. It is safe for concurrent use.
+// Catalog is one process's in-memory copy of a catalog file. It is safe for concurrent use.
 type Catalog struct {
 	path   string
 	named  atomic.Pointer[file] // the last one whose name is known to be on the disk
@@ -45,7 +45,7 @@ type file struct {
 // New returns the catalog in a file, which need not exist. It is empty until Follow or Update is called.
 func New(path string) *Catalog { return &Catalog{path: path} }
 
-// Close gives back the memory and the open file. Follow and Update open it again.
+// Close frees the in-memory copy and closes the file. Follow and Update open it again.
 func (c *Catalog) Close() error {
 	c.updating.Lock()
 	defer c.updating.Unlock()
@@ -109,7 +109,8 @@ func (c *Catalog) isCopyOf(about *unix.Stat_t) bool {
 	return c.file != nil && c.file.inode == about.Ino && about.Size >= c.read
 }
 
-// follow is Follow; mu is held. After an error the copy has at least what it had before.
+// follow implements Follow. The caller must hold mu. After an error, the in-memory copy is at least as recent as
+// before.
 func (c *Catalog) follow() error {
 	about, err := small.Stat(c.path)
 	if err == nil && c.isCopyOf(&about) {
@@ -133,7 +134,7 @@ func (c *Catalog) follow() error {
 	return c.setState(next)
 }
 
-// readTo reads the records that a file of this size has beyond those that are known.
+// readTo reads the records from the last read position up to the file size `size`.
 func (s *state) readTo(size int64) error {
 	// A record at the end that is not whole is being written, or the next writer will skip it.
 	end := size - size%recordBytes

@@ -16,9 +16,9 @@ import (
 // live entries by this number.
 const spareRecords = 4096
 
-// Update makes the changes that decide returns. While decide runs, the copy is current and no process
-// changes the catalog. The file is created if its directory exists. A power cut may undo the changes,
-// and after an error some of them may be made.
+// Update calls decide and applies the changes that it returns. While decide runs, the in-memory copy is current and no
+// other process can change the catalog. The file is created if its directory exists. A power cut may undo the changes,
+// and after an error only some of them may be applied.
 func (c *Catalog) Update(decide func() []Change) error { return c.update(decide, false) }
 
 // Commit is Update, but when it returns, these changes and all earlier ones are on the disk.

@@ -17,7 +17,7 @@ import (
 	"gavel/internal/store/rows"
 )
 
-// A batch ends at one of these limits.
+// batchRows and batchBytes limit the rows that are migrated in one batch.
 const batchRows, batchBytes = 4096, 4 << 20
 
 // Part describes one category of small files in an old store, and the table into which they are migrated.

@@ -54,7 +54,8 @@ func (db *DB) sizeOf(suffix string) (size int64) {
 	return size
 }
 
-// roomToStart fails if the disk has no room for the tables that Pebble makes of its logs when it is opened.
+// roomToStart returns an error if the disk lacks the space to open Pebble, which flushes its write-ahead logs to table
+// files at start-up.
 func (db *DB) roomToStart() error {
 	fs, need := db.options.FS, db.sizeOf(".log")+startBytes
 	if disk, err := fs.GetDiskUsage(db.dir); err != nil || disk.AvailBytes >= uint64(need) {
@@ -73,7 +74,7 @@ func (db *DB) roomToStart() error {
 	return errors.Join(err, f.Close())
 }
 
-// deadRows counts what was deleted since the start, and may still take room on the disk.
+// deadRows counts the bytes that were deleted since the engine was opened, and may still use disk space.
 type deadRows struct {
 	bytes [256]atomic.Int64 // by table
 	known atomic.Bool       // nothing that was deleted before the start takes room

@@ -12,7 +12,8 @@ var (
 	secretOption = regexp.MustCompile(`(--[a-z_]+_(?:header|env))[= ].*`)
 	// urlUser matches the user and the password in an address.
 	urlUser = regexp.MustCompile(`://[^/@\s]+@`)
-	// With --verbose_failures and --subcommands Bazel prints a line that ends in envBegins, and then one variable a line.
+	// envBegins ends the line after which Bazel prints a command's environment, one variable per line. Bazel does so with
+	// --verbose_failures and --subcommands.
 	envBegins = []byte(`exec env - \`)
 	variable  = regexp.MustCompile(`^    ([^= ]+)=`)
 	// ownMessage matches the beginning of one of Bazel's messages, also in colour.

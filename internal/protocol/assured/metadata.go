@@ -27,8 +27,8 @@ func MetadataOf(ctx context.Context) *repb.RequestMetadata {
 	return nil
 }
 
-// WithMetadata returns a context for which the action cache records its hits under the invocation of m, in this process
-// or in a coordinator that is called.
+// WithMetadata returns a context that carries m, so that the action cache records its hits under m's invocation. It
+// works both within this process and for calls to a coordinator.
 func WithMetadata(ctx context.Context, m *repb.RequestMetadata) context.Context {
 	ctx = context.WithValue(ctx, metadataKey{}, m)
 	ids := &repb.RequestMetadata{ToolInvocationId: m.GetToolInvocationId(), CorrelatedInvocationsId: m.GetCorrelatedInvocationsId(), TargetId: m.GetTargetId()}
