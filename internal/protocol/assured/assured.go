@@ -64,9 +64,6 @@ func runs(b *gavelv1.Build) (out []assurance.Run) {
 	return out
 }
 
-// Wavers reports whether some machine of a build got another result when it built again.
-func Wavers(b *gavelv1.Build) bool { return len(assurance.Wavering(runs(b))) > 0 }
-
 // ResultEvicted is the start of the error message for a submission that an earlier result would answer, if that
 // result's outputs have left the store.
 const ResultEvicted = "the earlier result of this build has left the farm's store"
