@@ -159,6 +159,8 @@ func (r *gatedRun) report(found *client.Confirmed) error {
 		return exitWith(exitNotConfirmed)
 	case !found.Holds(true):
 		return exitWith(exitNotChecked)
+	case r.status == bazelcall.ExitNoTests:
+		r.term.Say("the status is Bazel's %d, because no target is a test. To check only the files, use gavel bazel build", r.status)
 	}
 	return exitWith(r.status)
 }

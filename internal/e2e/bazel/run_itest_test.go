@@ -44,6 +44,7 @@ func (c *checkout) writesTheUsersEvents() {
 // Scripts accept Bazel's status for a run without tests, and ship its files.
 func (c *checkout) checksARunWithoutTests() {
 	c.ends(statusNoTests, "all results held", "test", "//:notes")
+	c.ends(statusNoTests, "because no target is a test", "test", "//:notes")
 	c.notes++
 	c.ends(statusNotConfirmed, "//:notes", "test", "--strategy=Genrule=local", "//:notes")
 }
