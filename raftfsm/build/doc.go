@@ -37,10 +37,10 @@
 //	  run_backlog.go            a rebuild waits until its validator is idle
 //	  run_silence.go            workers that fall silent or leave
 //	draw: validators are chosen; ../draw/validators.go has THE UNIFORM DRAW
-//	  draw_seats.go             the drawn workers become validators
+//	  draw_validators.go        the drawn workers become validators
 //	  draw_beacon.go            the signatures from which the seeds come
 //	  draw_odds.go              a draw from only a part of the pool gets more validators
-//	  draw_panel.go             the next drawn workers form a panel
+//	  draw_disputepanel.go      the next drawn workers form the panel that decides a dispute
 //	verdict: the results are compared
 //	  verdict.go                THE COMPARISON OF DIGESTS
 //	  verdict_rounds.go         sealed results are revealed

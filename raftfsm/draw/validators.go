@@ -22,7 +22,7 @@ import (
 //  2. [Domains] shuffles the domains, and picks one worker from each.
 //  3. The caller fills the seats from the front of that list. If a worker is missing, the next name takes its seat. A panel
 //     that decides a dispute takes the names after those. The list is not shuffled again, so a forger gains no new draw if
-//     it keeps a validator away. Workers that are suspended or gave the build up move to the end (../build/draw_seats.go).
+//     it keeps a validator away. Workers that are suspended or gave the build up move to the end (../build/draw_validators.go).
 //
 // Steps 1 and 2 take their numbers from a [Stream]. In validators_example_test.go the operator acme has four of six workers,
 // and still gets the first seat in only a third of the draws:
