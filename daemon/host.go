@@ -15,7 +15,7 @@ type Host struct {
 	Reopen <-chan struct{}
 	// Leave is closed when a worker should end its builds, say goodbye and stop.
 	Leave <-chan struct{}
-	// Tell is called whenever the node's condition changes, with a human-readable status. It must not block for long.
+	// Tell is called whenever the node's condition or its human-readable status changes. It must not block for long.
 	Tell func(c Condition, sentence string)
 	// Version is the program's version, which the node's metrics show.
 	Version string

@@ -32,8 +32,8 @@ type Log struct {
 	Limit  int64  // bytes of the file, which is then renamed to Path.1
 }
 
-// Validate checks that Format and Level are known names. Its errors name the configuration keys, which are the same for
-// coordinators and workers.
+// Validate checks that Format and Level are empty or known names. Its errors name the configuration keys, which are the
+// same for coordinators and workers.
 func (l Log) Validate() error {
 	for _, f := range []struct {
 		key, value string

@@ -83,8 +83,8 @@ type Tracked struct {
 	Mode      uint32
 	SizeBytes int64
 	Target    string // of a link
-	// Unchanged tells git to assume that the file is unchanged. It is set if the build does not get the file, or gets its
-	// content from Git LFS.
+	// Unchanged tells git to assume that the file is unchanged. It is set if the file is left out of the build's inputs, or
+	// if the build gets its content from Git LFS. It is not set for a file that the user has deleted.
 	Unchanged bool
 	Absent    bool // the build does not get it
 }

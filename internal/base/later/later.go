@@ -33,8 +33,8 @@ func Collect(ctx context.Context) (_ context.Context, finish func() error) {
 	}
 }
 
-// Do calls wait at once, unless ctx comes from Collect. In that case it queues wait for the finish function, and
-// returns nil.
+// Do calls wait at once, unless ctx comes from Collect and its finish function has not been called yet. In that case Do
+// queues wait for that function, and returns nil.
 func Do(ctx context.Context, wait func() error) error {
 	if w, ok := ctx.Value(key{}).(*waits); ok && w.add(wait) {
 		return nil

@@ -35,8 +35,8 @@ func New[K comparable, V any](keep time.Duration) *Answers[K, V] {
 	return &Answers[K, V]{keep: keep, known: known}
 }
 
-// Get returns the cached value for key. If another caller is computing the value, Get waits for it. Otherwise it calls
-// ask, whose result lasts reports whether the value may be cached.
+// Get returns the cached value for key. If another caller is computing the value, Get waits for it. Otherwise Get calls
+// ask, and caches the value if ask returns lasts as true and no error.
 func (a *Answers[K, V]) Get(ctx context.Context, key K, ask func() (value V, lasts bool, err error)) (none V, _ error) {
 	for {
 		x, own := a.join(key)

@@ -83,7 +83,7 @@ func (c *Clock) advance() (step time.Duration) {
 
 // Doubt returns the extra time to add to a retention period because of clock jumps and downtime. If data is older than
 // period plus Doubt by the wall clock, the node has run for the whole period since the data was written. Doubt is 0 if
-// the clock has not jumped during the last period of running time.
+// the node has just run for that whole period with neither a jump nor downtime.
 func (c *Clock) Doubt(period time.Duration) time.Duration {
 	if c == nil {
 		return 0

@@ -11,8 +11,8 @@ type Fault string
 // Malformed begins the text of every fault that breaks the format.
 const Malformed = "not a well-formed xz file: "
 
-// These faults mean that the file is malformed. Their number is a byte position, or for UnknownCheck the kind of the
-// checksum.
+// These faults mean that the file is malformed. Error.N is a byte position, or for UnknownCheck the kind of the
+// checksum. BlockSize has no number.
 const (
 	Short        Fault = Malformed + "it ends too early, at byte %d"
 	StreamHeader Fault = Malformed + "the header of a stream at byte %d is damaged"
