@@ -31,8 +31,8 @@ func (a *ageHistogram) add(used time.Time, bytes int64) {
 	a.total += bytes
 }
 
-// cutoff fills room with items from the youngest to the oldest. It returns the first age whose items do not all fit, and
-// the space that is left for the items of that age.
+// cutoff fills the space `room` with items from the youngest to the oldest. It returns the first age whose items do not
+// all fit, and the space that is left for the items of that age. If all items fit, the age is math.MaxInt64.
 func (a *ageHistogram) cutoff(room int64) (age time.Duration, left int64) {
 	for _, age = range slices.Sorted(maps.Keys(a.bytes)) {
 		if a.bytes[age] > room {

@@ -16,7 +16,7 @@ import (
 type Store interface {
 	// Each calls visit for every blob, with its last recorded use.
 	Each(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error
-	// Evict removes each of the blobs that has not been used since before, and returns the removed ones.
+	// Evict removes each of the blobs that has no recorded use since the time `before`, and returns the removed ones.
 	Evict(ctx context.Context, blobs []cas.Digest, before time.Time) (gone []cas.Digest, err error)
 	// UsedAt records that a blob was used at a time, and reports whether the store has the blob.
 	UsedAt(d cas.Digest, at time.Time) (there bool, err error)
@@ -46,8 +46,8 @@ type Evictor struct {
 	// Rooms returns two sizes on disk, each for all sharers together. kept is the size of the evidence that is in the
 	// directory but not in Store. small is the size of Store's small blobs, which the storage engine compresses.
 	Rooms func(context.Context) (kept, small int64, err error)
-	// Tidy is called after evictions. It removes the records that refer to absent blobs and have not been used since
-	// before.
+	// Tidy is called after evictions. It removes the records that refer to absent blobs and have not been used since the
+	// time `before`.
 	Tidy func(ctx context.Context, before time.Time) error
 	// Reclaim asks the storage engine to free the space of deleted rows, if that is worth the work. needed is true if there
 	// is no other way to free space.

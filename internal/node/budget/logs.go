@@ -108,8 +108,8 @@ func (e *Evictor) trimLogsForInodes(ctx context.Context) (removed int64, err err
 	return e.cutLogs(ctx, all, d.inodes.Total/100*logsPercent)
 }
 
-// cutLogs removes the oldest logs until the remaining logs fit into room. room and all use the same unit, either bytes
-// or inodes.
+// cutLogs removes the oldest logs until the remaining logs fit into the space `room`, but spares recently written logs
+// (see logLease). The histogram `all` describes the logs in the same unit as `room`, either bytes or inodes.
 func (e *Evictor) cutLogs(ctx context.Context, all *ageHistogram, room int64) (removed int64, err error) {
 	b := e.Budget
 	var n int

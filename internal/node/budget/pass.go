@@ -108,9 +108,9 @@ func (e *Evictor) dueBytes(before time.Time) (bytes int64) {
 	return bytes
 }
 
-// Sweep removes the blobs that have not been used since before. It spares evidence, blobs of running builds, and blobs
-// for whose hash keep returns true. It writes nothing for the blobs that stay. It reuses the last listing of the store,
-// unless that listing is exhausted, outdated by copied blobs, or older than sweepSurveyEvery.
+// Sweep removes the blobs that have not been used since the time `before`. It spares evidence, blobs of running builds,
+// and blobs for whose hash keep returns true. It writes nothing for the blobs that stay. It reuses the last listing of
+// the store, unless that listing is exhausted, outdated by copied blobs, or older than sweepSurveyEvery.
 func (e *Evictor) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	e.turn.Lock()
 	defer e.turn.Unlock()

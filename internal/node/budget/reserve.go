@@ -51,7 +51,8 @@ func (d disk) reserveTarget(toDelete int64) int64 {
 	return max(d.reserve(), min(toDelete, d.total/engineParts)&^(1<<20-1))
 }
 
-// fill resizes the reserve to whole bytes. It grows the file only if the disk has enough free space.
+// fill resizes the reserve's file to the size `whole`, in bytes. It grows the file only if the disk has enough free
+// space.
 func (r Reserve) fill(d disk, whole int64) {
 	held := r.Bytes()
 	if held > whole {
