@@ -146,8 +146,8 @@ func declares(paths []string, p string) bool {
 	}
 }
 
-// Failed returns placeholder results for the rows of a shift that failed as a whole. With these results, the rows'
-// streams are not compared, and only a test may have files.
+// Failed returns placeholder results for the actions (rows) of a shift, which is a build of several actions, if the
+// shift failed as a whole. With these results, the rows' streams are not compared, and only a test may have files.
 func Failed(rows int) []*build.Manifest {
 	return slices.Repeat([]*build.Manifest{{Status: build.StatusOOM}}, rows)
 }

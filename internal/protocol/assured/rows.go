@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// RowChecks returns the verdict of each row of a shift, for the Build message from which OfRow reads it. It returns nil
-// unless the rows differ.
+// RowChecks returns the verdict of each action (row) of a shift, for the Build message from which OfRow reads it. It
+// returns nil if every row is checked exactly as well as the whole result (see build.Build.RowsDiffer).
 func RowChecks(b *build.Build) *gavelv1.RowChecks {
 	if !b.RowsDiffer() {
 		return nil

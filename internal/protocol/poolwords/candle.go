@@ -27,7 +27,7 @@ func ClosedAt(rules *build.LeaseRules, l *build.CandleClose) int64 {
 	return l.EndingAt + int64(l.Step)*(rules.EndingMillis/int64(rules.Samples))
 }
 
-// Elapsed formats the time from an auction's first bid to the farm time at, such as "34.5 s".
+// Elapsed formats the time from an auction's first bid to the farm time `at`, such as "34.5 s".
 func Elapsed(rules *build.LeaseRules, l *build.CandleClose, at int64) string {
 	began := l.EndingAt - rules.OpeningMillis
 	return fmt.Sprintf("%.1f s", float64(max(0, at-began))/1000)

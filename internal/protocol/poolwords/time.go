@@ -2,7 +2,7 @@ package poolwords
 
 import "fmt"
 
-// When formats the farm time at relative to now, such as "in about 12 s" or "3 min ago".
+// When formats the farm time `at` relative to the time `now`, such as "in about 12 s" or "3 min ago".
 func When(now, at int64) string {
 	if at > now {
 		return "in about " + formatSpan(at-now)

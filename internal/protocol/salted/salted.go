@@ -84,7 +84,8 @@ func InDir(dir string) Source {
 	}
 }
 
-// Of returns the salted digest of the result m, whose files' contents must all be among contents.
+// Of returns the salted digest of the result m. The argument contents must include the content of each non-empty file
+// of m.
 func Of(m *build.Manifest, salt build.ID, contents ...[]byte) (build.ID, error) {
 	byDigest := map[cas.Digest][]byte{}
 	for _, c := range contents {

@@ -45,9 +45,12 @@ func Median(values []int64) int64 {
 	return slices.Sorted(slices.Values(values))[(len(values)-1)/2]
 }
 
-// Expect estimates the run time of a command on cpuMillis cores from its earlier builds, which are ordered newest
-// first. It uses the newest run, and the earlier runs that took about as long. It ignores failed commands, which may
-// have ended early.
+// Expect estimates the run time of a command from its earlier builds, which are ordered newest first. It uses the
+// newest successful run, and the earlier ones that took about as long. It ignores failed commands, which may have ended
+// early.
+//
+// The estimate is a guess if that newest run declared other cores than cpuMillis. If a later run was stopped or timed
+// out, the estimate is a guess from that run's time limit instead.
 func Expect(earlier []*gavelv1.Build, cpuMillis uint32) (e Estimate, known bool) {
 	var times []int64
 	for _, b := range earlier {

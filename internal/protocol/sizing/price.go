@@ -39,8 +39,9 @@ type Estimate struct {
 // time.
 func After(millis int64) Estimate { return Estimate{Millis: 2 * millis, Guess: true, Outran: millis} }
 
-// Declare sets the size in t to s, with the estimated run time. In a rate pool it also sets the maximum price and the
-// budget to the lowest values that this size needs, and returns an error if they exceed caps.
+// Declare sets the size in t to s, with the estimated run time. It leaves t unchanged if the time is a guess and the
+// pool has prices but is no rate pool. In a rate pool it also sets the maximum price and the budget to the lowest
+// values that this size needs, and returns an error if they exceed caps.
 func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
 	s.Millis = min(max(1, e.Millis), t.TimeoutMillis)
 	if pool.Lane != build.LaneRate {

@@ -71,7 +71,8 @@ func (q *Queue) Add(r *Row, now time.Time) error {
 // Remove takes out a row that nobody wants any more. It does nothing to one that has left the queue.
 func (q *Queue) Remove(r *Row) { r.gone = true }
 
-// InFlight returns the number of actions that are queued, or are in shifts at the farm.
+// InFlight returns the number of actions that are queued, or are in shifts at the farm. It does not count actions that
+// already have a direct answer.
 func (q *Queue) InFlight() int { return q.waiting + q.short }
 
 // Next removes and returns the rows of the next build. If no build is ready, wake is the time at which to call Next
