@@ -7,8 +7,8 @@ const (
 	// maxMemtables memtables.
 	memtableBytes = 4 << 20
 	maxMemtables  = 4
-	// The block cache gets 1/cacheShare of the engine's size at start-up, which is enough for filters and indexes.
-	// Memtables count against the cache.
+	// The block cache gets 1/cacheShare of the engine's size at start-up, within minCacheBytes and maxCacheBytes. That
+	// share is enough for filters and indexes. Memtables count against the cache.
 	cacheShare    = 128
 	minCacheBytes = 64 << 20
 	maxCacheBytes = 1 << 30

@@ -88,9 +88,10 @@ func (d *deadRows) count(changes []change) {
 	}
 }
 
-// ReclaimDead is like Reclaim, but rewrites only the tables with enough deleted data to be worth the writes. So its
-// work depends on the deletions, not on the engine's size. If needed is true, the threshold is lower. The first such
-// call rewrites all tables, because an earlier process may have deleted from them.
+// ReclaimDead is like Reclaim, but rewrites only the Tables with enough deleted data to be worth the writes. So its
+// work depends on the deletions, not on the engine's size. If needed is true, the threshold is lower. The first call
+// with needed set rewrites all Tables, unless Reclaim has already run, because an earlier process may have deleted from
+// them.
 func (db *DB) ReclaimDead(ctx context.Context, needed bool) error {
 	factor := int64(worthFactor)
 	if needed {

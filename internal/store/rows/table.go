@@ -132,8 +132,8 @@ func (t *Table) Sync() error {
 	return db.Sync()
 }
 
-// Sweep removes the rows that are older than before and for which unwanted returns true. If unwanted is nil, it removes
-// all older rows.
+// Sweep removes the rows that are older than the time `before` and for which unwanted returns true. If unwanted is nil,
+// it removes all older rows.
 func (t *Table) Sweep(ctx context.Context, before time.Time, unwanted func(Row) bool) error {
 	var keys [][]byte
 	var times []time.Time

@@ -10,8 +10,8 @@ import (
 	"gavel/internal/store/kv"
 )
 
-// Remove removes each of the blobs that has not been used since before, and returns the removed ones. A power cut may
-// bring them back. Their disk space is freed by the engine's Reclaim, or some time later.
+// Remove removes each of the blobs that has not been used since the time `before`, and returns the removed ones. A
+// power cut may bring them back. Their disk space is freed by the engine's Reclaim, or some time later.
 func (s *Store) Remove(ds []cas.Digest, before time.Time) (gone []cas.Digest, err error) {
 	for some := range slices.Chunk(ds, atOnce) {
 		unused, err := s.removeUnused(some, before)
@@ -49,9 +49,9 @@ func (s *Store) remove(ds []cas.Digest) error {
 	return s.db.Note(&b)
 }
 
-// Sweep removes the blobs that have not been used since before, and returns their number and total size. A blob for
-// whose hash keep returns true is spared, and is marked as used. The disk space is freed at once only if that is worth
-// rewriting the table.
+// Sweep removes the blobs that have not been used since the time `before`, and returns their number and total size. A
+// blob for whose hash keep returns true is spared, and is marked as used. The disk space is freed at once only if that
+// is worth rewriting the table.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	var kept, unused []cas.Digest
 	settle := func() error {

@@ -24,7 +24,7 @@ const (
 	// MaxBytes is the size of the largest small blob. A larger blob is stored as a file, whose last block wastes less than
 	// a sixteenth of its size.
 	MaxBytes = 64 << 10
-	// atOnce limits the blobs that are removed in one batch, during which other callers wait.
+	// atOnce limits the blobs that are removed or marked as used in one batch, during which other callers may have to wait.
 	atOnce = 512
 	// maxUnrecorded limits the uses that a store keeps in memory while its disk is full. Each takes some 250 bytes.
 	maxUnrecorded = 1 << 18
