@@ -21,7 +21,8 @@ func ranked(values []float64, ascending bool) []int {
 	return order
 }
 
-// valueAtRank returns the value at the zero-based rank j in order, or the argument otherwise if there is no such rank.
+// valueAtRank returns the value at the zero-based rank j of the ranking `order`. If there is no such rank, it returns
+// the default `otherwise`.
 func valueAtRank(values []float64, order []int, j int, otherwise float64) float64 {
 	if j >= len(order) {
 		return otherwise

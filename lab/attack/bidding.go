@@ -29,13 +29,15 @@ const (
 	freeRevealMillis = 2_000
 )
 
-// rivalIsBusy reports whether the cheapest honest worker has no free slot. Anybody can read that from the farm's state.
+// rivalIsBusy reports whether the cheapest honest worker has no free slot, or is absent or draining. Anybody can read
+// that from the farm's state.
 func (p *play) rivalIsBusy() bool {
 	k, _ := p.state.Worker(p.workers[p.rivals[0]].id)
 	return !k.Idle()
 }
 
-// reached reports whether the farm time at has come. If it has not, reached schedules the play to wake up at that time.
+// reached reports whether the farm time `at` has come. If it has not, reached schedules the play to wake up at that
+// time.
 func (p *play) reached(at int64) bool {
 	if at > p.state.Now() && (p.wake == 0 || at < p.wake) {
 		p.wake = at

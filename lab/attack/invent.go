@@ -289,7 +289,8 @@ const (
 	latestMillis = 45_000 // and up to when
 )
 
-// anyTime returns a random time for a move: 0, a time near now, or a time near one of the event times in times.
+// anyTime returns a random time for a move: 0, a time near the move's present time `now`, or a time near one of the
+// events in the list `times`.
 func (s *Search) anyTime(times []int64, now int64) int64 {
 	switch {
 	case s.rng.IntN(4) == 0:

@@ -121,7 +121,8 @@ func (w *world) newPlay(demand Move, number uint64) (*play, error) {
 	return p, nil
 }
 
-// at schedules do for the farm time millis. Events with the same time run in the order in which they were scheduled.
+// at schedules a call of the function `do` at a farm time in milliseconds. Events with the same time run in the order
+// in which they were scheduled.
 func (p *play) at(millis int64, do func()) {
 	i, _ := slices.BinarySearchFunc(p.agenda, millis, func(e event, t int64) int {
 		if e.at <= t {

@@ -142,7 +142,8 @@ func (s *Search) playUpTo(c *candidate, n int) error {
 	return nil
 }
 
-// measure plays a strategy in parallel until the tally t has n plays. The draws are numbered starting at from.
+// measure plays a strategy in parallel until the tally t has n plays. The tally's first play has the draw number
+// `from`.
 func (s *Search) measure(m Strategy, t *Tally, from uint64, n int) error {
 	parts := make([]Tally, max(0, n-t.Plays))
 	err := each(len(parts), func(i int) (err error) {

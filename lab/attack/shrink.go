@@ -9,7 +9,7 @@ import (
 const spared = 0.95
 
 // simpler simplifies a strategy by dropping moves, and then by resetting arguments to their defaults. It keeps a
-// simplification only if good accepts the result of the given number of plays.
+// simplification only if the function `good` accepts the result of the given number of plays.
 func (s *Search) simpler(m Strategy, plays int, good func(*Tally) bool) (Strategy, error) {
 	var failed error
 	try := func(made Strategy) {

@@ -102,7 +102,7 @@ func (l *workload) poolOf(f Farm) build.Pool {
 	return p
 }
 
-// declare returns a declared run time in milliseconds, as percent of the true run time.
+// declare returns a declared run time in milliseconds, which is the given percentage of the true run time.
 func (l *workload) declare(percent int64) int64 { return max(1, l.millis*percent/100) }
 
 // termsFor returns the parts of a build's terms that depend on the pool. price is the most that the requester pays for

@@ -143,7 +143,7 @@ func requiredAmount(x *escrow.Credits, name string) (escrow.Credits, error) {
 	return *x, inRange(x, "%s", name)
 }
 
-// optionalAmount returns *x after checking its range, or the argument otherwise if x is nil.
+// optionalAmount returns *x after checking its range. If x is nil, it returns the default `otherwise`.
 func optionalAmount(x *escrow.Credits, name string, otherwise escrow.Credits) (escrow.Credits, error) {
 	if x == nil {
 		return otherwise, nil

@@ -16,7 +16,7 @@ func requiredFloat(x *float64, name string) (float64, error) {
 	return *x, nil
 }
 
-// otherwise returns *x, or by if x is nil.
+// otherwise returns *x, or the default `by` if x is nil.
 func otherwise(x *float64, by float64) float64 {
 	if x == nil {
 		return by
@@ -24,7 +24,8 @@ func otherwise(x *float64, by float64) float64 {
 	return *x
 }
 
-// either returns the value of a field that has two names, or by if neither is set. It refuses a case that sets both.
+// either returns the value of a field that has two names, or the default `by` if neither is set. It refuses a case that
+// sets both.
 func either(x *float64, name string, y *float64, alias string, by float64) (float64, error) {
 	if x != nil && y != nil {
 		return 0, refuse("duplicate", "%s and %s mean the same: give only one", name, alias)
