@@ -28,9 +28,9 @@
 //	order     order.go                    an Order is checked, gets its terms and its pool, and is submitted
 //	          order_action.go             the action is completed, and its inputs are uploaded
 //	          order_amounts.go            the limits on amounts of credits
-//	          order_estimate.go           the run time that an order declares
+//	          order_estimate.go           the draft of an order's terms, and the run time that it declares
 //	          order_imageenv.go           the environment variables that come from the image
-//	          order_lowbalance.go         the terms are lowered if the account has too few credits
+//	          order_lowbalance.go         the terms are lowered, or the pool is changed, if the account has too few credits
 //	          order_packages.go           the packages of lock files are added to the inputs
 //	          order_payforspeed.go        how the requester's offer falls with time (--worth-per-minute)
 //	          order_warmdirs.go           directories that workers keep between builds (--warm)

@@ -7,7 +7,7 @@
 // Only the builder writes a build's log. Only the requester reads it, and its team if that shares its logs. The service
 // checks every output blob and gives the requester read access before it signs a statement that the outputs are stored.
 //
-// A file's name begins with its group. These groups follow a build's life:
+// A file's name begins with its group, except for limits.go. These groups follow a build's life:
 //
 //	submit     submit.go                   the checks of a submission that need the store
 //	           submit_secrets.go           which environment variables look like secrets
@@ -18,7 +18,7 @@
 //	           worker_rollcall.go          which workers are connected, and the roll calls for the others
 //	           worker_sandboxes.go         workers' sandboxes, and the builds that they exclude
 //	           worker_kinds.go             workers' kinds of machines
-//	           worker_departure.go         the warning that a pool would be too small without a worker
+//	           worker_departure.go         the warning that a pool would be too small without a worker or its stake
 //	buildlog   buildlog_appendread.go      who may write a build's log; how it is appended, read and followed
 //	           buildlog_readaccess.go      who may read a build's log, and the key to which it is encrypted
 //	           buildlog_file.go            the log files on disk, and their size limit
@@ -58,7 +58,7 @@
 //	           admission_operators.go      the operators' lists of accounts, and who is on none
 //	account    account_keys.go             the account of a key; rotated and revoked keys
 //	           account_cijobs.go           how a CI job logs in with its OpenID token
-//	           account_tokens.go           the list of tokens for the Remote Execution API
+//	           account_tokens.go           the list of tokens for the Remote Execution API, and that API's address
 //	           account_ledger.go           reading the farm's accounting records
 //	blob       blob_access.go              who may read and write a blob
 //	           blob_sharing.go             an account's view of the store, and how blobs are shared with it
