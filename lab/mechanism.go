@@ -59,7 +59,7 @@ const (
 	rightToGo = "one slot: the right to have a build run next"
 )
 
-// family lists all mechanisms. It is built by functions, because its solvers refer to it.
+// family lists all mechanisms: first those in which buyers bid, then those in which sellers bid.
 var family = append(buyersBid(), sellersBid()...)
 
 func buyersBid() []member {

@@ -102,7 +102,8 @@ func keyMissing() build.Outcome {
 }
 
 // Prospect reports whether a build with terms t would be accepted now, and whether it could begin. It makes the checks
-// of CheckSubmit that do not depend on the requester. It visits all workers of the pool, and changes nothing.
+// of CheckSubmit that do not depend on the requester, but does not check that the farm's rules are new enough for the
+// terms. It visits all workers of the pool, and changes nothing.
 func (s *State) Prospect(t *build.Terms) build.Prospect { return s.ProspectAfter(build.Departure{}, t) }
 
 // ProspectAfter returns the result that Prospect would give if the workers described by d had left the farm. It changes

@@ -55,8 +55,9 @@ func (s invocations) Names(ctx context.Context, in *gavelv1.NamesRequest) (*gave
 }
 
 // NamesOf returns the Bazel targets of the actions in the given builds, from the invocations that the caller may see.
-// Only invocations of a build's own requester are used. Each build's targets are followed by notes with its
-// invocation's commit and project. After an error, NamesOf also returns the names found so far.
+// Only invocations of a build's own requester are used, and only a limited number of them, so names may be missing.
+// Each build's targets are followed by notes with its invocation's commit and project. After an error, NamesOf also
+// returns the names found so far.
 func (s *Server) NamesOf(ctx context.Context, builds []*gavelv1.Build) (names []*gavelv1.InvocationNote, _ error) {
 	runs, err := s.TeamInvocations(ctx, "")
 	if err != nil {

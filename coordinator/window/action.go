@@ -154,8 +154,8 @@ func (w *Window) showConsoleOutput(v *visit, p *buildPage) error {
 	return err
 }
 
-// consoleOutput returns the standard output and error of an action, and gavel's remarks. If they cannot be shown, it returns
-// an error with the code FailedPrecondition and a reason for the user.
+// consoleOutput returns the standard output and error of an action, and gavel's remarks. If the login cannot decrypt
+// them, or they are too large, it returns an error with the code FailedPrecondition and a reason for the user.
 func (w *Window) consoleOutput(v *visit, b *gavelv1.Build, row int) (text []byte, _ error) {
 	if v.Reader.logKey == nil {
 		return nil, status.Error(codes.FailedPrecondition, "the console output is encrypted, and this login has no log key because you logged in with --no-logs")

@@ -241,9 +241,12 @@ type Build struct {
 	// Prices are the prices that the admin had set for the pool when the build was submitted. They are set only under
 	// RulePoolsChange.
 	Prices Prices
-	// Profile is the sandbox profile of all the build's runs. It is the pool's profile at the time of submission, or for a
-	// challenge the profile of the challenged build. It is zero before RuleOneProfile. A rebuild passes it to
-	// sandbox.Spec.Profile.
+	// Profile is the sandbox profile of all the build's runs. A rebuild passes it to sandbox.Spec.Profile. It is zero
+	// before RuleOneProfile.
+	//
+	// A build gets its pool's profile when it is submitted. If the pool has no workers yet, the queued build follows the
+	// pool's profile until that is fixed. A challenge has the profile of the challenged build, or profile 1 if that build
+	// has none.
 	Profile Profile
 	// Odds records from how many of the pool's parties the validators were drawn. It is set only under RuleOddsKept.
 	Odds Odds

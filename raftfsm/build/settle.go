@@ -164,9 +164,9 @@ func (b *Build) lanePrice(e *Env, a *Attempt) escrow.Credits {
 	return paid
 }
 
-// PaidWorth returns the build's value to the requester, from which the second price subtracts the runner-up's score
-// (the reference). A winner that has promised a finish time is paid by its actual finish. Any other winner is paid by
-// the time that the requester has declared.
+// PaidWorth returns the build's value to the requester, from which the second price subtracts the reference. The
+// reference is normally the runner-up's score. A winner that has promised a finish time is paid by its actual finish.
+// Any other winner is paid by the time that the requester has declared.
 //
 // Since RuleSpeedPromised, the price is max(worth − reference, min(0, offered − reference)), before the reserve and
 // the ceiling limit it. For a winner with a promise, offered is the build's value at the promised finish, and worth is

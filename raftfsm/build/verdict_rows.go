@@ -281,8 +281,8 @@ func (b *Build) RowsDiffer() bool {
 }
 
 // RowAssurance returns how well one action (row) of a shift's delivered result was checked. Row -1 means the whole
-// result. A row is Undecided, and needs a build of its own, if it was left out. It is also Undecided if workers
-// disagree about it and the shift does not show that the row itself is flaky.
+// result. A row is Undecided, and needs a build of its own, if it was left out. In a shift that is NotReproducible, a
+// row is also Undecided if workers disagree about it and the shift does not show that the row itself is flaky.
 func (b *Build) RowAssurance(row int) assurance.Assurance {
 	a := b.Assurance()
 	if row < 0 || !b.RowsDiffer() {

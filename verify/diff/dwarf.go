@@ -253,7 +253,8 @@ func (d *debugPair) plain(b *pairReader, a attribute, v unitSizes) {
 	}
 }
 
-// address reads a memory address from both sides. The two addresses must be equal, or point to the same data that moved.
+// address reads a memory address from both sides. The two addresses must point to the same data: they differ by as much
+// as that data has moved, or are equal if it has not moved.
 func (d *debugPair) address(b *pairReader, n int) {
 	if p, q := b.numberPair(n); !d.moved.equivalent(p, q) {
 		b.fail(false)

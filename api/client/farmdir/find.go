@@ -27,8 +27,8 @@ func Named(flag string) string {
 	return ""
 }
 
-// Addresses parses a comma-separated list of HOST:PORT. It returns nil if text is not such a list, or if text is the
-// name of an existing directory.
+// Addresses parses a comma-separated list of HOST:PORT. It returns nil if text is not such a list, or if text names an
+// existing file or directory.
 func Addresses(text string) (all []string) {
 	if _, err := os.Stat(text); err == nil {
 		return nil

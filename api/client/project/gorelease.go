@@ -22,7 +22,7 @@ type translation struct {
 }
 
 // release returns the release jobs for the project's GoReleaser settings, or for default settings if the project has
-// none.
+// none. If the jobs would not fit into a job file, it adds a note to p and returns nil.
 func (g *goProject) release(p *Project) *Release {
 	x := &translation{goProject: g, Release: &Release{Tools: withTools(p.Tools, "git")}, file: g.first(goreleaserFiles...), out: g.releaseDir(p)}
 	if x.file != "" {

@@ -43,8 +43,8 @@ func Usage(format string, args ...any) *Exit {
 // Nothing was changed.
 func Refused(err error) *Exit { return &Exit{Code: client.ExitUsage, Err: err} }
 
-// Action adapts f to cobra's RunE. It rejects flags with empty values, and converts f's error into an *Exit with the
-// matching exit status.
+// Action adapts f to cobra's RunE. It rejects string flags with empty values, and converts f's error into an *Exit with
+// the matching exit status.
 func Action(f func(ctx context.Context, c *cobra.Command, args []string) error) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		if err := emptyFlag(c); err != nil {

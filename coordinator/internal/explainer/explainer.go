@@ -29,7 +29,7 @@ const (
 	// PagePatience limits the time spent on comparisons for a web page. callPatience is the limit for a command.
 	PagePatience = 2 * time.Second
 	callPatience = 20 * time.Second
-	// maxAtOnce limits the requests that a Server handles at once. Each may hold the notes of many invocations in memory.
+	// maxAtOnce limits the comparisons that a Server runs at once. Each may hold the notes of many invocations in memory.
 	maxAtOnce = 2
 	// keptFor is how long an explanation is cached. A live web page asks for it every few seconds.
 	keptFor = time.Minute

@@ -15,7 +15,8 @@ func (s store) Image(ctx context.Context, name string) (img platform.Image, err 
 	return img, err
 }
 
-// knownImage is like Image, but never waits for a pull. The action cache uses it.
+// knownImage is like Image, but never waits for a download. It waits at most a second to learn whether a tag has moved.
+// The action cache uses it.
 func (s store) knownImage(ctx context.Context, name string) (platform.Image, error) {
 	return s.farm.Finder().Known(ctx, s.account, name)
 }

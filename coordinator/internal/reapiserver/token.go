@@ -67,8 +67,9 @@ func (d *Service) tokenCaller(ctx context.Context) (_ *caller, present bool, err
 	}, true, nil
 }
 
-// client returns the token of a call to the action cache. It reports whether the call has a token or is a keyless call
-// from this machine. A token that has expired during the call is returned with all restrictions set.
+// client returns the token of a call to the action cache. It reports whether the call has a token, or is a keyless call
+// from this machine to a farm that allows those. If the caller cannot be identified, as with an expired token, the
+// returned token has all restrictions set.
 func (d *Service) client(ctx context.Context) (actioncache.Token, bool) {
 	switch c, err := d.identify(ctx); err {
 	case nil:

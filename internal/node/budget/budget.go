@@ -180,8 +180,8 @@ func (b *Budget) release(blobs []cas.Digest) int64 {
 	return s.small + s.large
 }
 
-// bytesOver returns by how many bytes the store would exceed percent of its budget after a write of `more` bytes. The result
-// is negative if the write fits. The caller must hold mu.
+// bytesOver returns by how many bytes the store would exceed percent of its budget after a write of `more` bytes. The
+// result is zero or negative if the write fits. The caller must hold mu.
 func (b *Budget) bytesOver(percent, more int64) int64 {
 	if b.config.Bytes == 0 {
 		return -1 << 62

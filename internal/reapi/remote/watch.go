@@ -20,8 +20,8 @@ import (
 // reopenPause is the pause before a stream that broke is opened again.
 const reopenPause = 100 * time.Millisecond
 
-// farm implements pipeline.Farm. It watches all builds through one gRPC stream, because an account may have only 64
-// streams.
+// farm implements pipeline.Farm. It watches all builds through one gRPC stream, because a coordinator limits the number
+// of an account's streams.
 type farm struct {
 	*api.Client
 	memory *frontend.Memory // takes the blobs that come with views

@@ -1,6 +1,7 @@
 // Package kv wraps Pebble, the embedded key-value engine in a store's directory. Only one process has the engine open
-// at a time. A batch is atomic, and survives a power cut once Write has returned. If the disk refuses writes, the
-// process keeps running and reads still work. Open refuses a damaged engine, and deletes none of its files.
+// at a time. A batch is atomic. It survives a power cut once Write has returned, unless Options.Cache is set. If the
+// disk refuses writes, the process keeps running and reads still work. Open refuses a damaged engine, and deletes none
+// of its files.
 package kv
 
 import (

@@ -15,8 +15,9 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// Fetch returns the files in the requested order, and downloads those that are not on this machine. progress may be
-// nil, and is never called concurrently. An error names the lock file, the package, its file and the cause.
+// Fetch returns the files in the requested order, and downloads those that are not on this machine. It may omit an
+// Optional file that cannot be fetched. progress may be nil, and is never called concurrently. The error for a file
+// that cannot be fetched names the lock file, the package, its file and the cause.
 func (c *Client) Fetch(ctx context.Context, files []*File, progress func(Progress)) ([]Got, error) {
 	out := make([]Got, len(files))
 	var missing []int

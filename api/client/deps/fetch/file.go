@@ -13,7 +13,7 @@ import (
 // File is one file that a lock file names.
 type File struct {
 	// Package is the package URL of the dependency in this file, such as pkg:npm/left-pad@1.3.0. It is empty if the file is
-	// only metadata, such as a go.mod.
+	// only metadata, such as a go.mod. Of an unpacked crate's files, only the checksum file has it.
 	Package string
 	// Label is how messages name the package, such as "left-pad 1.3.0".
 	Label string

@@ -18,7 +18,8 @@ import (
 )
 
 // SaveGraph writes the graph of the steps that led to a build into each of dirs that contains that build's
-// attestations. It writes nothing if no other build made any of the build's inputs.
+// attestations. If no other build made any of the inputs and the build is not refuted, it writes nothing, and removes
+// an old graph.
 func SaveGraph(ctx context.Context, farm *client.Farm, dirs []string) error {
 	var m build.Manifest
 	var targets []string
