@@ -31,8 +31,9 @@ func (js *jobs) ruleNamed(name string) (id ID, ok bool) {
 	return ID{}, false
 }
 
-// changeRule adds or removes a rule. It checks only the parts that affect money and the state's
-// size. The coordinators check the rest when they read tokens (api/openid).
+// changeRule adds or removes a CI rule, which says which jobs of a CI system get an account and who pays for them. It
+// checks only the rule's fields that affect money and the size of the farm state. The coordinators check the other
+// fields when they read a job's token (see api/openid).
 func (js *jobs) changeRule(sender ID, m *build.ChangeCIRule) build.Outcome {
 	r, id := &m.Rule, m.Rule.ID()
 	old, exists := js.ruleNamed(r.Name)
@@ -70,7 +71,7 @@ func (js *jobs) removeRule(id ID) {
 	js.touch(kindCIRule, id)
 }
 
-// maxSkewMillis is how far an issuer's clock may be ahead of the leader's.
+// maxSkewMillis is how far the clock of a CI system that issues tokens may be ahead of the Raft leader's clock.
 const maxSkewMillis = 300_000
 
 // checkTokenExpiry refuses a token that has expired, or whose expiry is too far in the future. It also refuses the token if the

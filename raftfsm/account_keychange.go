@@ -68,7 +68,8 @@ func (ks *keyrings) rotate(sender ID, m *build.Rotate) build.Outcome {
 	return build.Outcome{Subject: m.Account}
 }
 
-// isLastRotation reports whether exactly this rotation was the account's last key change.
+// isLastRotation reports whether the key replacement m has already been applied, as the last change of the account's
+// key. The argument `now` is the account's current key.
 func (ks *keyrings) isLastRotation(m *build.Rotate, now []byte) bool {
 	k := ks.rings[m.Account]
 	if k == nil || k.Revoked || len(k.Events) == 0 || !bytes.Equal(now, m.NewKey) {

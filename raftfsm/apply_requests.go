@@ -44,8 +44,9 @@ const (
 	// maxRemembered is the maximum number of remembered requests under build.RuleHigherBounds, where it replaces
 	// MaxRequests. A full table takes about 500 MB of memory, and 120 MB of a snapshot.
 	maxRemembered = 1 << 20
-	// maxShared is the size of the request table up to which a sender may exceed its quota, under build.RuleHigherBounds.
-	// The rest of the table is reserved for the quotas of 64 other senders.
+	// maxShared lets a sender exceed its own quota in the table of remembered requests, as long as the whole table has
+	// fewer entries than this. The rest of the table is kept free, so that 64 other senders can still use their full
+	// quotas. It applies under build.RuleHigherBounds.
 	maxShared = maxRemembered - 64*maxRequestsEach
 )
 

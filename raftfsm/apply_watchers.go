@@ -23,12 +23,14 @@ type marketNews struct {
 	epoch uint64
 	state build.EpochState
 	late  int
-	// period is the farm time divided by marketNewsMillis. It lets a change of prices wake the workers once per period,
-	// because they must learn how much stake their pool requires.
+	// period is the farm time divided by marketNewsMillis. When it differs from the last value, a change of the pool's
+	// prices wakes the workers. So prices wake them at most once in that time. Workers need to be woken because the prices
+	// determine how much stake their pool requires.
 	period int64
 }
 
-// marketNewsMillis is the period in which a market wakes all watchers at most once, as long as only its prices change.
+// marketNewsMillis limits how often a change of a pool's prices wakes everybody who waits for changes of the farm
+// state: at most once in this time. Other changes of the pool's market are not delayed.
 const marketNewsMillis = 10_000
 
 func newConcerned() *concernedSet {

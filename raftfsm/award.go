@@ -7,7 +7,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// dispatch starts queued builds, by the rules of each pool's lane.
+// dispatch starts queued builds in all pools. Each pool gives them out in its own way, such as by auction or by lot.
 func (s *State) dispatch() {
 	if !s.groupKeys.ready() || s.builds.liveCount() == 0 {
 		return

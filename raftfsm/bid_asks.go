@@ -15,9 +15,10 @@ type AskDuty struct {
 	Sealed      bool           // the worker has sent its sealed ask for Epoch, or need not send one
 	Opens       uint64         // the epoch for which the worker must now reveal its ask; 0 for none
 	Bond        escrow.Credits // how much free stake the worker needs as the bond for its ask
-	// Rated is true if the pool is a rate pool, which charges by the core-second. Reserve is then the rate at which
-	// validators are paid. A worker whose own rate is higher must still send its ask (its price). Otherwise the worker
-	// could be drawn as a validator and be paid the lower rate.
+	// Rated is true if the pool charges by the core-second. Reserve is then the rate that the pool pays to validators.
+	//
+	// A worker that wants a higher rate than that must still send its price offer. The offer tells the pool not to draw
+	// this worker as a validator, who would be paid the lower rate.
 	Rated bool
 	// Stands is true if the worker already has an ask (a price) in force in a rate pool, and has not sent a newer sealed
 	// ask. Standing is the rate of that ask. The pool requests no new ask from such a worker, but the worker may change its

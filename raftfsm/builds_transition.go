@@ -72,8 +72,9 @@ func (s *State) transcript(b *build.Build) TranscriptOf {
 	return TranscriptOf{b.ID, build.TranscriptDigest(raw), raw}
 }
 
-// envOf returns the build.Env for a state transition of b, with the build's own roster and fees. Call `done` after the
-// transition, as with env.
+// envOf returns the build.Env through which a change of build b reads and modifies the farm state. The Env has the
+// coordinators and the fees that apply to b, which may differ from the farm's current ones. Call `done` after the
+// change, to update the indexes of the builds that it has modified.
 func (s *State) envOf(b *build.Build) (e *build.Env, done func()) {
 	pool := s.PoolOf(b)
 	e, done = s.env(pool)

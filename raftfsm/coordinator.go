@@ -205,8 +205,8 @@ func (ms *membership) discardPlan() {
 	}
 }
 
-// cancelChanges cancels the changes of the next roster. Newcomers become candidates again, and
-// removed members stay.
+// cancelChanges drops the planned changes to the set of coordinators. Those that were about to join become candidates
+// again. Those that were about to be removed remain members.
 func (ms *membership) cancelChanges() {
 	for i := range ms.members {
 		m := &ms.members[i]

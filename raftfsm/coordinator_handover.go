@@ -285,7 +285,9 @@ func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) 
 // A handover replaces the coordinators' group key. The functions below are the extra steps of a handover that also
 // adds or removes coordinators.
 
-// changeMembers begins a handover to the next roster, if a change is due and no handover is under way.
+// changeMembers starts to change the set of coordinators, if one of them waits to join or to be removed. The new set
+// must generate a new group key, which is called a handover. changeMembers does nothing while another handover is under
+// way.
 func (g *groupKeys) changeMembers() {
 	ms := g.membership
 	if ms.changePending() && g.ready() && g.next() == nil && !g.old.full() && ms.roomInChain().Code == build.Done {
@@ -312,9 +314,10 @@ func (g *groupKeys) failHandover(note string) {
 	g.endHandover(note)
 }
 
-// abortIfNewcomerSilent aborts the handover if a joining coordinator missed a stage of the key generation, and reports
-// whether it did so. A member that is offline from the start would only weaken the cluster. The coordinators that
-// missed the stage become candidates again. The next handover makes the other membership changes.
+// abortIfNewcomerSilent aborts the generation of a new group key if a joining coordinator has missed one of its steps.
+// It reports whether it did so. Adding a member that is offline from the start would only weaken the cluster.
+//
+// The silent coordinators become candidates again. Any other planned changes of members are made at the next try.
 func (g *groupKeys) abortIfNewcomerSilent(tookPart func(index int) bool) bool {
 	var silent []string
 	for i, c := range g.membership.nextMembers() {

@@ -177,9 +177,11 @@ func (gs *oldGroups) nextDeadline() (at int64, ok bool) {
 // The functions below decide which group is responsible for each build and each signature. A nil *oldGroup stands
 // for the current group.
 
-// signer returns the old coordinator group that must make the signature that d asks for, or nil for the current group.
-// A build's certificate and draws are signed by the group under which the build began. That includes the draw that
-// several builds of a batch pool share. The current group signs everything else.
+// signer returns the group of coordinators that must make the signature requested by d. A nil result means the current
+// group. Any other result is a former group, whose key has been replaced.
+//
+// A build's random draws and its certificate are signed by the group that was current when the build began. This also
+// holds for a draw that several builds of a batch pool share. The current group signs everything else.
 func (s *State) signer(d Demand) *oldGroup {
 	if len(s.oldGroups.all()) == 0 {
 		return nil
@@ -269,8 +271,9 @@ func (s *State) abandonGroup(o *oldGroup) {
 	}
 }
 
-// recordOpeningResponse takes the outcome of a TypeOpening or TypeMismatch command for b, and returns it unchanged. If
-// the command was accepted, it records that b's coordinator group is still responding.
+// recordOpeningResponse notes that the coordinators in charge of build b are still alive, if `out` says that their
+// command was accepted. The command is a TypeOpening or TypeMismatch, in which they report on a worker's decrypted
+// result. It returns `out` unchanged.
 func (s *State) recordOpeningResponse(b *build.Build, out build.Outcome) build.Outcome {
 	if out.Code == build.Done {
 		s.oldGroups.recordResponse(s.oldGroups.groupOf(b.ID))

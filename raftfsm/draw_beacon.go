@@ -13,7 +13,7 @@ type Demand struct {
 	Round   uint64
 }
 
-// Message returns the message that the group signs for the demand.
+// Message returns the bytes that the coordinators must sign with their group key to answer the request d.
 func (d Demand) Message(cluster ID) []byte {
 	return beacon.Message(cluster, d.Purpose, d.Build, d.Round)
 }

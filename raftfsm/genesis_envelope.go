@@ -20,8 +20,9 @@ const (
 	envelopeRules = build.Rules(0) // build.RulesFirst as it is decoded, which every release knows
 	envelopePool  = "envelope"     // a valid genesis needs a pool
 
-	// envelopeNote is the format of the first founder's name in an envelope (see Genesis.Code). The name is invalid on
-	// purpose: earlier releases then refuse to run or audit the farm, and print it in their error.
+	// envelopeNote is a message for releases that are too old for a farm's rules. Such a release can read only the outer,
+	// old-format part of the genesis (the envelope, see Genesis.Code). The message is stored there as the first founder's
+	// name. It is not a valid name, so the release refuses to run or audit the farm, and prints the message in its error.
 	envelopeNote = "this farm has rules %d and needs a newer gavel"
 )
 

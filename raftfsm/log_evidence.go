@@ -131,8 +131,9 @@ type EpochItem struct {
 	State       ID // the state hash after the epoch's last entry
 	FarmMillis  int64
 	WallMillis  int64
-	// Secrets lists the builds and pools for which the epoch's entries contain data that is not public yet. Only
-	// coordinators may read the entries until State.Secret returns false for every element.
+	// Secrets lists the builds and pools whose data in this part of the log is not public yet, such as the bids of a build
+	// without a verdict. As long as State.Secret returns true for any element, only coordinators may read these log
+	// entries.
 	Secrets []Secret
 }
 

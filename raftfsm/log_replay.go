@@ -72,7 +72,8 @@ func (r *Replay) Hash() ID { return r.state.root }
 // Chain returns the hash chain over all entries so far.
 func (r *Replay) Chain() ID { return r.state.evidence.chain() }
 
-// Unproven returns how many beacon signatures wait for Prove.
+// Unproven returns how many of the coordinators' group signatures the replay has accepted without checking them. The
+// next call of [Replay.Prove] verifies them.
 func (r *Replay) Unproven() (n int) {
 	for i := range r.proofs.open {
 		n += len(r.proofs.open[i].msgs)

@@ -15,11 +15,12 @@ import (
 // that its bank reference is never used again.
 const maxOverpaid = 8 * build.MaxLostPayouts
 
-// Overpayment is an account's debt for a payout that the bank made but that the farm lost in a recovery. The debt
-// arises if the restored account has too few credits to cover that payout.
+// Overpayment is a debt that an account owes the farm after a recovery. A recovery restores an earlier farm state,
+// which may lack a payout that the bank has already made. That payout is then charged to the account again. If the
+// account has too few credits, the payout becomes an Overpayment.
 type Overpayment struct {
-	// Account is the account that owes the amount, or zero while the farm has no account with the payout's name. The bank
-	// knows accounts only by name, so the name is reserved for the key that was paid.
+	// Account is the account that owes the amount. It is zero if the recovery has lost that account. The bank knows
+	// accounts only by name, so the name then stays reserved until the owner opens the account again with the same key.
 	Account ID
 	build.StrangerPayout
 	Owed escrow.Credits // the part that is not repaid
@@ -79,8 +80,12 @@ func (bk *treasuryBooks) nextNumber(s *spender) uint64 {
 // account that received an overpayment.
 const searchedNumbers = 1 << 12
 
-// reservedForDebtor reports whether a name belongs to a lost account that still owes an overpayment, and the given account is
-// not that lost account. A newcomer with that name would inherit the debt.
+// reservedForDebtor reports whether the given account is barred from taking a name, because a debt is attached to that
+// name.
+//
+// Such a debt arises when a recovery of the farm loses an account to which the bank has already paid money. The bank
+// knows accounts only by name, so a newcomer with that name would inherit the debt. The result is false for the lost
+// account itself.
 func (bk *treasuryBooks) reservedForDebtor(name string, account ID) bool {
 	i := slices.IndexFunc(bk.overpaid, func(o Overpayment) bool { return o.Account == ID{} && o.OwedBy(account, name) })
 	for n := uint64(1); i >= 0 && n <= searchedNumbers; n++ {
@@ -91,8 +96,9 @@ func (bk *treasuryBooks) reservedForDebtor(name string, account ID) bool {
 	return i >= 0
 }
 
-// checkLostAccountPayouts checks payouts that the bank made to accounts which the farm lost in a recovery. The parameter others is the
-// number of further payouts that the same command may turn into debts; they count towards maxOverpaid too.
+// checkLostAccountPayouts validates payouts that the bank made to accounts which the farm has lost in a recovery. Each
+// such payout becomes a debt, and the farm stores at most maxOverpaid debts. The argument `others` is the number of
+// further debts that the same command may create, which count towards that limit too.
 func (bk *treasuryBooks) checkLostAccountPayouts(strangers []build.StrangerPayout, others int) build.Outcome {
 	if len(bk.overpaid)+len(strangers)+others > maxOverpaid {
 		return build.Refuse(build.CodeRefused, "the farm remembers at most %d payouts that their accounts could not cover, and has %d: list fewer at once, with --more", maxOverpaid, len(bk.overpaid))

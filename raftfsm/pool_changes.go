@@ -10,7 +10,9 @@ import (
 type poolChange struct {
 	Prices          build.Prices
 	Closed, Default bool
-	// Ceilings maps each standing order that is older than Prices to the prices that applied when the order was opened.
+	// Ceilings holds the pool's earlier prices for the standing orders that were opened before the admin set Prices. A
+	// standing order lets coordinators submit builds for an account. The key is the order's id, and the value is the prices
+	// at the time when the order was opened.
 	Ceilings map[ID]build.Prices
 }
 
@@ -94,8 +96,8 @@ func (ms *markets) setChange(name string, x *poolChange) ID {
 	return ms.byPool[name].ID
 }
 
-// ceilings returns the price ceiling of each standing order. An order keeps its ceiling from the map `had`, if there is
-// one. Every other order gets the given prices.
+// ceilings returns the highest prices that each standing order accepts, by the order's id. An order that has an entry
+// in the argument `had` keeps those prices. Every other order gets the argument `prices`.
 func (os *standingOrders) ceilings(had map[ID]build.Prices, prices build.Prices) map[ID]build.Prices {
 	all := map[ID]build.Prices{}
 	for id := range os.byID { // the loop only fills a map, so the order does not matter

@@ -142,10 +142,12 @@ func (s *State) ProfileOpen(pool *build.Pool) bool {
 	return !s.widelySupported(pool, p.Profile) || !slices.ContainsFunc(s.activeWorkers(pool), func(w *build.Worker) bool { return len(s.Sandbox(w.ID).Profiles) > 0 })
 }
 
-// adaptPoolProfiles chooses a sandbox profile for each pool whose profile is not fixed yet. It picks the profile under
-// which the fewest of the pool's workers lose work. That profile becomes fixed once it is widely supported, and all
-// workers have reported their profiles or firstWorkersMillis have passed. The arrival of a new worker (newcomer) also
-// ends that wait, because farm time stands still while the farm is idle.
+// adaptPoolProfiles chooses the sandbox behaviour (the profile) for each pool that has not fixed one yet. It picks the
+// profile that excludes the fewest of the pool's workers.
+//
+// The choice becomes final once widelySupported accepts it and the pool has stopped waiting for its workers to report
+// their profiles. That wait ends when all have reported, or after the time firstWorkersMillis. It also ends if the
+// argument `newcomer` says that a new worker has arrived, because the farm's clock stands still while the farm is idle.
 func (s *State) adaptPoolProfiles(newcomer bool) {
 	for _, pool := range s.markets.all() {
 		was := s.poolProfile(pool.Name)
@@ -198,8 +200,9 @@ func (s *State) checkProfile(pool *build.Pool, p build.Profile) build.Outcome {
 		p, pool.Name, left, pool.Domain, pool.LeastDomains(2), strings.Join(names, ", "))
 }
 
-// hasOtherProfile reports whether a build ran under a sandbox profile that differs from its pool's current profile. A
-// build from older rules, which has no profile, matches every profile with number 1, with or without file owners.
+// hasOtherProfile reports whether a build ran with a different sandbox behaviour (profile) than its pool uses now. A
+// build from older rules has recorded no profile. It counts as matching profile 1, whatever the value of
+// Profile.OneUser.
 func (s *State) hasOtherProfile(b *build.Build) bool {
 	now, _ := s.Profile(b.Terms.Pool)
 	if b.Profile.Number == 0 {

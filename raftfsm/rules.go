@@ -76,10 +76,12 @@ type OtherDraft struct{ Err error }
 
 func (d OtherDraft) Error() string { return d.Err.Error() }
 
-// setRules switches to newer rules if every coordinator has signed a statement that it supports them. If a
-// signature is missing, some coordinator may run an older release, which does not know this command and
-// passes it to applyWorker. All coordinators must reach the same outcome, so setRules also refuses by
-// calling applyWorker.
+// setRules switches the farm to a newer version of the rules. Every coordinator must have signed that it supports that
+// version.
+//
+// If a signature is missing, a coordinator may be running an older release. That release does not know this command,
+// and passes it to applyWorker, which refuses it. All coordinators must reach the same outcome, so in this case
+// setRules calls applyWorker too.
 func (s *State) setRules(c *build.Command) build.Outcome {
 	var m build.SetRules
 	if c.Sender != s.adminID() || wire.Decode(c.Payload, &m) != nil || !m.Rules.Has(build.RuleNumberStored) || !m.Rules.Known() {

@@ -96,8 +96,8 @@ func (l *backlog) set(b *build.Build) (rests bool) {
 	return n.resting != nil
 }
 
-// applyNote adds build b's contribution n to the backlogs of its workers if sign is +1, and removes it if sign
-// is -1.
+// applyNote updates the workers' lists of postponed validation runs with the runs of build b, which n describes. A sign
+// of +1 adds these runs, and a sign of -1 removes them.
 func (l *backlog) applyNote(b *build.Build, n backlogNote, sign int) {
 	if len(n.deferred) > 0 {
 		l.deferred += sign
@@ -187,10 +187,12 @@ func (s *State) hurry(sender ID, m *build.Hurry) build.Outcome {
 	return build.Outcome{Subject: m.Build}
 }
 
-// activateDueRebuilds turns the deferred rebuilds of due builds into ordinary assignments, oldest first. A worker
-// gets at most one such assignment per slot, plus one. The extra one is ready when a slot becomes free, so
-// the worker does not start a new build instead. The other rebuilds stay deferred, and so need no
-// heartbeats yet. An absent worker gets all its due rebuilds at once, so that they time out together.
+// activateDueRebuilds makes workers start the validation runs that had been put off until they were idle, once these
+// runs may wait no longer. It turns such runs into ordinary assignments, oldest first.
+//
+// A worker gets as many of them as it can run at once, plus one. The extra one is ready when a run ends, so that the
+// worker does not start a new build instead. The other runs keep waiting, and need no heartbeats yet. An absent worker
+// gets all of its runs at once, so that they time out together.
 func (s *State) activateDueRebuilds() {
 	if !s.builds.anyDue() {
 		return

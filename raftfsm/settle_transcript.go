@@ -71,8 +71,9 @@ func (q *certificates) certificateDemand() (Demand, bool) {
 	return Demand{Purpose: build.PurposeCertificate, Build: build.CertificateSubject(q.certifying())}, true
 }
 
-// certified calls `leave` with a log item for each build that the signature
-// covers, and removes those builds from the queue.
+// certified records that the coordinators have signed the transcripts of the builds at the front of the queue. For each
+// of these builds, it passes an item for the transparency log to the callback `leave`. It then removes the builds from
+// the queue.
 func (q *certificates) certified(signature [48]byte, leave func(Item)) {
 	transcripts := q.certifying()
 	for _, w := range q.Waiting[:q.Certifying] {

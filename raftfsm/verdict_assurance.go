@@ -5,10 +5,14 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Meets returns nil if a build's result was checked as well as o requires, and is still valid. A result is valid if it
-// was not withdrawn, and the build's pool still has the same sandbox profile and a worker with the same tools. The
-// build need not be in the farm state any more. If o requires verification, a result whose validators were drawn from
-// too few workers (a narrowed draw) passes only if a new draw would be narrowed too.
+// Meets returns nil if a build's result is still valid, and was checked as well as o requires. The build need not be in
+// the farm state any more.
+//
+// A result is valid unless a challenge has withdrawn it, or its pool has changed. The pool must still use the same
+// sandbox behaviour, and still have a worker with the same tools.
+//
+// If o requires verification, Meets also refuses a result whose validators were drawn from too few workers. It accepts
+// such a result if the pool still has too few, because building again would not help.
 func (s *State) Meets(b *build.Build, o assurance.Order) error { return s.MeetsRow(b, -1, o) }
 
 // MeetsRow makes the check of Meets for one action (row) of a shift, which is a build of many short actions. Row -1
@@ -18,9 +22,9 @@ func (s *State) MeetsRow(b *build.Build, row int, o assurance.Order) error {
 	return s.meets(b, row, o)
 }
 
-// wantsAnotherDraw reports whether b should be built again, because o requires verification and b's validators were
-// drawn from too few workers (a narrowed draw). It returns false if a new draw in the pool would be narrowed too,
-// because the same few workers would only build the action again.
+// wantsAnotherDraw reports whether b should be built again because its validators were drawn from too few workers. It
+// is false if the requirement o asks for no verification. It is also false if the pool still has too few workers,
+// because the same ones would only build the action again.
 func (s *State) wantsAnotherDraw(b *build.Build, row int, o assurance.Order) bool {
 	if o.Validators == 0 && o.Confirmations == 0 || !b.AssuranceIn(&s.genesis.Params, row).Narrowed() {
 		return false
@@ -29,8 +33,9 @@ func (s *State) wantsAnotherDraw(b *build.Build, row int, o assurance.Order) boo
 	return !ok || !b.NarrowedAgain(s.readOnlyEnv(pool))
 }
 
-// meets returns nil if a row of b's result is still valid and meets the requirements o. Unlike MeetsRow, it adds no
-// requirement about a narrowed draw to o.
+// meets returns nil if the result of one action of build b is still valid, and was checked as well as o requires. The
+// argument `row` is the action's index, or -1 for the whole result. MeetsRow may also refuse a result whose validators
+// were drawn from too few workers. meets does so only if o itself demands it.
 func (s *State) meets(b *build.Build, row int, o assurance.Order) error {
 	a := b.AssuranceIn(&s.genesis.Params, row)
 	_, a.Withdrawn = s.withdrawals.withdrawalOf(b.ID)

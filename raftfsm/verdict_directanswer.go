@@ -7,13 +7,13 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// answerMillis is the longest time from the signing of a direct answer to the submission of the build (the shift) that
-// verifies it. refuteAnswer accepts every key that the worker has had since answerMillis before the submission. So a
-// worker cannot disown its answers by rotating its key.
+// answerMillis is the longest time between the signing of a direct answer and the submission of the build that verifies
+// it. When an answer is refuted, its signature is checked against every key that the worker has had since this long
+// before the submission. So a worker cannot disown its answers by replacing its key.
 const answerMillis = 60_000
 
-// refuteAnswer counts a worker as outvoted if a direct answer that it signed differs from the result of the build (the
-// shift) that later checked the action.
+// refuteAnswer gives a worker penalty points for a wrong direct answer. The command m must show that the worker signed
+// a result for an action, and that the build which later checked this action got a different one.
 func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 	b, ok := s.builds.build(m.Build)
 	if !ok {
@@ -44,9 +44,11 @@ func (s *State) refuteAnswer(m *build.RefuteAnswer) build.Outcome {
 	return out
 }
 
-// HasPeers reports whether a worker of a private pool can be the builder of a build without an image. Only workers with
-// the same installed tools (the same class) can validate such a build. The result is false if the worker's class is too
-// small for the number of validators or for the required odds against collusion, and another class takes such builds.
+// HasPeers reports whether worker w of a private pool can be the builder of a build that uses no image. Only workers
+// with the same installed tools (its peers) can validate such a build.
+//
+// The result is false if w has too few peers, and workers with other tools take such builds instead. Too few means
+// fewer than the given number of validators, or so few that the validators would too likely all collude.
 func (s *State) HasPeers(pool *build.Pool, w *build.Worker, validators uint32) bool {
 	class, domains := build.ToolClass(w.Class), map[string]bool{}
 	profile, _ := s.Profile(pool.Name)

@@ -91,7 +91,8 @@ func (v *withdrawals) completeSince(farmMillis int64) bool {
 	return v.Count == uint64(len(v.List)) || v.List[0].FarmMillis < farmMillis
 }
 
-// add withdraws the result that a challenge has refuted, and returns the item for the log.
+// add records that the challenge b has refuted an earlier build's result, which is no longer valid from now on. It
+// returns the item that tells the transparency log. The argument `panel` is the digest of the challenge's transcript.
 func (v *withdrawals) add(b *build.Build, panel ID) *WithdrawalItem {
 	x := b.Contest
 	w := Withdrawal{

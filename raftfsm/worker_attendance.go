@@ -13,9 +13,11 @@ const (
 	startMillis = 60_000
 )
 
-// attendance tracks which workers are present, under build.RuleAttendance. The rest of the state machine
-// sees a sick, leaving or gone worker as Draining, not as Absent. Draws skip absent workers, so a worker could
-// influence a draw if leaving made it Absent.
+// attendance tracks which workers are present, under build.RuleAttendance.
+//
+// A worker that is sick, leaving or gone gets the flag build.Worker.Draining, which means that it takes no new work. It
+// does not get the flag Absent. Random draws skip Absent workers, so a worker could otherwise influence a draw by
+// leaving.
 type attendance struct {
 	*basis
 	participants *participants
@@ -36,7 +38,9 @@ type attendance struct {
 type Presence struct {
 	Worker     ID
 	Invitation ID // the reusable invitation that the worker joined with, or zero
-	// ForgetMillis and Payee are copied from the worker's reusable invitation, and are kept after the invitation ends.
+	// ForgetMillis is how long after the worker has gone its record expires. Payee is the account that then gets the
+	// worker's credits. Both are copied from the reusable invitation with which the worker joined, so they outlast that
+	// invitation.
 	ForgetMillis int64
 	Payee        ID
 
@@ -124,7 +128,8 @@ func (at *attendance) change(worker ID, do func(p *Presence)) {
 	}
 }
 
-// drainUnleased marks a worker as Draining if it is leaving or gone, and its lease to a requester ended in this entry.
+// drainUnleased stops new work for leaving or gone workers whose lease has just ended, by marking them as Draining.
+// They were not marked earlier, because a leased worker must serve the account that has leased it until the lease ends.
 func (at *attendance) drainUnleased() {
 	for k := range at.touched { // workers are independent, so the order does not matter
 		if k.kind != kindWorker || !at.away[k.id] {

@@ -95,8 +95,8 @@ func (at *attendance) mayExpireEarly(worker ID) bool {
 	return at.keyrings.revoked(worker) || at.gone(worker) && !at.participants.suspended(worker)
 }
 
-// longestGone returns the worker in among that has been gone longest. It considers only workers whose records may be
-// expired early, and returns zero if there are none.
+// longestGone returns which of the given workers has been gone for the longest time. It considers only workers whose
+// records may be removed early (see mayExpireEarly), and returns zero if there are none.
 func (at *attendance) longestGone(among []ID) (worker ID) {
 	for _, id := range among {
 		if at.mayExpireEarly(id) && (worker == ID{} || at.presenceOf(id).Since < at.presenceOf(worker).Since) {
@@ -106,10 +106,12 @@ func (at *attendance) longestGone(among []ID) (worker ID) {
 	return worker
 }
 
-// workerToDisplace returns the gone worker of an operator that must make way for a new worker, or zero. It
-// prefers the worker that has the requested name. Otherwise it picks a worker only if the operator has
-// reached its worker limit. A new worker with a reusable invitation cannot take the name of a worker that
-// was invited individually.
+// workerToDisplace returns which of an operator's departed workers must be removed to make room for a new worker, or
+// zero for none.
+//
+// Its first choice is the worker that has the name which the new worker wants. However, a new worker with a reusable
+// invitation cannot take the name of an individually invited one. Failing that, it picks a worker only if the operator
+// has reached its limit of workers.
 func (at *attendance) workerToDisplace(operator *build.Admit, name string, reusable bool) ID {
 	var all, short []ID // short lists the workers that joined with reusable invitations
 	for _, m := range operator.Members {
@@ -193,8 +195,9 @@ func (s *State) closeWorker(p *Presence) bool {
 	return true
 }
 
-// payOff distributes a worker's credits. Fines are paid first, then the sponsor's loan and overpayments, and the rest goes
-// to the payee. Without a payee the worker keeps the rest, and the remaining stake is withdrawn as usual.
+// payOff settles the account of a worker that is leaving the farm. The worker's credits first pay its fines. Next they
+// repay the loan of its stake, and any money that the bank has overpaid to it. The rest goes to the account `payee`. If
+// payee is zero, the worker keeps the rest, and its remaining stake is withdrawn as usual.
 func (ps *participants) payOff(worker, payee ID) {
 	_, lent := ps.loanOf(worker)
 	if lent > 0 || payee != (ID{}) {

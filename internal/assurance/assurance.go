@@ -9,7 +9,8 @@ import (
 	"slices"
 )
 
-// Verdict classifies a result by the verdict of its build.
+// Verdict says what checking a result has shown, for example that other machines reproduced it, or that nobody built it
+// again.
 type Verdict uint8
 
 const (
@@ -79,11 +80,12 @@ type Order struct {
 	// Tools, unless nil, identify the tools that are installed on the workers now. A result that was built without an
 	// image counts only if one of its machines had such tools.
 	Tools []string
-	// TestsOnce says that a test needs no validators. [Order.For] applies it.
+	// TestsOnce is true if an action that is a test needs no validators. [Order.For] then sets Validators to 0 for such an
+	// action.
 	TestsOnce bool
-	// Fitted is true if Validators was chosen to suit the number of workers in Pool. An action that names another pool or a
-	// kind of worker may have fewer workers to draw from. For such an action, [Order.For] lowers a fitted requirement to at
-	// most one validator.
+	// Fitted is true if the field Validators was chosen to suit the number of workers in the field Pool. An action that
+	// asks for another pool, or for one kind of machine, may have fewer workers available. If Fitted is true, [Order.For]
+	// requires at most one validator for such an action.
 	Fitted bool
 }
 
@@ -106,7 +108,8 @@ func (o Order) For(test bool, pool, kind string) Order {
 // without a cache from earlier builds. The draw of validators must not be narrowed (see [Assurance.Narrowed]).
 func Strict() Order { return Order{Confirmations: 1, Succeeded: true, Cold: true, Unchosen: true} }
 
-// Confirmed is like Strict, but the command may have failed. A result that meets this requirement cannot be refuted by another run.
+// Confirmed returns the requirement that a second machine got the same result, whether or not the command succeeded.
+// Otherwise it equals [Strict]. A result that meets this requirement cannot be refuted by another run.
 func Confirmed() Order { return Order{Confirmations: 1, Cold: true, Unchosen: true} }
 
 // Counting returns a copy of o with Counted set to validators, the value of the flag --validators.

@@ -39,7 +39,10 @@ type Count struct {
 	Revoked int `json:"revoked,omitempty"`
 }
 
-// CountOf counts the workers that got one result in one build. Never add up the workers of several builds: each build is another try.
+// CountOf counts the independent parties among the workers that got one result in one build.
+//
+// Never pass the workers of several builds together. A forger can submit a build again and again, so each build is a
+// separate try.
 func CountOf(vouchers []Voucher) (c Count) {
 	parties, operators, hosts := map[string]bool{}, map[string]bool{}, map[uint64]bool{}
 	for _, v := range vouchers {

@@ -18,7 +18,8 @@ type Draw struct {
 	Parties int
 	// Accomplices is the number of parties that are assumed to collude with the builder.
 	Accomplices int
-	// AllowedPPM is the farm's limit p_max for the chance that a forgery is confirmed.
+	// AllowedPPM is the highest chance that the farm accepts for a forged result to be confirmed by its validators, in
+	// parts per million. The protocol calls it p_max.
 	AllowedPPM int
 	// Ordered is the number of validators in the build's terms.
 	Ordered int
@@ -27,8 +28,8 @@ type Draw struct {
 	// Asked is the number of parties that the draw reached, whether or not they took part. Answered is the number of asked
 	// parties that revealed a result.
 	Asked, Answered int
-	// Older is true if the build ran before version 12 of the rules. The record of such a build shows only how the workers'
-	// classes of tools narrowed the draw.
+	// Older is true if the build ran before version 12 of the rules. Such a build recorded little about its draw of
+	// validators. It shows only how many parties were excluded for having other tools than the builder.
 	Older bool
 }
 
@@ -39,16 +40,18 @@ func NewDraw(parties, ordered int, gammaPPM, allowedPPM uint32) Draw {
 	return Draw{Parties: parties, Accomplices: max(0, int(colluders)-1), AllowedPPM: int(allowedPPM), Ordered: ordered, Others: max(0, parties-1)}
 }
 
-// Enough reports whether the given number of validators suffices. It does if that many parties can be drawn, and a
-// result that all of them confirm would not be Narrowed.
+// Enough reports whether the given number of validators keeps the chance of a forgery acceptable. At least that many
+// parties must be available for the draw. And [Draw.Narrowed] must be false for a result that all these validators
+// confirm.
 func (d Draw) Enough(validators int) bool {
 	d.Asked = validators
 	d.Answered = validators
 	return validators <= d.Others && !d.Narrowed(validators)
 }
 
-// Validators returns the smallest n between d.Ordered and most for which d.Enough(n) is true. ok is false if there is
-// no such n.
+// Validators returns the smallest number of validators that keeps the chance of a forgery acceptable, as judged by
+// [Draw.Enough]. It tries the numbers from d.Ordered up to the argument `most`. If none suffices, it returns d.Ordered
+// and false.
 func (d Draw) Validators(most int) (n int, ok bool) {
 	for n := d.Ordered; n <= most; n++ {
 		if d.Enough(n) {
@@ -58,9 +61,12 @@ func (d Draw) Validators(most int) (n int, ok bool) {
 	return d.Ordered, false
 }
 
-// Narrowed reports whether the reduced set of candidates made a forgery too likely, for a result with the given number
-// of confirmations. Too likely means above the farm's limit, and also above the odds of a draw from the whole pool. If
-// d.Older is set, the draw is narrowed only if the builder's whole class of tools may consist of colluders.
+// Narrowed reports whether the validators were drawn from so few parties that a forgery was too likely. The argument is
+// the number of validators that confirmed the result. Too likely means above the farm's limit, and also above the
+// chance in a draw from the whole pool.
+//
+// If d.Older is set, the test is simpler. It is true only if some parties were excluded, and all remaining ones could
+// be the builder's accomplices.
 func (d Draw) Narrowed(confirmations int) bool {
 	whole := d.Others >= d.Parties-1
 	switch {
@@ -80,15 +86,19 @@ func (d Draw) OddsPPM(confirmations int) int {
 	return chancePPM(d.Others, d.Accomplices, d.Asked, confirmations)
 }
 
-// limitPPM returns the highest chance of a forgery at which the draw does not count as Narrowed. That is the largest of
-// three values: the farm's limit, the whole pool's odds for the ordered number of validators, and the whole pool's odds
-// for the votes actually cast, which a dispute may have split.
+// limitPPM returns the highest acceptable chance of a forgery, in parts per million. Above it, [Draw.Narrowed] is true.
+//
+// It is the largest of three values. The first is the farm's limit, d.AllowedPPM. The second is the chance that all
+// ordered validators collude, if they are drawn from the whole pool. The third is the chance in such a draw that
+// accomplices supply the given confirmations among the d.Answered results. That one matters if a dispute has split the
+// votes.
 func (d Draw) limitPPM(confirmations int) int {
 	return max(d.AllowedPPM, chancePPM(d.Parties-1, d.Accomplices, d.Ordered, d.Ordered), chancePPM(d.Parties-1, d.Accomplices, d.Answered, confirmations))
 }
 
-// chancePPM returns the chance that at least `least` of c accomplices are among the first `drawn` of n shuffled parties.
-// It is the tail of the hypergeometric distribution, rounded up.
+// chancePPM returns the chance of drawing many accomplices, in parts per million and rounded up. Of n parties, c are
+// accomplices. The argument `drawn` says how many parties are picked at random, and `least` how many of them must at
+// least be accomplices. The result is the tail of the hypergeometric distribution.
 func chancePPM(n, c, drawn, least int) int {
 	if least > c {
 		return 0

@@ -37,9 +37,11 @@ func Backed(runs []Run) []Run {
 	return slices.DeleteFunc(slices.Clone(runs), func(r Run) bool { return r.Copied })
 }
 
-// WithoutCopies corrects a for validators that copied a result's digest instead of building, because they have checked
-// nothing. If any run is Copied, it caps a.Validators at a.Confirmations. If no confirmation is left, the verdict
-// Reproduced becomes Unsampled.
+// WithoutCopies returns the Assurance without the credit for validators that copied the result's digest instead of
+// building. Such validators have checked nothing.
+//
+// If any run has Copied set, the field Validators is lowered to at most Confirmations. If Confirmations is then 0, the
+// verdict Reproduced becomes Unsampled.
 func (a Assurance) WithoutCopies(runs []Run) Assurance {
 	if !slices.ContainsFunc(runs, func(r Run) bool { return r.Copied }) {
 		return a

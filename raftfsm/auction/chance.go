@@ -35,8 +35,9 @@ func EqualChance(domains []string, m int, seed [32]byte) (winner, next int) {
 	return slices.MinFunc(best[:last], func(i, j int) int { return wire.Compare32(lot(i), lot(j)) }), best[last]
 }
 
-// Among returns a copy of o whose winner is drawn by [EqualChance] from the m best bids. Only bids with a score of at
-// least 0 take part. Reference becomes the score of the best bid that was left out of the draw.
+// Among returns a copy of o in which the winner is drawn at random from the m best bids, by [EqualChance]. Only bids
+// with a score of at least 0 take part. The copy's field Reference, which sets the price, is the score of the best bid
+// that was left out of the draw.
 func (o Outcome) Among(m int, seed [32]byte) Outcome {
 	var domains []string
 	for _, r := range o.Ranking {

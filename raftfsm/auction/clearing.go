@@ -67,7 +67,7 @@ func (l *ladder) clear(units uint64, reserve escrow.Credits, pricing Pricing) (C
 	return out, nil
 }
 
-// payment returns the payment for win i.
+// payment returns the total that the winning bid s.wins[i] is paid under the given pricing rule.
 func (s *sale) payment(i int, pricing Pricing) (escrow.Credits, error) {
 	w, last := &s.wins[i], len(s.wins)-1
 	switch pricing {
@@ -83,9 +83,9 @@ func (s *sale) payment(i int, pricing Pricing) (escrow.Credits, error) {
 	return product(w.Entry.Price, w.Allocation).credits()
 }
 
-// nextUnitPrice returns the price of the unit that comes after win i's last unit in the order
-// of sale. That unit may belong to the same bidder. If there is none, it returns the
-// reserve.
+// nextUnitPrice returns the price of the next unit on offer after those that s.wins[i] has sold, with units sorted
+// cheapest first. That unit may belong to the same bidder. If there is none, it returns the highest allowed price (the
+// reserve).
 func (s *sale) nextUnitPrice(i int) escrow.Credits {
 	switch w := &s.wins[i]; {
 	case w.Allocation < w.Entry.Units:

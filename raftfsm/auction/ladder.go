@@ -269,8 +269,8 @@ func (l *ladder) countWithin(price escrow.Credits) (count int, units uint64) {
 	return count, units
 }
 
-// prefix sums the cheapest units, up to the given number. It returns their number,
-// their total cost, and the price of the last one.
+// prefix computes the purchase of the given number of units, cheapest first. It returns how many units are bought,
+// their total cost, and the price of the last one. Fewer are bought if fewer are offered.
 func (l *ladder) prefix(units uint64) (bought uint64, cost wide, last escrow.Credits) {
 	down := l.root
 	for down != 0 && bought < units {

@@ -30,8 +30,9 @@ type counts struct {
 	all, flip, slash, split, total *big.Int
 }
 
-// PanelSize returns the largest odd number up to min(2k+1, n−k), or 0 if that is less
-// than 3. With 0 there is no panel, and nobody decides between results that differ.
+// PanelSize returns how many workers judge a dispute, for a build with k validators that are drawn from n independent
+// parties. That is the largest odd number up to min(2k+1, n−k). If that is less than 3, the result is 0: there is no
+// panel, and nobody decides between results that differ.
 func PanelSize(n, k int) int {
 	size := min(2*k+1, n-k)
 	if size%2 == 0 {
@@ -110,8 +111,11 @@ func binomials(n, upTo int) []*big.Int {
 	return row
 }
 
-// Stake returns the stake S that makes the expected loss of a forgery twice its
-// expected gain. With G = reserve + valueAtRisk and sampling rate a = samplePPM / PPM,
+// Stake returns the stake S at which a forger's expected loss is twice its expected gain. The k validators, and then
+// the panel that judges a dispute, are drawn from n independent parties, of which c collude.
+//
+// In the formula, R is the build's maximum price (the argument `reserve`), and G = R + valueAtRisk. The chance that the
+// build is validated is a = samplePPM / PPM. The probabilities P are the fields of [Odds].
 //
 //	S = max(R, ⌈2·(G·(1 − a + a·(P_all + P_flip)) + a·R·P_split) / (a·P_slash)⌉).
 //
@@ -125,9 +129,9 @@ func Stake(n, c, k, panel int, reserve, valueAtRisk escrow.Credits, samplePPM ui
 	return max(reserve, s), nil
 }
 
-// Deterrent returns the penalty for a detected forgery that makes a forger's expected loss twice its
-// expected gain. It uses the formula of Stake with R = price, the builder's payment, but the result may be
-// less than R.
+// Deterrent returns the penalty at which a forger's expected loss is twice its expected gain. It is the formula of
+// [Stake] with the builder's price in place of the reserve. Unlike the result of Stake, the penalty may be lower than
+// that price.
 func Deterrent(n, c, k, panel int, price, valueAtRisk escrow.Credits, samplePPM uint64) (escrow.Credits, error) {
 	gain, err := price.Add(valueAtRisk)
 	if err != nil {
@@ -187,7 +191,8 @@ func AllColluding(c, k, m int) *big.Rat {
 	return new(big.Rat).SetFrac(ways, new(big.Int).Binomial(int64(m), int64(k)))
 }
 
-// AcceptableOdds reports whether C(c, k) / C(m, k) ≤ pMaxPPM / PPM.
+// AcceptableOdds reports whether the chance that all k validators collude is at most pMaxPPM parts per million. The
+// validators are drawn from m independent parties, of which c collude, so that chance is C(c, k) / C(m, k).
 func AcceptableOdds(c, k, m int, pMaxPPM uint64) bool {
 	bound := new(big.Rat).SetFrac(new(big.Int).SetUint64(pMaxPPM), big.NewInt(PPM))
 	return AllColluding(c, k, m).Cmp(bound) <= 0

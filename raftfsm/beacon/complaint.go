@@ -34,8 +34,9 @@ func (j *Justification) Code(c *wire.Coder) {
 	c.Bytes32(&j.Value)
 }
 
-// Open checks the justification against the deal's commitments, and returns the published share. The state machine
-// makes the same check. From then on, the accuser uses the result as its share from this dealer.
+// Open returns the key share that an accused dealer has published in j. It first checks the share against the
+// commitments in that dealer's deal d, as the state machine does. The member that complained must use the result in
+// place of the share that it first received.
 func (j *Justification) Open(c Ceremony, d *Deal) (Secret, error) {
 	if err := c.checkMember("accuser", j.Accuser); err != nil {
 		return Secret{}, err

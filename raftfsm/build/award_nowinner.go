@@ -80,8 +80,11 @@ func (b *Build) requeue(e *Env) {
 	b.Draws = nil
 }
 
-// payPenalties charges each earlier winner that abandoned the build, and pays the requester for the extra cost of a new winner. The
-// penalty is the runner-up's score at the earlier award minus `reference`, the runner-up's score now. It lies between 0 and b.Stake.
+// payPenalties makes each earlier winner that abandoned the build compensate the requester for the extra cost of a new
+// winner.
+//
+// The cost is how far the runner-up's score has fallen since that worker won. The argument `reference` is the
+// runner-up's score now. A penalty is never negative, and never exceeds b.Stake.
 func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 	for i := range b.Penalties {
 		p := &b.Penalties[i]

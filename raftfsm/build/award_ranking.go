@@ -67,9 +67,11 @@ func (b *Build) tied() bool {
 // equally ranked bids.
 func (b *Build) awaitsLots() bool { return !b.NoLots && b.Sigma == [48]byte{} }
 
-// clearAuction computes the auction's outcome from the bids that still compete. If the builder is drawn among the best bids,
-// each replacement for a winner that abandoned the build gets a new draw. With the old draw, a bid that moves up would
-// compete only with bids that have already lost once.
+// clearAuction computes the auction's outcome from the bids that still compete.
+//
+// A pool may draw the builder at random among the best bids. If a winner then abandons the build, the next draw uses a
+// new seed. With the old seed, a bid that newly enters the draw would have an advantage, because its rivals are known
+// to have drawn badly.
 func (b *Build) clearAuction(e *Env) auction.Outcome {
 	outcome, err := auction.Clear(b.competingBids(e), b.Terms.Value, b.Sigma[:])
 	must(err)
@@ -79,9 +81,9 @@ func (b *Build) clearAuction(e *Env) auction.Outcome {
 	return outcome
 }
 
-// skipBeforeDraw marks all bidders that cannot take the build as skipped, if the builder is drawn among the best bids.
-// The draw is then made only once, and is uniform. busy reports whether a skipped bidder may be able to take the build
-// later.
+// skipBeforeDraw marks the bids of all workers that cannot take the build as skipped. It does so only if the builder is
+// drawn at random among the best bids. A single draw then suffices, and gives each remaining bid the same chance. The
+// result is true if a skipped bidder may be able to take the build later.
 func (b *Build) skipBeforeDraw(e *Env) (busy bool) {
 	if b.drawnAmong(e) == 1 {
 		return false
@@ -103,8 +105,9 @@ func (b *Build) leastBid() escrow.Credits {
 	return 0
 }
 
-// countedPrice returns the price with which a bid competes. It is at least minus the build's maximum price. No builder pays
-// more than that amount, so a lower bid would be free of risk.
+// countedPrice returns the price with which a bid competes. A negative price means that the bidder offers to pay for
+// the work. A builder never pays more than the build's maximum price, so it could offer more at no risk. Therefore a
+// price below −b.Terms.Reserve counts as −b.Terms.Reserve.
 func (b *Build) countedPrice(bid *Bid) escrow.Credits { return max(bid.Price, -b.Terms.Reserve) }
 
 // leastFinish returns the lowest finish time that a bid may have. Under RuleSpeedPromised it is negative: a bid
@@ -117,8 +120,11 @@ func (b *Build) leastFinish() int64 {
 	return 0
 }
 
-// promisesFinish reports whether a bid's finish time is a promise, by which the bid is ranked and paid. The finish time of a
-// bid that sells an already finished result always counts as a promise.
+// promisesFinish reports whether a bid's finish time is a promise and not just an estimate. Only a promise affects the
+// bid's rank and pay.
+//
+// A bidder makes a promise by sending the time as a negative number, or by offering a result that it has already
+// finished. Before RuleSpeedPromised, every finish time is a promise.
 func (b *Build) promisesFinish(bid *Bid) bool {
 	return !b.Rules.Has(RuleSpeedPromised) || bid.Finish < 0 || bid.Result != ID{}
 }
@@ -153,9 +159,10 @@ func (b *Build) setCeilingIfCrowded(e *Env) {
 	}
 }
 
-// crowded reports whether too few workers are free for a fair second price, which needs two honest bids. That is so if
-// some eligible parties (domains) cannot take the build now, and fewer than two can beyond the number assumed to
-// collude.
+// crowded reports whether too few workers are free for a fair second price, which needs two honest bids.
+//
+// If c independent parties are assumed to collude, c+2 parties must be able to take the build now. If fewer than c+2
+// parties are eligible, all of them must be able to.
 func (b *Build) crowded(e *Env) bool {
 	domains := int(b.Domains)
 	wanted, last := min(domains, auction.Colluders(uint64(e.Params.GammaPPM), max(domains, int(b.Classes.Domains)))+2), ""

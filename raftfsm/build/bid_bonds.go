@@ -48,9 +48,9 @@ func (b *Build) forfeitBid(e *Env, bid *Bid) {
 	b.post(e, &bid.Bond, bid.Worker, []due{{to: e.Treasury, amount: fine, purpose: "forfeit"}})
 }
 
-// lateFine returns the fine for revealing a bid afterMillis after the bidding closed. The whole auction has waited for
-// the bidder, so it pays the same as a worker that is silent for that time. The first patienceMillis are free. Before
-// RuleLateBidFined there is no fine.
+// lateFine returns the fine for a bidder that reveals its bid late. The argument is the time since the bidding closed.
+// The first two seconds (patienceMillis) are free. After that, each started worker timeout costs one validator's fee,
+// because the whole auction has waited for this bidder. There is no fine before RuleLateBidFined.
 func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
 	p := e.Params
 	late := afterMillis - patienceMillis
@@ -65,9 +65,11 @@ func (b *Build) lateFine(e *Env, afterMillis int64) escrow.Credits {
 	return min(b.Stake, fine)
 }
 
-// AskBond returns how much of a worker's free stake is locked as the bond for its ask (its price offer). The full bond
-// is the reserve of a batch pool, or the price of bondSeconds core-seconds in a rate pool. Since RulesGuarded, a worker
-// whose whole stake covers the full bond locks only the part that is free.
+// AskBond returns how much of a worker's stake is locked as a bond when the worker sends a price offer (an ask).
+//
+// In a batch pool, the full bond is the pool's highest price (its reserve). In a rate pool, it is the price of 60
+// core-seconds (bondSeconds). Since RulesGuarded the bond can be smaller: if the worker owns enough stake but too much
+// of it is locked already, only the free part is taken.
 func (e *Env) AskBond(w *Worker) escrow.Credits {
 	reserve := e.Pool.askStake()
 	if e.Rules.Has(RuleAskBondsFreeStake) && e.wholeStake(w) >= reserve {

@@ -121,14 +121,17 @@ const (
 	graceStepMillis = 250
 )
 
-// answers maps each independent party (domain) whose workers could take a build now to whether that party has sent a
-// bid or an ask.
+// answers records which independent parties (operators or machines) have sent a bid or a price offer. It has a key for
+// each party with a worker that could take a build now.
 type answers map[string]bool
 
 func (a answers) add(domain string, answered bool) { a[domain] = a[domain] || answered }
 
-// extend returns the next deadline of a bidding period that began at the time opened. ok is false if the period is
-// over: two parties have answered, no other party could answer, or graceMillis is used up.
+// extend returns the new deadline for a bidding period that has too few bids so far. The argument `opened` is the farm
+// time at which the period began.
+//
+// ok is false if the period should end instead. That is so once two independent parties have answered, or all that
+// could, or the period has already been extended by graceMillis.
 func (a answers) extend(e *Env, opened int64) (deadline int64, ok bool) {
 	answered := 0
 	for _, domain := range wire.SortedKeys(a, strings.Compare) {
@@ -156,9 +159,12 @@ func (b *Build) hasBid(worker ID) bool {
 	return slices.ContainsFunc(b.Bids, func(bid Bid) bool { return bid.Worker == worker })
 }
 
-// endBidding ends the bidding period. Under RuleBiddingWaits it extends the period instead if too few parties have bid.
-// An auction without any bid is repeated anyway, so it is extended only if it is the build's first auction and the
-// queue is empty. Otherwise builds that nobody wants could delay the queue ten times as long.
+// endBidding ends the bidding period. Under RuleBiddingWaits it extends the period instead, if too few independent
+// parties have bid.
+//
+// If nobody at all has bid, the period is extended only in the build's first auction, and only if no other build is
+// waiting. Such an auction is repeated anyway. Extending it each time would let builds that nobody wants delay the
+// queue ten times as long.
 func (b *Build) endBidding(e *Env) {
 	if b.Rules.Has(RuleBiddingWaits) && (len(b.Bids) > 0 || b.AuctionNumber == 0 && len(e.Waiting()) == 0) {
 		if deadline, ok := b.answersByDomain(e).extend(e, b.OpenedAt); ok {

@@ -117,7 +117,8 @@ func (m *Auctioneer) Code(c *wire.Coder) {
 	c.U8((*uint8)(&m.Act))
 }
 
-// Beacon is a threshold signature on H("draw" ‖ cluster ‖ purpose ‖ build ‖ round).
+// Beacon is the command that delivers the coordinators' joint signature for a random draw. The draw's seed is derived
+// from that signature. The signed message is H("draw" ‖ cluster ‖ purpose ‖ build ‖ round).
 type Beacon struct {
 	Purpose   string
 	Build     ID

@@ -121,8 +121,8 @@ type ChangeCIRule struct {
 // Code encodes or decodes the value in its canonical form.
 func (m *ChangeCIRule) Code(c *wire.Coder) { c.Bool(&m.Remove); m.Rule.Code(c) }
 
-// TokenUse names the key for which a CI system's token is exchanged, without revealing the token. It is the payload of
-// TypeReserveToken.
+// TokenUse says which key is to get an account in exchange for a CI job's identity token. It identifies the token only
+// by a hash, so it does not reveal the token. It is the payload of TypeReserveToken.
 type TokenUse struct {
 	Key               []byte // PKIX DER
 	Token             ID     // H("ci-token" ‖ issuer ‖ the claim jti)

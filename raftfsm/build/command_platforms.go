@@ -69,7 +69,8 @@ func (r *PlatformRow) texts() []*string {
 	return []*string{&r.Name, &r.Value, (*string)(&r.Means), &r.To, &r.Unit, &r.Why}
 }
 
-// Same reports whether two rows match the same properties.
+// Same reports whether two rows of the platform table have the same patterns for a property's name and value, ignoring
+// case.
 func (r *PlatformRow) Same(other *PlatformRow) bool {
 	return strings.EqualFold(r.Name, other.Name) && strings.EqualFold(r.Value, other.Value)
 }
@@ -147,8 +148,8 @@ func (p *Platforms) Code(c *wire.Coder) {
 	p.Limits.Code(c)
 }
 
-// RoutesTo reports whether some platform property can send actions to the given pool. By default the property "Pool"
-// can name any pool, unless a row replaces that default.
+// RoutesTo reports whether an action can be sent to the given pool by setting a platform property. By default the
+// property "Pool" can name any pool. The admin can override that default, or add other such properties, in p.Rows.
 func (p *Platforms) RoutesTo(pool string) bool {
 	byName := true
 	for i := range p.Rows {

@@ -91,7 +91,9 @@ func (rs Rosters) CheckNext(r *Roster, cluster ID, founders []Coordinator) error
 	return r.CheckRecovery(cluster)
 }
 
-// Accepted returns an *UnacceptedError if the chain has a recovery, and the newest one's id is not among ids.
+// Accepted checks that the client has agreed to the farm's latest recovery, in which the admin replaced all
+// coordinators. The argument `ids` lists the recoveries that the client accepts. The error is an *UnacceptedError if
+// the latest one is missing there. It is nil for a farm that was never recovered.
 func (rs Rosters) Accepted(cluster ID, ids []ID) error {
 	if r := rs.LastRecovery(); r != nil && !slices.Contains(ids, r.ID(cluster)) {
 		return &UnacceptedError{r.ID(cluster), *r.Recovery}

@@ -13,8 +13,9 @@ import (
 // only under RuleRetention.
 const TypeRetain Type = 97
 
-// Periods holds four retention times in milliseconds: for unused blobs, for evidence, for logs, and for the lease of a
-// blob. 0 means not set, and math.MaxInt64 means for ever.
+// Periods holds four times, in milliseconds, for which a farm keeps stored data. In order, they are for unused blobs,
+// for evidence, for logs, and for how long a blob is protected after its last use. 0 means not set, and math.MaxInt64
+// means for ever.
 type Periods [4]int64
 
 // Code encodes or decodes the value in its canonical form.
@@ -38,15 +39,16 @@ func (p Periods) Longer(q Periods) Periods {
 // Retain is the payload of TypeRetain, in which a coordinator reports its retention settings.
 type Retain struct {
 	Keys Periods // of the sender's configuration
-	// Kept are the retention periods that the sender has applied so far. They count only in the sender's first report.
+	// Kept says for how long the sending coordinator has kept each type of data until now. It counts only in that
+	// coordinator's first report, which raises the farm's periods to at least these values.
 	Kept Periods
 }
 
 // Code encodes or decodes the value in its canonical form.
 func (m *Retain) Code(c *wire.Coder) { m.Keys.Code(c); m.Kept.Code(c) }
 
-// Retention holds the periods for which a farm keeps stored data, and each coordinator's settings for them. Later
-// reports do not change a copy of the value.
+// Retention says how long a farm keeps stored data. It holds the periods in force, and the settings that each
+// coordinator has reported. A copy of a Retention is safe to keep: later reports do not change it.
 type Retention struct {
 	Changes uint64 // counts the statements that have changed it
 	InForce Periods
@@ -76,9 +78,11 @@ func (r *Retention) KeysOf(member ID) (keys Periods, stated bool) {
 	return keys, false
 }
 
-// State records the retention settings that a coordinator has reported. A longer period takes effect at once. A period
-// gets shorter only when a coordinator changes its own setting, and then only to the longest setting among the
-// coordinators that stay. So adding or removing a coordinator never shortens a period.
+// State records one coordinator's settings for how long stored data is kept, and updates the periods in force.
+//
+// A longer period takes effect at once. A period gets shorter only when a coordinator changes its own setting. Even
+// then it is at least as long as the setting of every coordinator for which the callback `stays` returns true. So
+// adding or removing a coordinator never shortens a period.
 func (r *Retention) State(member ID, m *Retain, stays func(ID) bool) {
 	had, again := r.KeysOf(member)
 	if again && had == m.Keys {

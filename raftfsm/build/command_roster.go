@@ -15,7 +15,8 @@ const (
 	// MaxRosters is the maximum number of changes to the set of coordinators in a farm's lifetime. The limit is needed
 	// because every client reads all rosters. It allows one change a week for twenty years.
 	MaxRosters = 1024
-	// MaxAddressBytes is enough for the longest host name and a port.
+	// MaxAddressBytes is the maximum length of a coordinator's network address. It has room for the longest host name and a
+	// port.
 	MaxAddressBytes = 264
 )
 
@@ -116,8 +117,8 @@ func (r *Roster) wellFormed() error {
 	return nil
 }
 
-// Follows checks that the roster is well formed, and signed by a majority of the previous roster's members, which are
-// given in before. The caller must check Version.
+// Follows checks that r is a valid successor of the previous list of coordinators, which is the argument `before`. r
+// must be well formed, and a majority of those coordinators must have signed it. The caller must check r.Version.
 func (r *Roster) Follows(cluster ID, before []Coordinator) error {
 	if r.Recovery != nil {
 		return &UnacceptedError{r.ID(cluster), *r.Recovery}
@@ -195,7 +196,8 @@ func (rs Rosters) Newest(founders []Coordinator) []Coordinator {
 	return rs.At(uint64(len(rs)), founders)
 }
 
-// Names reports whether a coordinator is among founders, or is a member of any roster in the chain.
+// Names reports whether the coordinator with the given id has ever been a member of the cluster. It searches every
+// roster in rs, and the argument `founders`, which lists the farm's first coordinators.
 func (rs Rosters) Names(id ID, founders []Coordinator) bool {
 	return MemberIndex(founders, id) >= 0 || slices.ContainsFunc(rs, func(r Roster) bool { return MemberIndex(r.Members, id) >= 0 })
 }

@@ -51,7 +51,8 @@ func (b *Build) wantsAuctioneer() bool {
 	return b.State == Queued && b.Dispatched || b.State == Bidding || b.State == Revealing
 }
 
-// Drawn makes the draw for which Demand requested a signature. The caller must have verified the signature. seed is the
+// Drawn carries out the random draw d, such as that of the validators, now that the coordinators' signature for it has
+// arrived. d is the request that [Build.Demand] returned. The caller must have verified the signature. The seed is the
 // SHA-256 of the signature.
 func (b *Build) Drawn(e *Env, d Demand, signature [48]byte, seed [32]byte) {
 	b.recordDraw(b.ID, d, signature)
@@ -96,8 +97,9 @@ func (m *Market) Seal(e *Env, committed []*Build) {
 	}
 }
 
-// drawSealed samples the builds that Seal has selected and draws their validators, using the beacon signature that these
-// builds share.
+// drawSealed draws the validators for several builds of a batch pool from one signature of the coordinators. The builds
+// are those that [Market.Seal] selected when the signature was requested. For a build that is checked only by random
+// sample, it first draws whether the build gets validators at all.
 func (m *Market) drawSealed(e *Env, d Demand, signature [48]byte, randomness [32]byte) {
 	m.Sealing = false
 	for _, b := range e.Committed() {

@@ -10,23 +10,30 @@ import (
 // Nobody may choose a build's validators by claiming tools, kinds or sizes (RuleOddsKept). The build records how far such
 // claims have narrowed its draw, and gets more validators in return. docs/spec/PROTOCOL.md, 8.9, has the reasons.
 
-// seatsPerPass is how many validators a private pool adds for each drawn party that it has to skip. With only one, the
-// odds of an undetected forgery would still grow in a tool class in which almost half of the parties collude.
+// seatsPerPass is how many validators a private pool adds to a build for each drawn party that it has to skip. Skipping
+// honest parties raises the chance that all validators collude, and the extra validators make up for that. One would be
+// too few where almost half of the parties with the builder's tools collude.
 const seatsPerPass = 2
 
 // Odds holds the numbers that a build records about its draw of validators, so that readers can compute the probability
 // that all validators collude. It is zero for a challenge.
 type Odds struct {
-	// Parties is the number of independent parties (domains) that were present when Eligible was fixed, before any were
-	// excluded. Accomplices and AllowedPPM are derived from Parties and the farm's parameters. They are recorded because a
-	// build does not contain those parameters.
+	// Parties is the number of independent parties (operators or machines) that were present when the build's eligible
+	// workers were fixed. It includes the parties that were then excluded.
+	//
+	// Accomplices is how many parties are assumed to collude with the builder. AllowedPPM is the highest acceptable chance
+	// of a confirmed forgery, in parts per million. Both follow from Parties and the farm's parameters. They are recorded
+	// because a build does not contain those parameters.
 	Parties, Accomplices, AllowedPPM uint32
 	// Unlisted is the number of parties (domains) that were excluded only because they are not on the build's shortlist.
 	// Suspended workers do not count.
 	Unlisted uint32
-	// Others is the number of parties (domains) from which the validators were drawn. It includes Unlisted, and excludes
-	// the workers that were moved to the end of the drawn order. Seats is the number of validators. Asked is the number of
-	// drawn workers up to the last one that became a validator. All three are 0 until the validators are drawn.
+	// Others is the number of independent parties from which the validators were drawn. It includes the parties counted in
+	// Unlisted. It excludes workers that are used only as a last resort, because they are suspended or have given up this
+	// build.
+	//
+	// Seats is the number of validators. Asked is how many workers were tried, in the drawn order, to find them. All three
+	// fields are 0 until the validators are drawn.
 	Others, Seats, Asked uint32
 }
 
@@ -60,7 +67,9 @@ func (e *Env) wholePool(t *Terms, parties int) assurance.Draw {
 	return assurance.NewDraw(parties, int(t.Validators), e.Params.GammaPPM, e.Params.PMaxPPM)
 }
 
-// oddsOf returns the Odds that a build records when its eligible workers are fixed.
+// oddsOf returns the numbers from which readers can later compute the chance that a build's validators all collude. The
+// argument `parties` is the number of independent operators or machines in the pool. A build records the result when
+// its eligible workers are fixed.
 func (e *Env) oddsOf(t *Terms, parties int) Odds {
 	d := e.wholePool(t, parties)
 	return Odds{Parties: uint32(d.Parties), Accomplices: uint32(d.Accomplices), AllowedPPM: uint32(d.AllowedPPM)}
@@ -71,8 +80,12 @@ func (o *Odds) asDraw(t *Terms) assurance.Draw {
 	return assurance.Draw{Parties: int(o.Parties), Accomplices: int(o.Accomplices), AllowedPPM: int(o.AllowedPPM), Ordered: int(t.Validators), Others: int(o.Others)}
 }
 
-// classTooSmall reports whether a private pool gives no builds to a tool class of n parties (domains). Under
-// RuleOddsKept that is so if the class is too small for the required odds against collusion, and a larger class exists.
+// classTooSmall reports whether a private pool gives no builds to a group of workers with the same installed tools (a
+// tool class). n is the number of independent parties in that class, and `largest` is the number in the pool's largest
+// class.
+//
+// Under RuleOddsKept a class is too small if validators drawn from it would too likely all collude. The largest class
+// is never too small.
 func (e *Env) classTooSmall(rules Rules, t *Terms, f *Field, n, largest int) bool {
 	if !rules.Has(RuleOddsKept) || !e.house() || n == largest {
 		return false
@@ -95,15 +108,17 @@ func (e *Env) trustedDomains(workers []Candidate) (n int) {
 	return n
 }
 
-// seats returns the number of validators in the first round. An extra validator that makes up for the builder's run is
-// not counted; its seat comes after theirs.
+// seats returns how many validators the build has in its first round. If the builder's run hits a time or memory limit,
+// one more validator is added in its place. That one is not counted here, and gets the next seat number.
 func (b *Build) seats() uint32 { return max(b.Terms.Validators, b.Odds.Seats) }
 
-// spareSeats returns how many validator seats may stay empty. The result then still has as many validators as the
-// requester ordered, but perhaps worse odds against collusion.
+// spareSeats returns how many more validators the build has drawn than the requester ordered. The extra ones only lower
+// the chance that all validators collude, so the build can finish without them.
 func (b *Build) spareSeats() int { return int(b.seats() - b.Terms.Validators) }
 
-// countSeats sets b.Odds.Others and b.Odds.Seats for the order of validators that was just drawn.
+// countSeats records two numbers after the validators' order was drawn. b.Odds.Others becomes the number of independent
+// parties from which they were drawn. b.Odds.Seats becomes the number of validators to use. It does nothing before
+// RuleOddsKept.
 func (b *Build) countSeats(e *Env) {
 	if !b.Rules.Has(RuleOddsKept) {
 		return
@@ -127,16 +142,20 @@ func (b *Build) firstSeats(e *Env) int {
 	return n
 }
 
-// noteAsked records in b.Odds.Asked how many drawn workers were used up, after one of them has become a validator.
+// noteAsked records how far the build has got in the random order from which it takes its validators. It stores the
+// number of workers asked so far in b.Odds.Asked. It is called after a worker has become a validator.
 func (b *Build) noteAsked() {
 	if b.Odds.Seats > 0 {
 		b.Odds.Asked = b.NextName
 	}
 }
 
-// addSeats adds validators to a build of a private pool under RuleOddsKept, to make up for drawn workers that were
-// skipped. Otherwise colluders could validate each other wherever honest workers cannot run a build. It never goes
-// beyond the assumed number of accomplices plus one, which is always enough.
+// addSeats adds validators to a build of a private pool, to make up for drawn workers that had to be skipped. It
+// applies under RuleOddsKept. Without it, colluders could validate each other's results for any build that honest
+// workers cannot run.
+//
+// It stops at one more validator than the builder is assumed to have accomplices, because at least one validator is
+// then honest.
 func (b *Build) addSeats(e *Env) {
 	if !b.Rules.Has(RuleOddsKept) || !e.house() {
 		return
@@ -193,8 +212,11 @@ func (b *Build) recordedDraw() assurance.Draw {
 	return d
 }
 
-// olderDraw reconstructs the draw of validators for a build from before RuleOddsKept, which recorded no Odds. If the
-// build's worker lists were dropped when it settled, the size of its tool class counts only the workers that took part.
+// olderDraw estimates from how many parties the validators were drawn, for a build under rules older than RuleOddsKept.
+// Such a build did not record these numbers.
+//
+// A settled build may also have lost its full list of eligible workers. The parties with the builder's tools are then
+// counted only among the workers that took part.
 func (b *Build) olderDraw(p *Params) assurance.Draw {
 	if b.Sampling == SampledOut || b.Builder() == nil {
 		return assurance.Draw{}
@@ -217,8 +239,11 @@ func (b *Build) olderDraw(p *Params) assurance.Draw {
 	return d
 }
 
-// AssuranceIn returns how well a row of the build was checked, like RowAssurance. It also uses the farm's parameters p
-// to judge the draw of a build from before rules 12, which RowAssurance cannot do.
+// AssuranceIn returns how well one action of the build was checked. The argument `row` is the action's index, or -1 for
+// the whole result.
+//
+// It differs from RowAssurance only for a build under rules older than version 12, which did not record how its
+// validators were drawn. AssuranceIn reconstructs that draw from the farm's parameters p.
 func (b *Build) AssuranceIn(p *Params, row int) assurance.Assurance {
 	a := b.RowAssurance(row)
 	if !b.Rules.Has(RuleOddsKept) && b.Delivers && b.Contest == nil {
@@ -227,8 +252,9 @@ func (b *Build) AssuranceIn(p *Params, row int) assurance.Assurance {
 	return a
 }
 
-// NarrowedAgain reports whether the pool would accept the same build now, but again could draw its validators from too
-// few parties for the required odds against collusion.
+// NarrowedAgain reports whether submitting the same build now would give a draw of validators that is too weak. That is
+// so if the pool would accept the build, but has so few suitable parties that the validators would too likely all
+// collude.
 func (b *Build) NarrowedAgain(e *Env) bool {
 	f, out := e.Field(&b.Terms, b.Requester, b.Operator, e.wholeStake)
 	if out.Code != Done {

@@ -10,9 +10,11 @@ import (
 // The validators are drawn after the builder has committed to its result. ../draw/validators.go has the uniform draw itself,
 // which gives a list of names. The functions here fill the build's seats from that list.
 
-// sample decides whether the build gets validators. The seed comes from a beacon signature made after the builder's
-// commitment. A build that mixes workers of several classes (installed tools) always gets validators, unless its terms
-// ask for one run only. Otherwise a builder could avoid any fine by claiming to have different tools.
+// sample decides at random whether the build gets validators. The seed comes from a signature that the coordinators
+// make only after the builder has committed to its result.
+//
+// If the eligible workers have different installed tools and are drawn together, the build always gets validators,
+// unless its terms ask for one run only. Otherwise a builder could avoid any fine by claiming to have different tools.
 func (b *Build) sample(seed [32]byte) {
 	if draw.Sampled(seed, uint64(b.Terms.SamplePPM)) || b.Classes.across() && !b.Terms.once() {
 		b.Sampling = Sampled
@@ -79,9 +81,11 @@ func (b *Build) trySeat(e *Env, round Round, seat uint32, c Candidate) bool {
 	return true
 }
 
-// seatHold locks b.Stake of a worker's stake for its work as a validator or panel member. Under RuleSeatsLeaveHalf it
-// fails if less than half of the worker's stake would stay free, because the worker needs free stake to win builds.
-// Otherwise a rival could order cheap builds until their validation has locked all of that stake.
+// seatHold locks the amount b.Stake of a worker's stake, for the worker's run as a validator or panel member.
+//
+// Under RuleSeatsLeaveHalf it fails if less than half of the worker's stake would stay free. A worker needs free stake
+// to win builds. Without this rule, a rival could order cheap builds until validating them has locked all of the
+// worker's stake.
 func (b *Build) seatHold(e *Env, w *Worker, round Round) (escrow.TransferID, bool) {
 	if b.Rules.Has(RuleSeatsLeaveHalf) && b.Stake > 0 && e.FreeStake(w)-b.Stake < e.wholeStake(w)/2 {
 		return noHold, false

@@ -24,7 +24,8 @@ const (
 	SickSandbox Sickness = 3 // its sandbox does not start
 )
 
-// String returns the part that has failed, or "" for Healthy.
+// String returns which part of the worker's machine has failed: "disk", "engine" or "sandbox". It returns "" for
+// Healthy.
 func (s Sickness) String() string {
 	if s > SickSandbox {
 		return fmt.Sprintf("sickness %d", uint8(s))

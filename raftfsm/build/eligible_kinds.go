@@ -98,7 +98,9 @@ func TakeCensus(p *Params, pool *Pool, workers []*Worker, kindOf func(worker ID)
 // kind's honest parties must outnumber all colluders of the pool.
 func (c *Census) Needed() int { return 2*c.Colluders + 1 }
 
-// kindTooSmall reports whether a worker's machine kind has too few independent parties to run builds that require stake.
+// kindTooSmall reports whether a worker gets no builds that require stake, because its kind of hardware is too rare. A
+// kind needs machines from at least Census.Needed independent parties. The result is false for a worker without a kind,
+// and in a private pool.
 func (e *Env) kindTooSmall(w *Worker) bool {
 	if e.Kind == nil || e.house() {
 		return false
@@ -128,8 +130,9 @@ func (e *Env) withoutSmallKinds(members []*Worker) (rest []*Worker, leftOut []st
 	return rest, wire.SortedKeys(small, cmp.Compare[string])[:min(len(small), maxLeftOut)]
 }
 
-// smallKindsRefusal returns the refusal for a build that has too few independent parties left after the small machine
-// kinds were excluded.
+// smallKindsRefusal returns the refusal for a build that has too few independent parties, because workers with rare
+// kinds of hardware were excluded. The argument leftOut names these kinds. The message says that only `left` of `able`
+// parties can serve the build.
 func (e *Env) smallKindsRefusal(leftOut []string, left, able int) Outcome {
 	var sizes []string
 	for _, kind := range leftOut {
@@ -139,7 +142,8 @@ func (e *Env) smallKindsRefusal(leftOut []string, left, able int) Outcome {
 		left, able, e.Pool.Domain, e.counted().Needed(), strings.Join(sizes, ", "))
 }
 
-// kindsOf looks up the kinds of eligible workers.
+// kindsOf returns the kind of hardware that the admin has assigned to each eligible worker. The result is zero if none
+// of them has a kind.
 func (e *Env) kindsOf(eligible []Candidate) (k Kinds) {
 	if e.Kind == nil || !slices.ContainsFunc(eligible, func(c Candidate) bool { return e.Kind(c.Worker) != "" }) {
 		return k
@@ -151,8 +155,9 @@ func (e *Env) kindsOf(eligible []Candidate) (k Kinds) {
 	return k
 }
 
-// extraStake returns the amount that is added to a build's required stake if its workers have machine kinds. With it, a
-// guilty worker can pay for a further panel of its own kind.
+// extraStake returns how much more stake a build requires if the admin has assigned kinds of hardware to its workers. A
+// wrong result then makes further machines of the same kind run the build. The extra stake lets a guilty worker pay for
+// these runs.
 func (k *Kinds) extraStake(p *Params, t *Terms) escrow.Credits {
 	if len(k.Of) == 0 {
 		return 0

@@ -82,10 +82,14 @@ func (s *Sandbox) Code(c *wire.Coder) {
 	s.Room.Code(c)
 }
 
-// Gives reports whether the worker may run builds with sandbox profile p on a platform, in a pool of the given lane. A
-// worker that reports no profiles counts as supporting number 1 in a private pool, and no numbered profile in a pool
-// where it could lose stake. In a pool with stake the profile must match exactly, even for a build without an image,
-// because a build can see the owner of /tmp and the order of its inputs.
+// Gives reports whether the worker's sandbox behaves as profile p requires, for a build on the given platform. The
+// argument `lane` says which type of pool the build is in.
+//
+// In a private pool, a profile with the same effect on that platform suffices. A worker that reports no profiles counts
+// there as supporting profile 1.
+//
+// In a pool with stake, the worker must have reported exactly p. That holds even for a build without an image, because
+// a build can see the owner of /tmp and the order of its inputs.
 func (s Sandbox) Gives(p Profile, platform string, lane Lane) bool {
 	if len(s.Profiles) == 0 && lane == LaneHouse {
 		return p.Number <= 1
@@ -104,10 +108,12 @@ type Offering struct {
 	Platforms []string
 }
 
-// CommonProfile returns the sandbox profile under which the fewest workers of a pool lose work. It chooses among the
-// profiles that the workers report, and returns number 1 if they report none. A tie goes to the higher number, and then
-// to the profile that keeps file owners. A private pool also uses workers that report no profile. If it has any,
-// OneUser is set to their most likely behaviour.
+// CommonProfile returns the sandbox behaviour (the profile) that the most of the given workers support. It chooses
+// among the profiles that the workers report, and returns profile 1 if they report none. A tie goes to the higher
+// profile number, and then to the profile without OneUser.
+//
+// A private pool also gives work to workers that report no profile. If the list has such workers, the result's OneUser
+// is set to how they most likely behave.
 func CommonProfile(workers []Offering, lane Lane) Profile {
 	best, most, seen := Profile{Number: 1}, -1, map[Profile]bool{}
 	for _, w := range workers {
@@ -128,9 +134,9 @@ func CommonProfile(workers []Offering, lane Lane) Profile {
 	return best
 }
 
-// mostlyOneUser reports whether at least half of the workers that report profiles prefer one with OneUser. That is the
-// best guess of how the pool's machines behaved under older rules, and of how workers that report no profile still
-// behave.
+// mostlyOneUser guesses whether a pool's sandboxes make all files of an image belong to one user (Profile.OneUser). The
+// guess is true if at least half of the workers that report sandbox profiles prefer such a profile. It is needed where
+// nothing was reported: for builds under older rules, and for workers that report no profile.
 func mostlyOneUser[W any](workers []W, stated func(W) Sandbox) bool {
 	lead, some := 0, false
 	for _, w := range workers {
@@ -168,9 +174,11 @@ func (e *Env) profileHint(p Profile, platform string, leftOut []*Worker) string 
 	return fmt.Sprintf(". Workers that do not give the pool's sandbox profile %v do not count: there are %d, such as %s. %s", p, len(leftOut), leftOut[0].Name, remedy)
 }
 
-// contestProfile returns the sandbox profile for the panel of a challenge, which is normally that of the challenged
-// build. A build under older rules ran with number 1, with or without OneUser. Its panel must still agree on one
-// variant, so it uses the variant that most workers prefer.
+// contestProfile returns the sandbox behaviour (the profile) with which a panel must rebuild a challenged result.
+// Normally that is the profile of the challenged build.
+//
+// A build under older rules has recorded none. It ran with profile 1, but the value of Profile.OneUser is unknown. All
+// panel members must use the same value, so contestProfile picks the one that most workers prefer.
 func (e *Env) contestProfile(m *Claim) Profile {
 	if m.Profile.Number == 0 && e.Rules.Has(RuleOneProfile) {
 		return Profile{1, mostlyOneUser(e.Workers(), func(w *Worker) Sandbox { return e.Sandbox(w.ID) })}

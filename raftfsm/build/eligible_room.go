@@ -30,14 +30,15 @@ func (r *Room) Code(c *wire.Coder) {
 const (
 	// MaxRoomBytes is the largest value for each field of a Room. It equals the limit of Terms.InputBytes.
 	MaxRoomBytes = 1 << 50
-	// leastBulkBytes is the size of the smallest cache that a worker can have.
+	// leastBulkBytes is the size up to which a build's inputs or memory are assumed to fit on every machine. It is the size
+	// of the smallest cache that a worker can have.
 	leastBulkBytes = 1 << 20
 	// unpackedTimes is the approximate factor by which an unpacked image on a worker's disk is larger than the image in the
 	// store.
 	unpackedTimes = 3
-	// doubtfulShare limits how many parties (domains) are left out because a build only might not fit on their machines: at
-	// most one in doubtfulShare. Colluders can claim any amount of space, so leaving out many parties would raise the
-	// colluders' share.
+	// doubtfulShare limits how many independent parties may be excluded from a build whose fit on their machines is
+	// uncertain. With the value 4, at most a quarter of the parties are excluded. Colluders can claim any amount of space
+	// and so always remain. Excluding many parties would therefore raise the colluders' share.
 	doubtfulShare = 4
 )
 
@@ -69,20 +70,22 @@ func bulkOf(rules Rules, t *Terms) sizeClass {
 	return sizeClass{up(t.InputBytes), up(t.Size.MemoryBytes)}
 }
 
-// cannotHold reports whether even the smallest build of size class b does not fit into r.
+// cannotHold reports whether a machine with the space r is too small for every build in the size range b. It tests the
+// smallest input size in that range.
 func (r Room) cannotHold(platform string, b sizeClass) bool {
 	return b.inputBytes > 0 && r.TooSmall(platform, b.inputBytes/2+1)
 }
 
-// surelyHolds reports whether every build of size class b fits into r. It assumes the worst case, because a build's
-// terms do not say how much of the inputs is the image.
+// surelyHolds reports whether a machine with the space r is large enough for every build in the size range b. A build's
+// terms do not say how much of its input is the container image, so surelyHolds assumes the worst case.
 func (r Room) surelyHolds(platform string, b sizeClass) bool {
 	return r == Room{} || b.inputBytes <= r.InputBytes && b.memoryBytes <= r.MemoryBytes && (platform == PlatformHost || b.inputBytes*unpackedTimes <= r.ImageBytes)
 }
 
-// withRoom wraps stake so that it returns 0 for the workers whose machines are too small for the build. These workers
-// are then treated like workers that have limited their stake, and the same safeguards apply. The second result is
-// their number.
+// withRoom excludes the workers whose machines are too small for the build, by making them appear to have no stake. It
+// returns a function that gives 0 for these workers, and calls the argument `stake` for all others. The safeguards
+// against workers that limit their stake then also cover workers that claim a small machine. The second result is the
+// number of excluded workers.
 func (e *Env) withRoom(rules Rules, t *Terms, members []*Worker, stake stakeOf) (stakeOf, int) {
 	b := bulkOf(rules, t)
 	doubtful := func(w *Worker) bool { return !e.Sandbox(w.ID).Room.surelyHolds(t.Platform, b) }

@@ -14,10 +14,13 @@ import (
 // transcript.
 const leastListed = 64
 
-// shortlist reduces the eligible workers f to a random subset of parties (domains), chosen by seed, before a build's
-// first builder is drawn. It applies only under RuleShortlist. It leaves f unchanged if f has several tool classes,
-// because each class must stay large enough. It also does so for a build with one validator: if the listed workers
-// left, no panel could be formed, and only two newcomers could outvote the builder.
+// shortlist reduces the eligible workers f to those of some randomly chosen independent parties, so that a build in a
+// large private pool records only a short list. It runs before the build's first builder is drawn, and only under
+// RuleShortlist.
+//
+// It leaves f unchanged if the workers have different installed tools, because each group with the same tools must stay
+// large enough. It also leaves f unchanged for a build with one validator. If all listed workers then left, no panel
+// could be formed, and it would take two newly arrived workers to outvote the builder.
 func (b *Build) shortlist(e *Env, f *Field, seed [32]byte) {
 	size := b.listSize()
 	if !b.Rules.Has(RuleShortlist) || !e.house() || b.Terms.Validators < 2 || len(b.Attempts) > 0 || f.Domains <= size || len(f.Classes.Of) > 1 || len(f.Kinds.Of) > 0 {
@@ -50,8 +53,8 @@ func (b *Build) shortlist(e *Env, f *Field, seed [32]byte) {
 	f.Eligible, f.Domains = listed, size
 }
 
-// listSize returns the number of parties (domains) on the build's shortlist, if the build has one. A shortlist is a
-// random part of a large pool.
+// listSize returns how many independent parties (operators or machines) a shortlist for this build has. In a large
+// pool, a build records only a random part of the eligible workers, its shortlist, and not all of them.
 func (b *Build) listSize() int { return max(leastListed, 4*int(b.Terms.Validators+1)) }
 
 // mayBeShortlisted reports whether the build's eligible workers may be only a random part of the pool, so that the pool
@@ -70,9 +73,9 @@ func (b *Build) hasUnlistedBuilder(e *Env) bool {
 	return out.Code == Done && slices.ContainsFunc(f.Eligible, func(c Candidate) bool { return !b.tried(c.Worker) })
 }
 
-// servable returns a refusal if the pool has too few eligible workers for terms t, as Field does. A private pool
-// without machine kinds needs only a certain number of parties, so servable first tries the pool's first workers, which
-// are usually enough.
+// servable returns a refusal if the pool has too few eligible workers for a build with terms t. It gives the same
+// answer as [Env.Field], but is faster in a large private pool. Unless kinds of hardware are assigned, such a pool only
+// needs enough independent parties. So servable first looks at just 64 workers (leastListed), which usually suffice.
 func (e *Env) servable(t *Terms, requester ID, operator string) Outcome {
 	if e.Rules.Has(RuleShortlist) && e.house() && e.ByDomain != nil && e.Kind == nil {
 		if all := e.ByDomain(); len(all) > leastListed {

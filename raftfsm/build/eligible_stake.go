@@ -18,7 +18,8 @@ func (b *Build) stakeAt(e *Env) stakeOf {
 	return e.FreeStake
 }
 
-// margin selects by how much a build's required stake makes a forger's expected loss exceed its expected gain.
+// margin selects how high a build's required stake is. With fullMargin, a forger's expected loss is twice its expected
+// gain. With noMargin, the loss is only just above the gain.
 type margin bool
 
 const (
@@ -26,9 +27,11 @@ const (
 	noMargin   margin = false // just above it
 )
 
-// field returns the eligible workers for a build that the farm has already accepted. If operators have left since then,
-// the required stake rises, perhaps above the stake of the remaining workers. Since RulesGuarded the build then
-// continues with the lowest stake at which forging is still a loss.
+// field returns the eligible workers for a build that the farm has already accepted.
+//
+// The fewer operators a pool has, the more stake a build requires. So if operators have left since the submission, too
+// few of the remaining workers may have that stake. Since RulesGuarded the build then requires only the lowest stake at
+// which forging is still a loss.
 func (b *Build) field(e *Env, stake stakeOf) (Field, Outcome) {
 	f, out := e.fieldUnder(b.Rules, b.Profile, &b.Terms, b.Requester, b.Operator, stake, fullMargin)
 	if out.Code == CodeTooFew && b.Rules.Has(RuleHalfStake) {
@@ -37,9 +40,13 @@ func (b *Build) field(e *Env, stake stakeOf) (Field, Outcome) {
 	return f, out
 }
 
-// tooFewHaveStake reports whether a build with a value at risk must be refused because too many parties (domains) lack its
-// stake. That is so if their share exceeds γ, the share that is assumed to collude. The parties that have the stake
-// could then all be colluders. Up to γ the build goes on, so that colluders cannot block it.
+// tooFewHaveStake reports whether a build must be refused because too many independent parties lack the stake that it
+// requires. It applies only if t.ValueAtRisk is set. The argument `able` counts the parties that could serve the build
+// if stake were ignored, and `domains` counts those that also have the stake.
+//
+// The build is refused if the share without the stake exceeds the share that is assumed to collude (Params.GammaPPM).
+// Colluders could then make up too much of the rest. A smaller share is tolerated, so that colluders cannot block the
+// build by withdrawing their stake.
 func (e *Env) tooFewHaveStake(t *Terms, domains, able int) bool {
 	return t.ValueAtRisk > 0 && int64(able-domains)*auction.PPM > int64(e.Params.GammaPPM)*int64(able)
 }

@@ -36,8 +36,9 @@ func ToolClass(class string) string {
 	return class
 }
 
-// sameTools reports whether a machine of class a may validate a result from class b. It ignores the stamps, which differ
-// between machines that installed the same tools at different times.
+// sameTools reports whether two workers have the same installed tools, so that one may validate the other's result. a
+// and b are the workers' class strings. The comparison ignores the stamp at the end of a class, which differs between
+// machines that installed the same tools at different times.
 func (r Rules) sameTools(a, b string) bool {
 	if r.Has(RuleOneClass) {
 		return ToolClass(a) == ToolClass(b)
@@ -94,9 +95,12 @@ func (e *Env) classesOf(rules Rules, platform string, eligible []Candidate) Clas
 	return Classes{Of: shortened(of)}
 }
 
-// withinClasses reduces the eligible workers f to the tool classes that are large enough to validate a build, if there
-// are any. All such classes compete for the build. Each class requires a different stake, so the result uses the lowest
-// stake at which these classes have the most parties (domains).
+// withinClasses removes from f the workers that have too few peers to validate their results. Peers are workers with
+// the same installed tools, and together they form a tool class. All classes that are large enough compete for the
+// build. If no class is large enough, no worker is removed.
+//
+// The stake that a build requires depends on the size of the class. Of the possible amounts, withinClasses picks the
+// one at which the most independent parties remain, and the lowest if several tie.
 func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by margin) Field {
 	if f.Classes = e.classesOf(rules, t.Platform, f.Eligible); len(f.Classes.Of) < 2 {
 		return f
@@ -155,9 +159,12 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 	return g
 }
 
-// LargeEnough reports whether a tool class with n of the pool's `all` parties is large enough to get builds without an
-// image, provided that its workers have the stake. It does not check a further condition of RuleOddsKept: in a private
-// pool, the class must also meet the odds against collusion or be the largest.
+// LargeEnough reports whether a group of workers with the same installed tools is large enough to get builds that use
+// no image. The group has n independent parties, and the whole pool has `all`. It assumes that the workers have enough
+// stake.
+//
+// It omits one condition of RuleOddsKept. In a private pool the group must also be the largest, or keep the chance that
+// all validators collude within the farm's limit.
 func (p *Pool) LargeEnough(farm *Params, validators uint32, n, all int) bool {
 	e, t := Env{Params: farm, Pool: p}, Terms{Validators: validators, SamplePPM: draw.PPM, Reserve: 1}
 	_, out := e.stakeAmong(NewestRules, &t, n, min(n-1, auction.Colluders(uint64(farm.GammaPPM), all-1)), fullMargin)
@@ -178,9 +185,11 @@ func (f *Field) classSizes(counts func(i int) bool) (names []string, sizes map[s
 	return names, sizes
 }
 
-// classOf returns the tool class that the build has recorded for a worker. A worker that joined the build later gets
-// the builder's class. ok is false if the build has an image, and for such a later worker in a build that mixes
-// classes.
+// classOf returns which installed tools (which class) the build has recorded for a worker. A worker that became
+// eligible only after the build began counts as having the builder's class.
+//
+// ok is false if the build runs in an image. It is also false for such a late worker, if the build draws workers of
+// several classes together.
 func (b *Build) classOf(c Candidate) (class string, ok bool) {
 	switch of := b.Classes.Of; len(of) {
 	case 0:
@@ -255,9 +264,11 @@ func (b *Build) onlyToolsDiffer() bool {
 	return differ
 }
 
-// toolsMayExplain reports whether different tools may explain a vote against the judged result, in a build that mixes
-// tool classes. That is ruled out only if the voter's own class refutes the vote. This takes more parties than can
-// collude, because colluders could claim the class of an honest worker.
+// toolsMayExplain reports whether a worker may have lost a dispute only because it has other tools installed. The
+// argument `judged` is the result that won. It applies to a build whose workers have different tools.
+//
+// Tools are ruled out as the cause if workers with the loser's own tools got the winning result. These must come from
+// more parties than are assumed to collude, because colluders could falsely claim to have the loser's tools.
 func (b *Build) toolsMayExplain(e *Env, judged ID) bool {
 	if !b.Classes.across() || b.isLimitResult(judged) {
 		return false

@@ -81,7 +81,8 @@ type Env struct {
 	// drawn yet, oldest first. Callers must not change these builds.
 	Waiting   func() []*Build
 	Committed func() []*Build
-	// fields caches the results of kindField for the life of the Env.
+	// fields caches the eligible workers for each group of builds with equal requirements. The method kindField fills it,
+	// and it lasts as long as the Env.
 	fields map[kind]kindField
 	// Build returns a live build of the pool that the caller may modify, or nil if there is none. After the transition, the
 	// state machine updates its indexes for every build that Build has returned.

@@ -171,9 +171,9 @@ func (m *Market) Withdraw(e *Env, worker ID) {
 	}
 }
 
-// dropGone removes the asks of workers that went away before the reveal phase, and returns their bonds. No ask is
-// revealed yet, so these workers cannot have left because of other workers' prices. A worker that has not revealed a
-// late ask from an earlier epoch also counts as away.
+// dropGone removes the sealed price offers (asks) of workers that went away before the asks are revealed, and returns
+// their bonds. They are not fined, because they cannot have left in reaction to other workers' prices. A worker also
+// counts as away if it has not yet revealed its ask for an earlier auction round.
 func (p *Epoch) dropGone(e *Env) {
 	p.Asks = slices.DeleteFunc(p.Asks, func(a Ask) bool {
 		if !e.cannotAsk(e.Peek(a.Worker)) && p.lateIndex(a.Worker) < 0 {
@@ -200,8 +200,9 @@ func (p *Epoch) MustOpen(worker ID) bool {
 // Since RulesOperated a few asks that stay shut do not hold up an epoch. It goes on without them,
 // and their workers have the usual time to open them and keep their bonds. docs/spec/PROTOCOL.md, 10.3.
 
-// patienceMillis is how long an epoch waits for asks to be revealed before it checks whether it can continue without
-// them. Since RulesGuarded it is also the time within which a bid can be revealed without a fine.
+// patienceMillis is how long a pool waits for workers to reveal their sealed price offers, before it checks whether it
+// can continue without the missing ones. Since RulesGuarded it is also how long a bidder may take to reveal its bid
+// without a fine.
 const patienceMillis = 2_000
 
 // LateAsk is a sealed ask that was not revealed in time, so that its epoch continued without it. A worker has at most
@@ -285,9 +286,11 @@ func (p *Epoch) expireOpening(e *Env) {
 	p.endOpening(e)
 }
 
-// canGoOn reports whether the epoch may continue without the asks that are still sealed. It may if these are few enough
-// to all belong to colluders, and another worker offers to build. If more asks are sealed, the farm is just slow, and
-// its fastest workers must not set the price alone.
+// canGoOn reports whether the auction round may continue although some workers have not revealed their sealed price
+// offers. It may if two conditions hold. The missing offers come from no more parties than are assumed to collude. And
+// at least one other worker offers to build.
+//
+// If more offers are missing, the farm is just slow, and its fastest workers must not set the price alone.
 func (p *Epoch) canGoOn(e *Env) bool {
 	all, shut := map[string]bool{}, map[string]bool{}
 	offered := false

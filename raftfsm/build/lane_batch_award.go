@@ -34,17 +34,20 @@ func kindOf(b *Build) kind {
 	}
 }
 
-// maxKinds limits how many kinds of builds (see the type kind) one Raft entry examines, because each kind costs
-// O(workers). Builds that no ask can take are postponed for a while, so that the next entry reaches the kinds later in
-// the queue.
+// These constants limit the work of allotting builds to workers in one Raft entry. Builds with equal requirements (see
+// the type kind) are examined as a group, and each group costs O(workers). So one entry examines at most maxKinds
+// groups. Builds that no worker's offer can serve are put off for a while, so that the next entry reaches the groups
+// behind them.
 const (
 	maxKinds     = 16
 	retriesApart = 10 // in units of RetryMillis; before the next epoch only a worker that comes or goes can change the result
 )
 
-// Allot assigns waiting builds, in queue order, to the cheapest asks that have capacity left. Under RuleFreeWorkerFirst
-// the ask's worker must also be free. The builds' prices are fixed at the end of the epoch. If no epoch is running,
-// Allot starts one. Within an entry, each build costs O(log asks) and each kind of build O(workers).
+// Allot gives waiting builds of a batch pool to the cheapest price offers (asks) that have capacity left, in queue
+// order. Under RuleFreeWorkerFirst the ask's worker must also be free. Prices are fixed later, at the end of the
+// auction round (the epoch). If no epoch is running, Allot starts one.
+//
+// One call costs O(log asks) for each build, plus O(workers) for each group of builds with equal requirements.
 func (m *Market) Allot(e *Env, waiting []*Build) {
 	p := &m.Epoch
 	waiting = slices.DeleteFunc(waiting, func(b *Build) bool { return b.NotBefore > e.Now })
@@ -144,8 +147,9 @@ func (p *Epoch) lotOf(e *Env, b *Build) int {
 	return -1
 }
 
-// findOrAddLot returns the index of the Lot that consists of the eligible workers' asks, and creates that Lot if needed. Closed
-// asks belong to every Lot, because they may have been given builds from it before they were closed.
+// findOrAddLot returns the index in p.Lots of the set of price offers (asks) from the eligible workers, and adds that
+// set if it is new. The set also includes every closed ask, because such an ask may have got builds from this set
+// before it was closed. The result is false if the set has no open ask, or if there are too many sets.
 func (p *Epoch) findOrAddLot(e *Env, eligible []Candidate) (int, bool) {
 	able := map[ID]bool{}
 	for _, c := range eligible {
@@ -174,7 +178,8 @@ func (p *Epoch) findOrAddLot(e *Env, eligible []Candidate) (int, bool) {
 	return len(p.Lots) - 1, true
 }
 
-// ladder returns an order book of a Lot's asks that have capacity left, cheapest first.
+// ladder returns an order book of the price offers (asks) in p.Lots[lot], cheapest first. It leaves out asks that are
+// closed, have no capacity left, or exceed the pool's highest price. The book is created on first use and then cached.
 func (p *Epoch) ladder(e *Env, lot int) *auction.Standing {
 	for at := len(p.ladders); at <= lot; at++ {
 		var entries []auction.Entry
@@ -205,7 +210,8 @@ func (p *Epoch) allotToCheapest(e *Env, b *Build, lot int) bool {
 	return true
 }
 
-// allotToAsk allots a build to ask i, and records it as a unit of the given Lot.
+// allotToAsk gives build b to the worker whose price offer is p.Asks[i]. It counts the build in p.Lots[lot], the set of
+// offers with which the build will be priced.
 func (p *Epoch) allotToAsk(e *Env, b *Build, lot, i int) {
 	a := &p.Asks[i]
 	e.TouchPart(PartAsk, a.Worker)
@@ -233,8 +239,9 @@ func (p *Epoch) giveToOthers(e *Env, b *Build) bool {
 	return ok && p.allotToCheapest(e, b, lot)
 }
 
-// othersLot returns the Lot of the asks from parties (domains) that have not given up this build. It returns false if
-// no party has given it up, or if there is no such Lot.
+// othersLot returns the index in p.Lots of the price offers that remain for a build which an earlier builder has given
+// up. It excludes the offers of every independent party that has already tried the build. The result is false if nobody
+// has tried it yet, or if no such set of offers can be formed.
 func (p *Epoch) othersLot(e *Env, b *Build) (int, bool) {
 	if !b.Rules.Has(RuleDefaulterLeftOut) || len(b.Attempts) == 0 {
 		return 0, false
@@ -247,9 +254,11 @@ func (p *Epoch) othersLot(e *Env, b *Build) (int, bool) {
 	return p.findOrAddLot(e, others)
 }
 
-// Begin starts the allotted builds whose worker has a free slot and the required free stake. allotted lists each
-// worker's builds in queue order. A build goes back to the queue, for the next cheapest ask, if its worker went away or
-// may no longer serve it. It also goes back if its epoch is over and its otherwise idle worker cannot begin it, because
+// Begin starts the builds that a batch pool has given to workers, where the worker has a free slot and enough free
+// stake. The map lists each worker's builds in queue order.
+//
+// A build returns to the queue, to go to the next cheapest worker, in two cases. One is that its worker went away or
+// may no longer serve it. The other is that its auction round is over, and its worker is idle but cannot begin because
 // stake or validators are missing.
 func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 	for _, id := range wire.SortedKeys(allotted, wire.Compare32) {
@@ -284,9 +293,9 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 	}
 }
 
-// fineLeaver fines a worker that cannot begin a build that its ask promised, because it has left or has reduced its
-// offer. The fine equals that of a builder that falls silent. It is paid from the ask's bond, so it is charged at most
-// once per epoch, and only under RuleAskBondKept.
+// fineLeaver fines a worker that was given a build for its price offer (its ask), but has since left or reduced what it
+// offers. The fine is the same as for a builder that stops responding. It applies only under RuleAskBondKept. It is
+// paid from the bond that the worker locked for the ask, so it is charged at most once in each auction round (epoch).
 func (m *Market) fineLeaver(e *Env, b *Build, w *Worker) {
 	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.supportsProfile(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.stakeLimit(w.ID) >= e.wholeStake(w) &&
 		(!b.Rules.Has(RuleRoom) || !e.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes)) {
@@ -303,7 +312,8 @@ func (m *Market) epochRunning(b *Build) bool {
 	return m.Epoch.State == EpochRunning && m.Epoch.Number == b.Epoch
 }
 
-// clearAllotment removes the allotment of a build that has not begun, so that the build waits in the queue again.
+// clearAllotment takes a build that has not begun away from the worker to which a batch pool had given it. The build
+// then waits in the queue again.
 func (b *Build) clearAllotment(e *Env) {
 	b.Allotted, b.Epoch, b.Price, b.Priced, b.Share, b.PriorityCharge = ID{}, 0, 0, false, 0, 0
 	b.Deadline = b.Terms.DeadlineMillis

@@ -19,8 +19,9 @@ func (p *Epoch) anyFree(e *Env) bool {
 	return false
 }
 
-// busyAsks counts, for each Lot and kind of build, how many of the cheapest asks belong to busy workers. No worker
-// becomes free while builds are being allotted, so each ask needs to be examined only once.
+// busyAsks remembers how many of the cheapest price offers (asks) belong to busy workers, so that they can be skipped.
+// It has one count for each set of asks and each group of builds with equal requirements. No worker becomes free while
+// builds are being given out, so each ask needs to be examined only once.
 type busyAsks map[lotAndKind]*busyCount
 
 type lotAndKind struct {
@@ -34,8 +35,9 @@ type busyCount struct {
 	order  []int
 }
 
-// beginFree gives a build to the cheapest ask in its Lot whose worker can begin it now, and starts the build. It marks
-// the cheaper asks as passed over, so that the pricing at the end of the epoch arrives at the same allocation.
+// beginFree starts a build on the cheapest worker in p.Lots[lot] that can begin it now, and reports whether there was
+// one. It marks the cheaper price offers that it skipped as passed over. Prices are computed later, at the end of the
+// auction round, and without these marks that computation would give the build to a cheaper offer.
 func (p *Epoch) beginFree(e *Env, b *Build, lot int, busy busyAsks) bool {
 	if others, ok := p.othersLot(e, b); ok && p.ladder(e, others).Len() > 0 {
 		lot = others
@@ -123,9 +125,11 @@ func (b *Build) free(e *Env, worker ID, stake escrow.Credits) bool {
 	return w != nil && w.Idle() && w.Serves(b.Requester) && e.FreeStake(w) >= stake
 }
 
-// allottedUntil returns the farm time until which a build waits for the worker to which it is being allotted. An
-// allotment counts as the award, so the build's own deadline no longer applies. Under RuleOverdueMoves the build is
-// taken back from a worker at most once, and only if there is time for another epoch in which to allot it.
+// allottedUntil returns the farm time until which a build waits for the worker that a batch pool is giving it to. The
+// deadline in the build's terms no longer applies, because it limits only the wait for a worker to be chosen.
+//
+// Under RuleOverdueMoves the time is early enough to move the build to another worker. That is done at most once, and
+// only if there is time for another auction round before the deadline in the terms.
 func (p *Epoch) allottedUntil(e *Env, b *Build) int64 {
 	epoch := e.Pool.Batch.EpochMillis
 	if until := max(b.overdueAt(), p.Deadline+epoch); b.Rules.Has(RuleOverdueMoves) && e.Now < b.overdueAt() && until+epoch < b.Terms.DeadlineMillis {
@@ -146,8 +150,11 @@ func (b *Build) takeBack(e *Env) bool {
 	return true
 }
 
-// giveToFree allots a build that has waited too long to the cheapest ask whose worker can begin it now. It applies only
-// under RuleOverdueMoves. lots caches the Lot of these asks for each kind of build, with −1 for none.
+// giveToFree gives a build that has waited too long to the cheapest worker that can begin it now, and reports whether
+// it did so. It applies only under RuleOverdueMoves.
+//
+// The map `lots` is a cache for builds with equal requirements. It holds the index in p.Lots of the free workers' price
+// offers, or −1 if there are none.
 func (p *Epoch) giveToFree(e *Env, b *Build, lots map[kind]int) bool {
 	if !b.Rules.Has(RuleOverdueMoves) || e.Now < b.overdueAt() {
 		return false

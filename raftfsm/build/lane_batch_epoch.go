@@ -24,7 +24,8 @@ func (s EpochState) String() string {
 	return [...]string{"idle", "gathering", "opening", "tied", "running"}[min(s, EpochRunning)]
 }
 
-// Unit records that a batch pool's epoch has allotted a build to an ask.
+// Unit records that a batch pool has given one build to one worker's price offer (an ask), in the current auction
+// round.
 type Unit struct {
 	Build ID
 	Ask   uint32 // index in Asks
@@ -256,8 +257,9 @@ func (p *Epoch) expire(e *Env) {
 	}
 }
 
-// fixPrices fixes the prices at the end of an epoch. It prices each Lot separately by the pool's pricing rule. In each Lot,
-// an ask takes part with the capacity that other Lots have not used.
+// fixPrices computes what each worker is paid, at the end of a batch pool's auction round (an epoch). Each Lot, a set
+// of price offers that can serve the same builds, is priced separately by the pool's pricing rule. An offer can belong
+// to several Lots. In each, it counts only with the capacity that the other Lots have not used.
 func (p *Epoch) fixPrices(e *Env) {
 	given := make([][]uint64, len(p.Lots)) // by lot and ask
 	for i := range given {
@@ -325,8 +327,9 @@ func (p *Epoch) clearLot(e *Env, lot *Lot, given []uint64) []escrow.Credits {
 	return rates
 }
 
-// capacityLeft returns the capacity with which an ask takes part in pricing a Lot, in which it already has `given`
-// builds. For an ask that was closed or passed over this is just `given`, because it could take no more.
+// capacityLeft returns for how many builds the ask counts when one Lot (a set of asks that are priced together) is
+// priced. The argument is the number of builds that the ask has got in that Lot. The result is that number plus the
+// ask's unused capacity. Nothing is added if the ask was closed or passed over, because it could take no more builds.
 func (a *Ask) capacityLeft(given uint64) uint64 {
 	if a.Closed || a.Passed {
 		return given

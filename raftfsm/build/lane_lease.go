@@ -123,9 +123,11 @@ func (m *Market) beginPeriod(e *Env, r *Reservation, w *Worker) {
 	}
 }
 
-// Leased gives waiting builds to the workers that their requesters have leased. It returns the builds that go on to the
-// auction, in the same order. These are the builds that no worker leased by their requester can serve, and those for
-// which overflowsToAuction is true.
+// Leased gives waiting builds to the workers that their requesters have leased. It returns the builds that go to an
+// ordinary auction instead, in the same order.
+//
+// A build goes to the auction if its requester has leased no worker that can serve it. It may also go there if the
+// leased workers are busy and another worker is free (see overflowsToAuction).
 func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 	serving := m.leasedByHolder(e)
 	if len(serving) == 0 {
@@ -167,9 +169,11 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 	return rest
 }
 
-// untried returns workers without those that have already given up the build, since RulesGuarded. Otherwise a leased
-// worker could take its holder's build again and again, until the build expires. If no worker would be left, untried
-// returns the workers that may try again.
+// untried returns those of the given workers that have not tried this build before. If all have, it returns those that
+// may try again. Before RulesGuarded it returns the list unchanged.
+//
+// Without this filter, a leased worker could take its tenant's build and give it up again and again, until the build
+// expires.
 func (b *Build) untried(workers []*Worker) []*Worker {
 	if !b.Rules.Has(RuleLeasedDefaulterLeftOut) || len(b.Attempts) == 0 {
 		return workers
@@ -205,8 +209,8 @@ func (m *Market) leasedByHolder(e *Env) map[ID][]*Worker {
 	return out
 }
 
-// eligibleAmong returns the workers in mine that can serve b, now or after their current work. mine are the workers that b's
-// requester has leased. The build waits for one of the returned workers.
+// eligibleAmong returns those of the given workers that can serve b, now or after their current work. The caller passes
+// the workers that b's requester has leased. The build then waits for one of the returned workers.
 func (e *Env) eligibleAmong(b *Build, mine []*Worker) []*Worker {
 	f := e.kindField(b)
 	if !f.ok {

@@ -88,9 +88,9 @@ func sortedByTime(bids []HeldBid) bool {
 	return slices.IsSortedFunc(bids, func(a, b HeldBid) int { return cmp.Compare(a.At, b.At) })
 }
 
-// Book returns the best bids at the randomly drawn end of the auction, which is the start of sample l.Step. It includes
-// the bids from before the ending period, and from that period's earlier samples. It returns an error if no auction
-// could have accepted these bids in this order.
+// Book returns the best bids as they stood when the candle auction closed. The auction's ending period is divided into
+// equal intervals, and the close is the start of the randomly drawn interval l.Step. Later bids are ignored. Book
+// returns an error if no auction could have accepted the bids in the recorded order.
 func (l *CandleClose) Book(r *LeaseRules) (auction.CandleBook, error) {
 	book := auction.NewCandleBook(auction.MaxPeriods)
 	for _, b := range l.Bids {
@@ -104,8 +104,8 @@ func (l *CandleClose) Book(r *LeaseRules) (auction.CandleBook, error) {
 	return book, nil
 }
 
-// SampleAt returns the index of the sample that contains the time millis after the start of a candle auction's ending
-// period. That period is divided into r.Samples equal intervals (samples), numbered from 0.
+// SampleAt returns in which interval of a candle auction's ending period a moment lies. The ending period is divided
+// into r.Samples equal intervals, numbered from 0. The argument is the moment, in milliseconds since that period began.
 func (r *LeaseRules) SampleAt(millis int64) uint32 {
 	width := r.EndingMillis / int64(r.Samples) // Validate: at least 1
 	return uint32(min(max(0, millis)/width, int64(r.Samples)-1))
@@ -225,8 +225,8 @@ func (a *Candle) checkRaise(book *auction.CandleBook, bid auction.CandleBid) Out
 	return Outcome{}
 }
 
-// LeastRaise returns the lowest amount per period that the auction accepts for a range of periods whose current best
-// bid is best.
+// LeastRaise returns the lowest bid per period that outbids the amount `best`. That amount is the highest bid so far
+// for the same range of lease periods.
 func (a *Candle) LeastRaise(best escrow.Credits) escrow.Credits {
 	if len(a.Bids) >= manyCandleBids {
 		return 2 * best // in range: amounts are at most MaxCredits/MaxPeriods
@@ -328,10 +328,12 @@ func DrawnWorker(seed [32]byte, free []ID) ID {
 	return slices.MinFunc(free, func(a, b ID) int { return wire.Compare32(rank(a), rank(b)) })
 }
 
-// leasable returns the workers that can be leased, sorted by id. Such a worker takes work, and has no current or future
-// lease in any pool. It also must not belong to a winner's operator, because a worker never builds for its own
-// operator. Under RuleLeasesLeaveWorkers, a worker is left out if leasing it would leave fewer than leastUnleased
-// parties with an unleased worker.
+// leasable returns the workers that can be leased to the winners of an auction, sorted by id. A worker must take work,
+// and have no current or future lease in any pool. It must not belong to a winner's operator, because a worker never
+// builds for its own operator.
+//
+// Under RuleLeasesLeaveWorkers, at least six independent parties (leastUnleased) must each keep a worker without a
+// lease. A worker whose lease would break that rule is left out.
 func (m *Market) leasable(e *Env, winners []auction.CandleBid) []ID {
 	reserved, own := e.Reserved(), map[string]bool{}
 	for _, b := range winners {

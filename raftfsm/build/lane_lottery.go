@@ -287,8 +287,10 @@ func (l *Lottery) firstSlotBlocksOthers(waiting map[ID][]*Build) bool {
 	return len(l.entrants(waiting)) > 0
 }
 
-// requestDraw requests a lottery draw if builds need slots, and fixes which tickets take part. If the first slot's owner has
-// nothing to build while other accounts wait, it also sets the deadline for using that slot.
+// requestDraw requests a lottery draw if waiting builds need turns to run (slots), and fixes which tickets take part.
+//
+// It may also set a deadline for the owner of the next slot. It does so if that owner has nothing to build while other
+// accounts wait.
 func (m *Market) requestDraw(e *Env, waiting map[ID][]*Build) {
 	l := &m.Lottery
 	if !l.Awaiting && len(l.Upcoming) <= int(e.Pool.Lottery.Lookahead) {

@@ -68,9 +68,9 @@ func (e *Env) declinesFee(w *Worker) bool {
 	return rate > e.Pool.Rate.ValidatorRate
 }
 
-// gatherRates schedules the time at which the sealed asks of a rate pool are revealed. If one of them is a worker's
-// first ask, they wait only for the bidding period. If all of them replace earlier asks, they also wait until the
-// current asks have been in force for an epoch.
+// gatherRates sets the time at which workers must reveal their sealed price offers (asks), in a pool that pays by time.
+// That is normally one bidding period from now. If every sealed ask only replaces an ask that is in force, the reveal
+// also waits until the current asks have been in force for RateRules.EpochMillis.
 func (m *Market) gatherRates(e *Env) {
 	p := &m.Epoch
 	if e.Pool.Lane != LaneRate || p.State == EpochOpening || len(p.Next) == 0 {

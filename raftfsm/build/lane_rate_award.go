@@ -43,9 +43,13 @@ func (e *Env) forTerms(t *Terms) *Env {
 	return &own
 }
 
-// Award gives waiting builds of a rate pool to free workers, in queue order. drawing is the number of builds that wait
-// for a draw of their builder; each of them will take a slot. spared is the number of slots to leave free for other
-// pools. A build costs O(workers) only if some free worker may suit it, and Award skips at most maxKinds such builds.
+// Award gives waiting builds to free workers, in queue order, in a pool that pays by time.
+//
+// It leaves some of the workers' free slots unused. The argument `drawing` counts the slots needed by builds whose
+// builder is still being drawn. The argument `spared` counts the slots to keep for other pools.
+//
+// Examining a build costs O(workers), but only if some free worker may suit it. Award stops once maxKinds examined
+// builds have found no worker.
 func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 	free := freeWorkers{holders: map[ID]bool{}, stakes: map[builderRequirements]escrow.Credits{}}
 	slots := -drawing - spared
@@ -83,8 +87,8 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 	}
 }
 
-// needsAsMuch reports whether b is at least as demanding as o, so that no worker can begin b if none can begin o. It is
-// false if a worker has already tried o.
+// needsAsMuch reports whether build b demands at least as much from a worker as build o. If so, and no worker can begin
+// o, then none can begin b either. It is false if a worker has already tried o.
 func (b *Build) needsAsMuch(o *Build) bool {
 	if len(o.Attempts) > 0 || b.Terms.Reserve < o.Terms.Reserve || b.Terms.Size.Millis < o.Terms.Size.Millis {
 		return false
@@ -128,9 +132,10 @@ func (f *freeWorkers) mostStake(e *Env, b *Build) escrow.Credits {
 	return most
 }
 
-// freeAsks returns the build's eligible workers, and the asks of those among them that can begin the build now. Parties
-// (domains) that have given up the build are left out as long as another party has an ask. After giving up maxDefaults
-// times, they are always left out.
+// freeAsks returns the build's eligible workers, and the price offers of those that can begin the build now.
+//
+// An independent party that has already given up this build is left out, as long as any other party has an offer. A
+// party that has given it up twice (maxDefaults) is always left out.
 func (b *Build) freeAsks(e *Env) (Field, []auction.Bid) {
 	f, out := b.field(e, e.wholeStake)
 	if out.Code != Done {
@@ -158,9 +163,12 @@ func (b *Build) freeAsks(e *Env) (Field, []auction.Bid) {
 	return f, failed
 }
 
-// awaitsFirstAsks reports whether a new build in a rate pool should wait briefly, because an eligible worker has no ask
-// yet. It waits before the pool's first award, or while pending asks may bring a second operator. Otherwise the first
-// worker to ask would have no rival, and would be paid the full validators' rate.
+// awaitsFirstAsks reports whether a new build should wait briefly, because an eligible worker has not sent its price
+// offer yet. It applies in a pool that pays by time.
+//
+// The build waits if the pool has never awarded a build. It also waits if the offers in force come from fewer than two
+// operators, and new offers are on their way. Otherwise the first worker to offer would have no rival, and would be
+// paid the highest rate.
 func (b *Build) awaitsFirstAsks(e *Env, f *Field) bool {
 	m := e.Market
 	if e.Now >= b.SubmittedAt+firstAsksMillis || len(m.Index) > 0 && m.Epoch.State == EpochIdle {
@@ -185,8 +193,9 @@ func rankAsks(p *Pool, bids []auction.Bid, sigma [48]byte) auction.Outcome {
 	return outcome
 }
 
-// leadingAsks returns the best ask of each of the first m+1 operators, where the builder is drawn among the best m. The
-// remaining asks affect neither the winner nor the price.
+// leadingAsks returns the price offers (asks) that can affect the winner or the price, best first. Only each operator's
+// best ask counts. If the pool draws the builder among the best m operators, the result has up to m+1 asks, because the
+// next one sets the price.
 func leadingAsks(p *Pool, o auction.Outcome) (best []auction.Ranked) {
 	for _, r := range o.Ranking {
 		if len(best) <= int(max(1, p.Settings.Chance)) && !slices.ContainsFunc(best, func(x auction.Ranked) bool { return x.Operator == r.Operator }) {

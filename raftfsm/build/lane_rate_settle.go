@@ -14,9 +14,12 @@ import (
 // is needed because farm time advances in ticks, and stands still while a leader is elected.
 const clockSlackMillis = 2_000
 
-// PaidMillis returns the time for which an attempt in a rate pool is paid, if it is paid at all. That is the median of
-// the declared time and the times that the other workers reported. For a cancelled build it is the farm time from the
-// attempt's start to the cancellation.
+// PaidMillis returns the running time for which attempt a is paid, in a pool that pays by time. It does not check
+// whether the attempt earns anything.
+//
+// The result is a median, taken over the times that the other workers reported and the time that the requester
+// declared. For a cancelled build, it is the farm time from the attempt's start to the cancellation, up to the time
+// limit.
 func (b *Build) PaidMillis(p *Pool, a *Attempt) int64 {
 	if b.Verdict == Cancelled {
 		if a.StartedAt == 0 {
@@ -62,10 +65,12 @@ func (e *Env) mostFee(t *Terms) escrow.Credits {
 	return e.Pool.Rate.Most(t)
 }
 
-// fineLimits fines each run in a rate pool that reported hitting a limit, if another run of the build finished within
-// the limits. The fine is the validators' rate for the other runs' time, so a false report saves nothing. A machine
-// that may be less than twice as slow as the others is not fined, and only loses its pay. That exception does not apply
-// to the builder of a build that may go unchecked.
+// fineLimits fines workers that reported hitting a time or memory limit, although another run of the build finished. It
+// applies in a pool that pays by time. The fine is a validator's pay for the time that the other runs took, so a false
+// report saves nothing.
+//
+// If the other runs needed more than half of the time limit, the worker may just have a slower machine. It then loses
+// only its pay. This exception does not cover the builder of a build that is validated only by random sample.
 func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 	if _, ends := b.judgedWithinLimits(); e.Pool.Lane != LaneRate || !ends && (!b.Delivers || b.isLimitResult(b.Delivered)) {
 		return
@@ -87,9 +92,12 @@ func (b *Build) fineLimits(e *Env, losses map[int]escrow.Credits) {
 	}
 }
 
-// causedRecheck reports whether a is the recheck of a worker whose first run claimed to finish, in a rate pool's build
-// that is judged to hit its limit. Such a recheck is not paid. A made-up result is not fined in that case, so it would
-// otherwise earn its author a paid run.
+// causedRecheck reports whether attempt a is a repeated run (a recheck) that goes unpaid, because its own worker made
+// it necessary. That is so if the worker's first run claimed to finish, but the verdict is that the build hits a time
+// or memory limit. It applies only in a pool that pays by time.
+//
+// The worker is not fined for that first result. If the recheck were paid, making up a result would earn the worker a
+// paid run.
 func (b *Build) causedRecheck(e *Env, a *Attempt) bool {
 	if e.Pool.Lane != LaneRate || a.Round != RoundRecheck || !b.endedFirst(a.Worker) {
 		return false

@@ -279,7 +279,9 @@ func (m *Market) paySeller(e *Env, buyer, seller ID, purpose string, price, held
 	return Outcome{}
 }
 
-// holdResold puts on hold the amount that the buyer in the latest resale will owe for its n-th lease period or ticket.
+// holdResold reserves an amount of the buyer's credits, after the buyer has bought a resold lease or resold tickets.
+// The amount is what the buyer will later owe for one lease period or one ticket. n is the number of that period or
+// ticket, and makes the returned transfer id unique.
 func (m *Market) holdResold(e *Env, buyer, payee ID, purpose string, n int, amount escrow.Credits) escrow.TransferID {
 	id := m.transferID(e, m.Resale.Sales<<16|uint64(n), purpose, buyer, payee)
 	must(e.Ledger.Hold(id, buyer, escrow.FromAvailable, amount))
@@ -327,7 +329,8 @@ func (m *MakeOffer) Code(c *wire.Coder) {
 	m.Price.Code(c)
 }
 
-// WithdrawOffer is the payload of TypeWithdrawOffer.
+// WithdrawOffer is the command with which a seller cancels its offer to resell a lease or lottery tickets. It is the
+// payload of TypeWithdrawOffer.
 type WithdrawOffer struct {
 	Pool  string
 	Offer uint64

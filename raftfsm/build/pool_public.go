@@ -61,16 +61,18 @@ func (m *Market) Accounts() []ID {
 	return wire.SortedKeys(set, wire.Compare32)
 }
 
-// LotCase is one Lot of a finished epoch, with all data needed to recompute its prices. Asks are in the order in which
-// they are served. Each ask has the capacity that other Lots left for this one.
+// LotCase holds the data needed to recompute the prices of one Lot after its auction round has ended. A Lot is a set of
+// workers' price offers (asks) whose builds are priced together.
+//
+// Asks lists the cheapest ask first. The Capacity of each ask excludes what it has sold in other Lots.
 type LotCase struct {
 	Asks  []Ask // Capacity and Given are of this lot alone
 	Paid  []escrow.Credits
 	Units uint64
 }
 
-// Lot returns the Lot with index i of a finished epoch, with all data needed to recompute its prices. ok is false if
-// there is no such Lot.
+// Lot returns the data needed to recompute the prices of l.Lots[i], a set of price offers whose builds were priced
+// together. ok is false if i is out of range.
 func (l *Clearing) Lot(i int) (c LotCase, ok bool) {
 	if i < 0 || i >= len(l.Lots) {
 		return c, false

@@ -159,7 +159,8 @@ type Build struct {
 	Sigma           [48]byte // the signature that breaks ties, zero until it is made
 	PriorityCharge  escrow.Credits
 
-	// Posted is true if the pool's lane set the price, and no auction was held for this build.
+	// Posted is true if the build had no auction of its own. Its price was then set by the pool's way of selling work, such
+	// as a batch auction or a lease.
 	Posted bool
 	// Allotted is the worker to which a batch pool has allotted the build, or zero. Epoch is the epoch of that worker's
 	// ask.
@@ -202,9 +203,11 @@ type Build struct {
 	Rules Rules
 	// Invitation lists the workers that may bid. It is nil if every eligible worker may. It is set only under RulesGrowth.
 	Invitation *Invitation
-	// Present is how many parties (domains) could have served the build, regardless of their stake, when Eligible was
-	// fixed. It is set only for a build with a value at risk. Unstaked lists the indexes of the attempts whose workers were
-	// drawn while other builds held their stake. Both are set only under RulesSecured.
+	// Present is how many independent parties could have served the build if stake were ignored. It is counted when the
+	// list Eligible is fixed, and only if Terms.ValueAtRisk is set.
+	//
+	// Unstaked lists the indexes of the attempts for which no stake was locked, because other builds had already locked the
+	// worker's stake. Both fields are set only under RulesSecured.
 	Present  uint32
 	Unstaked []uint32
 	// Kinds records the machine kinds of the workers at the time when Eligible was fixed. It is set only under

@@ -6,10 +6,11 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Part identifies one of the records into which a market or a build is split for the state hash. Each ask, Lot and
-// allotted build of a market is a separate record, and so are a build's long lists of workers. The cost of hashing then
-// depends only on what an entry changes, not on the size of the market or the pool. A snapshot stores markets and
-// builds whole. Numbers are append-only.
+// Part identifies one of the pieces into which a market or a build is split when the farm state is hashed. For example,
+// each price offer in a market is a piece, and so is each of a build's long lists of workers. A Raft entry then
+// rehashes only the pieces that it changes, however large the market or the pool is.
+//
+// A snapshot stores markets and builds whole. The values are encoded, so add new ones only at the end.
 type Part uint8
 
 // These are the records into which a market is split for the state hash.
@@ -72,7 +73,7 @@ type unitRecord struct{ *Unit }
 // Code encodes or decodes the value in its canonical form.
 func (u unitRecord) Code(c *wire.Coder) { codeUnit(c, u.Unit) }
 
-// lotID converts the index of a Lot to the id that names its record in the state hash.
+// lotID converts an index in Epoch.Lots to the id under which that element is stored in the hash of the farm state.
 func lotID(place int) (id ID) {
 	binary.BigEndian.PutUint64(id[24:], uint64(place))
 	return id

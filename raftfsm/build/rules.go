@@ -278,10 +278,12 @@ type SetRules struct {
 	// state would diverge.
 	Known  []Vouch
 	Reason string
-	// LeaseMillis, unless 0, replaces Params.LeaseMillis for builds from now on. The farm must have RuleWorkerTimeout already.
+	// LeaseMillis is a new worker timeout for future builds: how long a worker may send no heartbeat before it loses its
+	// assignment. 0 leaves the timeout unchanged. It may be set only if the farm's current rules already include
+	// RuleWorkerTimeout.
 	LeaseMillis int64
-	// draft is the draft number in a decoded command, if it differs from the draft that this binary implements. Otherwise
-	// it is 0.
+	// draft is the development revision of the rules that a decoded command names. It is 0 if that is the revision which
+	// this binary implements.
 	draft uint32
 }
 
@@ -308,8 +310,9 @@ func (m *SetRules) Code(c *wire.Coder) {
 // implements.
 func (m *SetRules) CheckDraft() error { return m.Rules.checkDraft(cmp.Or(m.draft, m.Rules.Draft())) }
 
-// KnownBytes returns the bytes that the coordinators in Known have signed. They equal RulesBytes, but use the draft
-// that the command names.
+// KnownBytes returns the bytes that each coordinator has signed to declare that it supports m.Rules. The signatures are
+// in m.Known. The function RulesBytes returns such bytes for this binary's development revision (draft) of the rules.
+// KnownBytes uses the draft that the command names.
 func (m *SetRules) KnownBytes(cluster ID) []byte {
 	h := wire.NewHasher("rules").Fixed(cluster).U64(uint64(m.Rules))
 	if draft := cmp.Or(m.draft, m.Rules.Draft()); draft > 0 {

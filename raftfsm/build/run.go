@@ -217,9 +217,11 @@ func (b *Build) replaceBuilder(e *Env, a *Attempt) {
 // build keeps the timeout that applied when it was submitted.
 func (b *Build) Lease(p *Params) int64 { return cmp.Or(b.LeaseMillis, p.LeaseMillis) }
 
-// shareTime extends the time limit of a started attempt at a heartbeat, if the worker has more assignments than slots.
-// Such a worker validates in parallel with its other work, so each assignment got only slots/assignments of the time
-// since the last heartbeat. It applies under RuleSeatsBeside.
+// shareTime extends the time limit of a started attempt whose worker runs more builds at once than it has slots for. It
+// is called at each heartbeat, and applies under RuleSeatsBeside.
+//
+// Such a worker divides its time among its builds. For example, with 2 slots and 4 builds each build gets only half of
+// the time. The limit is then extended by half of the time since the last heartbeat.
 func (b *Build) shareTime(e *Env, a *Attempt) {
 	if !b.Rules.Has(RuleSeatsBeside) || a.State != AttemptStarted {
 		return

@@ -22,7 +22,8 @@ type Annexed struct {
 	Tests, Skipped []byte
 	// Width is how many consecutive runs share one digest in Streams. It is 1 unless too many runs have printed something.
 	Width uint8
-	// Streams has a digest for each non-empty standard output and standard error of each group of runs, sorted by Place.
+	// Streams holds the digests of the text that the build's actions printed, sorted by their field Place. Standard output
+	// and standard error have separate digests, and an empty one has none. One digest covers Width consecutive actions.
 	Streams []StreamDigest
 }
 
@@ -38,8 +39,9 @@ func (d *StreamDigest) Code(c *wire.Coder) {
 	c.Bytes32(&d.Digest)
 }
 
-// MaxStreamDigests returns how many StreamDigest values fit into an Opening with the given number of runs. They share
-// the available space with the row digests.
+// MaxStreamDigests returns how many digests of printed text fit into a worker's revealed result (an Opening), for a
+// build with the given number of actions. Each action also has a digest of its own there, so more actions leave less
+// room.
 func MaxStreamDigests(runs int) int { return 5 + (MaxRows-runs)*32/34 }
 
 // Present reports whether the run has an annex, which holds its side outputs.
@@ -99,8 +101,9 @@ func (x *Annexed) TestRuns() (out []uint32) {
 	return out
 }
 
-// digest returns the digest that covers a run's standard output (stream 0) or standard error (stream 1). It returns
-// zero if that stream is empty for all runs in the run's group.
+// digest returns the digest of the text that the action with index `run` printed. The argument `stream` is 0 for
+// standard output and 1 for standard error. One digest covers x.Width consecutive actions. The result is zero if none
+// of them printed to that stream.
 func (x *Annexed) digest(run, stream int) ID {
 	at, found := slices.BinarySearchFunc(x.Streams, run/int(x.Width)*2+stream, func(d StreamDigest, place int) int { return int(d.Place) - place })
 	if !found {
@@ -140,9 +143,12 @@ func (b *Build) StreamsCompared() []byte {
 	return out
 }
 
-// streamConfirmed reports whether other workers confirm the standard output or error that the attempt own has for a
-// row. Every run with the same result for that row must have printed the same text. There must also be at least as many
-// such runs by other workers as the terms ask for validators.
+// streamConfirmed reports whether other workers confirm the text that one action printed in the attempt `own`. The
+// argument `row` is the action's index in the build. The argument `stream` is 0 for standard output and 1 for standard
+// error.
+//
+// Every run that got the same result for that action must have printed the same text. And the number of other workers
+// with such a run must be at least b.Terms.Validators.
 func (b *Build) streamConfirmed(own *Attempt, row, stream int) bool {
 	x := &own.Opening.Annex
 	if x.Skips(row) || own.limited() {
@@ -164,9 +170,9 @@ func (b *Build) streamConfirmed(own *Attempt, row, stream int) bool {
 	return others >= int(b.Terms.Validators)
 }
 
-// confirmedFirst reorders the attempts that could upload the result, so that confirmed printed text is delivered. It
-// moves the first attempt to the end if the next two printed the same text as each other, and the first printed
-// something else.
+// confirmedFirst reorders the attempts that can upload the result, so that the requester gets standard output and error
+// that a second worker confirms. The argument lists indexes in b.Attempts. If its second and third attempts printed the
+// same text and its first printed something else, the first moves to the end.
 func (b *Build) confirmedFirst(holders []int) []int {
 	streams := func(i int) []StreamDigest { return b.Attempts[holders[i]].Opening.Annex.Streams }
 	if len(holders) < 3 || slices.Equal(streams(0), streams(1)) || !slices.Equal(streams(1), streams(2)) {

@@ -127,8 +127,8 @@ func (b *Build) reseat(e *Env, seat uint32) bool {
 	return false
 }
 
-// lastSilence returns the farm time from which the wait for an empty validator seat is counted. That is when the last
-// silent assignment timed out, or when the builder committed if that is later.
+// lastSilence returns the farm time at which a worker of this build last timed out, or at which the builder committed
+// if that is later. A build that lacks a validator waits for one for a limited time, which is counted from this moment.
 func (b *Build) lastSilence() int64 {
 	at := b.Builder().CommittedAt
 	for i := range b.Attempts {
@@ -139,8 +139,10 @@ func (b *Build) lastSilence() int64 {
 	return at
 }
 
-// seatRound returns the round number for the transfer id that locks a validator's stake. A transfer id may be used only
-// once, so the number includes how many validator seats the worker has in before, the build's earlier attempts.
+// seatRound returns a number that makes the id of the transfer that locks a validator's stake unique. A transfer id may
+// be used only once, but a worker can become a validator of the same build several times. So the number combines the
+// round with a count of the worker's earlier turns as validator. The argument `before` lists the build's earlier
+// attempts.
 func seatRound(before []Attempt, worker ID, round Round) uint64 {
 	id := uint64(round)
 	for i := range before {
@@ -179,8 +181,8 @@ func (b *Build) Interrupted() bool {
 	return false
 }
 
-// MayPass reports whether a submission with these terms, refused with the given code, may be accepted later because
-// workers may join or come back.
+// MayPass reports whether a refusal with the given code may be only temporary for a submission with these terms. That
+// is so if the cause is a lack of workers, which may still join or come back.
 func (t *Terms) MayPass(refusal Code) bool {
 	return refusal == CodeTooFew || refusal == CodePlatform && t.Platform == PlatformHost && t.Kind == ""
 }
@@ -204,9 +206,12 @@ func (b *Build) silentSeat(e *Env, a *Attempt) {
 // A worker has gone if it has said goodbye or missed a roll call (RuleAttendance). A gone worker is drawn as
 // if it were there, and its silence costs what any silence costs. The build only need not wait for that.
 
-// GiveUpOn ends one assignment of a worker for which lost returns true, as if its time had run out. In a private pool
-// it can also end that worker's upload. It returns false if there is no such assignment. It also returns false if only
-// gone workers could take over, because the lost worker may still come back.
+// GiveUpOn stops waiting for a worker, and ends its assignment as if the time had run out. The callback `lost` selects
+// the workers to give up on, and one call ends at most one assignment. In a private pool, the worker's upload of the
+// result can be ended too. The result is true if something was ended.
+//
+// An assignment is kept if no other worker could take it over, because its worker may still come back. Workers for
+// which the callback `gone` returns true cannot take over.
 func (b *Build) GiveUpOn(e *Env, lost, gone func(worker ID) bool) bool {
 	there := func(worker ID) bool { w := e.Peek(worker); return w != nil && !w.Absent && !gone(worker) }
 	if b.State.Delivering() {
@@ -241,9 +246,11 @@ func (b *Build) tried(worker ID) bool {
 	return slices.ContainsFunc(b.Attempts, func(a Attempt) bool { return a.Worker == worker })
 }
 
-// newcomers returns the workers of a private pool that were not eligible when the build began, but could validate it
-// now. There are none before RuleNewcomersValidate, and none for a panel. A worker is left out if its party (domain)
-// already takes part in the build. The attempt `ends`, which is about to end, does not count for that.
+// newcomers returns the workers of a private pool that could validate the build now, but were not eligible when it
+// began. There are none before RuleNewcomersValidate, and none for the panel that judges a dispute.
+//
+// A worker is left out if its independent party (its operator or machine) already takes part in the build. That check
+// ignores the attempt given in the argument `ends`, which is about to end.
 func (b *Build) newcomers(e *Env, round Round, ends *Attempt) []Candidate {
 	if !b.Rules.Has(RuleNewcomersValidate) || !e.house() || round != RoundFirst || len(b.Names) >= MaxWorkers {
 		return nil
@@ -263,9 +270,11 @@ func (b *Build) newcomers(e *Env, round Round, ends *Attempt) []Candidate {
 	})).Eligible
 }
 
-// nameNewcomer extends a used-up drawn order by one worker, drawn from those that became eligible after the build
-// began. It reports whether there was one. Without this, a long build would fail in a pool whose machines are replaced
-// while it runs.
+// nameNewcomer appends one more worker to b.Names, the random order from which validators are taken, after that list
+// has run out. The worker is drawn among those that became eligible after the build began. The result is false if there
+// is none.
+//
+// Without this, a long build would fail in a pool whose machines are replaced while it runs.
 func (b *Build) nameNewcomer(e *Env, round Round) bool {
 	all := b.newcomers(e, round, nil)
 	if len(all) == 0 {

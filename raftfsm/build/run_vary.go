@@ -152,10 +152,12 @@ func (f Findings) Blind(nonce ID) ID {
 	return wire.NewHasher("findings").Fixed(nonce).U64(uint64(f.Finding)).U64(uint64(f.Tried)).U64(uint64(f.Broke)).Sum()
 }
 
-// VariedBuilds is the largest number of runs that an attempt with a varied environment may need, and so the multiple of
-// the timeout that it may take. It needs one run in the fixed environment and one in the varied environment. If these
-// differ, two runs with fixed clock and addresses follow, and then one run for each dimension alone. If none of these
-// explains the difference, a last run in the fixed environment follows.
+// VariedBuilds is the largest number of runs that a validator needs to find out whether a result depends on the
+// environment. Its assignment may therefore take that many times the build's timeout.
+//
+// The validator makes one run in the normal environment and one in a varied environment. If the results differ, it
+// makes two runs with a fixed clock and fixed memory addresses. It then makes one run for each of the ten properties
+// that can be varied. If none of them explains the difference, it makes a last run in the normal environment.
 const VariedBuilds = 5 + 10
 
 // varies reports whether the worker in the given round and seat also runs the build in a varied environment. Validators
@@ -182,8 +184,8 @@ func (b *Build) seatRuns(round Round, seat uint32) escrow.Credits {
 	return 1
 }
 
-// Reported returns the findings of an attempt's runs in a varied environment. It returns empty findings if they include
-// a dimension that the worker was not asked to vary.
+// Reported returns what the worker of attempt a found when it ran the build again in a varied environment, such as with
+// another time zone. The result is empty if the worker varied a property that it was not asked to vary.
 func (b *Build) Reported(a *Attempt) Findings {
 	if a.State != AttemptOpened || a.LackedBytes || a.Opening.Findings.Tried&^b.VariedBy(a) != 0 {
 		return Findings{}

@@ -71,8 +71,11 @@ func (b *Build) onlyWarm(a *Attempt) bool { return b.Warm(a) && !b.repeated(a) }
 // slower, and a poisoned cache can keep a run from ending.
 func (b *Build) timesVary() bool { return len(b.Terms.Warm) > 0 }
 
-// spareWarm cancels the stake losses of runs that differ from the judged result only with a reused cache. Such runs
-// lose only their pay. Call it after shareDispute, because these runs owe no share of the dispute's cost either.
+// spareWarm waives the fines of workers whose wrong result may have come from a reused cache directory. That is a
+// result which the worker got with such a cache, and did not get again when it repeated the run. These workers lose
+// only their pay.
+//
+// Call spareWarm after shareDispute, so that their share of the dispute's cost is waived too.
 func (b *Build) spareWarm(e *Env, losses map[int]escrow.Credits) {
 	judged, ends := b.judgedWithinLimits()
 	for i := range b.Attempts {

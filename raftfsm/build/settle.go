@@ -247,9 +247,11 @@ func (b *Build) payFees(e *Env, fees []due) (disputeCost escrow.Credits) {
 	return disputeCost
 }
 
-// payPrice is phase 4 of a build's settlement. It pays the builder from escrow. Since RulesSecured, a requester that
-// gets a result still owes the price if the builder has earned nothing. Otherwise a requester could build for less by
-// making a rival look guilty. That price covers the dispute's cost, and the rest of it goes to the treasury.
+// payPrice pays the builder from escrow. It is phase 4 of a build's settlement.
+//
+// Since RulesSecured, a requester that gets a result owes the price even if the builder has earned nothing. Otherwise a
+// requester could save the price by making a rival's worker look guilty. In that case the price first covers the cost
+// of the dispute, and the rest goes to the treasury.
 func (b *Build) payPrice(e *Env, bill bill, disputeCost escrow.Credits) {
 	b.Payment = bill.price
 	b.noteSale(e, bill.price)
@@ -261,8 +263,11 @@ func (b *Build) payPrice(e *Env, bill bill, disputeCost escrow.Credits) {
 	}
 }
 
-// payBuilder pays a positive price from escrow. It takes the builder's debts from its stake: a negative price, the fee for an
-// upload that it withheld, and its fine if it lacked the files.
+// payBuilder settles a build with its builder. If the price is positive, the builder gets it from escrow.
+//
+// Three amounts can be taken from the builder's stake. A negative price goes to the requester. The argument uploadFee
+// goes to the worker that uploaded the outputs in the builder's place. A fine goes to the treasury if the builder did
+// not have the output files.
 func (b *Build) payBuilder(e *Env, price, uploadFee escrow.Credits) {
 	a := b.Builder()
 	if price > 0 {
@@ -287,9 +292,11 @@ func (b *Build) payBuilder(e *Env, price, uploadFee escrow.Credits) {
 	}
 }
 
-// payExtras is phase 5 of a build's settlement. From escrow, it pays workers a supplement for long runs and for their
-// locked stake. It also pays the treasury for a better place in the queue, and a charge if the requester's value at
-// risk has raised a fine.
+// payExtras makes a build's remaining payments from escrow. It is phase 5 of the settlement.
+//
+// Workers get a supplement for long runs and for their locked stake. The treasury gets the price of the build's
+// priority in the queue. It also gets a charge if the requester's Terms.ValueAtRisk has raised a worker's fine (see
+// riskCharge).
 func (b *Build) payExtras(e *Env, bill bill) {
 	for _, d := range b.supplements(e, bill.fees, b.leftover(e)) {
 		b.pay(e, d)

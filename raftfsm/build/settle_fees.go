@@ -64,16 +64,19 @@ func (b *Build) fees(e *Env, losses map[int]escrow.Credits) []due {
 	return dues
 }
 
-// isDisputeFee reports whether a fee is owed only because results differed. Slashes and fines pay such fees. Before
-// RulesSecured they paid all fees, so the result is then always true.
+// isDisputeFee reports whether the fee d is paid from the stake that guilty workers lose. Since RulesSecured that is so
+// only for fees that a dispute has caused: those for repeated runs and for the panel. Under older rules it is so for
+// every fee.
 func (b *Build) isDisputeFee(d *due) bool {
 	return !b.Rules.Has(RuleRequesterAlwaysPays) || d.purpose == "recheck" || d.purpose == "panel"
 }
 
-// owedUploadFee returns the upload fee that the builder owes if it had the delivered result but left the upload to
-// another worker. Under RuleUploadIsWork nobody else pays for uploads. If the requester paid, a builder and its
-// accomplice among the validators could earn the fee by faking a timeout. Under older rules the result is 0, and the
-// upload is one of the build's fees.
+// owedUploadFee returns what the builder owes to another worker that had to upload the result, because the builder had
+// it but did not upload it.
+//
+// Under RuleUploadIsWork only the builder pays this fee. If the requester paid it, a builder could fake a timeout so
+// that an accomplice among the validators earns the fee. Under older rules the result is 0, and the upload is one of
+// the build's ordinary fees.
 func (b *Build) owedUploadFee(e *Env) escrow.Credits {
 	a := b.Builder()
 	if e.house() || a == nil || !b.leftUpload(a) {
@@ -125,8 +128,8 @@ func (b *Build) sitsUnstaked(worker ID) bool {
 	return slices.ContainsFunc(b.Unstaked, func(i uint32) bool { return b.Attempts[i].Worker == worker })
 }
 
-// mostSupplement is the largest single supplement to a worker's fee. It keeps the sum of a build's supplements from
-// overflowing.
+// mostSupplement is the largest extra payment that one worker can get for a long run or for its locked stake. The limit
+// keeps the sum of a build's extra payments from overflowing.
 const mostSupplement = 1 << 50
 
 // supplements returns the extra payments for long runs and for locked stake, in addition to the given fees and the

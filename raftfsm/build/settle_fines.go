@@ -13,14 +13,16 @@ import (
 // docs/spec/PROTOCOL.md, 9.2, has the table.
 
 const (
-	// chanceFees is the fine for a fault that may be bad luck, as a multiple of a run's pay. Such faults are an unfinished
-	// assignment in a rate pool, and a wrong result that another worker got too. With a value of 4, some workers in
-	// lab/attack's model would lose more than a tenth of their earnings.
+	// chanceFees is the fine for a fault that may be mere bad luck, as a multiple of the pay for one run. There are two
+	// such faults: not finishing an assignment in a pool that pays by time, and a wrong result that another worker got too.
+	//
+	// The fine is kept low. With a value of 4, some workers in the model of lab/attack would lose more than a tenth of
+	// their earnings.
 	chanceFees = 2
 	// shutAskFees is the fine for an ask that is never revealed, as a multiple of a run's pay.
 	shutAskFees = 4
-	// riskTimes limits how much the value at risk may add to a fine, as a multiple of the amount that the requester pays
-	// for the build.
+	// riskTimes limits how much a high Terms.ValueAtRisk can add to a worker's fine. The addition is at most this
+	// multiple of the build's budget.
 	riskTimes = 8
 )
 
@@ -30,8 +32,9 @@ func (b *Build) finesByTime(e *Env) bool {
 	return e.Pool.Lane == LaneRate && b.Rules.Has(RuleFinesFollowPay)
 }
 
-// fineParams returns the parameters whose fees determine the fines for an attempt. If fines depend on the running time,
-// these fees are the pay for the attempt's own run.
+// fineParams returns the parameters from which the fines for attempt a are computed. Fines are multiples of the fees in
+// these parameters. Normally the result is e.Params. If the build's fines depend on the running time, it is a copy in
+// which the validator's fee and the upload fee equal the pay for a's run.
 func (b *Build) fineParams(e *Env, a *Attempt) *Params {
 	if !b.finesByTime(e) {
 		return e.Params
@@ -41,18 +44,24 @@ func (b *Build) fineParams(e *Env, a *Attempt) *Params {
 	return &own
 }
 
-// resultSharedWithOther reports whether another worker got the same result as attempt a, in any round. For a wrong
-// result this usually means that the command is flaky, so the requester pays the rest of the dispute. Accomplices who
-// imitate a flaky command still each lose a fine and their fees. The result is false before RuleFinesFollowPay.
+// resultSharedWithOther reports whether another worker got the same result as attempt a, in any round. It is always
+// false before RuleFinesFollowPay.
+//
+// If two workers share a wrong result, the command is probably non-deterministic. Their fines are then lower, and the
+// requester pays the rest of the dispute's cost. Accomplices can imitate such a command, but each of them is still
+// fined and loses its fees.
 func (b *Build) resultSharedWithOther(a *Attempt) bool {
 	return b.Rules.Has(RuleFinesFollowPay) && slices.ContainsFunc(b.Attempts, func(o Attempt) bool {
 		return o.Worker != a.Worker && o.State == AttemptOpened && o.Result() == a.Result()
 	})
 }
 
-// lapseFine returns the fine for not finishing an assignment. It is normally the highest fee for the run. If fines
-// depend on the running time, it is a multiple of the run's pay. It is then at least the validators' rate for the time
-// that other workers took, because a run with too short a declared time may be paid less.
+// lapseFine returns the fine for a worker that did not finish its assignment. Normally that is the highest fee that the
+// run could have earned.
+//
+// If the build's fines depend on the running time, the fine is the larger of two amounts, up to that highest fee. One
+// is twice the run's pay (chanceFees). The other is a validator's pay for the time that the other workers took. The
+// second amount matters if the requester declared too short a time, which lowers the run's pay.
 func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
 	most := e.mostFee(&b.Terms)
 	if a.Round == RoundRecheck { // it stands for up to three runs
@@ -109,10 +118,12 @@ func (b *Build) deterrents(e *Env) (forPrice, forRisk escrow.Credits, ok bool) {
 	return forPrice, forRisk, true
 }
 
-// riskCharge returns an extra charge to the requester if its value at risk has raised the loss of the builder or of a
-// slashed worker. The charge brings the requester's total cost up to a fixed share of that loss. The reason is that the
-// worker may be honest: the requester's command can differ by chance, or recognise a machine. There is no such charge
-// before RuleFinesFollowPay.
+// riskCharge returns an extra charge for a requester whose Terms.ValueAtRisk has raised a worker's fine. It considers
+// the builder and the slashed workers. The charge raises the requester's total cost to an eighth (1/riskTimes) of the
+// largest such loss. It is 0 before RuleFinesFollowPay.
+//
+// The fined worker may be honest: the requester's command can give different results by chance, or can recognise that
+// worker's machine. The charge makes it costly to harm a worker in this way.
 func (b *Build) riskCharge(e *Env, losses map[int]escrow.Credits) escrow.Credits {
 	if !b.Rules.Has(RuleFinesFollowPay) || b.Terms.ValueAtRisk == 0 {
 		return 0
@@ -130,9 +141,12 @@ func (b *Build) riskCharge(e *Env, losses map[int]escrow.Credits) escrow.Credits
 	return max(0, min(lost, forRisk)/riskTimes-(b.Terms.Budget-b.leftover(e)))
 }
 
-// RiskBudget returns the budget that is needed for a forger's fine to cover the whole value at risk X. With the default
-// γ and p_max, that is an eighth of X·(4 − 2s)/s at the sampling rate s. With a smaller budget, a forger that does
-// not repeat its forged result may be fined less.
+// RiskBudget returns the smallest budget at which a forger's fine covers the whole of t.ValueAtRisk. A fine is limited
+// to a multiple of the budget. So with a smaller budget, a forger that does not repeat its forged result may be fined
+// less.
+//
+// The result is X·(4 − 2s)/(8s), where X is t.ValueAtRisk and s is the chance that the build is validated. The
+// formula assumes the default values of Params.GammaPPM and Params.PMaxPPM.
 func (t *Terms) RiskBudget() escrow.Credits {
 	s := int64(t.stakedPPM())
 	budget, err := t.ValueAtRisk.MulDivCeil(4*draw.PPM-2*s, riskTimes*s)
@@ -186,8 +200,9 @@ func (b *Build) losses(e *Env) map[int]escrow.Credits {
 // enough that an honest worker loses less than one fee on average, however flaky the build is (TestFineIsBearable).
 const oddFees = 3
 
-// fine returns the fine for a wrong result that does not lead to a slash. A builder pays twice the gain that a forger could
-// expect, under the same probabilities that set the required stake. No fine exceeds b.Stake.
+// fine returns the fine for a wrong result, if the worker does not lose its whole stake for it. A validator or panel
+// member pays a few times the validator's fee. A builder pays at least twice what a forger could expect to gain,
+// computed with the same odds as the build's required stake. No fine exceeds b.Stake.
 func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	fees := b.oddFine()
 	if b.resultSharedWithOther(a) {
@@ -204,10 +219,11 @@ func (b *Build) fine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(least, forPrice+forRisk))
 }
 
-// oddFine returns the base fine for a validator or panel member whose result other workers do not share, as a multiple
-// of the validator's fee. Under RuleFineGrowsWithValidators it grows with the number of validators, so that a dispute
-// costs the worker that caused it at least as much as it costs the requester. shareDispute and kindCosts may raise the
-// fine further.
+// oddFine returns the base fine for a validator or panel member whose result differs from that of the other workers.
+// The unit is the validator's fee.
+//
+// Under RuleFineGrowsWithValidators the fine grows with the number of validators. A worker that causes a dispute then
+// pays at least as much for it as the requester does. shareDispute and kindCosts may raise the fine further.
 func (b *Build) oddFine() escrow.Credits {
 	if !b.Rules.Has(RuleFineGrowsWithValidators) {
 		return oddFees
@@ -229,9 +245,9 @@ func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 	}
 }
 
-// stakeLosers locks the required stake of the workers that are fined but had no stake locked for this build, if they
-// have it free now. Their fines then pay for the dispute, which the requester would otherwise pay. It applies only
-// under RuleSeatsLeaveHalf.
+// stakeLosers locks stake at the last moment from the workers that are about to be fined, but had no stake locked for
+// this build. It can do so only if a worker has the required stake free now. The fine then pays for the dispute, which
+// the requester would otherwise pay for. It applies only under RuleSeatsLeaveHalf.
 func (b *Build) stakeLosers(e *Env, losses map[int]escrow.Credits) {
 	if !b.Rules.Has(RuleSeatsLeaveHalf) {
 		return

@@ -82,8 +82,8 @@ func (b *Build) post(e *Env, hold *escrow.TransferID, from ID, parts []due) {
 	*hold = escrow.TransferID{}
 }
 
-// oweIfUnstaked records a loss as a worker's debt, if the attempt with index at has no stake locked. The debt is paid as soon as
-// the worker has free stake.
+// oweIfUnstaked records the amount of d as a debt of the worker of b.Attempts[at], if no stake was locked for that
+// attempt. The debt is paid as soon as the worker has free stake.
 func (b *Build) oweIfUnstaked(e *Env, at int, d due) {
 	if slices.Contains(b.Unstaked, uint32(at)) {
 		e.owe(b.Attempts[at].Worker, d.amount)

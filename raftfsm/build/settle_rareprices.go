@@ -10,9 +10,12 @@ import (
 // settle.go pays the builder's price. The functions here compute it in the less usual cases: a drawn builder, a metered pool,
 // a flaky build, a run that hit a limit, and the first version of the rules.
 
-// drawnPrice returns the builder's pay in a lottery pool. It is 0 in other lanes, and before RuleLotteryPaysBuilder.
-// The builder must be paid, or it would gain by claiming a timeout. The pay is at most the upload fee, because every
-// budget includes that fee and escrow does not otherwise spend it.
+// drawnPrice returns the builder's pay in a lottery pool, where the builder is drawn and makes no bid. It is 0 in other
+// pools, and before RuleLotteryPaysBuilder.
+//
+// An unpaid builder would lose nothing by claiming a timeout, and would save the work. So it gets a validator's fee,
+// but at most the amount of the upload fee. Every budget includes the upload fee, and the build spends it on nothing
+// else.
 func (e *Env) drawnPrice(rules Rules) escrow.Credits {
 	if !rules.Has(RuleLotteryPaysBuilder) || e.Pool.Lane != LaneLottery {
 		return 0
@@ -128,7 +131,8 @@ func (b *Build) owedAtLimit(e *Env, a *Attempt) escrow.Credits {
 	return min(0, b.lanePrice(e, a))
 }
 
-// wagesOfRules1 returns the builder's pay under the first version of the rules. Later versions use wages.
+// wagesOfRules1 returns the builder's pay under version 1 of the rules. For later versions, the method Build.wages
+// computes it.
 func (b *Build) wagesOfRules1(e *Env, a *Attempt) escrow.Credits {
 	switch b.Verdict {
 	case Agreed, Unsampled:

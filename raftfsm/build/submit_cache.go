@@ -19,9 +19,12 @@ func (b *Build) Verified() bool {
 	return b.State == Settled && b.Verdict.Assured() == assurance.Reproduced && b.Delivers
 }
 
-// Answers reports whether b's result may be reused for a submission with terms t. It must be verified at least as well
-// as t demands: with as many validators, as much value at risk, enough parties to draw validators from, and the same
-// parts of the environment varied. house is true for a private pool.
+// Answers reports whether b's result may be reused for a new submission with terms t. The argument `house` is true for
+// a private pool.
+//
+// The result must have been verified at least as well as t demands. Build b needs at least as many validators, and at
+// least as high a ValueAtRisk. It must have had enough independent parties for t's validators. And it must have varied
+// every property of the environment that t asks to vary.
 func (b *Build) Answers(t *Terms, house bool) bool {
 	domains := 1 + t.Validators
 	if !house {

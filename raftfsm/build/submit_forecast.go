@@ -16,9 +16,10 @@ type Prospect struct {
 	WaitMillis int64
 	// Leased is true if all eligible workers are leased, and so build only for the holders of their leases.
 	Leased bool
-	// Domains is the number of independent parties from which the builder, the validators and a panel would come. If builds
-	// stay within one tool class, it counts the smallest class. Suspended is how many of these parties have only suspended
-	// workers.
+	// Domains is the number of independent parties (operators or machines) that could supply the build's workers. If the
+	// build would use only workers with the same installed tools, Domains counts only the smallest such group.
+	//
+	// Suspended is how many of the counted parties have only suspended workers.
 	Domains, Suspended int
 	// AcrossClasses is true if no tool class is large enough, so that results from machines with different tools would be
 	// compared.
@@ -29,7 +30,8 @@ type Prospect struct {
 // effect on builds. The zero value changes nothing.
 type Departure struct {
 	Worker ID
-	// Unstaked, if above 0, is the stake that the worker withdraws. Otherwise the worker takes no more work.
+	// Unstaked is the amount of stake that the worker would withdraw. If it is 0, the worker would stop taking work
+	// instead.
 	Unstaked escrow.Credits
 }
 
@@ -88,7 +90,9 @@ func (e *Env) Prospect(t *Terms) Prospect {
 	return p
 }
 
-// countDomains returns the values for Prospect.Domains and Prospect.Suspended, given the eligible workers f.
+// countDomains returns how many independent parties among the eligible workers f could serve a build, and how many of
+// them have only suspended workers. If the build would stay among workers with the same installed tools, it counts only
+// the smallest such group.
 func (e *Env) countDomains(f *Field) (all, suspended int) {
 	if len(f.Classes.Of) < 2 || f.Classes.across() {
 		return f.Domains, f.Domains - e.trustedDomains(f.Eligible)

@@ -31,8 +31,9 @@ func (e *Env) fits(w *Worker, t *Terms, operator string) bool {
 	return w.Offers(t.Platform) && e.ofKind(w, t.Kind) && (operator == "" || w.Operator != operator)
 }
 
-// waitForWorkersMillis returns how long a build may wait for workers, after it was refused for having too few eligible ones. It is
-// 0 if more workers would not help, or if too few are expected to come.
+// waitForWorkersMillis returns how long a build may wait for more workers to arrive. The argument `refusal` says why
+// the build cannot begin now. The result is 0 if the cause is not a lack of workers, or if too few workers are expected
+// to come.
 func (e *Env) waitForWorkersMillis(t *Terms, operator string, refusal Outcome) int64 {
 	if e.Outlook == nil || refusal.Code != CodeTooFew && refusal.Code != CodePlatform {
 		return 0
@@ -90,9 +91,9 @@ func (b *Build) AwaitsWorkers(e *Env) bool {
 	return b.Rules.Has(RuleBuildsAwaitWorkers) && b.Deadline < b.Terms.DeadlineMillis && b.LacksWorkers(e)
 }
 
-// endWaitForWorkers handles the deadline of a build that has waited for workers. If there are still too few, the build
-// expires. Otherwise it gets its own deadline back and waits for its turn. The result is false if the build was not
-// waiting for workers.
+// endWaitForWorkers is called when a build has waited for more workers for as long as it may. If the pool still has too
+// few, the build expires. Otherwise the build stays in the queue, until the deadline in its terms. The result is false
+// if the build was not waiting for workers.
 func (b *Build) endWaitForWorkers(e *Env) bool {
 	switch {
 	case !b.Rules.Has(RuleBuildsAwaitWorkers) || e.Now >= b.Terms.DeadlineMillis:

@@ -17,8 +17,9 @@ const (
 const (
 	// MaxOrderMillis is the longest lifetime of a standing order. It ensures that a forgotten token expires.
 	MaxOrderMillis = 366 * 24 * 3_600_000
-	// OrderGraceMillis is how long a standing order stays in the farm state after it has ended. An order with Early set
-	// still accepts submissions during that time, so that provisional answers that were already given can be verified.
+	// OrderGraceMillis is how long a standing order, an account's permission to submit builds on its behalf, stays in the
+	// farm state after it has ended. If the order has Early set, clients get results before these are verified. Such an
+	// order still accepts submissions during this time, so that results which clients already have can be verified.
 	OrderGraceMillis = 24 * 3_600_000
 )
 
@@ -136,10 +137,15 @@ type SubmitFor struct {
 // Code encodes or decodes the value in its canonical form.
 func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
 
-// Covers returns an error if the terms t exceed what the standing order allows. It does not check the order's total
-// spending. pool is the order's own pool, and `to` is the pool that t names. They differ if the platform table routes a
-// build to another pool; the prices of the order's own pool then still limit the build. A rate pool has no price that
-// could limit a build in a pool with flat fees, so in that case only the order's own amounts do.
+// Covers returns an error if the standing order does not allow a build with terms t. It does not check how much the
+// order has spent in total.
+//
+// The argument `pool` is the pool that the order names, and `to` is the pool that t names. They differ if the admin's
+// platform table sends the build to another pool. The build is then still limited by the prices of the order's own
+// pool.
+//
+// There is one exception. A pool that charges by time has no price that could limit a build in a pool with flat fees.
+// In that case only the amounts in the order itself apply.
 func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platforms) error {
 	switch {
 	case t.Pool != o.Pool && !table.RoutesTo(t.Pool):

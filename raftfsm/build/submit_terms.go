@@ -271,8 +271,9 @@ func (t *Terms) MinBudget(p *Params) escrow.Credits {
 	return t.Reserve + p.AuctioneerFee + escrow.Credits(t.maxValidatorFees())*p.ValidatorFee + p.UploadFee
 }
 
-// maxValidatorFees returns the largest number of validator's fees that a build can owe: those of k validators, k+1 rechecks and
-// a panel of 2k+1. In a varied build, validators and panel earn two fees each.
+// maxValidatorFees returns how many times a build may have to pay the validator's fee. With k validators that is 4k+2:
+// k first runs, k+1 repeated runs (rechecks), and 2k+1 runs by the panel that judges a dispute. If the terms ask for an
+// extra run in a varied environment, validators and panel members earn two fees each, which makes 7k+3.
 func (t *Terms) maxValidatorFees() int64 {
 	k := int64(t.Validators)
 	if t.Vary != 0 {
@@ -303,8 +304,9 @@ func BidCommitment(cluster, auctionID, worker ID, price escrow.Credits, finishMi
 // once reports whether the terms ask for a single run, which no validator repeats whatever its result is.
 func (t *Terms) once() bool { return t.SamplePPM == 0 }
 
-// stakedPPM returns the sampling rate from which the required stake is computed. For a build that is never checked, no
-// stake could deter the builder, so the rate is then that of a build that is always checked.
+// stakedPPM returns the chance of validation from which the build's required stake is computed, in parts per million.
+// Normally that is t.SamplePPM. If the build is never validated, no stake would be high enough to deter a forger. The
+// result is then 100%, as if the build were always validated.
 func (t *Terms) stakedPPM() uint64 {
 	if t.once() {
 		return draw.PPM

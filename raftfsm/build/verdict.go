@@ -292,7 +292,8 @@ func (b *Build) convict(judged ID) {
 	}
 }
 
-// strays reports whether an attempt differs from the judged result without having hit a limit.
+// strays reports whether the attempt has revealed a result other than `judged`, the result that won the dispute. It is
+// false for a run that hit a time or memory limit.
 func (a *Attempt) strays(judged ID) bool {
 	return a.State == AttemptOpened && !a.limited() && a.Result() != judged
 }

@@ -82,11 +82,13 @@ func (m *Claim) Challengeable() Outcome {
 	return Outcome{}
 }
 
-// contestField returns the workers that may be on a challenge's panel. They must be present, not suspended, and have
-// the stake of the challenged build. Parties (domains) that took part in that build are left out, and so is the
-// challenger's operator. On the platform "host", a worker also needs the same tools as a machine that had the delivered
-// result, because different tools may honestly give a different result. suspended counts the parties that are left out
-// only because of a suspension.
+// contestField returns the workers that may rebuild a challenged result. The second result counts the independent
+// parties that are left out only because they are suspended.
+//
+// A worker must be present, not be suspended, and have the stake that the challenged build required. It must not belong
+// to the challenger's operator, or to a party that took part in that build. If the build used no image, the worker also
+// needs the same tools as a machine that got the delivered result. Different tools may honestly give a different
+// result.
 func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, suspended int) {
 	var members []*Worker
 	profile := e.contestProfile(m)
@@ -107,8 +109,9 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, su
 	return f, e.fieldOf(members).Domains - f.Domains
 }
 
-// panelOf returns the size of a panel for a build with k validators: the largest odd number that exceeds neither 2k+1
-// nor left, the number of parties still available.
+// panelOf returns how many workers judge a dispute, in a build with k validators. That is 2k+1 if enough independent
+// parties are available. The argument `left` is their number. If it is smaller, the result is the largest odd number
+// that does not exceed it.
 func panelOf(validators uint32, left int) int {
 	seats := min(2*int(validators)+1, left)
 	if seats%2 == 0 {

@@ -21,14 +21,17 @@ func (b *Build) Undrawn(a *Attempt) bool {
 	return b.Answered(a) && a.AssignedAt == b.SubmittedAt && (!drawn || a.State == AttemptSilent)
 }
 
-// answerPointsMost is the level up to which refuted direct answers can raise a worker's penalty points, if the worker
-// does not repeat them. Such an answer proves no guilt: the action may write the date, the requester chooses when it is
-// built again, and the signature contains no time. So these points suspend nobody, not even together with one repeated
-// wrong result.
+// answerPointsMost caps the penalty points that a worker gets for direct answers which were refuted, and which it did
+// not repeat. Such answers cannot raise the worker's total above this value.
+//
+// They prove no guilt. For example, the action may write the date: the requester chooses when it is built again, and
+// the signed answer contains no time. So the cap is too low to suspend a worker, even if one repeated wrong result is
+// added.
 const answerPointsMost = 4 * pointsOutvoted
 
-// Capped returns how many of the given penalty points count for a worker that already has `has` points. Only points for
-// an outvoted direct answer are reduced, so that they do not raise the total above answerPointsMost.
+// Capped returns how many of the given penalty points are added for a worker whose total so far is the argument `has`.
+// Normally all are added. Points for a direct answer that validators outvoted are reduced, so that they do not raise
+// the total above answerPointsMost.
 func (b *Build) Capped(worker ID, points int, has uint32) int {
 	if worker != b.Terms.Builder || points != pointsOutvoted {
 		return points
@@ -62,9 +65,11 @@ func (b *Build) Refute(m *RefuteAnswer) (points int, out Outcome) {
 	return points, Outcome{Subject: b.ID}
 }
 
-// outvotes reports whether a row's digest is confirmed well enough to penalise a worker that has another one. At least
-// two workers that are not suspended must have the digest, and no worker with that digest may have got a different one
-// in its recheck.
+// outvotes reports whether a digest is confirmed well enough to penalise the workers that got a different one. The
+// digest is the result of the action with index `row`, in a build of many actions.
+//
+// Two conditions must hold. At least two workers that are not suspended got the digest. And no worker that got it
+// changed its result when it ran the action again.
 func (b *Build) outvotes(row int, digest ID) bool {
 	trusted := 0
 	for _, a := range b.votes() {
@@ -88,8 +93,8 @@ type RefuteAnswer struct {
 	Build  ID     // a settled shift whose terms name Worker as the builder
 	Row    uint32 // of the shift, from 0
 	Worker ID
-	// Action is the SHA-256 of the row's action. Signed is the SHA-256 of the manifest that Worker signed. Delivered is the
-	// SHA-256 of the manifest that the farm verified for the row.
+	// Action is the SHA-256 of the action that the worker answered. Signed is the SHA-256 of the result (the manifest) that
+	// the worker signed for that action. Delivered is the SHA-256 of the result that the farm then verified for it.
 	Action, Signed, Delivered ID
 	Signature                 []byte // Worker's, of its direct answer
 }

@@ -23,11 +23,12 @@ func (b *Build) OnKindPanel(a *Attempt) bool {
 // firstPanel returns the attempts of the panel that judges the dispute, without the extra panels for machine kinds.
 func (b *Build) firstPanel() []*Attempt { return slices.DeleteFunc(b.Round(RoundPanel), b.OnKindPanel) }
 
-// kindSeats returns how many workers were assigned to the extra panels for machine kinds.
+// kindSeats returns how many workers were added to the build to check whether a differing result is right for their
+// kind of hardware.
 func (b *Build) kindSeats() int { return len(b.Round(RoundPanel)) - len(b.firstPanel()) }
 
-// oddResult is a result that differs from the judged one, with the votes for and against it among the machines of one
-// kind.
+// oddResult is a result that differs from the one that won a dispute. It may still be right for one kind of hardware,
+// so oddResult counts the votes for and against it among machines of that kind.
 type oddResult struct {
 	kind          string
 	result        ID
@@ -58,18 +59,20 @@ func (b *Build) oddResults(judged ID) (out []oddResult) {
 	return out
 }
 
-// votesMissing returns the smallest number of further votes that could decide whether a differing result is right for
-// its machine kind, or 0 if that is decided. The result is confirmed or refuted by more parties than can collude. It is
-// also refuted by a full panel's worth of votes against each vote in favour, so that one forger cannot make a large
-// farm build hundreds of times.
+// votesMissing returns how many more runs are needed, at least, to decide whether the differing result o is right for
+// its kind of hardware. It returns 0 once that is decided.
+//
+// The result is confirmed when its votes outnumber the parties that are assumed to collude. It is refuted when the
+// votes against it do. It is also refuted when there are b.fullPanel() votes against it for each vote in favour. That
+// rule keeps one forger from making a large farm build hundreds of times.
 func (b *Build) votesMissing(o oddResult) int {
 	enough := int(b.Kinds.Colluders) + 1
 	return max(0, min(enough-o.with, enough-o.against, b.fullPanel()*o.with-o.against))
 }
 
-// tieVotes returns 1 if a result that its machine kind has confirmed has as many votes as the judged result, and
-// otherwise 0. One more vote is then needed, because each result would contradict the other and neither could be
-// delivered.
+// tieVotes returns how many more runs are needed to break a tie between the result o and the result that the panel has
+// chosen. It returns 1 if o is confirmed for its kind of hardware and both results have equally many votes. Otherwise
+// it returns 0. In such a tie each result would contradict the other, so neither could be delivered.
 func (b *Build) tieVotes(o oddResult, judged ID) int {
 	if b.Rules.Has(RuleNeverContradicted) && b.kindConfirms(o) && o.with == len(slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Result() != judged })) {
 		return 1
@@ -77,11 +80,13 @@ func (b *Build) tieVotes(o oddResult, judged ID) int {
 	return 0
 }
 
-// kindConfirms reports whether more parties of one machine kind have the differing result o than can collude.
+// kindConfirms reports whether the differing result o counts as right for its kind of hardware. It does if the
+// independent parties that got it on such hardware outnumber the parties that are assumed to collude.
 func (b *Build) kindConfirms(o oddResult) bool { return o.with > int(b.Kinds.Colluders) }
 
-// confirmedOdd returns the results that differ from the judged one, but are confirmed by enough machines of the same
-// kind.
+// confirmedOdd returns the results that lost a dispute, but count as right for one kind of hardware. The argument
+// `judged` is the result that won. A losing result counts if more parties got it on that hardware than are assumed to
+// collude.
 func (b *Build) confirmedOdd(judged ID) []oddResult {
 	if len(b.Kinds.Of) == 0 || b.Contest != nil || b.isLimitResult(judged) {
 		return nil
@@ -94,8 +99,9 @@ func (a *Attempt) hasResultIn(list []oddResult) bool {
 	return a.State == AttemptOpened && slices.ContainsFunc(list, func(o oddResult) bool { return o.result == a.Result() })
 }
 
-// askKinds asks more machines of one kind to build, to decide whether a differing result is right for that kind. It
-// picks the first undecided result whose kind has machines left. It returns false if it has asked nobody.
+// askKinds has more machines run the build, to find out whether a result that lost the dispute is right for its kind of
+// hardware. The argument `judged` is the result that won. askKinds takes the first undecided result for which unused
+// machines of the same kind are left. It returns false if it has asked nobody.
 func (b *Build) askKinds(e *Env, judged ID) bool {
 	if b.isLimitResult(judged) {
 		return false
@@ -108,9 +114,12 @@ func (b *Build) askKinds(e *Env, judged ID) bool {
 	return false
 }
 
-// seatKind adds up to n workers of the given machine kind to the panel, from parties that have had no machine of that
-// kind in this build. It takes the parties in the drawn order, with the builder's party last. From each party it takes
-// the first such worker that is able to serve. It reports whether it added any.
+// seatKind adds up to n workers with the given kind of hardware to the panel that judges a dispute. It reports whether
+// it added any.
+//
+// It visits the independent parties in the drawn order, with the builder's party last. It skips a party that has
+// already run this build on that kind of hardware. From each other party it takes the first worker of that kind that
+// can serve.
 func (b *Build) seatKind(e *Env, kind string, n int) bool {
 	workers := map[string][]Candidate{}
 	for _, c := range b.peers() {
@@ -135,8 +144,9 @@ func (b *Build) seatKind(e *Env, kind string, n int) bool {
 	return seated > 0
 }
 
-// deliverByKind ends a build whose result depends on the kind of machine. It delivers the builder's result if the
-// builder's machine kind or the panel has confirmed it, and otherwise the judged result.
+// deliverByKind ends a build whose result depends on the kind of hardware. The argument `judged` is the result that the
+// panel chose. The argument `confirmed` lists other results that enough machines of one kind share. If the builder's
+// result is among those and the builder is not slashed, that result is delivered. Otherwise the panel's result is.
 func (b *Build) deliverByKind(e *Env, judged ID, confirmed []oddResult) {
 	result := judged
 	if a := b.Builder(); a.hasResultIn(confirmed) && !a.Slashed {
@@ -146,8 +156,11 @@ func (b *Build) deliverByKind(e *Env, judged ID, confirmed []oddResult) {
 		"the result depends on the kind of machine: %d %ss of kind %s have one result, and the panel has another", confirmed[0].with, e.Pool.Domain, confirmed[0].kind)))
 }
 
-// kindFee returns the most that a member of a machine kind's extra panel earns. That is a panel member's fee, or less
-// if the budget would not cover it besides the price and all other fees that the build can owe.
+// kindFee returns the highest fee for a worker on an extra panel. Such a panel consists of machines with one kind of
+// hardware, and checks whether a differing result is right for that hardware.
+//
+// The fee is normally that of any panel member. It is lower if the build's budget would not cover it, after the
+// builder's price and all other possible fees are set aside.
 func (b *Build) kindFee(e *Env) escrow.Credits {
 	seats := escrow.Credits(b.kindSeats())
 	if seats == 0 {
@@ -158,16 +171,21 @@ func (b *Build) kindFee(e *Env) escrow.Credits {
 	return min(b.seatRuns(RoundPanel, 1)*e.mostFee(&b.Terms), max(0, spare)/seats)
 }
 
-// kindCosts returns the amount that is added to the fine of a worker that has a machine kind. It is the fees of as many
-// extra panel seats as the worker's result can have caused. So accomplices on these seats earn nothing that their
-// coalition has not paid.
+// kindCosts returns a surcharge on the fine for a's wrong result, if the admin has assigned a kind of hardware to a's
+// worker.
+//
+// Such a result may be right for that hardware, so further machines of the same kind are paid to run the build. The
+// surcharge equals the fees of as many of these runs as the result can have caused. So if accomplices of the worker get
+// these runs, they earn only what the worker has paid.
 func (b *Build) kindCosts(e *Env, a *Attempt) escrow.Credits {
 	return escrow.Credits(min(b.kindSeats(), b.fullPanel())) * min(b.kindFee(e), b.seatRuns(RoundPanel, 1)*b.fineParams(e, a).ValidatorFee)
 }
 
-// uncontradicted reports whether a is a member of a challenge's panel, and no machine of its kind has the decided
-// result. Its result may then be right for its kind. A challenge has no money for an extra panel to check that, so the
-// worker is not fined.
+// uncontradicted reports whether a's differing result must go unfined, because it may be right for the worker's kind of
+// hardware. That is so if no panel member with the same kind got the winning result, `decided`.
+//
+// It applies only to a challenge, in which a new panel checks an old result. An ordinary build would ask more machines
+// of that kind, but a challenge has no money for them.
 func (b *Build) uncontradicted(a *Attempt, decided ID) bool {
 	kind := b.KindOf(a)
 	return b.Contest != nil && kind != "" && !slices.ContainsFunc(b.Round(RoundPanel), func(o *Attempt) bool {

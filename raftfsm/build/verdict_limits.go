@@ -43,9 +43,11 @@ func (b *Build) firstLimits(e *Env, parties []*Attempt) (ok bool) {
 	return ok
 }
 
-// withoutBuilder returns the result that all validators share, if the builder's run hit a limit. That needs one
-// validator more than were asked for. A builder risks little by falsely claiming a limit, so forging this result must
-// take more colluders than confirming a builder's own.
+// withoutBuilder returns the result on which all validators agree, if the builder's own run hit a time or memory limit.
+// The argument lists the builder's attempt first, and then the validators'.
+//
+// ok is true only if there is one more validator than usual. A builder risks little by falsely claiming a limit.
+// Without the extra validator, that claim would be a cheap way to let accomplices forge the result.
 func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
 	if !b.Rules.Has(RuleLimitedRunsSetAside) || len(parties) < int(b.seats())+2 || !parties[0].limited() {
 		return ID{}, false
@@ -58,9 +60,11 @@ func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
 	return parties[1].Result(), true
 }
 
-// replaceLimited gives a seat to the next drawn worker. The seat is that of a validator whose run hit a limit, or the extra
-// seat for a builder that did. A build with k validators may replace at most k+1 of them; a command that hits its
-// limits more often is left to a panel.
+// replaceLimited asks the next drawn worker to validate, in place of a run that hit a time or memory limit. The
+// argument `seat` is the number of the validator that is replaced, or a new number if the builder hit the limit.
+//
+// A build with k validators may replace at most k+1 validators. After that the result is false, and a panel must judge
+// the build.
 func (b *Build) replaceLimited(e *Env, seat uint32) bool {
 	at, before := -1, 0
 	for i := range b.Attempts {

@@ -49,9 +49,9 @@ func (b *Build) contradicted(result ID) bool {
 	return a.Meets(assurance.Order{}) != nil
 }
 
-// deliverLargest ends a build whose verdict would deliver a result that too many machines contradict. If the verdict
-// confirms no result, it delivers the most common result instead. It never reverses a panel's judgement: such a build
-// ends as Unverified.
+// deliverLargest ends a build whose result cannot be delivered, because too many machines agree on a different one. It
+// delivers the most common result instead, if it can. It never overrules a panel in this way: if the verdict is Judged,
+// the build ends as Unverified.
 func (b *Build) deliverLargest(e *Env, verdict State, reason string) {
 	largest, count := mostCommon(slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Slashed || b.recheckDiffers(a) }))
 	switch {

@@ -17,14 +17,19 @@ func Salt(cluster, build, worker ID) ID {
 	return wire.NewHasher("salt").Fixed(cluster).Fixed(build).Fixed(worker).Sum()
 }
 
-// Salts reports whether an attempt's worker must report a salted digest of its outputs, unless they are empty. That is
-// required only in pools with prices, under RuleSaltedOutputs. A recheck needs none, because it has the same salt as
-// the worker's first run and confirms nothing.
+// Salts reports whether the worker of attempt a must prove that it has the output files. The proof is a salted digest:
+// a hash of the outputs and of a value (the salt) that is unique to the worker and the build. It is required only in
+// pools with prices, under RuleSaltedOutputs, and not for empty outputs.
+//
+// A recheck, in which a worker repeats its own run, needs no proof. It has the same salt as the first run, and confirms
+// nothing.
 func (b *Build) Salts(a *Attempt, pool *Pool) bool {
 	return b.Rules.Has(RuleSaltedOutputs) && pool.Lane != LaneHouse && a.Round != RoundRecheck
 }
 
-// Salted returns the indexes of the attempts whose salted digests are checked when the delivered result is stored.
+// Salted returns the indexes of the attempts that must prove that their workers had the delivered output files. The
+// proof is a hash of the files together with a value that is unique to the worker (a salted digest). The coordinators
+// check these proofs when they store the result.
 func (b *Build) Salted(pool *Pool) (out []uint32) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; b.Delivers && b.Has(a) && b.Salts(a, pool) && a.Opening.Summary.OutputBytes > 0 {
@@ -34,8 +39,9 @@ func (b *Build) Salted(pool *Pool) (out []uint32) {
 	return out
 }
 
-// Checked is the payload of TypeStored under RuleSaltedOutputs. It adds the result of checking the workers' salted
-// digests. If no digest was checked, it is encoded and signed exactly like its Vouched.
+// Checked is the coordinators' signed statement that a build's outputs are stored, with a list of the workers that
+// failed to prove that they had these files. It is the payload of TypeStored under RuleSaltedOutputs. If no proof was
+// checked, it is encoded and signed exactly like the embedded Vouched.
 type Checked struct {
 	Vouched
 	// Attempts is how many attempts the build had when the coordinators checked the salted digests, or 0 if they checked
@@ -88,9 +94,11 @@ func (b *Build) StoredChecked(e *Env, m *Checked) Outcome {
 	return b.stored(e, &m.Vouched, m.Lacking)
 }
 
-// validateCheck refuses a check of salted digests that does not match the build's current attempts. The uploader's own digest
-// must be right. That shows that the coordinators read the right bytes, and ensures that at least one worker had the
-// result.
+// validateCheck refuses the coordinators' report m on which workers had the output files, if the report does not fit
+// the build's current attempts.
+//
+// It also refuses a report that lists the uploader as lacking the files. A correct proof by the uploader shows that the
+// coordinators read the right bytes, and that at least one worker had the result.
 func (b *Build) validateCheck(e *Env, m *Checked) Outcome {
 	if int64(m.Attempts) != int64(len(b.Attempts)) {
 		return Refuse(CodeStale, "the coordinators checked %d attempts, but the build has %d", m.Attempts, len(b.Attempts))
@@ -117,8 +125,11 @@ func (b *Build) lackingFine(e *Env, a *Attempt) escrow.Credits {
 	return min(b.Stake, max(b.oddFine()*b.fineParams(e, a).ValidatorFee, b.lapseFine(e, a)))
 }
 
-// fineLacking adds to losses the fines of validators and panel members that did not have the output files. They caused
-// no dispute, so they pay no share of one. payBuilder takes the builder's fine, because the builder may owe more.
+// fineLacking fines the validators and panel members that reported the right digest without having the output files. It
+// adds each fine to the map `losses`, under the attempt's index. These workers caused no dispute, so they pay no share
+// of one.
+//
+// The builder is not fined here. payBuilder collects its fine together with any other amounts that it owes.
 func (b *Build) fineLacking(e *Env, losses map[int]escrow.Credits) {
 	builder := b.Builder()
 	for i := range b.Attempts {

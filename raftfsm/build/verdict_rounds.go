@@ -139,8 +139,10 @@ func (b *Build) parties() []*Attempt {
 	return out
 }
 
-// decideUnsampled accepts the builder's result unchecked. Since RulesOperated, a run that hit a limit gets validators instead, in a
-// pool with prices. Otherwise a builder could claim a timeout, which is never fined, and be paid without building.
+// decideUnsampled ends a build that was not picked for validation, and accepts the builder's result unchecked.
+//
+// Since RulesOperated there is an exception in pools with prices: if the run hit a time or memory limit, validators are
+// drawn after all. A timeout is never fined, so a builder could otherwise claim one and be paid without building.
 func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 	switch {
 	case builder.State != AttemptOpened:

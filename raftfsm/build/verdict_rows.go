@@ -73,11 +73,12 @@ func (p RowPlan) LeftOut(row int) (Status, bool) {
 	return 0, false
 }
 
-// Keeps reports whether a recheck reuses the worker's first result for a row, without running the row again.
+// Keeps reports whether a worker that repeats a build skips the action with index `row`, and reuses its own first
+// result for that action.
 func (p RowPlan) Keeps(row int) bool { return p.letter(row) == planKeep }
 
-// Code encodes or decodes a plan that leaves rows out. In its canonical form, the plan's last letter is a row that is
-// left out.
+// Code encodes or decodes a plan that says which actions of a build are left out. It refuses a plan that ends with an
+// action that is run, because such letters can be omitted and each plan must have only one encoding.
 func (p *RowPlan) Code(c *wire.Coder) {
 	c.String((*string)(p), MaxRows)
 	if s := string(*p); c.Err() == nil && (strings.Trim(s, string([]byte{planRun, planTimeout, planOOM})) != "" || strings.HasSuffix(s, string(planRun))) {
@@ -175,17 +176,22 @@ func DecodeCommit(payload []byte, r Rules) (*Commit, error) {
 	return m, wire.Decode(payload, m)
 }
 
-// MayLeaveOut reports whether an attempt's worker may leave out the actions (rows) of a shift that hit a limit. Only
-// the builder in a private pool may, because a paid builder would earn the price of rows that it did not run. A builder
-// that gave direct answers may not, because nothing could refute its answer for such a row.
+// MayLeaveOut reports whether the worker of attempt a may drop single actions that hit a time or memory limit, in a
+// build of many actions.
+//
+// Only the builder in a private pool may, under RuleRowsCompared. A paid builder would earn the price of actions that
+// it did not run. A builder that has already given direct answers may not either, because nothing could then refute its
+// answer for a dropped action.
 func (b *Build) MayLeaveOut(a *Attempt, pool *Pool) bool {
 	return b.Rules.Has(RuleRowsCompared) && pool.Lane == LaneHouse && a.Round == RoundFirst && a.Seat == 0 && !b.Answered(a)
 }
 
-// Plan tells the worker of an attempt what to do with each action (row) of a shift. Every worker leaves out the rows
-// that the builder left out. A recheck also reuses its worker's first results for the rows that are not disputed. If
-// that worker has the only valid first result, it runs all rows again: nobody can dispute them, and a panel may still
-// judge against it.
+// Plan tells the worker of attempt a which actions to run, in a build of many actions. Every worker leaves out the
+// actions that the builder left out.
+//
+// A worker that repeats its run (a recheck) runs only the actions on which workers disagree, and reuses its first
+// results for the rest. The exception is a worker that has the only valid first result. No action is disputed then, but
+// a panel may still judge against that result, so the worker runs all actions again.
 func (b *Build) Plan(a *Attempt) RowPlan {
 	if a.Round != RoundRecheck {
 		return b.LeftOut
@@ -228,17 +234,22 @@ func (b *Build) rowChangedInRecheck(a *Attempt, row int) bool {
 	return r != nil && !r.limited() && r.row(row) != a.row(row)
 }
 
-// rowDigestsConflict reports whether two runs with the given result have different row digests, so that one of them lies. The
-// lie may have kept a flaky row out of the rechecks, so a repeated result then proves no guilt.
+// rowDigestsConflict reports whether two workers report the given overall result, but different digests for its single
+// actions. One of them must then be lying.
+//
+// Only disputed actions are run again, so the lie may have kept a non-deterministic action from being rerun. A worker
+// that repeats its wrong result is then not proven guilty.
 func (b *Build) rowDigestsConflict(result ID) bool {
 	with := slices.DeleteFunc(b.votes(), func(a *Attempt) bool { return a.Result() != result })
 	return slices.ContainsFunc(with, func(a *Attempt) bool { return !slices.Equal(a.Opening.Rows, with[0].Opening.Rows) })
 }
 
-// builderSkippedRow reports whether the builder of a shift has evidently not run some action (row). That is so if all
-// validators, at least two, share a digest for the row, and no other machine has the builder's digest. No validator may
-// have got a different digest in its recheck. Without this check, one flaky row would earn a builder the price of rows
-// that it did not run.
+// builderSkippedRow reports whether the builder has evidently not run one of the actions, in a build of many actions.
+// Without this check, one non-deterministic action would excuse the builder's differing result, and it would be paid
+// for actions that it did not run.
+//
+// An action counts as skipped if three things hold. All validators, and at least two, got the same digest for it. None
+// of them got a different digest when repeating the build. And no other machine got the builder's digest.
 func (b *Build) builderSkippedRow(builder *Attempt) bool {
 	validators := slices.DeleteFunc(b.voters(), func(a *Attempt) bool { return a == builder })
 	if len(validators) < max(2, int(b.Terms.Validators)) {
@@ -274,8 +285,9 @@ func (b *Build) AgreedRow(row int) (digest ID, ok bool) {
 	return rows[row], true
 }
 
-// RowsDiffer reports whether single actions (rows) of a shift may be checked better or worse than the whole result. If
-// it returns false, RowAssurance equals Assurance for every row.
+// RowsDiffer reports whether the single actions in a build of many actions may have been checked to different degrees.
+// That can happen if some were left out, or if the results are not reproducible. If it returns false, RowAssurance
+// equals Assurance for every action.
 func (b *Build) RowsDiffer() bool {
 	return b.Rules.Has(RuleRowsCompared) && b.Delivers && (b.LeftOut != "" || b.Verdict.Assured() == assurance.NotReproducible)
 }
@@ -308,9 +320,12 @@ func (b *Build) RowAssurance(row int) assurance.Assurance {
 	return a
 }
 
-// showsFlaky reports whether a disputed action (row) of a shift would not be reproducible in a build of its own either.
-// That is so if it is the only disputed row, or if every worker got a different digest for it in its recheck. These
-// conditions keep a forged row from hiding behind a flaky one.
+// showsFlaky reports whether one action, in a build of many actions, is itself shown to be non-deterministic. The
+// argument `row` is the action's index, and `rows` is the number of actions.
+//
+// The workers must disagree about the action. In addition, either it is the only action that they disagree about, or
+// every worker got a new digest for it when repeating the build. Without these conditions, a forged action could hide
+// behind another action that is non-deterministic.
 func (b *Build) showsFlaky(voters []*Attempt, row, rows int) bool {
 	if !rowDisputed(voters, row) {
 		return false

@@ -20,8 +20,8 @@ const (
 	// pointsOutvoted is the penalty for an outvoted result that the worker did not repeat. With a flaky build, an honest
 	// worker has such a result in about one of 15 builds.
 	pointsOutvoted = 3
-	// pointsConfirmed is the (negative) penalty for a result that other workers confirmed. It keeps points from bad luck
-	// from adding up.
+	// pointsConfirmed takes one penalty point away from a worker whose result other workers have confirmed. So the points
+	// that an honest worker gets by bad luck do not add up over time.
 	pointsConfirmed = -1
 )
 
@@ -31,8 +31,9 @@ type Reinstate struct{ Worker ID }
 // Code encodes or decodes the value in its canonical form.
 func (m *Reinstate) Code(c *wire.Coder) { c.Bytes32(&m.Worker) }
 
-// Points calls add with the penalty points that a settled build of a private pool gives to each worker.
-// challenged is the build that a challenge is about, or nil if the farm state does not have it.
+// Points reports the penalty points that a settled build of a private pool gives to its workers. It calls the function
+// `add` with a worker and its points. If b is a challenge of an earlier build, the argument `challenged` is that build,
+// or nil if the farm state no longer has it.
 func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 	for i := range b.Attempts {
 		if a := &b.Attempts[i]; a.Slashed {

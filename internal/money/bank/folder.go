@@ -76,7 +76,8 @@ func (f Folder) Check() error {
 	return nil
 }
 
-// Incoming lists the payments of all files in incoming.
+// Incoming reads all files in the subdirectory "incoming", and returns the payments that they list. Files and lines
+// that it cannot read are returned as problems.
 func (f Folder) Incoming(context.Context) (payments []Payment, problems []error) {
 	entries, err := os.ReadDir(f.path(incoming))
 	if err = cmp.Or(f.Check(), err); err != nil {
@@ -194,8 +195,9 @@ func (f Folder) answer(name string, at []string) (Answer, error) {
 	return Answer{Unknown, "pay " + f.path(outgoing, name) + ", then move that file to " + f.path(Paid)}, nil
 }
 
-// writeOrder writes a new order's file into outgoing, or into Refused if the order's account has no destination. It returns
-// the chosen directory.
+// writeOrder creates the file for a new payout order in the subdirectory "outgoing". If payees.csv has no destination
+// for the order's account, it creates the file in "refused" instead. It returns a list with the subdirectory that it
+// chose.
 func (f Folder) writeOrder(name string, order Payment) (at []string, _ error) {
 	rows, err := readFile(f.path(payees), "account", "destination")
 	if err != nil {

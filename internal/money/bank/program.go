@@ -14,7 +14,7 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// Bounds of a program's output.
+// These constants limit how much output is read from a bank program.
 const (
 	maxAnswerBytes = 64 << 10
 	maxListBytes   = 64 << 20 // half a million payments

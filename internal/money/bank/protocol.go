@@ -73,7 +73,8 @@ func readAnswer(raw []byte, order Payment) (Answer, error) {
 	return Answer{l.Status, fmt.Sprintf("%.300s", l.Reason)}, nil
 }
 
-// WritePayments prints the answer to incoming.
+// WritePayments prints payments and problems as JSON lines. That is the output which a treasurer expects from a bank
+// program's command "incoming".
 func WritePayments(w io.Writer, payments []Payment, problems []error) error {
 	var lines []paymentLine
 	for _, p := range payments {
@@ -94,7 +95,7 @@ func WritePayments(w io.Writer, payments []Payment, problems []error) error {
 // screen.
 const maxProblems = 100
 
-// readPayments reads what a program has printed for incoming.
+// readPayments parses the output of a bank program's command "incoming", which has one payment on each line.
 func readPayments(raw []byte) (payments []Payment, problems []error) {
 	text, err := typed.Text(raw)
 	if err != nil {

@@ -39,7 +39,7 @@ func (r Remote) Books(ctx context.Context, in *gavelv1.BooksRequest) (*gavelv1.B
 	return out, nil
 }
 
-// Accounts implements Farm.
+// Accounts asks the farm for its accounts, and returns their ids by name. It implements [Farm].
 func (r Remote) Accounts(ctx context.Context) (map[string]build.ID, error) {
 	answer, err := r.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 // TreasurerName is the name of the first treasurer's account, and of its key in a farm's directory.
 const TreasurerName = "treasurer"
 
-// ReadPublicKey returns the key of a file such as gavel keys new makes, as PKIX DER.
+// ReadPublicKey reads a public key from a PEM file, as written by the command `gavel keys new`. It returns the key in
+// PKIX DER form.
 func ReadPublicKey(path string) ([]byte, error) {
 	pem, err := farmdir.ReadFile(path, farmdir.MaxPublicKeyBytes)
 	if err != nil {

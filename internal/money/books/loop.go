@@ -14,7 +14,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Bank holds the money.
+// Bank is the treasurer's interface to the real bank, which receives the money for deposits and makes the farm's
+// payouts.
 type Bank interface {
 	// Incoming lists the payments that have arrived, including payments that it has listed before. problems describes the
 	// entries that it could not read.
@@ -189,8 +190,9 @@ func distinct(r *Round, payments []bank.Payment) (out []bank.Payment) {
 	return slices.DeleteFunc(out, func(p bank.Payment) bool { return unclear[p.Reference] })
 }
 
-// unbooked returns the payments that the farm has not booked as deposits yet. Asking first keeps old payments from
-// adding commands to the farm's log.
+// unbooked returns those of the payments that the farm has not recorded as deposits yet. It finds them with a read-only
+// query. Sending a deposit command for every payment would be safe too, but each old payment would add a useless
+// command to the farm's log.
 func (t *Treasurer) unbooked(ctx context.Context, r *Round, payments []bank.Payment) (out []bank.Payment, _ error) {
 	var ask gavelv1.BooksRequest
 	for _, p := range payments {

@@ -15,14 +15,18 @@ const (
 	// maxNumber is the highest payout number that is tried when searching for a payout's reference. Trying all takes about
 	// a second.
 	maxNumber = 1 << 20
-	// mistypedNumbers is the highest payout number that is tried for each of the farm's accounts, if a payout names an
-	// unknown account.
+	// mistypedNumbers limits the search for the real account behind a payout whose account name is unknown, and may be
+	// mistyped. For each account of the farm, the payout's bank reference is compared with those of the account's payouts 1
+	// to mistypedNumbers.
 	mistypedNumbers = 1 << 10
 )
 
-// LostPayouts parses a bank's table of paid payouts, and finds each payout's number from its reference. A reference is
-// a hash of farm, account and number, so a line with a wrong account or from another farm is an error. Lines whose
-// account the farm does not have are returned as strangers.
+// LostPayouts parses a bank's table of the payouts that it has made. The treasurer uses it to enter these payouts again
+// after the farm was recovered from an earlier state.
+//
+// Each line has a payment reference, which is a hash of the farm, the account and the payout's sequence number.
+// LostPayouts finds that number by trying each in turn. So a line with a wrong account, or from another farm, is an
+// error. Lines that name an account which the farm does not have are returned in the list `strangers`.
 func LostPayouts(table []byte, cluster build.ID, accounts map[string]build.ID) (lost []build.LostPayout, strangers []build.StrangerPayout, _ error) {
 	paid, err := bank.ReadPayments(table)
 	if err != nil {

@@ -85,8 +85,9 @@ func (s Spender) Spend(ctx context.Context, order build.Spend, report func(Spent
 	}
 }
 
-// lock takes the lock on Dir, so that this user's commands spend one at a time. Otherwise a running command's pending
-// order would look like that of a killed command. kept is false if Dir cannot be used.
+// lock locks the directory s.Dir, so that only one of this user's commands sends money at a time. Without the lock, a
+// command could find the saved order of another running command, and mistake it for one left by a crash. The result
+// `kept` is false if the directory cannot be used, and nothing is locked then.
 func (s Spender) lock(ctx context.Context) (unlock func(), kept bool, _ error) {
 	_ = os.MkdirAll(s.Dir, 0o700) // the next line fails too
 	f, err := os.OpenFile(filepath.Join(s.Dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
@@ -113,8 +114,9 @@ const lockTimeout = 2 * time.Minute
 // are not saved.
 type pendingFile string
 
-// prepare returns the order that is saved in the file, or else fills in order's number and amount and saves it. again
-// is true if the order may have been sent before.
+// prepare returns the transfer or payout to send. If an earlier command has saved one in the file n, prepare returns
+// that one. Otherwise it completes the argument `order` with a sequence number and an amount, where these are 0, and
+// saves it in the file. The result `again` is true if the returned order may have been sent before.
 func (n pendingFile) prepare(order build.Spend, own *gavelv1.BooksResponse) (m build.Spend, again bool, _ error) {
 	switch raw, err := os.ReadFile(string(n)); {
 	case err == nil && wire.Decode(raw, &m) != nil:

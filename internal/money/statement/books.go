@@ -54,8 +54,9 @@ func (b *Books) Period(states tlog.Source) *audit.Period {
 	return &audit.Period{Month: b.month.start, States: states, Begin: b.Begin}
 }
 
-// Begin resets b to start from s, which is the state at the end of epoch e, before the month. If s is nil, b starts
-// from the genesis.
+// Begin resets b, so that a replay of the log can start from the farm state s. That state must be from before the
+// statement's month. e is the published part of the log (the epoch) that ends with s. If s is nil, the replay starts
+// from the farm's beginning.
 func (b *Books) Begin(s *raftfsm.State, e *evidence.Epoch) {
 	*b = Books{month: b.month, accounts: b.accounts, owners: owners{}, sums: map[raftfsm.ID]*Account{}, teams: map[string]*Team{}, state: s}
 	b.csv = csv.NewWriter(&b.text)

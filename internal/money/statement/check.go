@@ -55,8 +55,10 @@ func parseID(text string) (raftfsm.ID, error) {
 	return id, nil
 }
 
-// Observe processes the next entry of the log, as an audit's observer. An invoice is signed after its last entry, so
-// only the keys that the issuer has from that entry on can verify the signature.
+// Observe processes the next entry of the log. Pass it to an audit as the observer.
+//
+// It also looks for the issuer's key that signed the invoice. An invoice is signed after the last log entry that it
+// covers, so Observe tries only the keys that the issuer has at that entry or later.
 func (c *Check) Observe(s *raftfsm.State, a *raftfsm.Applied) {
 	c.books.Observe(s, a)
 	issuer, ok := s.Account(c.issuer)
@@ -69,7 +71,8 @@ func (c *Check) Observe(s *raftfsm.State, a *raftfsm.Applied) {
 	}
 }
 
-// Checked contains the facts that the log adds about a valid invoice.
+// Checked is the result of successfully checking an invoice against the farm's log. It holds facts that the invoice
+// itself does not state.
 type Checked struct {
 	// Issuer is the name of the account that signed, and Key its key, in PKIX DER.
 	Issuer string `json:"issuer_name"`
@@ -120,7 +123,8 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 // contains a comma.
 var newColumns = regexp.MustCompile(fmt.Sprintf(`(?m)(,[^,\n]*){%d}$`, len(header)-releasedColumns))
 
-// firstDifference names the first line in which a text differs from the log's. The last line feed may be missing.
+// firstDifference compares the text `got` with the text `want`, which was recomputed from the farm's log. It returns an
+// error that shows the first line in which they differ, or nil. A missing line feed at the end is no difference.
 func firstDifference(what string, got, want []byte) error {
 	for n := 1; len(got) > 0 || len(want) > 0; n++ {
 		var g, w []byte

@@ -91,7 +91,8 @@ func (v *Invoice) statement(lines []byte) ([]byte, error) {
 	return json.MarshalIndent(d, "", " ")
 }
 
-// Sign sets the issuer, and returns the invoice as a DSSE envelope.
+// Sign records the signing account in v.Issuer, and returns the signed invoice as a DSSE envelope (the format of signed
+// in-toto statements). The signature also covers `lines`, the invoice's CSV file.
 func (v *Invoice) Sign(lines []byte, issuer [32]byte, sign func(message []byte) ([]byte, error)) ([]byte, error) {
 	v.Issuer = hex.EncodeToString(issuer[:])
 	statement, err := v.statement(lines)

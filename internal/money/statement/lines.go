@@ -18,8 +18,10 @@ import (
 type line struct {
 	lineKey
 	pool string
-	// coreMillis is the core time of the account's own runs. In a requester's line for a build it is the builder's core
-	// time, and rebuildMillis is that of the build's other runs.
+	// coreMillis is the processor time of the account's own runs, in core-milliseconds.
+	//
+	// A requester's line for a build uses both fields. There coreMillis is the builder's time, and rebuildMillis is the
+	// time of all other runs of that build.
 	coreMillis, rebuildMillis int64
 	amount                    escrow.Credits // below 0 if the account paid
 	meter                     *meter         // nil unless the line pays for runs in a rate pool
@@ -35,7 +37,7 @@ type lineKey struct {
 // to other accounts.
 const kindBuild = "build"
 
-// kindPrice is the kind of a builder's line.
+// kindPrice is the label of the statement line that shows a builder's pay.
 const kindPrice = "price"
 
 var header = []string{
@@ -162,7 +164,8 @@ func (e *entryLines) addCoreTime(b *build.Build, requester raftfsm.ID) {
 	}
 }
 
-// kindOf returns the kind of the line that pays a run.
+// kindOf returns the label under which a statement lists the pay for attempt a: "price" for the builder, "validator"
+// for a validator's first run, and otherwise the name of the attempt's round.
 func kindOf(b *build.Build, a *build.Attempt) string {
 	switch {
 	case a == b.Builder():

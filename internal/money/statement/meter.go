@@ -12,8 +12,8 @@ import (
 // meter contains the rates and times from which a statement line's amount is computed in a rate pool.
 type meter struct {
 	cpuMillis, fixedMillis int64
-	// own are the worker's own runs. In a requester's line for a build, own are the builder's runs, and rebuilds are all
-	// other runs.
+	// The field own sums up the runs of the worker whose line this is. In a requester's line for a build, it sums up the
+	// builder's runs, and the field rebuilds sums up all other runs.
 	own, rebuilds runs
 }
 
