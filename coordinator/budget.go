@@ -162,8 +162,9 @@ func (n *node) limitCopies(s *stores, m *mirror.Mirror) {
 	}
 }
 
-// copyEvidence makes a joining coordinator copy the members' stores again, if the first copy skipped blobs for lack of
-// space. Some of those blobs may be old evidence, which the file index had not listed yet.
+// copyEvidence makes a joining coordinator copy the members' stores a second time, if the first copy skipped blobs for
+// lack of space. Blobs that proofs need must never be skipped. But they are known only from the lineage index, which
+// may have been incomplete during the first copy. So copyEvidence first waits for that index.
 func (n *node) copyEvidence(ctx context.Context) error {
 	if !n.stores.evictor.LeftOut() {
 		return nil

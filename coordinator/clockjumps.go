@@ -14,8 +14,10 @@ const (
 	jobsBelieveAfter  = time.Hour
 )
 
-// tickDoubt returns how much of the wall-clock time may come from clock jumps that the node does not trust yet, for
-// build.Tick. It is used as consensus.Config.Doubt.
+// tickDoubt returns how many milliseconds of the wall-clock time come from jumps of the clock that the node does not
+// trust yet. recentMillis is the part from the shorter period after which CI jobs trust a jump (jobsBelieveAfter). Both
+// are 0 before the farm has build.RuleJumpsEndNothing. It is used as consensus.Config.Doubt, which puts the values into
+// each build.Tick.
 func (n *node) tickDoubt() (millis, recentMillis int64) {
 	var ruled bool
 	n.fsm.Read(func(s *raftfsm.State) { ruled = s.Rules().Has(build.RuleJumpsEndNothing) })

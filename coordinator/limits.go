@@ -43,10 +43,13 @@ const (
 	// startReportEvery is how often a starting node reports its progress.
 	startReportEvery = 5 * time.Second
 
-	// The scrub is the background check for damaged blobs. It reads at the rate scrubBytesPerSecond, and
-	// counts each blob as at least scrubLeastBytes. So a terabyte takes a day and a half, and a million small
-	// blobs take half an hour. The first pass begins within scrubFirst after the node has caught up. The pause after a pass is the
-	// duration of the pass multiplied by scrubRests, but at least scrubRestLeast and at most scrubRestMost.
+	// These constants pace the scrub, which is the background check for damaged blobs.
+	//
+	// scrubBytesPerSecond is the reading rate. A smaller blob is counted as having scrubLeastBytes. So a terabyte takes a
+	// day and a half, and a million small blobs take half an hour.
+	//
+	// scrubFirst is the longest delay of the first pass after the node has caught up. The pause after a pass is scrubRests
+	// times the duration of that pass. scrubRestLeast and scrubRestMost are the shortest and the longest such pause.
 	scrubBytesPerSecond = 8 << 20
 	scrubLeastBytes     = 16 << 10
 	scrubFirst          = time.Second

@@ -113,10 +113,12 @@ func (n *node) leaveOldStore(ctx context.Context) {
 	}
 }
 
-// advanceMigration advances the migration from the old shared store as far as possible, and returns the coordinators
-// that the migration is waiting for. Only upgraded coordinators mirror their stores. So once all
-// coordinators mirror, the old store gets no data that is missing from the new stores, and one last copy
-// from it is enough.
+// advanceMigration takes the next steps of the move from one store that all coordinators share to a mirrored store for
+// each. It returns the names of the coordinators for which the move must wait.
+//
+// A coordinator of an earlier release does not mirror, and writes only to the shared store. Once all coordinators
+// mirror, every new write reaches the new stores. So one last copy from the shared store is enough. The shared store is
+// removed when every coordinator has made that copy.
 func (n *node) advanceMigration(ctx context.Context) (awaited []string, err error) {
 	c, s := &n.config, n.stores
 	if c.needsSharedStore() {

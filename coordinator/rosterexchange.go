@@ -120,10 +120,12 @@ func (m *membership) introduce(ctx context.Context) {
 	}
 }
 
-// recoveryOf checks whether the farm was recovered from the given peer without this node's knowledge. If
-// so, it returns the recovery roster from the peer's answer, and otherwise nil. Such a roster can stop
-// this node. So recoveryOf ignores rosters that the peer only relays from another node: they may come from
-// a test restore of a backup.
+// recoveryOf detects that the farm was recovered from the given peer, that is, restarted with that peer's data, without
+// this node's knowledge. It then returns the roster (list of coordinators) that the recovery created, and otherwise
+// nil.
+//
+// That roster can make this node stop. So recoveryOf accepts it only from the recovered coordinator itself. A roster
+// that the peer merely passes on may come from a test restore of a backup.
 func (m *membership) recoveryOf(peer build.ID, answer *gavelv1.IntroduceResponse) *build.Roster {
 	var theirs build.Rosters
 	if wire.Decode(answer.Rosters, &theirs) != nil {

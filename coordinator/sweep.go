@@ -78,8 +78,8 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 	return blobs, bytes, errors.Join(err, unswept)
 }
 
-// unlessChanged wraps stores.swept for one sweep. It stops deleting blobs if the farm's retention period changes during
-// the sweep.
+// unlessChanged is the view of the stores that one sweep (a removal of expired blobs) uses. It wraps stores.swept, and
+// stops deleting blobs if the farm's retention period changes during the sweep.
 type unlessChanged struct {
 	*stores
 	retain time.Duration

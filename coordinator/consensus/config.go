@@ -88,8 +88,9 @@ type Config struct {
 	// Doubt, if set, returns how much of the wall-clock time may come from jumps of the leader's clock. The results become
 	// DoubtMillis and RecentDoubtMillis of build.Tick.
 	Doubt func() (millis, recentMillis int64)
-	// Unrenewed, if set, reports whether any worker has not yet renewed one of its assignments at the current farm time.
-	// After an outage of all coordinators, farm time is paused while Unrenewed returns true, for up to 15 s.
+	// Unrenewed, if set, reports whether some worker has an assignment that it has not renewed since farm time (the clock
+	// for deadlines) last advanced. After an outage of all coordinators, farm time stays paused while Unrenewed returns
+	// true, for up to 15 s. That gives the workers time to reconnect.
 	Unrenewed func() bool
 	// Tick is the interval between ticks, the Raft entries that advance farm time. It limits how late a
 	// deadline is noticed, and how far farm time can lag when a command is applied.

@@ -79,8 +79,9 @@ func newFounding(c *Config, bolt raft.StableStore) (*founding, error) {
 	return f, nil
 }
 
-// enterBlank puts an empty node into the blank stage. A node without peers skips the stages and counts as
-// founded, because no other node can depend on its earlier votes.
+// enterBlank starts the founding of the cluster on a node without data, by entering the first stage, stageBlank. A node
+// without peers skips all stages and counts as founded at once, because no other node can depend on votes that it may
+// have forgotten.
 func (f *founding) enterBlank() error {
 	if len(f.peers) == 0 {
 		return nil
@@ -107,8 +108,9 @@ const (
 	answerPledged = 1
 )
 
-// stageAsTerm returns this node's stage, encoded as a term, for a peer that asks. If the cluster is founded, it
-// waits for raft to start.
+// stageAsTerm tells a peer how far this node has got in founding the cluster. The stage is encoded as a number for the
+// term field of a Raft message. Once the cluster is founded, the number is at least the real Raft term, so stageAsTerm
+// then waits for raft to start.
 func (f *founding) stageAsTerm(term func() uint64) uint64 {
 	switch f.stage.Load() {
 	case stageBlank:
@@ -217,8 +219,8 @@ func (f *founding) logMissing(missing []string) {
 	}
 }
 
-// pollOnce asks the peers once for their founding stages, before raft runs. A node that lost its disk usually
-// detects the loss here.
+// pollOnce asks each peer once how far it has got in founding the cluster. It is called before raft runs. If this node
+// has lost its disk, the answers usually show that already here.
 func (f *founding) pollOnce(t transport) error {
 	if f.done() {
 		return nil

@@ -56,13 +56,14 @@ const (
 	// reconnect.
 	restartPatience = 15 * time.Second
 
-	// lazyTicks is the number of tick intervals after which a tick is sent while a deadline is near, even if no
-	// command has arrived. Clients that read the state then still see farm time advance.
+	// lazyTicks is the longest gap between two ticks (commands that advance farm time) while a deadline is near, counted in
+	// tick intervals. After that gap a tick is sent even if no other command has arrived. So clients that read the state
+	// still see farm time advance.
 	lazyTicks = 5
 
-	// clockAge is how old the wall-clock time in the state may be when a command is proposed. If that time is
-	// older, the leader first sends a tick to update it. The time can get old because regular ticks stop while
-	// no deadline is pending.
+	// clockAge is the maximum age of the wall-clock time that is recorded in the farm state, at the moment when a command
+	// is proposed. If the recorded time is older, the leader first sends a tick, the command that updates the time. The
+	// recorded time can get old because the leader sends no regular ticks while no deadline is pending.
 	clockAge = time.Second
 
 	// commitsInLease is the maximum number of times that raft sends the commit index to the followers during one leader

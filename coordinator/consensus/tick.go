@@ -24,8 +24,8 @@ type ticker struct {
 	changed  func() <-chan struct{}
 	leading  <-chan bool // receives true or false when this node gains or loses the lead
 	propose  func(build.Tick) error
-	// flush asks the batch loop to create and propose a tick. Ticks that cover a long time take this path, so that no
-	// command overtakes them.
+	// flush asks the loop that batches commands to create and propose a tick (a command that advances farm time). A tick
+	// that adds a long time is sent through that loop, so that no other command can overtake the tick.
 	flush func(context.Context)
 
 	mu      sync.Mutex    // guards the fields below

@@ -325,8 +325,9 @@ func (k *keyManager) publishShare(of *Generation, share beacon.Share) {
 	}
 }
 
-// recoverOldShare recomputes this node's share of a replaced group key from the deals, and makes the share available for
-// signing.
+// recoverOldShare lets this node sign again with a group key that has been replaced. Builds that began under that key
+// still need it. The node's share of the key is recomputed from the pieces that the members dealt to this node when the
+// key was generated.
 func (k *keyManager) recoverOldShare(of *Generation) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -351,8 +352,9 @@ func (k *keyManager) forgetOthers(look *Look) {
 	})
 }
 
-// shareOnDisk reads this node's share from disk. Just after a handover, the share of the key in use is still in the file for
-// the next key. In that case the file is renamed.
+// shareOnDisk reads this node's share of a group key from disk. There are two files: one for the key in use, and one
+// for the next key, which is read if `next` is set. Just after the next key has come into use, its share is still in
+// the second file. shareOnDisk then renames that file.
 func (k *keyManager) shareOnDisk(of *Generation, next bool) (beacon.Share, error) {
 	share, err := k.readShare(k.sharePath(next), of)
 	if err == nil || next {

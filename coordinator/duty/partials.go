@@ -72,9 +72,11 @@ func (p *partials) forget(d raftfsm.Demand, member ID) {
 	}
 }
 
-// setDemands records which signatures the farm state asks for now, and drops the partial signatures that it no longer
-// asks for. A partial signature that arrives after its demand has ended is treated as early, and is eventually pushed
-// out.
+// setDemands records which signatures the farm state asks for now. It drops the partial signatures of each earlier
+// request that has ended.
+//
+// A partial signature may still arrive for an ended request. It looks like one for a request that this node has not
+// seen yet, so it is stored until newer ones push it out.
 func (p *partials) setDemands(now []raftfsm.Demand) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -110,8 +112,8 @@ func (p *partials) get(d raftfsm.Demand, members []build.Coordinator) (parts []b
 	return parts, s.arrived, true
 }
 
-// TakePartial stores a partial signature that coordinator from sent. The caller has
-// authenticated from.
+// TakePartial stores a partial signature that another coordinator has sent. The argument `from` is the sender's id,
+// which the caller must have authenticated.
 func (d *Duties) TakePartial(from ID, demand raftfsm.Demand, p beacon.Partial) error {
 	for _, g := range d.seen.Load().generations() {
 		if at := build.MemberIndex(g.Members, from); at >= 0 && int(p.Index) == at+1 {
@@ -211,8 +213,9 @@ func (d *Duties) broadcastPartial(ctx context.Context, members []build.Coordinat
 	}
 }
 
-// combine waits for t valid partial signatures and combines them. Wrong ones stay stored, because they
-// may be right under a new key that this node does not know yet.
+// combine waits until enough members have sent valid partial signatures of msg, and combines them into the group's
+// signature. beacon.Threshold says how many are needed. A partial signature that fails the check is not deleted,
+// because it may be valid under a new group key that this node does not know yet.
 func (d *Duties) combine(ctx context.Context, group *beacon.Group, members []build.Coordinator, demand raftfsm.Demand, msg []byte) (beacon.Signature, error) {
 	combine := (*beacon.Group).Combine
 	if d.config.Combiner != nil {

@@ -21,7 +21,7 @@ type Collection struct {
 	// of all blobs that the other images need, and the hashes of the removed images. A crash
 	// before Sweep leaves blobs that no record names; the next collection removes them.
 	Sweep func(needed, gone map[string]bool) error
-	// Dry keeps all records, but still calls Sweep.
+	// Dry makes the collection a dry run, which removes no image's record. The callback Sweep is still called.
 	Dry bool
 }
 

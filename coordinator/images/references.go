@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// maxAccountManifests limits the manifest digests that one account may attach to one image. At the limit, the account's
-	// oldest digest is dropped. maxManifests limits the digests of all accounts together, so that a record fits into a
-	// revision.
+	// maxAccountManifests limits how many digests of OCI manifests one account may attach to one image. At the limit, the
+	// account's oldest digest is dropped.
+	//
+	// maxManifests is the same limit for all accounts together. It keeps the image's record small enough to be copied to
+	// other coordinators as one revision.
 	maxAccountManifests = 32
 	maxManifests        = 1024
 )

@@ -42,8 +42,8 @@ const (
 	maxAccountNames  = 1024
 	// maxSourceBytes bounds the text about an image's origin.
 	maxSourceBytes = 1024
-	// admission is how long after a call of Use the build may still enter the farm state. It is twice the timeout of a
-	// proposal.
+	// admission is the longest time from a call of Use, which marks an image as needed by a new build, until that build
+	// appears in the farm state. It is twice the timeout of a Raft proposal.
 	admission = 20 * time.Second
 	// lockPoll is how often a lock that another process holds is tried.
 	lockPoll = 10 * time.Millisecond

@@ -22,8 +22,8 @@ type extent int
 
 const (
 	nothing extent = iota
-	// recent skips items that will soon be swept. Otherwise coordinators that sweep at different times would copy them
-	// back and forth.
+	// recent is the copy mode that skips items that will soon be deleted as expired. Coordinators delete at different
+	// times, so otherwise one would copy an item back from another that still has it.
 	recent
 	everything
 )

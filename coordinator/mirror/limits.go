@@ -20,7 +20,8 @@ const (
 	mergeWait = 5 * time.Millisecond
 	// maxKeys limits the keys of one message. With the longest keys, that is about 1 MiB.
 	maxKeys = 4096
-	// A large item is sent in messages of partBytes. At most `streams` large items are read at once.
+	// partBytes is the size of each message in which a large item is sent. The constant `streams` is the maximum number of
+	// large items that are read at once.
 	partBytes = 256 << 10
 	streams   = 8
 	// maxLate limits the background writes to one slow peer, which continue after a majority has answered. Each holds a batch in

@@ -28,10 +28,12 @@ func (l *links) possible(key string) bool {
 	return err == nil && d.Size > linkBytes && l.here.Has(d)
 }
 
-// linkFromPeer hard-links a peer's blob, and reports whether it succeeded. l may be nil.
+// linkFromPeer copies a blob by making a hard link to the file of a peer on this machine, and reports whether it
+// succeeded. l may be nil.
 //
-// Unless the blob was just uploaded (fresh), linkFromPeer reads it to verify it, because the peer's file may be a link to the file
-// that this node has set aside as damaged. If so, the link fails, a normal transfer follows, and the peer finds the damage too.
+// `fresh` says that the blob was just uploaded. Any other blob is read once to verify it. The reason is that the peer's
+// file may be a link to the very file that this node has set aside as damaged. linkFromPeer then fails, and the blob is
+// transferred normally, which makes the peer find the damage too.
 func (l *links) linkFromPeer(ctx context.Context, from members.Peer, key string, fresh bool) bool {
 	d, err := cas.ParseDigest(key)
 	if l == nil || err != nil {

@@ -71,8 +71,10 @@ type Mirror struct {
 	// Retain, unless nil, returns the current retention time of a shelf's unused items. It overrides the time that was
 	// passed to Add. Set it before the first comparison.
 	Retain func(shelf string) time.Duration
-	// Choose maps the name of a shelf that may not fit on this machine to a function that picks the items to copy. The function may
-	// call `lacking` to list the missing items. It returns a filter, or nil to copy nothing. Set Choose before the first comparison.
+	// Choose limits what this machine copies from its peers, for data that may not fit on its disk. A key is the name of a
+	// Shelf, which is one type of mirrored item, such as blobs. The value is a function that returns a filter for the items
+	// to copy, or nil to copy nothing. To decide, that function may call `lacking`, which lists the items that this machine
+	// does not have. Set Choose before the mirror first compares its items with a peer's.
 	Choose map[string]func(ctx context.Context, lacking func(visit func(Stamp))) func(Stamp) bool
 	// Evidence, unless nil, reports whether a comparison must copy an item regardless of its age and of free space.
 	Evidence func(shelf, key string) bool

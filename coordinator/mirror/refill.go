@@ -68,7 +68,9 @@ func (m *Mirror) isWhole(ctx context.Context, p members.Peer) bool {
 	return err == nil
 }
 
-// lossAfter returns the new value of Mirror.loss after a refill from a majority. `wholes` counts the undamaged stores copied.
+// lossAfter returns the new value of Mirror.loss after a damaged store has copied the items of a majority of the
+// coordinators. `wholes` is how many of the copied stores were undamaged. The result is `whole` if all members were
+// copied, or if every majority includes one of those undamaged stores. Otherwise it is `partial`.
 func lossAfter(r *majority.Round[any], wholes int) int32 {
 	all := r.Own
 	for _, p := range r.Others {

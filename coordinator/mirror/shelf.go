@@ -17,7 +17,8 @@ import (
 // a majority of the members has the items.
 func (s *Shelf) Spread(ctx context.Context, keys ...string) error { return s.spread(ctx, keys, 0) }
 
-// spread is like Spread. If `enough` is not 0, a peer skips a large item that it already has in at least that version.
+// spread sends items from this machine to all coordinators, as Spread does. If the argument `enough` is not 0, it is a
+// version number: a peer does not fetch a large item of which it already has that version or a later one.
 func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error {
 	for len(keys) > 0 && !s.mirror.roster().Alone() {
 		batch, err := s.pack(ctx, keys)
@@ -83,7 +84,8 @@ func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (majority
 	return r.Roster, await(ctx, r)
 }
 
-// survey holds the versions of some items: this node's in `here`, and the answering peers' in the round.
+// survey is the result of asking the coordinators which version they have of each item in keys. The field `here` has
+// this node's versions. The embedded Round has the versions of each peer that answered.
 type survey struct {
 	*majority.Round[[]uint64]
 	keys []string
@@ -240,7 +242,9 @@ func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 	return s.confirm(ctx, ds, key)
 }
 
-// confirm is like Shelf.missing, but bypasses the cache s.confirmed and always asks the peers.
+// confirm asks the peers about the given blobs, and returns those that this node neither has nor can copy. A blob that
+// fewer than a majority of the coordinators have is sent to the others. Unlike Shelf.missing, confirm never answers
+// from the cache s.confirmed.
 func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string) (missing []cas.Digest, err error) {
 	for part := range slices.Chunk(ds, maxKeys) {
 		v, err := s.survey(ctx, keysOf(part, key), false)

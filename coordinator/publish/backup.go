@@ -169,9 +169,9 @@ func RestoreLog(dir, leaves string, h *backup.Head) error {
 	return nil
 }
 
-// StandsAlone returns an error unless a stopped node can continue its transparency log without help from a peer. Raft
-// will reapply the entries after `from` up to `last`. extent counts the items that those entries will have produced for
-// the log.
+// StandsAlone checks that a stopped node could continue its transparency log without copying anything from a peer, and
+// returns an error if not. When the node starts, Raft will apply again the entries with indexes above `from`, up to and
+// including `last`. extent says how many items the transparency log must have after those entries.
 func StandsAlone(dir string, from, last uint64, extent raftfsm.Extent) (err error) {
 	o, err := openOutbox(filepath.Join(dir, "evidence.db"), nil)
 	if err != nil {

@@ -290,7 +290,8 @@ func checkPlace(b *LoggedBuild, at *span, t *build.Transcript) error {
 	return nil
 }
 
-// checkSummary checks a summary against its leaf and its build.
+// checkSummary checks a build's summary, which is the cluster's signed statement of the verdict. The summary in the
+// envelope must match the build's last leaf in the transparency log, and must name this build and its transcript.
 func checkSummary(b *LoggedBuild, at *span, envelope []byte) error {
 	statement, sig, err := attest.ReadEnvelope(envelope)
 	if err != nil {

@@ -47,11 +47,12 @@ type derived struct {
 	build  ID     // set if the item is about a build
 	place  *Place // First is yet to be set
 	brief  bool   // the build has delivered, and is a shift or was so quick that many more may follow
-	// clusterKey is the cluster's new key after this item; empty if it does not change.
+	// clusterKey is the cluster's new key, if this item of the transparency log replaces the key. Otherwise it is empty.
 	clusterKey []byte
 }
 
-// keyAfter returns the cluster's key for the next item.
+// keyAfter returns the cluster's key as it is after this item of the transparency log. That is the new key if the item
+// changes the key, and otherwise the argument.
 func (d *derived) keyAfter(key []byte) []byte {
 	if len(d.clusterKey) > 0 {
 		return d.clusterKey

@@ -30,8 +30,9 @@ func (p *Publisher) publishEpochs(ctx context.Context) {
 	}
 }
 
-// publishReadyEpochs writes, in order, the epochs that contain no secret any more. It stops at the
-// first that still has one, because readers replay epochs one after the other.
+// publishReadyEpochs publishes, in order, each epoch that no longer contains a secret. An epoch is a stretch of Raft
+// entries that is published as one piece. publishReadyEpochs stops at the first epoch that still has a secret, because
+// readers replay the epochs one after the other.
 func (p *Publisher) publishReadyEpochs(ctx context.Context) error {
 	if gap, err := p.outbox.hasGap(); gap || err != nil {
 		return err // earlier epochs are missing, which may still have secrets

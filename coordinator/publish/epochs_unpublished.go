@@ -29,7 +29,8 @@ type heldEpoch struct {
 // Code is the canonical encoding.
 func (h *heldEpoch) Code(c *wire.Coder) { h.Item.Code(c); h.Entries.Code(c) }
 
-// check verifies the entries against the epoch's log item.
+// check verifies that the Raft entries in h are exactly those of epoch e, a stretch of entries that the transparency
+// log records by its indexes and its hash chain.
 func (h *heldEpoch) check(e *raftfsm.EpochItem) error {
 	return evidence.CheckEntries(h.Entries, e.First, e.Last, e.Entries, e.Before, e.Chain)
 }
@@ -128,8 +129,9 @@ func (p *Publisher) completeHeld(ctx context.Context) error {
 	return p.outbox.hold(h)
 }
 
-// firstIncompleteEpoch returns the first unpublished epoch, starting at number `from`, whose first entry is missing from the
-// outbox, or nil. The next search can start at `next`.
+// firstIncompleteEpoch looks for an unpublished epoch (a stretch of Raft entries) whose first entry is missing from the
+// outbox. It searches upwards from the epoch number `from`, and returns the first such epoch, or nil. `next` is the
+// number at which a later search can start.
 func (o *outbox) firstIncompleteEpoch(from uint64) (found *raftfsm.EpochItem, next uint64, err error) {
 	next = from
 	err = o.db.view(func(tx *bbolt.Tx) error {

@@ -49,9 +49,11 @@ const (
 	epochPause = 200 * time.Millisecond
 	// epochEvery is the longest delay before an epoch is published when the farm state has stopped changing.
 	epochEvery = time.Second
-	// packPause is the interval between checks for a full range of the log to pack. tidyEvery is how often the last,
-	// incomplete range is packed too, which rewrites its whole bundle. It is also how long a partial tile is kept after a
-	// wider one has replaced it.
+	// packPause is how often the node looks for a complete range of the transparency log (history.RangeLeaves leaves) whose
+	// files it can pack into one compressed bundle.
+	//
+	// tidyEvery is how often the last, incomplete range is packed too. That rewrites the range's whole bundle. tidyEvery is
+	// also how long a partly filled tile (a file of the log's tree) is kept after a fuller one has replaced it.
 	packPause = 10 * time.Second
 	tidyEvery = 10 * time.Minute
 	// awaitTimeout is how long a cosigner that is behind waits for its own log to catch up. awaitPause is its polling

@@ -57,8 +57,9 @@ func (p *Publisher) noteStall(err error) {
 	}
 }
 
-// Faults describes the missing blob that blocks the log, and what to do about it. If there are peers, it reports
-// nothing during the first lostPatience, because a peer may still supply the blob or its leaves.
+// Faults reports whether a missing blob keeps this node from extending its transparency log. The returned text names
+// the blob and says what to do. A node with peers waits for the duration lostPatience before it reports anything,
+// because a peer may still supply the blob, or the log's leaves that are derived from the blob.
 func (p *Publisher) Faults() []string {
 	s := p.stalled.Load()
 	if s == nil || time.Since(s.since) < lostPatience && len(p.peers()) > 0 {

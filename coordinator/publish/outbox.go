@@ -59,10 +59,12 @@ func (p *position) pass(a *raftfsm.Applied) {
 	p.Index, p.Chain, p.Items = a.Index, a.Chain, a.FirstItem+uint64(len(a.Items))
 }
 
-// outbox buffers the items that applied Raft entries produce for the transparency log, until the log has them. take
-// queues the items, and write moves them into db in batches. They reach the disk only at a commit, which happens before
-// a checkpoint is signed and before a snapshot. Until then Raft's log has the entries, and a restart applies them
-// again.
+// outbox holds items, such as settled builds, until they are appended to the transparency log. The items come from
+// applied Raft entries.
+//
+// The method take queues new items, and the method write moves them into db in batches. An item is on disk only after
+// db has committed. A commit happens before a checkpoint is signed and before Raft takes a snapshot. A crash before the
+// commit loses nothing, because a restart applies the Raft entries again.
 type outbox struct {
 	db *batchedDB
 

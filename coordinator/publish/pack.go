@@ -19,8 +19,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// packer holds the state for packing the log's files into bundles. A bundle's files follow from the leaves of its
-// range, so a lost bundle is recreated in the same way as a new one.
+// packer holds the state for packing the transparency log's files into compressed bundles, one for each range of
+// leaves. The leaves determine which files belong in a bundle. So a lost bundle is simply packed again, like a new one.
 type packer struct {
 	bundles *history.Dir
 	writing chan struct{} // full while bundles change. A mutex would stop the simulator's clock while a peer is asked
@@ -63,7 +63,9 @@ func (p *Publisher) packHistory(ctx context.Context) {
 // Tidy packs every file that can be packed now, and removes the partial tiles of earlier checkpoints.
 func (p *Publisher) Tidy(ctx context.Context) error { return p.tidy(ctx, p.log().Published().Size) }
 
-// tidy is like Tidy, but keeps the partial tiles for log sizes of at least `size`.
+// tidy packs all ranges of the transparency log, including the last, incomplete one, and removes files that are no
+// longer needed. Unlike Tidy, it keeps the partly filled tiles that a reader needs for a checkpoint with `size` or more
+// leaves.
 func (p *Publisher) tidy(ctx context.Context, size uint64) error {
 	err := p.packRanges(ctx, true)
 	p.log().Thin(size)
@@ -97,9 +99,12 @@ func (p *Publisher) packRanges(ctx context.Context, partly bool) (failed error) 
 	return failed
 }
 
-// pack writes the bundle of range n, with all files of the range that are published. It returns errLater if those do
-// not reach the leaf number `least`. It checks each file against the log, and copies a damaged or missing file from a
-// peer.
+// pack packs the published files of range n of the transparency log into one compressed bundle. A range is
+// history.RangeLeaves consecutive leaves. pack checks each file against the log, and replaces a damaged or missing file
+// with a peer's copy.
+//
+// The argument `least` is the smallest log size that the bundle must cover. pack returns errLater if the published
+// files do not reach that far, or while a backup is being written.
 func (p *Publisher) pack(ctx context.Context, n, least uint64) error {
 	return p.packer.change(func() error {
 		first := n * history.RangeLeaves

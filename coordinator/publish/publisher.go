@@ -210,8 +210,10 @@ func (p *Publisher) linger(ctx context.Context) { retry.PauseOr(ctx, briefPause,
 // hurry ends the pause in linger, if there is one. Code that waits for the log calls it each time it polls.
 func (p *Publisher) hurry() { retry.Wake(p.wanted) }
 
-// logBatch appends the leaves of the next items, and returns the number of items. onlyBrief is true if no item is left
-// waiting and all were brief (see briefPause). After a crash the same leaves are appended again, which changes nothing.
+// logBatch appends the next items of the outbox to the transparency log, and returns how many it appended. onlyBrief is
+// true if no item is left waiting, and each appended item was a very short build or a shift (one build of many short
+// actions). The caller may then pause for longer; see briefPause. After a crash the same leaves are appended again,
+// which changes nothing.
 func (p *Publisher) logBatch(ctx context.Context) (items int, onlyBrief bool, err error) {
 	onlyBrief = true
 	at := p.outbox.position()

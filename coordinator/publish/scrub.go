@@ -147,7 +147,8 @@ func (p *Publisher) openLog() (err error) {
 	return err
 }
 
-// repair packs a range again. The files in undamaged blocks come from the old bundle.
+// repair replaces the damaged bundle n, which holds the files of one range of the transparency log, by packing that
+// range again. Files that are still intact are taken from the old bundle.
 func (s *bundleScrub) repair(ctx context.Context, n uint64, damage error) error {
 	least := max(s.packer.bundles.End(n), n*history.RangeLeaves+1)
 	if n < s.packer.whole.Load() {

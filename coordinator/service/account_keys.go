@@ -93,8 +93,9 @@ func (s *Server) hasAccount(id build.ID) (known bool) {
 	return known
 }
 
-// Keys returns the history of keys. Even a caller with a revoked key may call Keys, so that the key's owner can
-// learn of the revocation. On a private farm that keeps its log inside, such a key learns only its own history.
+// Keys returns the history of each account's keys. A caller may use a revoked key for this call, so that the key's
+// owner can learn of the revocation. If the farm is private and its transparency log is not public, a caller with a
+// revoked key gets only the history of its own account.
 func (s *Server) Keys(ctx context.Context, in *gavelv1.KeysRequest) (*gavelv1.KeysResponse, error) {
 	caller, err := api.Authenticate(ctx, s.cluster, api.AudienceFarm, s.now())
 	if err != nil {

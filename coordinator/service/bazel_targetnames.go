@@ -17,12 +17,13 @@ import (
 const (
 	// maxNamed bounds the builds of one request for names.
 	maxNamed = 500
-	// A search for a build's name reads the maxNamingRuns Bazel invocations that are closest to the build in time. It loads
-	// no further invocation once it has read maxNamingNotes notes.
+	// These constants limit the search for a build's name in the records of Bazel invocations. maxNamingRuns is how many
+	// invocations are read, beginning with the closest to the build in time. maxNamingNotes is the number of notes
+	// (reported events) after which no further invocation is loaded.
 	maxNamingRuns  = 32
 	maxNamingNotes = 100_000
-	// liveWithin is how recently an invocation must have sent a note to be searched for the name of a build that has no
-	// verdict yet.
+	// liveWithin limits the search for the name of a build that has no verdict yet. The name is looked for only in Bazel
+	// invocations that have reported to the farm within this time.
 	liveWithin = time.Minute
 )
 

@@ -27,7 +27,8 @@ func accessLevelOf(st *raftfsm.State, caller build.ID, b *build.Build) accessLev
 	return accessLevel(caller == b.Requester || seesAll(st, caller))
 }
 
-// hidden reports whether an attempt must be hidden from outsiders.
+// hidden reports whether a worker's attempt at a build must be hidden from outsiders. Until the build has a verdict,
+// every attempt except a builder's is hidden.
 func hidden(b *build.Build, a *build.Attempt) bool {
 	return b.Verdict == 0 && (a.Round != build.RoundFirst || a.Seat != 0)
 }
@@ -60,9 +61,10 @@ func seatVisibilityOf(st *raftfsm.State, caller build.ID) *seatVisibility {
 	return s
 }
 
-// watches reports whether the caller may see all seats of a worker. A worker sees its own seats and those of its
-// operator's other workers. But in a pool whose domains are machines, a worker sees only its own seats, because
-// there the workers of one operator validate each other's builds.
+// watches reports whether the caller may see every build for which the given worker was drawn. A worker may see this
+// about itself, and normally about the other workers of its operator. The exception is a pool that counts each machine
+// as an independent party. There the workers of one operator validate each other's builds, so a worker sees only its
+// own draws.
 func (s *seatVisibility) watches(worker build.ID) bool {
 	if s.caller == worker || seesAll(s.st, s.caller) {
 		return true
@@ -85,8 +87,9 @@ func (s *seatVisibility) load(w *build.Worker) (engaged uint32, all bool) {
 	return min(w.Engaged, s.engaged[w.ID]), false
 }
 
-// hiddenStake returns the part of an account's held credits that is shown to
-// the caller as free stake.
+// hiddenStake returns how many of an account's locked credits must be shown to the caller as free stake. These credits
+// are locked for builds for which the account's worker was secretly drawn, so showing them would reveal the draw. It
+// returns 0 if the caller may see that worker's draws.
 func (s *seatVisibility) hiddenStake(account build.ID) escrow.Credits {
 	if held := s.held[account]; held > 0 && !s.watches(account) {
 		return held

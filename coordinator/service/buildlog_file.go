@@ -55,8 +55,9 @@ type logEnds = lru.Cache[string, logEnd]
 type logEnd struct {
 	chunks uint64 // number of chunks before this position
 	size   int64  // total size of those chunks
-	// begun is true if the first chunk is empty, which means that the log will mark its end. ended is true
-	// if the last of the chunks is empty and is not the first. See seal.EmptyLog.
+	// A build's log uses empty chunks as markers (see seal.EmptyLog). An empty first chunk promises that another empty
+	// chunk will mark the end of the log. begun is true if the first chunk is empty. ended is true if the last chunk so far
+	// is empty and is not also the first.
 	begun, ended bool
 }
 

@@ -22,7 +22,9 @@ type logIndex interface {
 
 var _ logIndex = (*publish.Publisher)(nil)
 
-// Settled returns a page of the log's builds; see publish.Publisher.Settled.
+// Settled returns up to `limit` builds from the transparency log, newest first. The argument `before` is a cursor: 0
+// for the first page, and otherwise the value `older` that the previous call returned. publish.Publisher.Settled has
+// the details.
 func (s *Server) Settled(before uint64, limit int) (page []*build.Transcript, older uint64, err error) {
 	if index, ok := s.Evidence.(logIndex); ok {
 		page, older, err = index.Settled(before, limit)

@@ -94,8 +94,8 @@ const (
 	// maxLogBytes is the maximum size of one assignment's log file. A worker sends up to 72 MiB, and a little more
 	// after a restart. Encryption and the chunks' length prefixes add a few MB.
 	maxLogBytes = 96 << 20
-	// boundLogsBelow is the builder's own limit on how much of a command's output it keeps. The coordinator sends the
-	// builder a limit only if that limit is lower.
+	// boundLogsBelow is how many bytes of a command's output a builder keeps by default. The coordinator tells the builder
+	// its own limit for the build's log only if that limit is lower.
 	boundLogsBelow = 64 << 20
 	// maxLogEnds limits the number of logs whose end position is cached.
 	maxLogEnds = 4096
@@ -105,8 +105,8 @@ const (
 	// logPollFirst is the first polling pause after a chunk. The pause then doubles, up to
 	// logPoll.
 	logPollFirst = 5 * time.Millisecond
-	// logQuiet applies when a reader follows a log that has no end marker. Once the builder has committed,
-	// the log counts as complete after this long without a new chunk.
+	// logQuiet is how long a reader of a build's log waits for another chunk before it treats the log as complete. It
+	// applies only to a log without an end marker, and only after the builder has committed to its result.
 	logQuiet = time.Second
 	// logRest is how long to wait for the next chunk after the command has ended, if the log uses an end marker.
 	// This allows for several tries, because a worker resends a failed chunk every two seconds.

@@ -117,8 +117,9 @@ func poolsInOrder(st *raftfsm.State) []*build.Pool {
 	return slices.SortedStableFunc(slices.Values(st.Pools()), func(a, b *build.Pool) int { return cmp.Compare(rank(a), rank(b)) })
 }
 
-// PrivatePool returns the name of the first private pool, or "" if the farm has none. `domains` is the number of
-// domains in that pool with a worker that accepts builds, up to a maximum of `most`.
+// PrivatePool returns the name of the first open private pool, or "" if the farm has none. It also counts the pool's
+// domains (independent parties: operators or machines) that have a worker that accepts builds. The count stops at the
+// argument `most`.
 func (s *Server) PrivatePool(most int) (name string, domains uint32) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		pools := poolsInOrder(st)

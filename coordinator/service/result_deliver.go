@@ -79,8 +79,9 @@ func (b *Blobs) stored(ctx context.Context, of *build.Build, attempt int, grant 
 	return cmp.Or(<-kept, err)
 }
 
-// checkedRows returns the rows of a shift and their results. It fails if they do not match the row digests that the worker revealed in o.
-// If the whole shift failed, each row gets a result which says that the row was stopped at a resource limit.
+// checkedRows splits a shift (one build of many short actions) into its actions, called rows, and returns them with
+// their results. It fails if they do not match the digests that the worker has revealed in o. If the whole shift
+// failed, each action gets a result that says that it was stopped at a resource limit.
 func (b *Blobs) checkedRows(ctx context.Context, shift *action.Action, worker build.ID, o *build.Opening, m *build.Manifest) ([]*action.Action, []*build.Manifest, error) {
 	rows, err := shift.ReadRows(func(d cas.Digest) ([]byte, error) { return cas.ReadAll(ctx, b.store, d) })
 	if err != nil {

@@ -215,9 +215,10 @@ func (s *Server) publishEarly(id build.ID, r early) {
 	s.FSM.Wake(id)
 }
 
-// checkEarlyOpening checks that an opening matches the builder's commitment, and returns the build, the
-// builder's attempt and the decoded opening. The build must be in a private pool and have no verdict yet. This
-// coordinator may be behind, so it waits briefly for the commitment.
+// checkEarlyOpening checks a result that a builder reveals before the build's verdict. The argument `opening` is the
+// revealed data, and must match the hash to which the builder has committed. The build must be in a private pool and
+// have no verdict yet. checkEarlyOpening waits briefly for the commitment, because this coordinator's state may lag. It
+// returns the build, the builder's attempt and the decoded opening.
 func (s *Server) checkEarlyOpening(ctx context.Context, caller build.ID, rawBuild, rawAssignment, opening []byte) (*build.Build, *build.Attempt, *build.Opening, error) {
 	fail := func(err error) (*build.Build, *build.Attempt, *build.Opening, error) { return nil, nil, nil, err }
 	if !s.Early {
@@ -281,8 +282,9 @@ type inlineResult interface {
 	GetFiles() [][]byte
 }
 
-// takeInline stores the manifest, the annex and the files of a request, if they belong to the opening. The caller must
-// check that the worker may store this result now. The error is a gRPC status or a failure of the store.
+// takeInline stores a result that a worker has sent within its request: the manifest, the list of side outputs (the
+// annex) and the files. It fails unless they match o, the data that the worker has revealed for its commitment. The
+// caller must check that the worker may store this result now. The error is a gRPC status or a failure of the store.
 func (b *Blobs) takeInline(ctx context.Context, worker build.ID, to recipient, o *build.Opening, in inlineResult) (err error) {
 	defer func() {
 		if err != nil && !cas.StoreFailed(err) && status.Code(err) != codes.ResourceExhausted {

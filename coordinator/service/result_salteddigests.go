@@ -39,7 +39,9 @@ type saltPass struct {
 	idle    *time.Timer // cancels and removes the pass; the timer runs only while there are no waiters
 }
 
-// saltPasses lets all callers that ask about one result share one pass.
+// saltPasses tracks the passes over a result's output files that check the workers' salted digests. A salted digest is
+// a hash of the outputs with a value that differs for each worker. All callers that ask about the same result share one
+// pass, so the files are read only once.
 type saltPasses struct {
 	mu     sync.Mutex
 	passes map[saltKey]*saltPass
@@ -124,8 +126,10 @@ func (b *Blobs) Check(ctx context.Context, of *build.Build, attempt int) (*build
 	return m, nil
 }
 
-// wrongSaltedDigests reads the outputs that an attempt has uploaded, and returns the attempts in `due` whose
-// salted digests are wrong.
+// wrongSaltedDigests checks the salted digests that workers have revealed. A salted digest is a hash of the output
+// files with a value that differs for each worker. wrongSaltedDigests recomputes them from the files that `uploader`
+// has stored. `due` lists the attempts to check, as indexes into of.Attempts. The result lists those whose digest is
+// wrong.
 func (b *Blobs) wrongSaltedDigests(ctx context.Context, cluster build.ID, of *build.Build, uploader *build.Attempt, due []uint32) (out []uint32, err error) {
 	m, err := b.Manifest(ctx, uploader.Worker, manifestDigest(&uploader.Opening.Summary))
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// listing is a blob that lists other blobs: a manifest, which lists outputs, or an annex, which lists side outputs.
+// listing is a blob that lists the other blobs of a result. It is either a manifest or an annex. A manifest lists the
+// output files. An annex lists the side outputs, such as what the command printed.
 type listing struct {
 	cas.Digest
 	annex     bool

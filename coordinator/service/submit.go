@@ -86,9 +86,10 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 // ErrRefuted means that a result was refuted, so no cache may serve it.
 var ErrRefuted = errors.New("a verified run of the action has another result")
 
-// reuse refuses a cached result that was refuted. The check is needed because the farm state does not know about
-// refutations within a shift. The refusal starts with the same text as the refusal for an evicted result, so that
-// clients of earlier releases also build again.
+// reuse returns a refusal if the cached result of build id was refuted. The farm state cannot decide that alone,
+// because it does not record the refutation of a single action in a shift (a build of many actions). The refusal begins
+// with the same text as the one for an evicted result. Clients of earlier releases recognise that text, and build
+// again.
 func (s *Server) reuse(ctx context.Context, requester, id build.ID) (build.Outcome, error) {
 	if s.Reuse == nil {
 		return build.Outcome{}, nil

@@ -122,8 +122,9 @@ func hide[T any](field *T) (restore func()) {
 	return func() { *field = value }
 }
 
-// assignments converts State.Assignments to its gRPC message. The message hides whether the worker is a first-round validator or a
-// panel member, because the worker must not know that. The message does mark a worker's second run, with Lease.Again.
+// assignments returns a worker's current tasks as a gRPC message. A worker must not know whether it is one of a build's
+// first validators or belongs to a panel that was drawn later, so the message does not say. It does say, in
+// Lease.Again, if the worker is to run a build a second time.
 func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	a := st.Assignments(worker)
 	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake), Rules: uint32(st.Rules())}

@@ -6,8 +6,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// showKinds adds each worker's machine kind to the worker list. For each worker it also lists the priced pools in
-// which too few domains have machines of that kind.
+// showKinds fills in each listed worker's kind, which is the admin's name for its hardware and kernel. It also adds a
+// warning for each of the worker's pools with prices in which too few independent parties (domains) have machines of
+// that kind.
 func showKinds(st *raftfsm.State, list []*gavelv1.Worker) {
 	pools, counted := st.Pools(), map[string]*build.Census{}
 	for _, v := range list {

@@ -44,8 +44,8 @@ func showProfile(st *raftfsm.State, pool *build.Pool, shown *gavelv1.Pool) {
 // most 60 characters.
 const maxSaidReleaseBytes = 64
 
-// recordSandbox records the description of its sandbox that a worker sends when it opens a stream. Before version 11 of the
-// rules, the farm state has no field for it.
+// recordSandbox remembers how a worker described its sandbox when it opened a stream. The description is kept here
+// because the farm state has no field for it before version 11 of the farm's rules.
 func (c *connections) recordSandbox(worker build.ID, said *gavelv1.Sandbox) {
 	s := profiles.Read(said)
 	s.Profiles = s.Profiles[:min(len(s.Profiles), 16)] // a stranger's message must not grow the node's status

@@ -99,8 +99,9 @@ func (a auctioned) hasSuccessor() bool { return len(a.record.Penalties) > 0 && l
 // worth returns the highest price that can win, assuming that the build's value does not fall with time.
 func (a auctioned) worth() int64 { return int64(a.record.Terms.Value.At(0)) }
 
-// score returns a bid's score, in the same unit as the record's Reference. A price below minus the maximum price is
-// treated as that limit.
+// score returns a bid's score, where higher is better. It can be compared with a.Reference, the score of the bid that
+// sets the price. If the bid has no score of its own, the score is the build's worth minus the bid's price. A negative
+// price counts as no lower than -a.MaximumPrice.
 func (a auctioned) score(bid *gavelv1.Bid) int64 {
 	if bid.Score != nil {
 		return *bid.Score
@@ -140,8 +141,9 @@ func (a auctioned) openedBars() (bars []bidBar) {
 	return bars
 }
 
-// mark returns the outcome of a bid. It gives the reason for each bid that lost although it was better than the
-// reference (the bid that sets the price), and marks the bids that equal the reference.
+// mark returns the label that the chart shows beside a bid, such as "won", "defaulted" or "too high". A bid that lost
+// although it was better than the bid that sets the price is labelled with the reason. Bids with the same score as the
+// price-setting bid get a label too.
 func (a auctioned) mark(bid *gavelv1.Bid, recorded *build.Bid) bidMark {
 	score := a.score(bid)
 	switch {

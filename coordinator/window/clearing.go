@@ -30,8 +30,8 @@ type clearing struct {
 	Reserve escrow.Credits
 	Offers  []offer // the cheapest first
 	LeftOut int     // bids that could not win, and so are no supply
-	// Payments has a sentence for each winner in the table, about its pay and the reason for it. It is set only for a lot
-	// of a batch pool.
+	// Payments has one sentence for each winner in the table, which says what the winner is paid and why. It is set only
+	// for the auction of a batch pool, which sells many builds at once.
 	Payments []string
 }
 

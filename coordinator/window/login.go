@@ -161,7 +161,8 @@ func (w *Window) setCookie(out http.ResponseWriter, v *visit, name, value string
 // path, because a server on any port of the same host can set the cookie that stores the path.
 var bazelLink = regexp.MustCompile(`^/(bazel|build)/[\w/-]{1,100}(\?of=[\w-]{1,100})?$`)
 
-// askedPage returns the target page in a login link from the flag --web, or "".
+// askedPage returns the page to open after a login, which a command with the flag --web puts into its login link. It
+// returns "" unless the link asks for the list of builds or for the page of a Bazel invocation.
 func askedPage(v *visit) string {
 	if page := v.URL.Query().Get("page"); page == "/builds" || bazelLink.MatchString(page) {
 		return page

@@ -72,8 +72,8 @@ type kept struct {
 	resolvedPlatform
 }
 
-// resolvedPlatform is an action's platform properties, with the route (where to run) that they resolved to when the result was
-// stored.
+// resolvedPlatform holds an action's platform properties and what they meant when the action's result was stored. The
+// meaning is a route, which names the image, the pool and the type of machine for the action.
 type resolvedPlatform struct {
 	Platform []byte // repb.Platform, as the client wrote it
 	route           // what it meant; zero if that is not known, as when a release has translated the action
@@ -87,7 +87,8 @@ func (p *resolvedPlatform) Code(c *wire.Coder) {
 	}
 }
 
-// route is the part of an action.Place that decides where an action runs.
+// route says where an action runs: in which image (Root), in which pool, on which kind of machine, and in which silo.
+// The fields are copied from an action.Place.
 type route struct{ Root, Pool, Kind, Silo string }
 
 // Code is the canonical encoding.

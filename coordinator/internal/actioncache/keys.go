@@ -74,8 +74,9 @@ func (r reader) readCircles() []build.ID {
 	return []build.ID{r.id, r.team()}
 }
 
-// writeCircles returns the circles (the reader itself and its team) to which the reader's uploads go. An isolated reader
-// writes only to its own circle.
+// writeCircles returns the ids under which the results that r uploads are listed. Each id stands for a circle of
+// accounts that may get those results: r alone, or r's team. An isolated CI job, which may run code from outside,
+// uploads only for itself.
 func (r reader) writeCircles() []build.ID {
 	if r.Isolated {
 		return []build.ID{r.id}
@@ -135,8 +136,9 @@ func (s entries) slots(who reader, n name, instance string, anyInstance bool) (o
 	return out
 }
 
-// listMark is the prefix of the row id of a list of uploads. Unlike other rows, a list changes, so mirrors compare its
-// version.
+// listMark is the prefix of a row id in the cache's database that marks the row as a list of uploads (results that
+// clients built themselves). Unlike other rows, such a list changes. So coordinators that copy it to each other must
+// compare its version.
 const listMark = "0000000000000000"
 
 func isList(key string) bool { return strings.Contains(key, "-"+listMark) }

@@ -47,9 +47,10 @@ func (u *upload) Code(c *wire.Coder) {
 	u.resolvedPlatform.Code(c)
 }
 
-// idIn returns the id of the upload's content within a circle (an owner or a team). The row with that id holds a
-// verified build's verdict on the upload. The id includes the action and the route, because the verdict does not apply
-// to the same content for another action or image.
+// idIn returns the id of the database row that holds the verdict on this upload, which comes from comparing the upload
+// with a verified build. circle is the owner or team for which the upload is listed. Besides the upload's content, the
+// id covers the action and where the action runs. So the verdict does not apply to the same content for another action
+// or image.
 func (u *upload) idIn(n name, instance string, circle build.ID) build.ID {
 	return wire.NewHasher("upload").Text(n.Hash).Fixed(n.id("judgement", instance, circle)).Fixed(u.Content).
 		Text(u.Root).Text(u.Pool).Text(u.Kind).Text(u.Silo).Sum()

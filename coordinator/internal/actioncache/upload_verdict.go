@@ -56,8 +56,9 @@ type pendingUpload struct {
 	withdrawal *gavelv1.UploadedResult
 }
 
-// unjudged returns the uploads of an action that the reader's build can judge and that have no verdict yet. It also
-// returns withdrawn uploads that are still listed.
+// unjudged returns the uploads (results that clients built themselves) of action n that can be compared with a build
+// for `who`, and that have no verdict yet. It also returns the uploads that were withdrawn but are still listed. If
+// `everywhere` is set, it first fetches the lists of uploads from the other coordinators.
 func (s uploads) unjudged(ctx context.Context, who reader, n name, instance string, everywhere bool) ([]pendingUpload, error) {
 	if s.config.Note == nil {
 		return nil, nil

@@ -17,9 +17,11 @@ type Log interface {
 	Settled(before uint64, limit int) (page []*build.Transcript, older uint64, err error)
 }
 
-// visitInState visits the builds in the farm state that were still unsettled at the given farm time. The state retains only
-// the most recently settled builds. If matching builds may have left it, `last` is the highest SettledOrder among
-// those, and the caller must read them from the log.
+// visitInState calls visit for each build in `retained` that had not settled before the given farm time.
+//
+// `retained` comes from the farm state, which drops the builds that settled longest ago. So matching builds may be
+// missing. `last` is then the highest SettledOrder that a missing build can have, and the caller must read those builds
+// from the transparency log. Otherwise `last` is 0.
 func visitInState(retained []*build.Build, farmMillis int64, visit func(*build.Build)) (last uint64) {
 	var oldest *build.Build
 	for _, b := range retained {

@@ -45,7 +45,9 @@ func (c *clock) add(s sample) {
 	c.samples = append(c.samples, s)
 }
 
-// farmTimeAt returns a farm time that had already been reached at the given wall time, or 0 if no sample is that old.
+// farmTimeAt estimates the farm time (the clock for the farm's deadlines) at a past wall time. It returns the farm time
+// of the newest sample that was taken before that wall time, so the estimate is never too late. It returns 0 if there
+// is no such sample.
 func (c *clock) farmTimeAt(at time.Time) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

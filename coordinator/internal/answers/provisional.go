@@ -103,14 +103,16 @@ func (p *provisional) noteFallen(e *entry) {
 	}
 }
 
-// Order identifies the account and the standing order under which answers were given. A zero ID means the keyless
-// programs on the coordinator's machine.
+// Order says on whose behalf a coordinator served results. It names an account, and one of the account's standing
+// orders (permissions for the coordinators to submit builds for it). ID is zero if the results went to programs on the
+// coordinator's own machine, which call without a key.
 type Order struct {
 	Account, ID build.ID
 	LogKey      string // the private key of a standing order, which a later process cannot derive
 }
 
-// Orphaned returns the orders under which an earlier process gave answers that nobody is confirming yet.
+// Orphaned finds the results that an earlier process of this coordinator served before their verdict, and that no
+// process is having verified now. It returns the Order under which each was served, without duplicates.
 func (b *Book) Orphaned() (out []Order) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -27,7 +27,7 @@ import (
 const (
 	// peerTimeout bounds the wait for another coordinator's record.
 	peerTimeout = time.Minute
-	// partBuilds is how many builds a message of GivenHere names.
+	// partBuilds is the maximum number of builds in one message of the streaming call GivenHere.
 	partBuilds = 10_000
 )
 

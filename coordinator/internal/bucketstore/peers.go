@@ -24,7 +24,8 @@ const (
 	ShelfName  = "bucket"
 	askNote    = "n"
 	askContent = "c"
-	// A peer that has not answered within peerTimeout is not asked for peerRest.
+	// peerTimeout is how long to wait for a peer's answer. peerRest is how long a peer is left alone after it has failed to
+	// answer in time.
 	peerTimeout = time.Second
 	peerRest    = 30 * time.Second
 	// askedAtOnce is the maximum number of keys in one call to a peer.

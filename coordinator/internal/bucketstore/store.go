@@ -88,7 +88,8 @@ type Store struct {
 	measured  time.Time
 }
 
-// New returns the store of a bucket that was opened with NoUses.
+// New returns a store that keeps its blobs in a bucket. The bucket must have been opened with the constant NoUses, so
+// that it does not update the blobs' last-use times by itself.
 func New(c Config) *Store {
 	wrote, _ := lru.New[cas.Digest, ownWrite](maxWrote) // it fails only without a size
 	return &Store{Config: c, wrote: wrote, known: rows.New(c.DB, kv.BucketBlobs), small: newMemory()}
@@ -129,9 +130,12 @@ func (s *Store) freshRow(hash string) []byte {
 
 func (s *Store) has(d cas.Digest) bool { return bytes.Equal(s.freshRow(d.Hash), s.content(d)) }
 
-// recordAccess records that a blob was accessed. `written` is the blob's last write time in the bucket, which is renewed if it
-// is old. Reads for maintenance do not renew it. Errors are ignored, because a full bucket or disk must stay readable.
-// The blob then has no fresh row, so the next access tries again.
+// recordAccess records that a blob was used. `written` is the blob's last write time in the bucket. If that time is
+// recent, recordAccess only notes it in the local database. If it is old, recordAccess renews it in the bucket, unless
+// the read was for maintenance.
+//
+// Errors are ignored, because blobs must stay readable when the bucket or the disk is full. The next use of the blob
+// then tries again.
 func (s *Store) recordAccess(ctx context.Context, d cas.Digest, written time.Time) {
 	if time.Since(written) <= s.trustPeriod()/2 {
 		s.writeRow(d, written)
@@ -154,8 +158,9 @@ func (s *Store) dropAllRows(ctx context.Context) {
 	_ = s.known.Sweep(context.WithoutCancel(ctx), time.Now().Add(NoUses), nil) // an engine that fails answers no lookup either
 }
 
-// checkReadError returns the error of a read unchanged. If the error says that a blob with a cached row is missing, it first
-// deletes all cached rows.
+// checkReadError inspects the error from reading blob d, and returns it unchanged. The store keeps a local record of
+// each blob that it knows to be in the bucket. If d has such a record but was not found, the records cannot be trusted,
+// so checkReadError deletes them all.
 func (s *Store) checkReadError(ctx context.Context, d cas.Digest, err error) error {
 	if errors.Is(err, cas.ErrNotFound) && s.has(d) {
 		s.dropAllRows(ctx)

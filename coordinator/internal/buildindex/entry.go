@@ -21,8 +21,9 @@ type entry struct {
 	// Outcome is the build's outcome as its requester sees it. PublicOutcome is the outcome that other accounts see.
 	Outcome, PublicOutcome string
 	Workers                prefixes
-	// Digests holds prefixes of the digests that are public in the log: first the action's, then the outputs'. Private
-	// holds prefixes of the digests of a shift's actions and of the commits.
+	// Digests and Private hold the first bytes of the digests by which a build can be found. Digests covers those that the
+	// transparency log makes public: first the action's, then the outputs'. Private covers the others: the source commits,
+	// and the digests of the single actions if the build is a shift (a build of many short actions).
 	Digests, Private prefixes
 	Text             trigrams
 	// Partial says that Outcome or the digests may be incomplete, because files were missing or there were too many outputs.

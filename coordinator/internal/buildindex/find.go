@@ -20,11 +20,13 @@ type Found struct {
 	Reached  time.Time
 }
 
-// dateSlack is how much earlier or later than its date a build may have settled and still be found by that date.
+// dateSlack is the largest gap between the date shown for a build and the time at which the build settled, for which a
+// search by date still finds the build.
 const dateSlack = 24 * time.Hour
 
-// Find returns at most limit builds of the log. It begins at a cursor of service.Server.Settled. The work of one call is
-// bounded, so it may return fewer builds although older ones match.
+// Find searches the transparency log from newer to older builds, and returns at most `limit` that match q. The argument
+// `before` is the position at which to begin: 0 for the newest build, or Found.Older of the previous call. One call
+// does only a bounded amount of work, so it may return fewer builds although older ones match.
 func (x *Index) Find(ctx context.Context, q *Query, before uint64, limit int) (*Found, error) {
 	before, last, err := x.cursorRange(ctx, q, before)
 	if err != nil {
@@ -61,7 +63,8 @@ func (x *Index) Find(ctx context.Context, q *Query, before uint64, limit int) (*
 	return out, nil
 }
 
-// readOne adds the build at a cursor if it matches, and returns the next cursor.
+// readOne reads one build from the transparency log, at the cursor given as `before`. It adds the build to out if the
+// build matches q. It returns the cursor of the next older build.
 func (x *Index) readOne(ctx context.Context, q *Query, before uint64, out *Found) (older uint64, _ error) {
 	page, older, err := x.Farm.Settled(before, 1)
 	if err != nil || len(page) == 0 {
@@ -75,8 +78,9 @@ func (x *Index) readOne(ctx context.Context, q *Query, before uint64, out *Found
 	return older, err
 }
 
-// cursorRange returns the log cursors at which a search begins and ends. It narrows the range with the index's records of
-// workers and hours.
+// cursorRange returns the positions in the transparency log at which a search begins and ends. The search runs from
+// newer to older builds, and begins no later than the cursor given as `before`. The index knows where each worker's
+// builds and each hour's builds are. So a query for a worker or with an end date gets a shorter range.
 func (x *Index) cursorRange(ctx context.Context, q *Query, before uint64) (begin, end uint64, _ error) {
 	if q.Worker != (build.ID{}) && x.Current(ctx) {
 		w, err := x.Worker(q.Worker)

@@ -54,7 +54,7 @@ type Index struct {
 	turns chan struct{}  // of maxSearches
 }
 
-// New returns an index. Its rows are written by Run.
+// New returns an index for searching the farm's builds. Builds are added to the index only while Index.Run is running.
 func New(c Config) *Index { return &Index{c, make(chan chan bool), make(chan struct{}, maxSearches)} }
 
 // state records the indexer's progress. It is written together with each batch of rows, so a crash leaves both or

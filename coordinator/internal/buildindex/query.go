@@ -83,7 +83,8 @@ type Hit struct {
 	MoreActions int
 }
 
-// HitAction is a row of a shift.
+// HitAction is one action that matches a search, within a shift (a build of many short actions). Row is the action's
+// index in the shift.
 type HitAction struct {
 	Row      int
 	Overview *overview.Overview

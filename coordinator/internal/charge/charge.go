@@ -17,14 +17,17 @@ type Kind uint64
 const (
 	// Report charges a blob to the account's reports, which are counted apart from its other blobs.
 	Report Kind = 0
-	// OnlyReport charges a blob to the account's reports, and stops the account's other grants for that blob from being
-	// counted.
+	// OnlyReport is the type of charge that counts a blob only among the account's reports, which are counted apart from
+	// its other blobs. Unlike with Report, the blob is then not counted a second time if the account also has a right to
+	// read it.
 	OnlyReport Kind = 1
-	// Own charges a blob to the account itself, just as a right to read the blob does.
+	// Own is the type of charge that counts a blob towards the account's ordinary use of the store. A blob that the account
+	// has a right to read is counted in the same way.
 	Own Kind = math.MaxUint64
 )
 
-// ID returns the id to which an account's charges of this kind are granted.
+// ID returns the special id under which an account's charges of type k are stored. The id is the account's own id with
+// the last 8 bytes replaced by k. A blob is charged by giving that id the right to read the blob.
 func (k Kind) ID(account [32]byte) [32]byte {
 	binary.BigEndian.PutUint64(account[len(scope.Family{}):], uint64(k))
 	return account
@@ -37,8 +40,9 @@ func Reports(of scope.Family) scope.Family {
 	return of
 }
 
-// Count returns a function that must be called with all grants, sorted by id. That function calls visit with each blob
-// and the holder to which the blob is charged.
+// Count works out who is charged for each blob. It returns a function that the caller must call once for every grant,
+// in the order of the ids. A grant is a record that an id may read a blob. For each grant that counts as a charge, the
+// function calls visit with the charged party and the blob.
 func Count(visit func(scope.Family, cas.Digest)) func(id [32]byte, d cas.Digest) {
 	var family scope.Family
 	moved := map[cas.Digest]bool{}

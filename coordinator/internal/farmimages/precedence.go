@@ -32,11 +32,14 @@ func (f *Finder) Stored(account [32]byte, ref ociimage.Reference) (Stored, error
 	return Stored{Image: img, pulls: allowed && img == nil}, err
 }
 
-// byTag chooses among the stored images that have a tag as their name. It prefers images of the account itself, the
-// admin and members. Next comes the image pulled from the registry, and last the images of other accounts.
+// byTag chooses the stored image that a tag means for an account. Several accounts may have added an image under that
+// tag.
 //
-// `allowed` is true if the farm may pull the tag. The images of other accounts are then never chosen. If ref also names
-// its registry, other members count as such accounts.
+// The first choice is an image that the account itself, the admin or a member of the farm has added. The second is the
+// image that the farm pulled from the registry. The last is an image of any other account.
+//
+// `allowed` is true if the farm may pull the tag. The last choice is then ruled out. If ref also names the registry's
+// host, the images of other members are ruled out too.
 func (f *Finder) byTag(account [32]byte, ref ociimage.Reference, allowed bool) (Stored, error) {
 	all, err := f.Registry.Tagged(ref)
 	if err != nil {

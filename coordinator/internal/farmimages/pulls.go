@@ -31,7 +31,8 @@ var usualLimits = limits{
 }
 
 const (
-	// downloadsAtOnce bounds the temporary files of a coordinator, together with limits.bytes.
+	// downloadsAtOnce is how many images a coordinator downloads at the same time. Together with the size limit of an image
+	// (limits.bytes), it bounds the disk space of temporary files.
 	downloadsAtOnce = 2
 	// maxEnded limits how many finished pulls are remembered. It equals the maximum number of image names in a farm.
 	maxEnded = 4096

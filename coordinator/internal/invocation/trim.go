@@ -13,7 +13,8 @@ import (
 // slack returns how many bytes below the size limit a trim goes. That many bytes may be written before the next trim.
 func (s *Store) slack() int64 { return s.limit / 8 }
 
-// countWritten counts written bytes, and trims the store once they may have used up the slack. The caller must hold s.mu.
+// countWritten adds to the count of written bytes. Once that count exceeds an eighth of the store's size limit (see
+// Store.slack), countWritten trims the store. The caller must hold s.mu.
 func (s *Store) countWritten(ctx context.Context, bytes int, now time.Time) error {
 	if s.written += int64(bytes); s.written <= s.slack() {
 		return nil

@@ -53,9 +53,11 @@ func New(self build.ID, keys build.Periods, members func() []members.Member) *Ke
 // Now returns the retention periods that currently apply.
 func (k *Keeper) Now() Periods { return *k.now.Load() }
 
-// Load reads the retention record from the database, or else from its copy in a file. If neither exists, a new
-// coordinator requests only the periods that it has configured. Any other coordinator also requests the defaults for
-// its unset periods, because it has been applying them so far.
+// Load reads the farm's retention periods from the database, or else from their copy in a file.
+//
+// If neither exists, what this coordinator asks the farm to keep depends on `newcomer`. A new coordinator asks only for
+// the periods in its configuration. An older coordinator also asks for the default of each period that its
+// configuration omits, because it has been applying those defaults so far.
 func (k *Keeper) Load(db *kv.DB, file string, newcomer bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -118,8 +120,9 @@ func (k *Keeper) Hear(records map[build.ID][]byte) error {
 	return k.apply(newest, said)
 }
 
-// Follow adopts the retention record of the farm state. If that record does not have this coordinator's current
-// settings, Follow instead returns the command that proposes them.
+// Follow adopts `agreed`, the retention periods in the farm state. That record also lists the periods that each
+// coordinator has configured. If this coordinator's entry is missing or out of date, Follow adopts nothing, and returns
+// the command that updates the entry.
 func (k *Keeper) Follow(agreed build.Retention) (*build.Retain, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -200,8 +200,9 @@ func ownerOf(b *build.Build) owner {
 	return owner{Account: b.Requester, Job: b.Job, Isolated: b.Isolated}
 }
 
-// authors returns the workers from which the requester may have got a step's delivered result. They are the uploader, the
-// builder if it had the same result, and the worker that gave direct answers (Terms.Builder) if another builder replaced it.
+// authors returns the workers that may have supplied the result that the requester got for one step. There are up to
+// three. The first is the worker that uploaded the outputs. The second is the builder, if it had the same result. The
+// third is the worker that gave a direct answer (Terms.Builder), if another worker later replaced it as builder.
 func authors(b *build.Build, row int) (out []build.ID) {
 	if int(b.Uploader) < len(b.Attempts) {
 		out = append(out, b.Attempts[b.Uploader].Worker)
@@ -216,7 +217,9 @@ func authors(b *build.Build, row int) (out []build.ID) {
 	return out
 }
 
-// otherAnswers returns the indexes of the builders' attempts whose results were not delivered, but may have been provisional answers.
+// otherAnswers finds results that a client may have received before the verdict, although the build did not deliver
+// them in the end. Only a builder in a private pool can give such a result. otherAnswers returns indexes into
+// t.Build.Attempts.
 func otherAnswers(t *build.Transcript) (attempts []int) {
 	for i := range t.Build.Attempts {
 		a := &t.Build.Attempts[i]

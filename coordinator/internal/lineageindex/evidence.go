@@ -129,7 +129,9 @@ func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 	return out, q.loadRights(runs)
 }
 
-// delivered returns the run of a step's delivered result. If the run is not indexed, delivered waits for the index and looks again.
+// delivered returns the index's record of the run whose result the requester received for step s. If the index has no
+// such record, delivered waits until the index has caught up, and looks again. It fails if the record is still missing
+// or has expired.
 func (q *question) delivered(s lineage.Step) (*run, error) {
 	r, err := q.Index.delivered(s)
 	if r == nil && err == nil {
@@ -195,9 +197,11 @@ func (g *gathering) sendBuild(id build.ID, steps []producer, known bool) error {
 	return g.send(&gavelv1.EvidenceResponse{Builds: []*gavelv1.BuildEvidence{out}})
 }
 
-// addFiles waits until a checkpoint covers a build, and then adds the build's attestation files to out. The workers'
-// statements reveal the command, so they are added only if the caller may read a step, that is, if out.Actions is not empty.
-// One readable row of a shift is enough, because the shift's own command reveals only the number of rows.
+// addFiles waits until a checkpoint of the transparency log covers build b, and then adds b's attestation files to out.
+//
+// The workers' signed statements reveal the build's command. So they are added only if the caller may read one of b's
+// actions, that is, if out.Actions is not empty. For a shift (a build of many actions) one readable action is enough,
+// because the shift's own command reveals only how many actions it has.
 func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 	ctx, cancel := g.logWaitContext()
 	defer cancel()

@@ -18,10 +18,14 @@ import (
 //   - bucketResults: the same item, written once the removal is complete
 //   - bucketRuns: the number of removed runs
 
-// Expire removes the steps of builds that settled before the day of `before`, and the directories that only those steps
-// used. It keeps the runs that Server.runsToKeep returns. It also keeps each build's position in the log, to tell an expired
-// step from one that is not indexed yet. Because Expire reads the whole index, it does nothing until 1/expireShare of the
-// indexed log items have expired. After a crash, the next call resumes the work.
+// Expire removes old steps from the index: those of builds that settled on an earlier day than the time given. It also
+// removes the directories that only those steps used.
+//
+// It keeps the runs that Server.runsToKeep returns. It also keeps each build's position in the transparency log, so
+// that an expired step can be told from one that is not indexed yet.
+//
+// Expire has to read the whole index. So it does nothing until at least the fraction 1/expireShare of the indexed log
+// items has expired. After a crash, the next call resumes the work.
 func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	x, day := s.Index, dayOf(before.UnixMilli())
 	end, err := x.beginExpiry(day)
@@ -66,7 +70,7 @@ func (s *Server) Expire(ctx context.Context, before time.Time) error {
 	return x.db.Update(func(tx *bbolt.Tx) error { return reading{tx}.in(bucketResults).SetSequence(end.item()) })
 }
 
-// makerKey extracts the run's key from a key of bucketMade.
+// makerKey takes a key of bucketMade, which records that a run made a file, and returns the key of that run.
 func makerKey(k []byte) runKey { return runKey(k[len(k)-len(runKey{}):]).inverted() }
 
 // beginExpiry returns the key of the first run to keep, or nil if too few runs have expired. It records the first day

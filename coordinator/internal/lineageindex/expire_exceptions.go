@@ -78,7 +78,9 @@ func (s *Server) runsToKeep(ctx context.Context, end runKey, day uint32) (map[ru
 	})
 }
 
-// dispute returns r and the reproduced runs of r's action, if one of those runs has another result and could refute r. Otherwise it returns nil.
+// dispute checks whether the result of run r is in dispute. That is so if another run of the same action was reproduced
+// by validators, has a different result, and could refute r. dispute then returns all reproduced runs of the action,
+// followed by r. Otherwise it returns nil.
 func (x *Index) dispute(r *run) ([]*run, error) {
 	if r.Refuted || !r.refutable() {
 		return nil, nil

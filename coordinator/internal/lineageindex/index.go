@@ -170,7 +170,8 @@ func (x *Index) makers(file lineage.Sum, first build.ID, near func(owner) bool) 
 	return out, err
 }
 
-// ownersOf returns, for each account that made a file, the owner of its best run.
+// ownersOf returns one owner for each account that made a file, for at most maxOwners accounts. If an account has
+// several runs that made the file, the owner comes from the run that was checked best, and among those from the newest.
 func (x *Index) ownersOf(file lineage.Sum) (owners []owner, err error) {
 	const prefixBytes = len(file) + 8
 	err = x.read(func(r reading) error {
@@ -187,7 +188,8 @@ func (x *Index) ownersOf(file lineage.Sum) (owners []owner, err error) {
 	return owners, err
 }
 
-// after returns a key that sorts after all bucketMade keys with this prefix, which is a file and an account.
+// after returns a key that sorts behind every key of bucketMade that begins with prefix. The prefix identifies a file
+// and an account. Seeking to the returned key skips that account's runs that made the file.
 func after(prefix []byte) []byte {
 	return append(bytes.Clone(prefix), bytes.Repeat([]byte{255}, 2+len(runKey{}))...)
 }

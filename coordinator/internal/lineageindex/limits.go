@@ -6,8 +6,11 @@ const (
 	// maxProducers limits the producers that are returned for one file. maxOfOwner limits those of one account.
 	maxProducers = 32
 	maxOfOwner   = 16
-	// maxOwners limits the other accounts searched for one file. Only a very common file, such as the empty one, is made by more accounts.
-	// maxCandidates limits the runs compared for one file or action. For a file, it applies once to the caller's team and once to the rest.
+	// maxOwners limits how many other accounts are examined in a search for the runs that made one file. Only a very common
+	// file, such as the empty one, is made by more accounts.
+	//
+	// maxCandidates limits how many runs are compared for one file or action. For a file, the caller's team may have that
+	// many runs, and all other accounts together may have that many again.
 	maxOwners     = 4096
 	maxCandidates = 256
 	// maxRecalled limits the steps that one recall visits, because the recall keeps them in memory.

@@ -14,9 +14,12 @@ func outputName(o lineage.Output) lineage.Sum {
 	return wire.NewHasher("lineage output").Text(o.Path).Fixed(o.Sum).Sum()
 }
 
-// addDisputed indexes an early answer that differs from the delivered result of a non-reproducible build. The answer
-// may be honest, so no proof and no recall lists it. But it may also be a copy of an older verified file, so it is
-// indexed by its output paths, where Bazel's gate finds it.
+// addDisputed indexes a result that a client got before the verdict, and that differs from the result that a
+// non-reproducible build then delivered.
+//
+// The early result may be honest, so it is left out of proofs and of recalls (lists of what a suspect worker or file
+// has affected). But a worker may also have sent a copy of an older verified file. So the result is indexed under its
+// output paths, where the final check of gavel bazel finds it.
 func (b *batch) addDisputed(r *indexedRun) {
 	r.Refuted = true
 	b.put(bucketRuns, wire.Encode(&r.run), r.key[:])

@@ -16,7 +16,8 @@ import (
 	"gavel/verify/evidence"
 )
 
-// producer is a run that made a file, with the calling account's access to that run and its relation to it.
+// producer is a run of an action that made a given file. It also records how much of that run the calling account may
+// see, and whether the caller requested or received the run's result.
 type producer struct {
 	maker
 	right accessLevel
@@ -170,9 +171,12 @@ func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err
 	return q.best(slices.DeleteFunc(out, needless)), nil
 }
 
-// best sorts a file's producers and cuts the list to maxProducers, plus the steps in q.beside. Producers with the right `own` come
-// first. One refuted producer is always kept, so that nobody can hide a forgery by making the same file often. Among equally checked
-// runs the caller's run comes first, because the log names a CI job only for builds that the job submitted.
+// best sorts the runs that made a file, most useful first, and keeps the first maxProducers of them. It also keeps the
+// last steps of the caller's proof (q.beside), and one refuted run that the caller may see. So nobody can hide a
+// forgery by making the same file many times.
+//
+// Runs to which the caller has the most access come first. Among equally well checked runs, the caller's own comes
+// first. The reason is that the transparency log names a CI job only for builds that the job itself submitted.
 func (q *question) best(all []producer) []producer {
 	slices.SortStableFunc(all, func(a, b producer) int {
 		return cmp.Or(cmp.Compare(b.right, a.right), trueFirst(!a.Refuted, !b.Refuted), a.distance()-b.distance(), trueFirst(!a.expired, !b.expired),

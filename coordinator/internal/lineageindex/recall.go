@@ -23,7 +23,8 @@ type suspect struct {
 	through lineage.Sum
 }
 
-// recalled is a run that used an item under recall.
+// recalled is one run that a recall has found. A recall lists everything that was built with a certain worker, image,
+// file or package.
 type recalled struct {
 	*run
 	result  *build.Manifest
@@ -174,9 +175,11 @@ func (q *question) recallDirect(worker []byte, visit func(recalled) error) (file
 	return files, err
 }
 
-// recallGaps reports why a recall may be incomplete: unreachable coordinators, steps with unknown inputs and unsettled
-// builds. Expired steps count as steps with unknown inputs, so that a client that ignores SinceMillis still learns of them.
-// inLog is true if the node `of` is a worker or an image.
+// recallGaps reports why a recall (a list of everything that was built with some worker, image, file or package) may be
+// incomplete. It lists the unreachable coordinators, and counts the unsettled builds and the steps whose inputs are
+// unknown. Expired steps are counted with the latter, so that a client that ignores SinceMillis still learns of them.
+//
+// The argument `of` is the recalled thing. inLog is true if that thing is a worker or an image.
 func (q *question) recallGaps(of node, inLog bool) (*gavelv1.RecallResponse, error) {
 	out := &gavelv1.RecallResponse{Silent: q.silent}
 	gone, err := q.Index.countUnreadable()

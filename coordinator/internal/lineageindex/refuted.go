@@ -12,8 +12,9 @@ import (
 // An unchecked or warm result is refuted if the caller's account or team later gets another result from a cold, confirmed run of the same
 // action with the same tools. gavel confirm makes such runs. Proofs, the signer and the caches all apply this rule through question.rival.
 
-// contradicted returns p unchanged, unless a run that refutes p did not make the file. It then returns a producer that is
-// marked as refuted and names the refuting run's step.
+// contradicted checks the claim that p's run made the file. It looks for another run that refutes p's run and whose
+// result lacks the file. If there is none, it returns p unchanged. Otherwise it returns a producer that is marked as
+// refuted, and that names the step of the refuting run.
 func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) {
 	against, err := q.rival(p.run, func(m *build.Manifest) bool {
 		return namesOf(m)[file] != ""
@@ -27,8 +28,9 @@ func (q *question) contradicted(file lineage.Sum, p producer) (producer, error) 
 	return p, err
 }
 
-// Refuted reports whether a step's delivered result is refuted for an account. It does not wait for the index. A step that
-// has expired counts as refuted, because the run that refuted it may have expired too.
+// Refuted reports whether another run has shown the delivered result of a step to be wrong. The answer is given from
+// the viewpoint of the given account. Refuted does not wait for the index to catch up. A step that has expired from the
+// index counts as refuted, because a run that refuted it may have expired too.
 func (s *Server) Refuted(ctx context.Context, account build.ID, step lineage.Step) (bool, error) {
 	if expired, err := s.Index.expired(step.Build); expired || err != nil {
 		return expired, err

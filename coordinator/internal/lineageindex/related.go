@@ -19,8 +19,9 @@ func (p *producer) distance() int {
 	return 2
 }
 
-// addBeside adds the proof's final steps (q.beside) to `found`, each under the wanted files that it made. It returns
-// the runs of those steps that are indexed.
+// addBeside adds the last steps of the caller's proof (q.beside) to the map `found`. If such a step made a file that is
+// a key of the map, the step is appended to that file's producers. Steps that are not in the index are skipped.
+// addBeside returns the runs of the other steps.
 func (q *question) addBeside(found map[lineage.Sum][]producer) (runs []*run, _ error) {
 	for _, s := range q.beside {
 		r, err := q.Index.delivered(s)

@@ -11,8 +11,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// runKey identifies a run. It holds the build's item number in the log (8 bytes), the row plus 1 (2 bytes), and a variant (2 bytes).
-// The variant is 0 for the delivered result, and otherwise the attempt's index plus 1. All are big-endian, so keys sort in log order.
+// runKey identifies one run of an action in the index. It has three big-endian numbers, so keys sort in the order of
+// the transparency log.
+//
+// The first 8 bytes are the build's item number in the log. The next 2 are the action's index in a shift (a build of
+// many actions) plus 1, or 0 for a build of one action. The last 2 are 0 for the delivered result, and for any other
+// result the index of the worker's attempt plus 1.
 type runKey [12]byte
 
 func keyOf(item uint64, row, variant int) (k runKey) {

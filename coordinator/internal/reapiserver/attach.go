@@ -45,8 +45,9 @@ func newAttacher(account build.ID, store cas.Store) attacher {
 	return attacher{account, store, sent, make(chan struct{}, maxAttaching)}
 }
 
-// send sends a build update, and attaches the result's blobs if they have not been sent yet. A priced build is watched
-// twice, so the second update waits until the first has sent the blobs.
+// send sends an update about a build to the client. It attaches the blobs of the build's result, unless an earlier
+// update has carried them. A client watches a build with a price twice, so two updates may be about the same result.
+// The second then waits until the first has been sent with the blobs.
 func (a attacher) send(ctx context.Context, m *gavelv1.Watched, send func(*gavelv1.Watched) error) error {
 	v := m.Build
 	sum, size := v.EarlyManifest, v.EarlyManifestBytes

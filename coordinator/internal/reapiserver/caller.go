@@ -58,8 +58,8 @@ func (d *Service) identify(ctx context.Context) (*caller, error) {
 	return d.localCaller(ctx)
 }
 
-// sourceOfOrphaned returns the source of the order under which an earlier process gave answers, so that they can still be
-// confirmed.
+// sourceOfOrphaned finds the account and build settings with which an earlier process of this coordinator served
+// results before their verdict. This process needs those settings to submit the builds that verify the results.
 func (d *Service) sourceOfOrphaned(o answers.Order) (source, error) {
 	if o.ID != (build.ID{}) {
 		return d.sourceOfStandingOrder(o)

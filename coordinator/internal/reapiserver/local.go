@@ -108,8 +108,8 @@ func validatorsAmong(domains uint32) uint32 {
 	return min(localValidators, max(1, domains-1))
 }
 
-// localOrder returns the configuration under which keyless local programs build. They accept results before the verdict
-// if the farm offers them.
+// localOrder returns the build settings for programs on this machine that call without a key, such as a local Bazel.
+// They build in the private pool. They get a result before its verdict if the farm allows that.
 func (d *Service) localOrder() (*tenantConfig, error) {
 	account, err := d.localAccount()
 	l, logKey := d.Local, d.Local.LogKey.Public()

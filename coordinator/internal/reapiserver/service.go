@@ -153,7 +153,8 @@ func (d *Service) eventSession(ctx context.Context) (*frontend.Session, error) {
 	return s, nil
 }
 
-// tenant returns the pipeline of an order, and starts it if necessary.
+// tenant returns the pipeline that runs the Remote Execution requests of one order, and starts the pipeline if
+// necessary. An order is the account and the settings with which the coordinator submits builds for a client.
 func (d *Service) tenant(ctx context.Context, of source) (*tenant, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

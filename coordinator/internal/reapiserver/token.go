@@ -28,7 +28,8 @@ import (
 // tokens.
 const appearWithin = 2 * time.Second
 
-// verifyToken verifies a token, and returns its standing order.
+// verifyToken verifies a token, and returns the standing order for which it was issued. A standing order is an
+// account's permission for the coordinators to submit builds on its behalf.
 func (d *Service) verifyToken(ctx context.Context, t tokens.Token) (o build.StandingOrder, err error) {
 	for begun := time.Now(); ; {
 		d.Farm.FSM.Read(func(st *raftfsm.State) { o, err = tokens.Check(st, t, time.Now()) })
@@ -101,9 +102,11 @@ func (d *Service) standingOrder(id build.ID, o *build.StandingOrder, logKey *sea
 	}
 }
 
-// submitFor submits a build under the standing order. If credits are short only because the order's running builds hold
-// them, it reports that the farm is busy, so that the pipeline waits. The pipeline cannot tell that itself, because it
-// does not know the builds of other coordinators.
+// submitFor submits a build under f's standing order (an account's permission to submit builds within a budget).
+//
+// The farm may refuse for lack of credits only because the order's running builds still hold them. submitFor then
+// changes the refusal to "busy", so that the calling pipeline waits and tries again. The pipeline cannot detect this
+// case itself, because it does not know the builds that other coordinators have submitted.
 func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt, error) {
 	now := func() (o build.StandingOrder) {
 		f.FSM.Read(func(st *raftfsm.State) { o, _ = st.StandingOrder(f.order.ID) })

@@ -74,7 +74,8 @@ func hitOf(of build.ID, row int) string {
 // is named by the digest of the job's run.
 func listOf(commit string) build.ID { return wire.NewHasher("jobs-of-commit").Text(commit).Sum() }
 
-// Note records that a job got a result. row is the result's number in a shift, or -1.
+// Note records that the CI job `run` got the result of the build `of` from the cache. If that build is a shift (a build
+// of many short actions), row is the action's index in it. Otherwise row is -1.
 func (h *Hits) Note(run, of build.ID, row int) { h.keep(run, hitOf(of, row)) }
 
 func (h *Hits) keep(run build.ID, hits ...string) {

@@ -12,7 +12,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// maxListBytes bounds one coordinator's part of a list: a million hits of one job.
+// maxListBytes limits the list of cache hits that one coordinator records for one CI job. That is room for a million
+// hits.
 const maxListBytes = 16 << 20
 
 var errFull = errors.New("the list is full")

@@ -1,7 +1,10 @@
-// Package runtimes stores the run times of actions that front ends have measured, so that a team's next proxy can start
-// with them. The times are not part of the farm state. A front end declares them in the builds that it submits, within
-// the caps of its order. If a time is lost, one action may have to be started a second time. An account sees only its
-// own team's times, and each time is keyed by a hash.
+// Package runtimes stores how long actions took, so that a team's next gavel proxy need not measure them again.
+//
+// The times come from front ends, the parts of a proxy or a coordinator that serve Bazel. A front end measures the
+// times, and declares them in the builds that it submits, up to the limits that its account has set.
+//
+// The times are not part of the farm state. If a time is lost, one action may have to be started a second time. An
+// account sees only its own team's times, and each time is keyed by a hash.
 package runtimes
 
 import (

@@ -43,8 +43,11 @@ func maySeeJob(st *raftfsm.State, account build.ID, r *cirun.Run) bool {
 		!reader.Isolated && (reader.Rule == r.Rule || reader.Reads(st.Teammate(r.Account, r.Rule)))
 }
 
-// bestJob chooses which of the CI jobs that built or received a file is named in its provenance. The choice does not
-// depend on the order of jobs. It returns nil if there is no job.
+// bestJob chooses the CI job to name in a file's provenance, among the jobs that built or received the file. It returns
+// nil if there is none. The choice does not depend on the order of the list.
+//
+// In order of importance, it prefers a job that is for the given commit, is the caller, is not isolated, is protected,
+// did not use the cache, and has the step `last`. The oldest job wins a tie.
 func bestJob(jobs []*provenance.Job, caller build.ID, commit string, last lineage.Step) *provenance.Job {
 	if len(jobs) == 0 {
 		return nil
@@ -62,8 +65,8 @@ func bestJob(jobs []*provenance.Job, caller build.ID, commit string, last lineag
 	})
 }
 
-// jobsWith returns the CI jobs that requested one of the steps. It also returns the jobs that got one of the steps from
-// a cache, if they are the caller or belong to the given commit.
+// jobsWith returns the CI jobs that requested one of the steps. It also returns some jobs that only got a step's result
+// from the cache: the calling job itself, and the jobs that ran for the given commit.
 func (s *Server) jobsWith(ctx context.Context, caller build.ID, commit string, steps []lineage.Step) (jobs []*provenance.Job, _ error) {
 	for _, step := range steps {
 		b, err := s.farm.Find(ctx, step.Build)

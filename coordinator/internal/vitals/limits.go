@@ -24,8 +24,8 @@ const (
 	// a decision, and is longer than an election.
 	stallLimit = time.Second
 	waitLimit  = 5 * time.Second
-	// slowLooks is the number of consecutive health checks that a fault must last before the node reports it, if no other
-	// node could take over.
+	// slowLooks is how many health checks in a row must find a fault before the node reports that fault. This longer limit
+	// applies if no other node could take over. Some faults, such as a full disk, are reported after only actLooks checks.
 	slowLooks = 16
 
 	// After handing over leadership, a node waits at least restFirst before it does so again. The wait doubles each time,
