@@ -60,8 +60,9 @@ func (w *backupWriter) addStore(ctx context.Context) error {
 	})
 }
 
-// copyEngine copies the store's database as it is now. It then replaces the action cache in that copy with
-// the earlier version that saveActions saved.
+// copyEngine copies the store's database as it is now, for a backup. In that copy it replaces the action cache with the
+// older state of the cache that saveActions saved. So the cache refers to no build that is missing from the backup's
+// farm state.
 func (w *backupWriter) copyEngine(ctx context.Context) error {
 	db := w.stores.here.db
 	if err := db.CopyTo(filepath.Join(w.engines(), "all")); err != nil {

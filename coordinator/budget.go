@@ -274,8 +274,8 @@ func (c *Config) forgetKnown() error {
 	return cmp.Or(err, durable.SyncDir(c.Dir))
 }
 
-// run serves the requests from refresh until ctx ends. For each request it calls complete, and if the
-// result is true, it sets k.at to the time at which that call began.
+// run keeps k.at up to date until ctx ends. Each time that k.refresh asks for an update, run calls the function
+// `complete`. If that returns true, run sets k.at to the time at which the call began.
 func (k *upToDateTime) run(ctx context.Context, complete func() bool) {
 	if info, err := os.Stat(k.path); err == nil && info.ModTime().Before(time.Now()) {
 		k.set(info.ModTime())

@@ -7,8 +7,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// A node distrusts a jump of its wall clock until it has run for jumpBelievedAfter since the jump. For the expiry of CI
-// jobs it waits only jobsBelieveAfter, because their many records would fill their tables.
+// After its wall clock has jumped, a node does not trust the new time at once. jumpBelievedAfter is how long the node
+// must run after the jump before it does. jobsBelieveAfter is the shorter wait that applies to the expiry of CI jobs.
+// There are so many jobs that their records would fill their tables during the long wait.
 const (
 	jumpBelievedAfter = 30 * 24 * time.Hour
 	jobsBelieveAfter  = time.Hour

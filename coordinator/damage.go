@@ -77,8 +77,9 @@ func (n *node) noteDamage(damage error) {
 
 func hasWholePeer(s vitals.Survey) bool { return s.Whole > 0 }
 
-// awaitPeers waits until `enough` reports that sufficient healthy peers are running to repair the damage. If the node
-// has no peers, or the wait times out, awaitPeers returns the error with which the node refuses to start.
+// awaitPeers waits until there are enough healthy peers to repair the given damage. The callback `enough` decides that
+// from the peers' answers. If the node has no peers, or the wait exceeds peersPatience, awaitPeers returns an error,
+// and the node must not start.
 func (n *node) awaitPeers(ctx context.Context, damage error, enough func(vitals.Survey) bool) error {
 	n.noteDamage(damage)
 	if !n.hasOtherMember() {
@@ -232,9 +233,12 @@ func (n *node) repairStore() {
 	})
 }
 
-// refill copies the peers' stores once. When all peers are undamaged and have been copied, refill deletes the damaged
-// database, because every confirmed write is also on another member. A store without a size limit keeps that database,
-// because the peers may have evicted some of its blobs.
+// refill copies the peers' stores once, to replace what was in a damaged database. That database has been moved to the
+// directory `aside`.
+//
+// If all peers are undamaged and have been copied, refill deletes the damaged database, because every confirmed write
+// also went to another member. But if this node's store has no size limit, refill keeps the database. The peers may
+// have evicted blobs that this node would have kept.
 func (n *node) refill(ctx context.Context, aside string) error {
 	s := n.stores
 	peers := vitals.Ask(ctx, n.links.Set)

@@ -35,9 +35,11 @@ func (n *node) lostBlobs(before time.Time) func(cas.Digest) bool {
 	}
 }
 
-// sweepGrants removes the old grants of lost blobs, and of accounts that are not in the set `stay`, such as CI jobs.
-// Grants for blobs that the transparency log needs are never removed, because the coordinator
-// reads those blobs with the requester's rights when it derives a build's statements.
+// sweepGrants removes old grants (rights to read a blob) that are no longer needed. A grant is not needed if its blob
+// is lost, or if its account is missing from the set `stay`, as the account of an ended CI job is.
+//
+// A grant is never removed if the transparency log needs its blob. The coordinator reads such blobs with the
+// requester's rights when it derives a build's signed statements.
 func (s *stores) sweepGrants(ctx context.Context, stay map[build.ID]bool, lost func(cas.Digest) bool, before time.Time, retain time.Duration) error {
 	families := make(map[scope.Family]bool, len(stay)) // the users of an account keep their grants too
 	for account := range stay {

@@ -59,9 +59,11 @@ func (s indexedBlobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, er
 	return r, err
 }
 
-// reuse records that an account gets a result from the farm state's cache, and fails if that result was refuted. Only a
-// warm result can be refuted there, so reuse waits for the file index only for those. It is used as
-// service.Config.Reuse.
+// reuse records that an account gets the result of the earlier build b from the farm state's cache. It fails if that
+// result has been refuted. It is used as service.Config.Reuse.
+//
+// A result in that cache can be refuted only if it was built warm, that is, with directories kept from earlier builds.
+// So only for such a result does reuse first wait for the lineage index, which knows the refutations.
 func (n *node) reuse(ctx context.Context, account build.ID, b *build.Build) error {
 	if b.Assurance().Warm {
 		if err := n.lineage.AwaitIndexed(ctx, indexPatience); err != nil {

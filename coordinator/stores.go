@@ -35,7 +35,8 @@ type stores struct {
 	uptime *uptime.Clock
 	here   directory
 
-	// served and the stores after it are mirrored between the coordinators, or kept in a storage service.
+	// served is the store from which the farm's blobs are served. Its data, like that of the stores in the following
+	// fields, is mirrored between the coordinators or kept in a storage service.
 	served     service.Store
 	imageBlobs service.ImageStore
 	accounts   scope.Access

@@ -70,8 +70,8 @@ const (
 	// lease. These messages make up for a lost message from the notifier, and show that a follower is still alive.
 	commitsInLease = 4
 
-	// repeatAfter is how long the notifier suppresses redundant messages to a follower. It is
-	// far below the difference between the election timeout and the leader's lease.
+	// repeatAfter is how long the leader withholds messages that would tell a follower nothing new. It is far shorter than
+	// the election timeout minus the leader's lease, so the silence does not make the follower start an election.
 	repeatAfter = 50 * time.Millisecond
 
 	// maxAppendEntries is the maximum number of entries in one message to a follower that is behind. Such

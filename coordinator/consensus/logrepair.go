@@ -22,7 +22,8 @@ import (
 // log, and does not stand for election until its own log is that long again. It keeps its term and its
 // vote. See Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018.
 
-// owedKey is the stable store's key for the furthest position that the log reached before entries were dropped.
+// owedKey is a key in raft's stable store. Its value is the furthest position that the Raft log had reached before this
+// node dropped damaged entries.
 var owedKey = []byte("GavelOwed")
 
 // termKey is raft's own key for the current term.
@@ -266,10 +267,11 @@ func (n *Node) awaitDroppedEntries(ctx context.Context) {
 
 var errOwed = errors.New("this node has dropped damaged log entries, so it votes only for a candidate whose log also covers those entries")
 
-// voteOwing handles vote requests on a node that has dropped damaged entries, and reports whether it has
-// answered the request. It refuses a candidate whose log is older than this node's log was before the
-// drop. It also works around raft's disabled timeouts: without them, raft believes that its last leader is
-// still alive, and would refuse all other candidates.
+// voteOwing checks a request for a vote on a node that has dropped damaged log entries. It reports whether it has
+// answered the request itself. It refuses a candidate whose log is older than this node's log was before the drop.
+//
+// Such a node runs with its election timeout disabled. So raft never notices that the leader is gone, and would refuse
+// all other candidates. voteOwing therefore checks the leader's silence itself, and lets a suitable candidate through.
 func (g *gate) voteOwing(rpc raft.RPC) bool {
 	leaderless := g.owing.Load() && time.Since(g.raft.LastContact()) > g.founding.config.Timing.Election
 	var theirs position

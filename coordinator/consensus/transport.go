@@ -30,7 +30,8 @@ func newsOnly(n *raft.NetworkTransport) transport {
 	return transport{n, &notifier{last: map[raft.ServerID]acceptedMessage{}}}
 }
 
-// SetHeartbeatHandler ignores the handler; see transport.
+// SetHeartbeatHandler ignores the handler, so that heartbeats go through raft's main loop like all other messages. The
+// comment of the type transport explains why handling them separately is unsafe.
 func (transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // addressBook finds the addresses of members. The Raft log contains old addresses, which may now

@@ -87,9 +87,11 @@ func majorityWithout(id, leader string, servers []Seat, follows func(string) boo
 	return 2*there > voters
 }
 
-// Reseat makes one change that brings Raft's configuration closer to the result of `want`, if this
-// node leads. It reports whether the configuration changed. `want` must read the applied state. A new
-// node starts as a learner. A leader that must lose its vote hands over leadership first.
+// Reseat changes Raft's list of servers by one step towards the wanted list, and reports whether it changed anything.
+// It does nothing unless this node leads. The callback `want` returns the wanted list, and must derive it from the
+// applied state.
+//
+// A new node is first added without a vote. If the leader itself is to lose its vote, it first hands over leadership.
 func (n *Node) Reseat(want func() []Seat) (moved bool, err error) {
 	next := func() (move, Seat) { return nextMove(n.config.id(), n.Seats(), want(), n.isCaughtUp) }
 	if !n.Leads() {

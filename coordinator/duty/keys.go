@@ -19,9 +19,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// keyManager manages this node's shares of the beacon's group keys, and takes part in key generations. It stores the share
-// of the key in use and, during a handover, the share of the next key. Shares of replaced keys stay in memory while
-// builds need them. After a restart they are recomputed from the deals in the farm state.
+// keyManager manages this node's shares of the group keys, with which the coordinators jointly sign the farm's random
+// draws. It also takes part in generating such keys.
+//
+// It stores on disk the share of the key in use, and the share of the next key while the key is being replaced. The
+// share of a replaced key is kept only in memory, as long as builds need it. After a restart, that share is recomputed
+// from the messages of the key generation, which are in the farm state.
 type keyManager struct {
 	d  *Duties
 	mu sync.Mutex // guards held; also held while a file of a share or polynomial changes
@@ -159,8 +162,9 @@ func (k *keyManager) step(ctx context.Context, duty keyDuty) {
 	}
 }
 
-// dealingPath returns the path of the file with this node's polynomial. If next is true, it is the file for the key of
-// a handover, which has a name of its own until that key is in use.
+// dealingPath returns the path of the file with this node's secret polynomial for a key generation. If `next` is true,
+// the polynomial is for the group key that is to replace the current one. That file has a separate name until the new
+// key is in use.
 func (k *keyManager) dealingPath(next bool) string { return k.path("beacon-dealing", next) }
 func (k *keyManager) sharePath(next bool) string   { return k.path("beacon-share", next) }
 
@@ -174,8 +178,9 @@ func (k *keyManager) path(name string, next bool) string {
 // memberIndex returns this node's number in a key generation, counted from 1, or 0 if the node does not take part.
 func (k *keyManager) memberIndex(of *Generation) uint32 { return k.d.indexIn(of.Members) }
 
-// deal publishes this node's deal. The polynomial is written to disk first, because the
-// node must be able to justify the deal even after a crash.
+// deal publishes this node's deal, which is its message in a key generation with an encrypted share for each member.
+// The shares come from a secret polynomial, which is written to disk first. The node needs the polynomial to answer a
+// member's complaint about a share, even after a crash.
 func (k *keyManager) deal(ctx context.Context, of *Generation, next bool) error {
 	if err := k.d.checkSealKey(of.Members); err != nil {
 		return err
@@ -216,7 +221,8 @@ func dealTo(members []build.Coordinator, dealing *beacon.Dealing) (*beacon.Deal,
 	return dealing.Deal(receivers)
 }
 
-// storedDeal returns the deal of a polynomial that an earlier run of this node stored.
+// storedDeal recreates this node's deal, which is its message in a key generation with a share for each member. The
+// deal is derived from the secret polynomial that the node wrote to path, for example before a restart.
 func (k *keyManager) storedDeal(path string, of *Generation) (*beacon.Deal, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -260,7 +266,8 @@ func (k *keyManager) checkDeals(ctx context.Context, of *Generation) error {
 	return nil
 }
 
-// justify publishes the share of a member that complained.
+// justify answers a complaint in a key generation. The member with the number `accuser` has complained about the share
+// that this node sent it. justify publishes that share, so that everybody can check it.
 func (k *keyManager) justify(ctx context.Context, of *Generation, accuser uint32, next bool) error {
 	data, err := os.ReadFile(k.dealingPath(next))
 	if err != nil {

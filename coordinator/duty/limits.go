@@ -27,8 +27,8 @@ const (
 	// farm state retains 4096 settled builds, and far fewer settle during one pause.
 	archivePause = 500 * time.Millisecond
 
-	// After a write to the archive, the next write waits for archiveRest unless archiveEnough builds have settled. That
-	// many builds fill two blocks.
+	// archiveRest is the pause after a write to the archive. archiveEnough is the number of newly settled builds that ends
+	// the pause early. That many builds fill two blocks of the archive.
 	archiveEnough = 64
 	archiveRest   = 5 * time.Second
 

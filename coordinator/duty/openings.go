@@ -41,8 +41,11 @@ func (d *Duties) sealedOpenings(look *Look) map[assignmentKey]sealedOpening {
 	return out
 }
 
-// openingsByBuild groups the openings that this node may decrypt by their build. A group's map key consists of all its
-// assignment ids. So when some openings are decided, the key changes and a new task starts for the remaining ones.
+// openingsByBuild returns the encrypted openings that this node may decrypt, in one group for each build. An opening is
+// the data that reveals a worker's committed result.
+//
+// The caller runs one task for each key of the map. A group's key is made of all its assignment ids. So once some of a
+// group's openings are decided, the key changes, and a new task starts for the rest.
 func (d *Duties) openingsByBuild(look *Look) map[string][]sealedOpening {
 	own, byBuild := d.sealedOpenings(look), map[ID][]sealedOpening{}
 	for _, o := range look.Openings {

@@ -14,9 +14,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// partials stores the partial signatures that have arrived, and wakes the goroutine that combines them. It also stores
-// early signatures, for which this node's own state has not asked yet. Each member has a limit of early signatures, and
-// its oldest is dropped first, so a member cannot push out another member's signatures.
+// partials stores the partial signatures that coordinators have sent, and wakes the goroutine that combines them.
+//
+// A signature may arrive early, before this node's own farm state asks for it. Each sender may have only maxEarly early
+// signatures stored. Beyond that, the sender's own oldest one is dropped. So one sender cannot push out the signatures
+// of another.
 type partials struct {
 	mu    sync.Mutex
 	sets  map[raftfsm.Demand]*partialSet
@@ -33,8 +35,8 @@ func newPartials() *partials {
 	return &partials{sets: make(map[raftfsm.Demand]*partialSet), early: make(map[ID][]raftfsm.Demand)}
 }
 
-// add stores a partial signature. The caller has authenticated from.
-// The signature itself is checked when it is used.
+// add stores a partial signature. The argument `from` is the sender's id, which the caller must have authenticated. The
+// signature itself is not checked until it is used.
 func (p *partials) add(d raftfsm.Demand, from ID, part beacon.Partial) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -155,9 +157,12 @@ func (d *Duties) signings(look *Look) map[keyedDemand]signing {
 	return out
 }
 
-// answerDemand makes this node's partial signature for a demand, and sends it to every peer. When it is this node's
-// turn to propose, answerDemand combines a threshold of partial signatures and proposes the result. If the node has a
-// share of a new group key, it signs that key only after the share is on disk.
+// answerDemand does this node's part in a joint signature that the farm state asks for. It makes a partial signature,
+// and sends that to every peer. When it is this node's turn, it combines enough partial signatures and proposes the
+// result.
+//
+// The message to sign may be a new group key of which this node has a share. answerDemand then first waits until that
+// share is on disk.
 func (d *Duties) answerDemand(ctx context.Context, of signing) {
 	demand := of.Demand
 	share, group, err := d.keys.awaitShare(ctx, of.key)

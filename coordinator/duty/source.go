@@ -40,8 +40,9 @@ type Look struct {
 	Openings   []raftfsm.OpeningDuty
 	Revoked    []ID // coordinators whose keys were revoked
 
-	// Old lists the replaced signing groups that running builds still need. Signers and Lodged say which demands and
-	// openings belong to those groups. All others belong to the current group.
+	// Old lists the earlier groups of signing coordinators whose keys were replaced, but are still needed by running
+	// builds. The field Signers says which requested signatures belong to such a group, and the field Lodged says the same
+	// for encrypted openings. Anything that those fields omit belongs to the current group.
 	Old     []Generation
 	Signers map[raftfsm.Demand]beacon.GroupKey
 	Lodged  map[ID][]build.Coordinator // by build: to whom its openings are sealed
@@ -60,7 +61,8 @@ func (l *Look) generations() []*Generation {
 	return out
 }
 
-// signer returns the group that must sign a demand.
+// signer returns the group of coordinators that must make the requested signature d. That is the current group, unless
+// d belongs to a replaced group that a running build still needs.
 func (l *Look) signer(d raftfsm.Demand) *Generation {
 	for i := range l.Old {
 		if l.Old[i].Group.Key == l.Signers[d] {

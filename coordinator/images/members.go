@@ -27,8 +27,9 @@ func (r *Registry) mayChange(x name, by [32]byte) error {
 	return nil
 }
 
-// Owns reports whether the account added the image. It returns false for a former member of the farm that was a member
-// while it owned the image.
+// Owns reports whether the account owns the image, which normally means that the account added it. There is one
+// exception. An image that has belonged to a member of the farm stays with the farm, so an account that is no longer a
+// member does not own it.
 func (r *Registry) Owns(account [32]byte, img *Image) bool {
 	return img.AddedBy == account && (!img.ByMember || r.isMember(account))
 }

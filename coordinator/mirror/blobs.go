@@ -28,8 +28,10 @@ var (
 	_ cas.Noter   = (*Blobs)(nil)
 )
 
-// Blobs mirrors the store `here`. The optional callback `live` limits the blobs that peers copy in a comparison: only blobs
-// whose hashes it returns are listed to them.
+// Blobs starts to mirror the local store `here` between the coordinators, and returns the mirrored store.
+//
+// Coordinators regularly compare their stores, and copy the blobs that they lack. If `live` is not nil, only the blobs
+// whose hashes it returns are offered to peers in those comparisons.
 func (m *Mirror) Blobs(name string, here *disk.Store, retain time.Duration, live func() (map[string]bool, error)) *Blobs {
 	return &Blobs{m.Add(name, localBlobs{here, live}, retain), here}
 }
@@ -40,8 +42,11 @@ func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, err
 	return b.shelf.missing(ctx, ds, cas.Digest.String, b.here.Missing)
 }
 
-// Open implements cas.Store. If a blob is absent or damaged here, Open first copies it from a peer. The peer does not say when the blob was
-// last used. So a copy made for background work (lastuse.Routine) counts as used now, unless ctx carries the blob's time of last use.
+// Open implements cas.Store. If a blob is absent or damaged here, Open first copies it from a peer.
+//
+// A read for background work (lastuse.Routine) normally does not count as a use of the blob. But a new copy needs a
+// time of last use, and the peer does not send one. The copy gets the time that ctx carries for the blob, or else the
+// current time.
 func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	times, routine := lastuse.From(ctx)
 	r, err := b.here.Open(ctx, d)

@@ -58,8 +58,9 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	return nil, err
 }
 
-// transfer returns the context for a transfer from a peer. The context ends if `progress` is not called for checkLimit and
-// the peer has failed its last check. gRPC would take much longer to drop the connection. Call `end` after the transfer.
+// transfer returns a context that cancels a transfer from a peer that has died, long before gRPC would drop the
+// connection. The caller must call `progress` whenever data arrives, and `end` after the transfer. The context is
+// cancelled once no data has arrived for the duration checkLimit and the peer has also failed its last health check.
 func (m *Mirror) transfer(ctx context.Context, from members.Peer) (_ context.Context, progress, end func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	idle := time.NewTimer(checkLimit)

@@ -17,7 +17,8 @@ import (
 	"gavel/internal/store/lastuse"
 )
 
-// extent selects the items that a comparison copies. Every comparison also copies the times of last use.
+// extent says which missing items a coordinator copies when it compares its store with a peer's. The items' times of
+// last use are copied in every case.
 type extent int
 
 const (

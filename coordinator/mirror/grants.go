@@ -64,7 +64,8 @@ func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) er
 	return later.Do(ctx, func() error { return cmp.Or(g.shelf.wrapLocalError(synced()), <-spread) })
 }
 
-// localGrants is the Local of the grants. A grant consists only of its key, so the items have no content.
+// localGrants implements Local for this machine's grants, the records that say which account may read which blob. An
+// item's key holds the whole grant, so the items have no content.
 type localGrants struct{ accounts *scope.Accounts }
 
 func (l localGrants) Version(key string, _ time.Time) (uint64, error) {

@@ -39,8 +39,9 @@ func await[T any](ctx context.Context, r *majority.Round[T]) error {
 	return unavailable(fmt.Sprintf("a majority needs %d coordinators, but the call succeeded on only %d", r.Majority, r.Votes()), reasons)
 }
 
-// linger waits up to minorityGrace for the open calls to peers that passed their last check. The wait is needed because only
-// a minority may have an item after the members change or a copy is lost.
+// linger gives the peers that have not answered yet some more time, at most minorityGrace. It waits only for peers that
+// passed their last health check. Their answers matter because an item may be on only a minority of the coordinators,
+// after the members have changed or a copy was lost.
 func linger[T any](ctx context.Context, m *Mirror, r *majority.Round[T]) {
 	ctx, cancel := context.WithTimeout(ctx, minorityGrace)
 	defer cancel()

@@ -28,9 +28,11 @@ const certainHeader = "gavel-mirror-certain"
 
 var errEmptied = status.Error(codes.Unavailable, "this coordinator's store was damaged, and is still being restored from the other coordinators")
 
-// Emptied records that this machine has lost items whose writes it had acknowledged. Lookups then do not trust this
-// machine's answer "absent" until it has copied the stores of a majority. Lookups with a context from [Certain] do not trust
-// that answer until Refill succeeds.
+// Emptied records that this machine has lost items that it had confirmed as stored. From then on, the absence of an
+// item here proves nothing.
+//
+// Ordinary lookups trust such an absence again once this machine has copied the stores of a majority. Lookups with a
+// context from [Certain] trust it only after Refill has succeeded.
 func (m *Mirror) Emptied() { m.loss.Store(emptied) }
 
 type certainKey struct{}
@@ -39,9 +41,11 @@ type certainKey struct{}
 // that have lost no items count towards the majority that lacks the blob.
 func Certain(ctx context.Context) context.Context { return context.WithValue(ctx, certainKey{}, true) }
 
-// Refill copies the items that this machine lacks. After Emptied, it succeeds only if it has copied from all other members,
-// or from so many undamaged members that every majority includes one of them. The result `all` is true if it has copied from
-// all other members.
+// Refill copies the items that this machine lacks from the other members. The result `all` is true if it has copied
+// from every one of them.
+//
+// After a call of Emptied, Refill fails unless it is sure to have every item back. For that it must have copied either
+// from all other members, or from so many undamaged ones that every possible majority includes one of them.
 func (m *Mirror) Refill(ctx context.Context) (all bool, err error) {
 	failed, err := m.compareAll(ctx, everything)
 	if err != nil {

@@ -125,8 +125,9 @@ type span struct {
 	leaves []*evidence.Leaf
 }
 
-// build describes the build that a span is about. certified is false if the span is not about a build. If the build
-// delivered a result, delivered is true and `of` is nil, because only the summary names that build.
+// build says whether the leaves in x record a settled build. If they do, `certified` is true, and there are two cases.
+// If the build delivered no result, `of` describes the build. If it delivered one, `delivered` is true and `of` is nil,
+// because the build is then named only in its signed summary and not in the leaves.
 func (x *span) build() (of *evidence.Build, delivered, certified bool) {
 	last := x.leaves[len(x.leaves)-1]
 	return last.Build, last.Record != nil, last.Record != nil || last.Build != nil
@@ -156,8 +157,9 @@ func splitIntoItems(at position, leaves [][]byte) (to position, spans []span, er
 	return to, spans, nil
 }
 
-// copyEpochs copies from a peer the entries of each epoch among the leaves. It returns the leaves up to the first epoch
-// for which the peer has no entries, neither published nor unpublished.
+// copyEpochs looks for leaves of the transparency log that record an epoch (a stretch of Raft entries), and copies the
+// entries of each such epoch from a peer. If the peer has an epoch's entries neither in published nor in unpublished
+// form, copyEpochs stops there. It returns the leaves before that epoch, or all leaves if it did not stop.
 func (p *Publisher) copyEpochs(ctx context.Context, leaves [][]byte, from peerLog) ([][]byte, error) {
 	for i, raw := range leaves {
 		leaf, err := evidence.Read(raw)
@@ -215,7 +217,8 @@ func (p *Publisher) copyBuilds(ctx context.Context, at position, spans []span, f
 	return builds, nil
 }
 
-// checkEpoch checks the entries of an epoch against its leaf.
+// checkEpoch checks that raw holds exactly the Raft entries that e describes. e is the transparency log's leaf for an
+// epoch, a stretch of entries that is published as one piece.
 func checkEpoch(e *evidence.Epoch, raw []byte) error {
 	var entries evidence.EpochEntries
 	if err := wire.Decode(raw, &entries); err != nil {

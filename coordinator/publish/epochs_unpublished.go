@@ -80,8 +80,10 @@ func (o *outbox) hold(h *heldEpoch) error {
 	})
 }
 
-// readHeld decodes an unpublished epoch from a peer, and checks it against its leaf. The epoch's list of secrets is
-// taken on trust, because a peer that wanted to leak them could do so directly.
+// readHeld decodes a peer's copy of an unpublished epoch (a stretch of Raft entries), and checks the copy against the
+// epoch's leaf in the transparency log. The copy also lists the secrets that delay the epoch's publication. That list
+// is not checked. A peer could shorten it to have a secret published early, but that peer could just as well leak the
+// secret itself.
 func readHeld(raw, leaf []byte) (*heldEpoch, error) {
 	h := new(heldEpoch)
 	if err := wire.Decode(raw, h); err != nil {
@@ -93,7 +95,8 @@ func readHeld(raw, leaf []byte) (*heldEpoch, error) {
 	return h, h.check(&h.Item)
 }
 
-// copyHeld copies the held epoch of a leaf from a peer.
+// copyHeld copies an unpublished epoch (a stretch of Raft entries) from a peer into the outbox. It checks the copy
+// against `leaf`, which is the epoch's leaf in the transparency log.
 func (p *Publisher) copyHeld(ctx context.Context, epoch uint64, leaf []byte, from peerLog) error {
 	raw, err := from.Read(ctx, heldPath(epoch), evidence.MaxEpochBytes)
 	if err != nil {

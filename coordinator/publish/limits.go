@@ -38,8 +38,9 @@ const (
 	// checkpointPause is the pause between two checkpoints, since each needs signatures
 	// from other nodes.
 	checkpointPause = 100 * time.Millisecond
-	// briefPause is the pause after an append that had only shifts, or builds that settled within briefMillis of their
-	// submission. Bazel sends several such builds a second. The pause ends early if somebody waits for the log.
+	// briefPause is the pause after an append to the transparency log that held only brief builds. Bazel sends several of
+	// those a second, so the pause lets them be appended together. A build is brief if it settled within briefMillis of its
+	// submission, or if it is a shift (a build of many short actions). The pause ends early if somebody waits for the log.
 	briefPause  = time.Second
 	briefMillis = 250
 	// statusEvery is the maximum age of the status list. statusPause is the minimum time between two lists.

@@ -154,7 +154,8 @@ func (p *Publisher) leaves(from, to uint64) (all []*evidence.Leaf, err error) {
 	return all, nil
 }
 
-// publishedLeaves returns the number of leaves before the first epoch whose entries are not published yet.
+// publishedLeaves returns how many of the given leaves, counted from the first, have their files published. The count
+// stops at the first leaf that records an epoch (a stretch of Raft entries) whose entries are not published yet.
 func (p *Publisher) publishedLeaves(ctx context.Context, leaves []*evidence.Leaf) (int, error) {
 	held, err := p.outbox.nextEpoch()
 	for i, leaf := range leaves {

@@ -72,8 +72,8 @@ func (p *Publisher) statusAt(ctx context.Context, size uint64) error {
 	return p.log().PutFile(evidence.StatusPath, raw)
 }
 
-// statusList returns the status list for a log of size leaves. It is outdated if this
-// node's log has a later event.
+// statusList returns the list of withdrawn results and revoked keys as it was when the transparency log had `size`
+// leaves. `outdated` is true if this node's log has a later event that belongs on the list.
 func (p *Publisher) statusList(size uint64) (list []byte, outdated bool, err error) {
 	root, err := p.log().RootAt(size)
 	if err != nil {
@@ -109,7 +109,8 @@ func (p *Publisher) events(from, to uint64) (list []evidence.Event, beyond bool,
 	return list, beyond, nil
 }
 
-// putTrustedRoot writes trusted_root.json for a log of size leaves.
+// putTrustedRoot writes trusted_root.json, the file with the keys that verify the transparency log. The file reflects
+// the first leaves of the log, and the argument `size` says how many.
 func (p *Publisher) putTrustedRoot(size uint64) error {
 	events, _, err := p.events(0, size)
 	if err != nil {
@@ -126,8 +127,9 @@ func (p *Publisher) putTrustedRoot(size uint64) error {
 	return nil
 }
 
-// cosignStatus signs a status list if it equals this node's own list for that log size, and no later event has
-// occurred. The signature's time therefore shows until when the list is complete.
+// cosignStatus adds this node's signature to a status list, which names withdrawn results and revoked keys. It signs
+// only if its own list for the same size of the transparency log is equal, and its log has no later event that belongs
+// on the list. So a reader knows that the list was complete at the time of the signature.
 func (p *Publisher) cosignStatus(ctx context.Context, note []byte) ([]byte, error) {
 	origin := evidence.StatusOrigin(p.origin)
 	opened, _, err := p.verifyClusterNote(origin, note)

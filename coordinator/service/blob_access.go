@@ -242,7 +242,8 @@ func manifestDigest(of *build.Summary) cas.Digest {
 	return cas.OfSum(of.Content, int64(of.ManifestBytes))
 }
 
-// outputs returns the set of blobs that a listing names. The account must have uploaded the listing.
+// outputs returns the set of blobs that l lists. l is a result's manifest or its list of side outputs, and the account
+// must have uploaded it.
 func (b *Blobs) outputs(ctx context.Context, account build.ID, l listing) (map[blobKey]bool, error) {
 	if set, ok := b.sets.Get(l); ok {
 		return set, nil

@@ -21,8 +21,9 @@ import (
 type recipient struct {
 	requester build.ID
 	reports   bool // the blob is charged to the requester's reports
-	// lease, action and earlier are set when a build's result is delivered. earlier lists the assignments that were asked
-	// to deliver before this one, except those with a much larger annex (see outgrows).
+	// lease, action and earlier are set only when a build's result is being delivered. lease is the id of the uploading
+	// worker's assignment. earlier lists the assignments of the workers that were asked to deliver before this one. It
+	// omits workers with far more side outputs than this one; see outgrows.
 	lease   build.ID
 	action  cas.Digest
 	earlier []build.ID
@@ -75,9 +76,12 @@ func (b *Blobs) checkRoom(ctx context.Context, to recipient, d cas.Digest, outpu
 	return nil
 }
 
-// checkRoomForOutput returns an error if the store has no room for a worker's output. A worker pays a fee if another worker
-// delivers in its place. So after one worker was refused for lack of room, only a worker with a far smaller annex may
-// deliver that build. The refusal is recorded as a grant of the action to the assignment's id.
+// checkRoomForOutput returns an error if the store has no room for a worker's output.
+//
+// A worker pays a fee if another worker delivers the outputs in its place, which would be unfair after a refusal for
+// lack of room. So once one worker has been refused, the later workers of that build are refused too, unless they have
+// far fewer bytes of side outputs. To remember a refusal, it gives the id of the refused assignment the right to read
+// the action.
 func (b *Blobs) checkRoomForOutput(ctx context.Context, to recipient, d cas.Digest) error {
 	for _, lease := range to.earlier {
 		if marked, err := b.accounts.MayRead(ctx, lease, to.action); marked || err != nil {
@@ -93,7 +97,9 @@ func (b *Blobs) checkRoomForOutput(ctx context.Context, to recipient, d cas.Dige
 	return err
 }
 
-// chargeReports charges the blobs of an unconfirmed annex to the requester's reports, unless the requester has them already.
+// chargeReports charges a result's side outputs, such as what the command printed, to the requester's use of the store.
+// It is for side outputs whose size no second worker has confirmed, which are counted separately as "reports". Blobs
+// that the requester can already read are not charged.
 func (b *Blobs) chargeReports(ctx context.Context, of *build.Build, x *build.Annexed, u *uploadedResult) error {
 	ds, err := b.accounts.Unreadable(ctx, of.Requester, scope.Without(append(u.annex.Blobs(), annex.Digest(x)), filesOf(u.manifest)))
 	if err != nil || len(ds) == 0 {

@@ -87,8 +87,8 @@ func (x *Errand) Deliver(ctx context.Context, m *build.Manifest, files [][]byte,
 	return x.DeliverAnnexed(ctx, m, nil, files, upload)
 }
 
-// DeliverAnnexed is like Deliver, for a result that may have an annex. The
-// annex's blobs count as outputs.
+// DeliverAnnexed is like Deliver, for a result that may have side outputs, such as what the command printed. The
+// argument `beside` lists them, and may be nil. They are stored and shared in the same way as the outputs.
 func (x *Errand) DeliverAnnexed(ctx context.Context, m *build.Manifest, beside *annex.Annex, files [][]byte, upload func() error) error {
 	b := x.blobs
 	contents, whole, err := contentsOf(m, beside, files)

@@ -53,12 +53,14 @@ func (s Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note fu
 	return cas.PutNoting(ctx, s.Store, d, r, note)
 }
 
-// copyToPermanentStore copies the blobs that are needed to derive a result's signed statement to the permanent store (Store.Kept),
-// which is never garbage-collected. These blobs are the action, the command, the manifest and, if a row of a shift
-// failed, the shift's exit status file. Coordinators call it before they sign that the result is stored, and so
-// before the build settles. The transparency log then never waits for a deleted blob, and the statements of old
-// builds stay available. It refuses an action that cannot be decoded, because the log would wait for that action
-// forever.
+// copyToPermanentStore saves the blobs from which a result's signed statement is derived. It copies them to Store.Kept,
+// which is never garbage-collected. They are the action, the command and the manifest. For a shift (a build of many
+// actions) in which an action failed, the file with the exit statuses is copied too.
+//
+// A coordinator calls it before signing that the result is stored, and so before the build settles. The transparency
+// log therefore never waits for a deleted blob, and the statements of old builds stay available.
+//
+// An action that cannot be decoded is an error, because the transparency log would wait for that action forever.
 func (b *Blobs) copyToPermanentStore(ctx context.Context, of *build.Build, m *build.Manifest) error {
 	a, blobs, err := b.actionOf(ctx, of)
 	if err != nil {

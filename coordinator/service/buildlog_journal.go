@@ -29,7 +29,8 @@ const (
 	// maxJournaledBytes is the size of the largest log that is copied into the journal. A larger log's own file is synced
 	// instead.
 	maxJournaledBytes = 1 << 20
-	// The journal is emptied when the node stops, when it reaches emptyJournalAtBytes, and once per emptyJournalEvery.
+	// The journal of build logs is emptied when it has grown to emptyJournalAtBytes, after each interval of
+	// emptyJournalEvery, and when the node stops.
 	emptyJournalAtBytes = 8 << 20
 	emptyJournalEvery   = 10 * time.Minute
 	// maxSyncedOneByOne is the largest number of log files that are synced individually. For more files, one sync of the

@@ -58,7 +58,8 @@ func showCoordinators(st *raftfsm.State) (out []*gavelv1.Coordinator) {
 	return out
 }
 
-// Published sends a public file of the transparency log, or the farm state of a month.
+// Published sends a public file of the transparency log. For a path that begins with monthstate.Prefix, it sends the
+// copy of the farm state that was saved for a month.
 func (h history) Published(in *gavelv1.PublishedRequest, out grpc.ServerStreamingServer[gavelv1.PublishedPart]) error {
 	caller, leave, err := h.admit(out.Context(), h.pending)
 	if err != nil {

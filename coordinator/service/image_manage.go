@@ -225,7 +225,8 @@ func (s *Server) storedImage(caller build.ID, name string) (farmimages.Stored, e
 	return s.Finder().Stored(caller, ref)
 }
 
-// findImage describes the image of storedImage, with all its names.
+// findImage returns a description of the stored image that a name means for the caller. The description lists all names
+// of that image.
 func (s *Server) findImage(caller build.ID, name string) (*gavelv1.Image, error) {
 	found, err := s.storedImage(caller, name)
 	if err != nil {
@@ -284,8 +285,8 @@ func (s *Server) RemoveImage(ctx context.Context, q *gavelv1.RemoveImageRequest)
 	return &gavelv1.RemoveImageResponse{Digest: root}, nil
 }
 
-// CollectImages implements the Farm service. An admin can garbage-collect any image. Another account can collect only
-// the images that it added, except those that it added as a member if it is no longer one.
+// CollectImages implements the Farm service. An admin can garbage-collect any image. Any other account can collect only
+// the images that it added. A former member of the farm cannot collect the images that it owned as a member.
 func (s *Server) CollectImages(ctx context.Context, q *gavelv1.CollectImagesRequest) (*gavelv1.CollectImagesResponse, error) {
 	id, admin, err := s.imageOwner(ctx)
 	if err != nil {

@@ -28,8 +28,9 @@ const (
 	maxPendingAll = 2048
 	maxStreamsAll = 64 * maxStreams
 
-	// greetingsAtOnce limits how many clients' identity challenges are signed in parallel with a key in a KMS. The
-	// sustained rate is one signature per greetingEvery, with bursts of up to greetingsInTurn.
+	// These constants limit how often a coordinator proves its identity to clients, if its key is in a KMS. Each proof is a
+	// signature on a client's challenge. greetingsAtOnce is how many signatures are made in parallel. greetingEvery is the
+	// average interval between signatures. greetingsInTurn is the size of a burst that may exceed that rate.
 	greetingsAtOnce = 8
 	greetingEvery   = 100 * time.Millisecond
 	greetingsInTurn = 64

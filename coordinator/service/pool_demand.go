@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// demandLasts is how long a front end's report is valid. A front end reports
-	// every second while actions wait.
+	// demandLasts is how long a report of queued actions stays valid. The reports come from the proxies and coordinators
+	// that serve Bazel. Each sends one every second while it has actions that wait.
 	demandLasts = 3 * time.Second
-	// maxReporting is the maximum number of accounts whose reports count. maxSources is the maximum number
-	// of front ends per account.
+	// These constants limit the reports of queued actions that a coordinator keeps. maxReporting is the maximum number of
+	// accounts that may report. maxSources is the maximum number of senders, such as proxies, for one account.
 	maxReporting = 1024
 	maxSources   = 64
 	// maxReportedSlots limits the slots that one report adds to a pool.
@@ -111,9 +111,11 @@ func (d *demand) sum(now time.Time) map[string]uint64 {
 	return sum
 }
 
-// SlotsWanted returns how many slots each pool could use now. It counts the pool's builds and the actions queued at
-// the front ends of all reachable coordinators. A pool that wants any slots also wants those of its sick workers
-// again, because an autoscaler counts their machines as running.
+// SlotsWanted returns, for an autoscaler, how many worker slots each pool could use now. It counts the pool's builds,
+// and the queued actions that were reported to any reachable coordinator.
+//
+// If that count is not 0, it adds the slots of the pool's sick workers, which take no work because of a fault. The
+// autoscaler counts their machines as running, and would otherwise start too few.
 func (s *Server) SlotsWanted(ctx context.Context) (wanted map[string]uint64) {
 	queued := s.demand.sum(s.now())
 	for _, answer := range s.askPeers(ctx, &gavelv1.StatusRequest{Queued: true}) {

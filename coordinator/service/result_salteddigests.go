@@ -47,7 +47,8 @@ type saltPasses struct {
 	passes map[saltKey]*saltPass
 }
 
-// await returns the result of a pass, and starts the pass if needed. A failed pass is not cached.
+// await returns the outcome of the check of salted digests that key names. If that check is neither running nor cached,
+// await starts it by calling find. A check that has failed with an error is not cached.
 func (s *saltPasses) await(ctx context.Context, key saltKey, find func(context.Context) ([]uint32, error)) ([]uint32, error) {
 	s.mu.Lock()
 	p := s.passes[key]

@@ -61,8 +61,9 @@ func (g *callLimiter) enter(account [32]byte) (leave func(), err error) {
 	}, nil
 }
 
-// enter registers a call at g. Anyone can make new keys, so all callers without an account share one
-// limit, as do the strangers of a private farm. Such callers can block each other, but cannot block requesters or workers.
+// enter counts a call against the limits of g, or refuses it. Normally each account has a limit of its own. But anyone
+// can make new keys, so all callers without an account share one limit. So do callers that a private farm has not
+// admitted. These callers can block each other, but cannot block requesters or workers.
 func (s *Server) enter(g *callLimiter, caller [32]byte) (leave func(), err error) {
 	if !s.Known(caller) || s.shutsOut(caller) {
 		caller = [32]byte{}

@@ -182,7 +182,9 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	return out
 }
 
-// addSize adds the build's declared size and time limit to an assignment in a rate pool. An auction's winner gets only the declared duration.
+// addSize tells a worker, in its assignment, how large the requester has declared the build to be. In a rate pool,
+// which charges by the core-second, it adds the declared size and the time limit. For the winner of an auction it adds
+// only the declared duration.
 func addSize(st *raftfsm.State, l *raftfsm.Lease, out *gavelv1.Lease) {
 	b, ok := st.Build(l.Build)
 	if !ok {

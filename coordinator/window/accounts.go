@@ -25,8 +25,8 @@ func (w *Window) readersOf(ctx context.Context, l *login) (all []reader) {
 	return all
 }
 
-// readerFor chooses the account of a login as which a request is served. That is the account that owns the requested
-// build or invocation, or else `first`.
+// readerFor chooses the account with which to serve a request, since a browser may be logged in with several. It
+// returns the account that owns the requested build or invocation. If none does, it returns the argument `first`.
 func (w *Window) readerFor(r *http.Request, l *login, first reader) reader {
 	if l.second != nil {
 		for _, who := range w.readersOf(r.Context(), l) {

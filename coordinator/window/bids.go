@@ -61,8 +61,9 @@ func (b bidBar) amount() int64 {
 	return b.Price
 }
 
-// auctioned combines the user's view of a build with the build's full record. Before the verdict, a page may show only
-// the terms and the passes from the record. After the verdict, the whole record is public in the transcript.
+// auctioned combines the user's view of a build with the build's full record, for the chart of its auction. Before the
+// verdict, a page may show only two things from the record: the build's terms, and the workers' refusals to bid
+// (passes). After the verdict, the whole record is public.
 type auctioned struct {
 	*gavelv1.Build
 	record *build.Build
@@ -185,8 +186,9 @@ func (a auctioned) worthName() string {
 	return "maximum price"
 }
 
-// levels returns the chart's reference lines for the amounts that decide the payment. rival says that a shown bid
-// equals the reference (the second price or score).
+// levels returns the lines that the chart of bids draws at the amounts that decide the payment, such as the second
+// price and the price ceiling. The argument `rival` is true if one of the shown bids is exactly at the second price, or
+// at the second score in a score auction.
 func (a auctioned) levels(rival bool) (levels []bidLevel) {
 	switch {
 	case a.Winner == "", a.scored() && (a.Verdict == "" || !rival):

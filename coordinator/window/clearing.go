@@ -35,7 +35,8 @@ type clearing struct {
 	Payments []string
 }
 
-// lotClearing returns the outcome of one lot in the pool's last cleared epoch (round).
+// lotClearing returns the outcome of the auction for one lot (a group of builds that are sold together) in the last
+// finished round of a batch pool.
 func (p *poolMarket) lotClearing(lot int) *clearing {
 	last := p.Market.Epoch.Last
 	l, _ := last.Lot(lot)

@@ -46,8 +46,9 @@ const (
 	bidsPerColumn  = 16
 	maxPayeesInRow = 8
 
-	// These limits apply to an invocation's page. It shows the errors of the first maxSnippets failed actions, as many of
-	// Bazel's own errors, and the console's last consoleLines lines.
+	// These limits apply to the page of a Bazel invocation. maxSnippets is the number of failed actions whose errors are
+	// shown, and also the number of Bazel's own errors that are shown. consoleLines is the number of lines shown from the
+	// end of the console.
 	maxSnippets         = 3
 	consoleLines        = 14
 	maxSnippetLineBytes = 400

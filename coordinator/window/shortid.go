@@ -31,7 +31,8 @@ type movedError string
 func (m movedError) Error() string { return "the page is at " + string(m) }
 
 // buildID parses the {id} in the request's path. For a short id it returns a redirect to the same URL with the full id.
-// The full id is needed to choose the account of the login as which the build is read.
+// The redirect is needed because a browser may be logged in with several accounts, and the account for a request is
+// chosen by the full id in its path.
 func (w *Window) buildID(v *visit) (build.ID, error) {
 	digits := strings.ToLower(v.PathValue("id"))
 	if id, whole := shortid.Whole(digits); whole {

@@ -12,8 +12,8 @@ type streams struct {
 	held map[string]int // by reader
 }
 
-// open reserves a live-update stream for a user. It succeeds only if the user holds fewer streams than are still free.
-// The caller must call leave when the stream ends.
+// open reserves a live-update stream for a user. It refuses if the user already holds at least as many streams as
+// remain free, so one user cannot take them all. The caller must call leave when the stream ends.
 func (s *streams) open(reader string) (leave func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,7 +34,9 @@ func (w *Window) viewerOf(v *visit, b *gavelv1.Build) build.ID {
 	return v.Reader.Account
 }
 
-// blobsFor returns a view of the store with the permissions of the account that viewerOf chooses.
+// blobsFor returns the view of the store through which the current user reads the blobs of build b. The view has the
+// permissions of b's requester if the team shares its logs, and otherwise the user's own; see viewerOf. A user who is
+// not logged in gets no access.
 func (w *Window) blobsFor(v *visit, b *gavelv1.Build) blobs {
 	if v.Reader.Name == "" {
 		return blobs{}

@@ -12,9 +12,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// withDirectories stores each Directory message of a result's Trees as a separate blob, and adds those blobs to the
-// list that a hit shares. The build tool Please uses them as inputs of later actions. REAPI does not guarantee these
-// blobs, so Trees that are too large or unreadable are skipped. withDirectories fails only if the store fails.
+// withDirectories unpacks the output Trees of a result, and stores each Directory message in them as a separate blob.
+// The build tool Please needs those blobs as inputs of later actions. It returns the argument `blobs`, the list that a
+// cache hit makes readable, with the new blobs added.
+//
+// The Remote Execution API does not promise these blobs, so a Tree that is too large or unreadable is skipped.
+// withDirectories fails only if the store fails.
 func (s entries) withDirectories(ctx context.Context, caller build.ID, r *repb.ActionResult, blobs []blob) ([]blob, error) {
 	if len(r.OutputDirectories) == 0 {
 		return blobs, nil

@@ -110,9 +110,11 @@ func (c *Config) sharesUpload(r reader, a author) bool {
 	return r.Uploads && a.Account != r.account && r.SharesUploads(c.Teammate(a.Account, a.Rule))
 }
 
-// slots holds the keys of the rows that may contain a farm-built result. A team has two rows, so that an unverified
-// result cannot replace a verified one. The team keys are empty if the reader has no team. The public key is empty for
-// a BLAKE3 digest.
+// slots holds the database keys under which one caller may find the farm's result for an action: the caller's own key,
+// two keys of its team, and the public key.
+//
+// A team has separate keys for verified and unverified results, so that an unverified result cannot replace a verified
+// one. Both are empty if the caller has no team. The field `public` is empty if the action is named by a BLAKE3 digest.
 type slots struct{ own, teamVerified, team, public string }
 
 func (s entries) slots(who reader, n name, instance string, anyInstance bool) (out slots) {

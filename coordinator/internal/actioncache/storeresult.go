@@ -19,10 +19,11 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Keep caches a caller's result for an action, if the build that the result names delivered exactly that result. It
-// also compares the action's uploads with the result. prepared is the action in the farm's format, or nil if the caller
-// has not translated it. A result with the exit code pipeline.Unkept is not cached, and only names a build for the
-// comparison.
+// Keep stores r in the cache as the result of the caller's action. r names a build in its metadata, and that build must
+// have delivered exactly r. Keep also compares r with the results that clients have uploaded for the same action.
+//
+// `prepared` is the action in the farm's format, or nil if the caller has not translated it. If r has the exit code
+// pipeline.Unkept, nothing is cached. The uploads are then only compared with the result of the build that r names.
 func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared, r *repb.ActionResult) error {
 	id, row, err := pipeline.BuildOf(r.GetExecutionMetadata().GetWorker())
 	if err != nil {
@@ -126,8 +127,9 @@ func (s entries) store(ctx context.Context, who reader, q Query, c *checkedResul
 	return s.set.Spread(ctx, all...)
 }
 
-// outcomeOf returns the result that an account's build produced for an action, for a result that is not cached. r only
-// names the build.
+// outcomeOf returns the result that the caller's build b produced for an action, so that uploaded results can be
+// compared with it. It is used for a result that will not be cached. Of the argument r, only the metadata that names
+// the build is used.
 func (s *Server) outcomeOf(ctx context.Context, who reader, d cas.Digest, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*outcome, error) {
 	if b.Requester != who.account {
 		return nil, errors.New("the build belongs to another account")

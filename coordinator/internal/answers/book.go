@@ -50,8 +50,9 @@ const (
 // 8 bytes, big-endian. The bucket's sequence is the time before which records were dropped.
 var bucketGiven = []byte("given")
 
-// bucketBegun has no keys. Its sequence number is the wall time in milliseconds at which recording began, if the
-// coordinator had run before that time. Otherwise the number is 0.
+// bucketBegun records since when this coordinator has kept records of the results that it serves. The bucket has no
+// keys. Its bbolt sequence number holds that wall time in milliseconds. The number is 0 if the coordinator has kept the
+// records since its very first start.
 var bucketBegun = []byte("begun")
 
 type key [8 + 32 + 32]byte

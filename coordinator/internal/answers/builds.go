@@ -38,9 +38,9 @@ func visitInState(retained []*build.Build, farmMillis int64, visit func(*build.B
 	return oldest.SettledOrder - 1
 }
 
-// visitLogged reads the transparency log, and visits the builds that settled since the given farm time and have a
-// SettledOrder up to `last`. The log is only roughly sorted by SettledOrder. So the reading continues until it has seen
-// every number down to a build that settled before that time.
+// visitLogged calls visit for builds in the transparency log, in descending SettledOrder, which numbers the builds as
+// they settle. It begins with the number `last`, and stops at the first build that settled before the given farm time.
+// The log is only roughly in that order, so visitLogged reads on until it has found every number in between.
 func visitLogged(log Log, last uint64, farmMillis int64, visit func(*build.Build)) error {
 	ahead := map[uint64]*build.Build{} // seen before their turn
 	for before := uint64(0); last > 0; {

@@ -107,7 +107,8 @@ func keysWhere(heads *bbolt.Bucket, is func(head) bool) (keys []build.ID) {
 	return keys
 }
 
-// putPart writes an invocation's head, and one more part unless that is nil.
+// putPart appends a part to the stored record of a Bazel invocation, and updates the record's summary (its head). If
+// part is nil, or the record has exceeded invocationBytes, only the summary is written.
 func putPart(tx *bbolt.Tx, k build.ID, part *gavelv1.InvocationRecord, writing bool) error {
 	heads, parts := tx.Bucket(bucketInvocations), tx.Bucket(bucketParts)
 	h := headOf(heads.Get(k[:]))

@@ -143,7 +143,8 @@ func (b *Book) Distrusts(worker build.ID) bool {
 	return time.Now().Before(b.distrust[worker])
 }
 
-// Of returns the record in which a pipeline tracks the provisional answers of one order. farm supplies the farm time.
+// Of returns the part of the book that belongs to one Order. A pipeline uses it to track the results that it has served
+// before their verdict. The argument `farm` supplies the farm time.
 func (b *Book) Of(o Order, farm *raftfsm.FSM) pipeline.Record { return orderRecord{b, o, farm} }
 
 // orderRecord is a Book restricted to one order. It implements pipeline.Record.

@@ -108,9 +108,12 @@ func (s *Server) replicate(ctx context.Context, account build.ID, invocation str
 	return members.Patiently(ctx, func() error { return s.copyOnce(ctx, parts, false) })
 }
 
-// withRequest returns the part, and a copy of it for the record of Bazel's build request id. That id stays the same
-// when Bazel retries a build. recorded is false while a coordinator of an earlier release may still give answers. The
-// copy then only marks its record as incomplete.
+// withRequest takes a part of an invocation's record, and returns it together with a copy for a second record. The
+// second record is kept under Bazel's build request id, which stays the same when Bazel retries a build. No copy is
+// made if `request` is empty or is the invocation's own id.
+//
+// `recorded` must be false while a coordinator of an earlier release may still serve results. The copy then has no
+// content, and only marks the second record as incomplete.
 func withRequest(part *gavelv1.InvocationRecord, account build.ID, request string, recorded bool) []*gavelv1.InvocationRecord {
 	key := invocationKey(account, request)
 	switch {

@@ -230,7 +230,9 @@ func windowOf(in *gavelv1.GivenRequest) time.Duration {
 	return time.Duration(min(max(0, in.WindowMillis), 100*365*24*hourMillis)) * time.Millisecond
 }
 
-// listFromAll merges the listings of all coordinators. For withdrawn, see gavelv1.GivenRequest.
+// listFromAll asks every coordinator which results it has served to an account since the given time, and merges the
+// answers. If `withdrawn` is set, it lists only the uploaded results that were withdrawn in that time; see
+// gavelv1.GivenRequest.
 func (s *Server) listFromAll(ctx context.Context, account build.ID, from time.Time, withdrawn bool) (*listing, error) {
 	l, err := s.listLocal(account, from, withdrawn)
 	if err != nil {

@@ -142,7 +142,8 @@ func (rs *Records) put(ctx context.Context, keys []string, r *record) error {
 	return rs.set.Spread(ctx, keys...)
 }
 
-// hasRoom returns nil if the shard of a key can take another record.
+// hasRoom returns an error if the limit of records does not allow another one with this key. The names of each account
+// or team are spread over 256 shards by their first byte, and each shard may hold maxPerShard records.
 func (rs *Records) hasRoom(ctx context.Context, key string) error {
 	raw, _ := assets.Keys.Parse(key)
 	n := 0

@@ -104,8 +104,9 @@ func (s subject) name(uri string) build.ID {
 // the same in all REAPI instances, because they share their blobs.
 func nameOfSum(sum [32]byte) build.ID { return wire.NewHasher("blob by SHA-256").Fixed(sum).Sum() }
 
-// sums returns the SHA-256 checksums by which the asset can be found without a name. It returns none if the request has
-// a qualifier that a checksum cannot vouch for.
+// sums returns the request's SHA-256 checksums, by which the asset can be found in the store without a name. It returns
+// none if the request has a qualifier other than checksums and the resource type, because a matching checksum does not
+// show that such a qualifier is met.
 func (s subject) sums() (sums [][32]byte) {
 	for name := range s.qualifiers {
 		if name != typeQualifier {

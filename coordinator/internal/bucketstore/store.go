@@ -34,8 +34,8 @@ const (
 	// NoUses is the value to pass as recordUse to s3.Open. With it, the bucket never updates last-use times by itself, but
 	// can still be swept.
 	NoUses = 200 * 365 * 24 * time.Hour
-	// A recorded use proves that a blob is present for 1/trustsPerRetain of the retention period, but for at most
-	// longestTrust.
+	// After a use of a blob has been recorded, the store assumes for a while that the blob is still in the bucket. That
+	// time is the retention period divided by trustsPerRetain. longestTrust is its upper limit.
 	trustsPerRetain = 8
 	longestTrust    = 4 * 24 * time.Hour
 )
@@ -98,9 +98,11 @@ func New(c Config) *Store {
 // Close implements remote.Service.
 func (s *Store) Close() error { return s.Bucket.Close() }
 
-// trustPeriod returns how old a blob's last-use time in the bucket may get before it must be renewed. While the farm's
-// retention is unknown, it assumes the shortest one. A coordinator of an earlier release may sweep with that retention,
-// and tolerates a lag of only an eighth of it.
+// trustPeriod returns how old a blob's last-use time in the bucket may get before it must be renewed. Normally that is
+// an eighth of the farm's retention period, and at most longestTrust.
+//
+// While the retention period is unknown, trustPeriod assumes the shortest possible one. A coordinator of an earlier
+// release may be deleting blobs by that period, and allows the last-use times to lag by only an eighth of it.
 func (s *Store) trustPeriod() time.Duration {
 	switch p := s.Retained(); {
 	case !p.Known:

@@ -10,9 +10,13 @@ import (
 	"gavel/internal/store/rows"
 )
 
-// Listing a bucket costs one request per thousand blobs. So sweeps list it at most once per listEvery, or once per
-// interval at which uses are recorded if that is shorter. The bucket's size is measured once per measureEvery, and
-// whenever this coordinator has added 1/measureShare of it.
+// These constants limit how often the bucket is listed, because that costs one request per thousand blobs.
+//
+// listEvery is the shortest time between two listings for a sweep. If the blobs' last-use times are renewed more often
+// than that, their interval applies instead.
+//
+// measureEvery is how often the bucket's size is measured. The size is also measured once this coordinator has added
+// the fraction 1/measureShare to it.
 const (
 	listEvery    = 24 * time.Hour
 	measureEvery = 6 * time.Hour

@@ -19,9 +19,12 @@ type write struct {
 	abandoned bool // its caller has given up, so err says nothing about the bucket
 }
 
-// writeOnce calls do, which writes a blob or records its use in the bucket, and then updates the blob's row. It skips the
-// call if this process made the same write within sameWrite and the row is still valid. A recent row alone is not
-// enough, because it may only record a use. Concurrent callers with the same name share one call.
+// writeOnce calls do, unless that would repeat a recent write. do must write blob d to the bucket, or record a use of d
+// there. Afterwards writeOnce updates the local record that d is in the bucket.
+//
+// The argument `name` identifies the write. Concurrent callers with the same name share one call. The call is skipped
+// if this process has made the same write within the period sameWrite, and d's local record is still valid. A recent
+// record alone is not enough, because it may come from a mere use of the blob.
 func (s *Store) writeOnce(ctx context.Context, name any, d cas.Digest, do func() error) error {
 	w := &write{done: make(chan struct{})}
 	for {

@@ -13,7 +13,8 @@ import (
 // and no path.
 type entry struct {
 	Build build.ID
-	// Older is the cursor of the build before it in the log, or 0 if there is none.
+	// Older is the position in the transparency log at which a search continues with the next older build. It is 0 if there
+	// is no older build.
 	Older                     uint64
 	DateMillis, SettledMillis int64
 	Requester                 build.ID

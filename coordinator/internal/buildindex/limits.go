@@ -17,8 +17,9 @@ const (
 	// maxHours bounds the totals of hours. The longest trend is a year.
 	maxHours = 400 * 24
 
-	// These limit the bytes of trigrams and the number of output digests that an entry stores per action. If a build
-	// exceeds them, every search by its requester must read the build.
+	// These constants limit the size of a build's index entry, for each action of the build. gramBytesEach limits the bytes
+	// of the filter for text searches, and outputsEach limits the number of output digests. If a build exceeds them, the
+	// entry cannot rule the build out, so its requester's searches must read the build itself.
 	gramBytesEach = 128
 	outputsEach   = 16
 	// minDigits is the shortest text that is also compared with digests.

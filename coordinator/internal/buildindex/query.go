@@ -95,9 +95,11 @@ func (q *Query) Within(date time.Time) bool {
 	return (q.From.IsZero() || !date.Before(q.From)) && (q.Until.IsZero() || date.Before(q.Until))
 }
 
-// mayMatch reports whether Match might select the build of an index entry. It never gives a false negative. A search's
-// duration reveals which builds it has read, so private fields affect the result only if the searcher is the build's
-// requester.
+// mayMatch is a quick filter that decides from an index entry whether a build is worth reading and passing to Match. It
+// never rejects a build that Match would select.
+//
+// It looks at the entry's private fields only if the searcher is the build's requester. Reading a build takes time, so
+// otherwise the duration of a search would reveal whether those fields match.
 func (q *Query) mayMatch(e *entry, withdrawn func(build.ID) bool) bool {
 	_, own := q.Readers[e.Requester]
 	switch {

@@ -15,7 +15,8 @@ import (
 type Kind uint64
 
 const (
-	// Report charges a blob to the account's reports, which are counted apart from its other blobs.
+	// Report is the type of charge that counts a blob among the account's reports. Reports are side outputs of builds whose
+	// size no second worker has confirmed. They are counted apart from the account's other blobs.
 	Report Kind = 0
 	// OnlyReport is the type of charge that counts a blob only among the account's reports, which are counted apart from
 	// its other blobs. Unlike with Report, the blob is then not counted a second time if the account also has a right to
@@ -33,8 +34,8 @@ func (k Kind) ID(account [32]byte) [32]byte {
 	return account
 }
 
-// Reports returns the holder to which an account's reports are charged. Reports are the side outputs (annexes) whose
-// size no second worker confirms.
+// Reports returns the id under which an account's reports are counted in the store's usage, apart from its other blobs.
+// Reports are side outputs of a build, such as what the command printed, whose size no second worker has confirmed.
 func Reports(of scope.Family) scope.Family {
 	of[0] = ^of[0]
 	return of

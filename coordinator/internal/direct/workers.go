@@ -139,8 +139,8 @@ type candidate struct {
 	profile build.Profile // the pool's
 }
 
-// find returns a worker of a pool that could run an action of the account now. If take is set, the worker is
-// busy until it is released.
+// find returns an idle worker of the pool that could now run an action for the account, in the image `root`. If the
+// argument `take` is true, find also marks the worker as busy until the caller releases it.
 func (d *Workers) find(pool string, account build.ID, root string, validators uint32, take bool) (found candidate, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -153,7 +153,8 @@ func (s *Server) OfRun(ctx context.Context, r *invocation.Run) (*gavelv1.Explana
 	})
 }
 
-// OfActions explains some actions of a loaded run that the caller may see.
+// OfActions explains why the actions in `asked` ran instead of coming from the cache. They belong to the invocation r.
+// The notes of r must be loaded, and the caller must be allowed to see r.
 func (s *Server) OfActions(ctx context.Context, r *invocation.Run, asked []*gavelv1.InvocationNote, patience time.Duration) (*gavelv1.Explanation, error) {
 	runs, err := s.farm.TeamInvocations(ctx, "")
 	if err != nil {

@@ -45,8 +45,9 @@ func (c *Clock) Applied() { c.applied.Store(new(time.Now())) }
 // Now returns the farm time that a command would see now. Use it for expiries, deadlines and ages.
 func (c *Clock) Now(s *raftfsm.State) int64 { return s.Now() + c.UnwrittenMillis(s) }
 
-// UnwrittenMillis estimates the farm time that the leader has counted but not yet written in a tick. The estimate is
-// the age of the last applied entry, because the leader proposes a tick before any entry that ends an idle period.
+// UnwrittenMillis estimates how far the farm time in state s lags behind the leader's count. On an idle farm the leader
+// counts time without writing it to Raft's log. It writes the count just before the next entry. So the lag is the time
+// since the last entry was applied.
 func (c *Clock) UnwrittenMillis(s *raftfsm.State) int64 {
 	if c == nil || c.applied.Load() == nil {
 		return 0

@@ -54,8 +54,8 @@ type pull struct {
 
 func (p *pull) ended() bool { return closed(p.done) }
 
-// hasMoved reports whether the pull found that the tag points to a different image. It waits for the registry's answer
-// only until `moment` after the pull began.
+// hasMoved reports whether the pull has found that its tag now points to a different image. It waits for the registry's
+// answer until the pull has run for the given duration, and returns false if there is no answer by then.
 func (p *pull) hasMoved(ctx context.Context, moment time.Duration) bool {
 	select {
 	case <-p.moved:

@@ -15,8 +15,9 @@ const (
 	// rowBytes is the overhead of a row, in addition to its notes.
 	rowBytes = 128
 
-	// maxRunBytes limits the bytes that one coordinator stores for one run. Half of it holds about 20,000 actions. In a
-	// small store a run may use at most 1/runShare of the total, so that it is not evicted because of its own size.
+	// maxRunBytes limits the bytes that one coordinator stores for one run of Bazel. The notes about 20,000 actions take
+	// about half of that. If the whole store is small, a run is limited further to the fraction 1/runShare of the store. So
+	// a run is never evicted just because of its own size.
 	maxRunBytes = 8 << 20
 	runShare    = 4
 	// maxTextBytes bounds a text in a head. Notes have shorter ones.

@@ -106,8 +106,9 @@ func (s *Store) read(ctx context.Context, key []byte) (found []byte, err error) 
 	return found, err
 }
 
-// write atomically replaces the head row at keys[0] and stores the batch row at keys[1]. It returns the keys that it
-// has written. The caller must hold s.mu.
+// write stores one batch of notes about a run, and updates the run's summary (its head), in one atomic step. keys[0] is
+// the database key of the summary, and keys[1] is the key of the batch. write returns the keys that it has written. The
+// caller must hold s.mu.
 func (s *Store) write(ctx context.Context, keys [][]byte, from Teller, id string, notes []*gavelv1.InvocationNote, now time.Time) ([][]byte, error) {
 	if had, err := s.read(ctx, keys[1]); had != nil || err != nil {
 		return nil, err

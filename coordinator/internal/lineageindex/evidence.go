@@ -91,7 +91,8 @@ func (q *question) statusFor(builds []build.ID) ([]byte, error) {
 	}
 }
 
-// resolve returns the run for each producer in a request, and determines the caller's rights to those runs.
+// resolve looks up the index's record of each run that a request names as the producer of a file. It also determines
+// how much of each run the caller may see.
 func (q *question) resolve(of []*gavelv1.Producer) (out []producer, err error) {
 	if len(of) > remote.MaxAsked {
 		return nil, malformed(fmt.Errorf("the request has %d steps, but at most %d are allowed", len(of), remote.MaxAsked))

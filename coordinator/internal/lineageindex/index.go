@@ -137,8 +137,11 @@ type maker struct {
 	path string
 }
 
-// makers returns runs that made a file, beginning with those of the account `first`. The callback `near` splits the other owners into two
-// groups, and each group adds about maxCandidates runs at most. `near` may call other coordinators, so it runs outside any transaction.
+// makers returns runs that made a file. The runs of the account given as `first` come first.
+//
+// The callback `near` sorts the other accounts into two groups, such as the caller's team and the rest. Each group
+// contributes at most about maxCandidates runs, so that neither can crowd out the other. `near` may call other
+// coordinators, so makers calls it outside any transaction.
 func (x *Index) makers(file lineage.Sum, first build.ID, near func(owner) bool) (out []maker, err error) {
 	prefixOf := func(account build.ID) []byte { return slices.Concat(file[:], account[:8]) }
 	owners, err := x.ownersOf(file)

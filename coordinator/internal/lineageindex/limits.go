@@ -34,8 +34,9 @@ const (
 	searchPatience = 3 * time.Second
 	// peerTimeout bounds the wait for another coordinator's record of answers.
 	peerTimeout = 5 * time.Second
-	// hopePause is how often a waiting query checks whether it should give up, as on a full disk or a silent peer. Every
-	// gavel download makes a query, so an unhealthy coordinator must not delay the answer.
+	// hopePause is how often a query that waits for the index checks whether waiting is hopeless, for example because the
+	// disk is full or a peer is silent. Giving up early matters because every gavel download makes such a query, and an
+	// unhealthy coordinator must not delay it.
 	hopePause = 500 * time.Millisecond
 	// forgetPause is how often old records of cache hits are removed.
 	forgetPause = 6 * time.Hour

@@ -83,9 +83,12 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 	return send(&gavelv1.ProducersResponse{Silent: q.silent})
 }
 
-// producers returns the producers of each file, best first. A result is first in the record of provisional answers, then in the farm
-// state, and finally in the index. producers reads the three in that order, so that it cannot miss a result that moves on meanwhile.
-// names has the name of each file in the index, which is also its key in the returned map.
+// producers returns the runs that made each of the files, in the order of the method best. names[i] is the key of
+// files[i], both in the index and in the returned map.
+//
+// A result passes through three places: the record of results that were served before their verdict, then the farm
+// state, and finally the index. producers reads them in that order, so it cannot miss a result that moves on during the
+// call.
 func (q *question) producers(files, names []lineage.Sum) (map[lineage.Sum][]producer, error) {
 	found, asked := map[lineage.Sum][]producer{}, &gavelv1.AnsweredRequest{}
 	for i, file := range files {
@@ -141,7 +144,9 @@ func (q *question) producers(files, names []lineage.Sum) (map[lineage.Sum][]prod
 	return found, nil
 }
 
-// choose returns the producers of a file that the caller may see, with their current status, the best first.
+// choose picks from `all`, the runs that made a file, those to report to the caller. It drops the runs that the caller
+// may not see, and updates the status of the others, such as refuted or expired. The method best then sorts the list
+// and limits its length.
 func (q *question) choose(file lineage.Sum, all []producer) (out []producer, err error) {
 	settled := math.MaxInt // the smallest distance of a settled, unrefuted and unexpired producer with the right `own`
 	for _, p := range all {

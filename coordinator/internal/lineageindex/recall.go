@@ -16,8 +16,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// suspect is an item under recall, such as a worker or a file. The recall must list every run that used it. If the item
-// is an output of a recalled run, `through` is its digest.
+// suspect is something that may be compromised, such as a worker or a file. A recall lists every run that used it. The
+// outputs of those runs become suspects in turn. For such an output, the field `through` holds its digest.
 type suspect struct {
 	node    node
 	through lineage.Sum
@@ -32,9 +32,12 @@ type recalled struct {
 	through lineage.Sum
 }
 
-// recall finds the runs that used the node `first`, then the runs that used their outputs, and so on. Its cost grows with
-// the number of runs found, not with the size of the index. The callback `wanted` selects the runs to follow at each depth.
-// `more` holds further suspects, which enter the search at depth 1.
+// recall finds every run that depends on `first`, which stands for a suspect worker, image, file or package. It finds
+// the runs that used `first` (depth 0), then the runs that used their outputs (depth 1), and so on. It calls visit for
+// each. Its cost grows with the number of runs found, not with the size of the index.
+//
+// The callback `wanted` selects the runs to visit and follow at each depth. The argument `more` lists further suspects,
+// which enter the search at depth 1.
 func (x *Index) recall(first node, more []suspect, wanted func(runs []*run, depth int) ([]*run, error), visit func(recalled) error) error {
 	seen, through := map[node]bool{}, map[runKey]lineage.Sum{}
 	for depth, level := 0, []suspect{{node: first}}; len(level)+len(more) > 0; depth, level, more = depth+1, more, nil {
@@ -109,8 +112,11 @@ func recallTarget(in *gavelv1.RecallRequest) (n node, inLog bool, err error) {
 	return n, false, errors.New("the request names no worker, image, file or package")
 }
 
-// answerRecall serves Recall. It follows the steps that the caller may read. If a worker or an image is recalled, it also follows other
-// accounts' steps that used the worker or image, because the log makes that use public. Those steps are listed only for the admin.
+// answerRecall serves the call Recall, which lists everything that was built with a given worker, image, file or
+// package. The search goes through the steps that the caller may read.
+//
+// For a worker or an image, it also goes through other accounts' steps that used that worker or image, because the
+// transparency log makes such use public. Only the admin gets those steps in the answer.
 func (q *question) answerRecall(in *gavelv1.RecallRequest, send func(*gavelv1.RecallResponse) error) error {
 	if !q.Farm.Known(q.caller) {
 		return status.Error(codes.PermissionDenied, "your key has no account in this farm, so it cannot see any build steps: use the key that you built with")

@@ -75,8 +75,10 @@ func (r *run) refutable() bool {
 	return r.Assurance.Meets(assurance.Confirmed()) != nil && r.Assurance.Verdict != assurance.NotReproducible
 }
 
-// canRefute reports whether the reproduced run r may refute `other`. r must have used an image or the same tools as `other`.
-// It must also be cold, which not every run in an old index is.
+// canRefute reports whether run r, which validators have reproduced, counts as evidence against the result of the run
+// `other`. Two things are required. First, r must have run in an image, or with the same tools as `other`. Second, r
+// must have been built cold, that is, without directories kept from earlier builds. An old index may hold runs that
+// were not.
 func (r *run) canRefute(other *run) bool {
 	return r.Assurance.Meets(assurance.Order{Tools: other.Assurance.Tools, Cold: true}) == nil
 }

@@ -44,7 +44,9 @@ func (q *question) addBeside(found map[lineage.Sum][]producer) (runs []*run, _ e
 	return runs, nil
 }
 
-// relate sets p.mine and p.beside in each producer p that the caller may read. `last` holds the runs of the steps in q.beside.
+// relate records, for each producer in `found` that the caller may read, who has requested or received its result. It
+// sets producer.mine for the caller, and producer.beside for the owners of the last steps of the caller's proof. The
+// argument `last` holds the runs of those steps.
 func (q *question) relate(found map[lineage.Sum][]producer, last []*run) error {
 	var runs []*run
 	for _, all := range found {

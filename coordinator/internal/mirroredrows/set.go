@@ -30,8 +30,8 @@ type Kind struct {
 	// Volatile reports whether a row with this content may be lost in a power cut, so that its write needs no sync. If
 	// Volatile is nil, every write is synced.
 	Volatile func(content []byte) bool
-	// TwinBytes, if not 0, makes the use of a row also renew its twins. Twins are the rows with the same content whose keys
-	// share the first TwinBytes bytes.
+	// TwinBytes, if not 0, makes related rows expire together. When a row is used, the last-use time of its twins is
+	// updated too. A twin is a row with the same content whose key has the same first TwinBytes bytes.
 	TwinBytes int
 }
 

@@ -21,8 +21,9 @@ import (
 // machine.
 var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Send a token from gavel keys token, or run gavel proxy and connect to the proxy instead. Only programs on a private farm's own machine may call without a key, if the farm listens on a loopback address or has --keyless")
 
-// source identifies the standing order under which a caller builds. Its function `load` creates the order's
-// configuration when the order's pipeline starts.
+// source says with which account and settings a caller builds. Its id names a standing order, which is an account's
+// permission for the coordinators to submit builds. The function `load` returns the settings, and is called when the
+// pipeline for that order starts.
 type source struct {
 	id   build.ID // zero for the programs of this machine
 	load func() (*tenantConfig, error)

@@ -124,8 +124,9 @@ func (r *arbiter) sendToLeader(ctx context.Context, account build.ID, all []*gav
 	return out, nil
 }
 
-// afterMiss handles the claim that a proxy has attached to a look-up that missed the action cache. It returns the
-// decision in the call's trailer.
+// afterMiss is called when a look-up has missed the action cache. A proxy may have attached a claim to the look-up,
+// which is a request to be the only one that builds the action. afterMiss decides that claim, and sends the decision in
+// the call's gRPC trailer.
 func (r *arbiter) afterMiss(ctx context.Context) {
 	said, c := metadata.ValueFromIncomingContext(ctx, claims.Header), new(gavelv1.Claim)
 	if len(said) != 1 || proto.Unmarshal([]byte(said[0]), c) != nil {

@@ -32,7 +32,8 @@ const (
 	againAfter = 100 * time.Millisecond
 )
 
-// pipelineConfig returns the configuration that connects an order's pipeline to this coordinator.
+// pipelineConfig returns the configuration of a pipeline that runs Remote Execution requests inside this coordinator,
+// with the account and build settings in o.
 func (d *Service) pipelineConfig(o *tenantConfig) pipeline.Config {
 	here, cache := &farm{d.Farm, o}, results{d.Cache, o.Account}
 	return pipeline.Config{

@@ -122,8 +122,9 @@ func (f *farm) submitFor(ctx context.Context, t *build.Terms) (*gavelv1.Receipt,
 	return receipt, err
 }
 
-// sourceOfStandingOrder returns the source of a standing order under which an earlier process gave answers. The order may
-// have ended since.
+// sourceOfStandingOrder returns the build settings of a standing order (an account's permission for the coordinators to
+// submit builds). It is for an order under which an earlier process of this coordinator served results, so it also
+// accepts an order that has ended since.
 func (d *Service) sourceOfStandingOrder(r answers.Order) (source, error) {
 	var o build.StandingOrder
 	var known bool

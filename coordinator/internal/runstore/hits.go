@@ -70,8 +70,8 @@ func hitOf(of build.ID, row int) string {
 	return string(sum[:hitBytes])
 }
 
-// listOf returns the name of the list that holds the CI jobs of a commit. Each job's hits are in a separate list, which
-// is named by the digest of the job's run.
+// listOf returns the name of the stored list of the CI jobs that ran for a commit. The cache hits of each job are in
+// another list, whose name is the digest of that job's record.
 func listOf(commit string) build.ID { return wire.NewHasher("jobs-of-commit").Text(commit).Sum() }
 
 // Note records that the CI job `run` got the result of the build `of` from the cache. If that build is a shift (a build
@@ -160,7 +160,8 @@ func (h *Hits) Of(ctx context.Context, run build.ID) (got func(of build.ID, row 
 	return func(of build.ID, row int) bool { return hits[hitOf(of, row)] }, err
 }
 
-// JobsOf returns the sorted run digests of the CI jobs of a commit that had cache hits.
+// JobsOf returns the CI jobs that ran for a commit and got at least one result from the cache. Each job is given by the
+// digest of its record. The list is sorted.
 func (h *Hits) JobsOf(ctx context.Context, commit string) (runs []build.ID, err error) {
 	_, all, err := h.lists.read(ctx, listOf(commit), len(build.ID{}), h.config.Writers()...)
 	for _, run := range slices.Sorted(maps.Keys(all)) {

@@ -58,7 +58,9 @@ func (l lists) read(ctx context.Context, name build.ID, entryBytes int, writers 
 	return raw, all, nil
 }
 
-// add adds entries of one length to a writer's part of a list. Only that writer may call it, one call at a time.
+// add appends entries to the list with the given name, skipping duplicates. All entries of a list must have the same
+// length. Each coordinator has its own part of a list, and `writer` is the coordinator whose part is changed. Only that
+// coordinator may call add for its part, and only one call at a time.
 func (l lists) add(ctx context.Context, name, writer build.ID, entries ...string) error {
 	raw, had, err := l.read(ctx, name, len(entries[0]), writer) // this machine may have lost its copy
 	if err != nil {
