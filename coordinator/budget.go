@@ -36,8 +36,8 @@ const (
 	// waits for the index.
 	indexPatience = time.Minute
 	indexWait     = time.Second
-	// knownName is the name of an empty file in the node's directory. The file's
-	// modification time stores budget.Needs.Known.
+	// knownName is the name of an empty file in the node's directory. The file's modification time is the last time at
+	// which the node knew all blobs that must stay in the store. That time becomes budget.Needs.Known.
 	knownName = "needs-known"
 )
 
@@ -233,9 +233,12 @@ func (s *stores) diskUsage(ctx context.Context) (kept, small int64, err error) {
 	return kept, small, err
 }
 
-// needs returns a function that lists the blobs that must stay in the store. The function makes no Raft
-// proposal and no remote call. While the node or its file index is still catching up, the list may be
-// incomplete. Needs.Known then does not advance, so no further blobs become old enough to evict.
+// needs returns a function that lists the blobs that must stay in the store. The function makes no Raft proposal and no
+// remote call.
+//
+// The list may be incomplete while the node or its lineage index is catching up. That is safe because the result
+// includes Needs.Known, the last time at which the list was complete. A blob's age is measured up to that time, so no
+// further blob becomes old enough to evict meanwhile.
 func (n *node) needs(s *stores) func(context.Context) (budget.Needs, error) {
 	k := &upToDateTime{path: filepath.Join(n.config.Dir, knownName), asked: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
 	n.startLoop(func(ctx context.Context) {
@@ -303,7 +306,8 @@ func (k *upToDateTime) set(at time.Time) {
 	k.at = at
 }
 
-// refresh asks the run loop to update k.at, waits up to indexWait for the update, and returns k.at.
+// refresh returns the last time at which this node was up to date. It first asks the goroutine in k.run to update that
+// time, and waits at most indexWait for the update.
 func (k *upToDateTime) refresh(ctx context.Context) time.Time {
 	select {
 	case <-k.moved:

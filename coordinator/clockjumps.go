@@ -15,10 +15,11 @@ const (
 	jobsBelieveAfter  = time.Hour
 )
 
-// tickDoubt returns how many milliseconds of the wall-clock time come from jumps of the clock that the node does not
-// trust yet. recentMillis is the part from the shorter period after which CI jobs trust a jump (jobsBelieveAfter). Both
-// are 0 before the farm has build.RuleJumpsEndNothing. It is used as consensus.Config.Doubt, which puts the values into
-// each build.Tick.
+// tickDoubt returns by how many milliseconds the wall clock may be misleading, because of jumps and downtime that the
+// node does not trust yet. millis covers the period jumpBelievedAfter. recentMillis covers only the shorter period
+// jobsBelieveAfter, and is for the expiry of CI jobs. Both are 0 until the farm has build.RuleJumpsEndNothing.
+//
+// It is used as consensus.Config.Doubt, which puts the values into each build.Tick.
 func (n *node) tickDoubt() (millis, recentMillis int64) {
 	var ruled bool
 	n.fsm.Read(func(s *raftfsm.State) { ruled = s.Rules().Has(build.RuleJumpsEndNothing) })

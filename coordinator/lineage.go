@@ -43,8 +43,9 @@ func (n *node) openLineage(files *stores) error {
 // indexedBlobs is the blob store through which the file index reads blobs.
 type indexedBlobs struct{ *stores }
 
-// Open implements cas.Opener. The index permanently records a blob that it cannot find. So if a background read misses,
-// Open retries with mirror.Certain, which asks peers whose stores are undamaged.
+// Open implements cas.Opener. If the lineage index fails to find a blob while indexing, it treats that blob as gone
+// forever. So when a read for background work finds nothing, Open tries again with mirror.Certain. That lookup trusts
+// only coordinators whose stores are undamaged.
 func (s indexedBlobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if !lastuse.IsRoutine(ctx) { // a user's question
 		return s.served.Open(ctx, d)

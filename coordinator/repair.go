@@ -89,10 +89,11 @@ func (c *Config) setAside(paths ...string) error {
 	return nil
 }
 
-// evidenceFiles returns the paths of the file index, the outbox (evidence.db) and the transparency log
-// with its journal, in the order in which they are moved aside. The index is first, because it is derived from the other two. A
-// crash after the outbox has moved leaves the log ahead of a new, empty outbox, which is harmless. The journal goes before its
-// log, or it would be replayed into an empty one.
+// evidenceFiles returns the paths of the lineage index, the outbox (evidence.db), the transparency log's journal and
+// the transparency log. They must be moved aside in that order, so that a crash in between is harmless.
+//
+// The index is first, because it is derived from the others. The outbox is next, because a log that is ahead of a new,
+// empty outbox does no harm. The journal goes before its log, or it would be replayed into an empty log.
 func (c *Config) evidenceFiles() []string {
 	return []string{c.lineageFile(), c.outboxFile(), tlog.JournalPath(publish.LogDir(c.Dir)), publish.LogDir(c.Dir)}
 }

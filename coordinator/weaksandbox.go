@@ -26,8 +26,9 @@ func ownerOnlyOptions(g *raftfsm.Genesis) []grpc.ServerOption {
 		grpc.ChainUnaryInterceptor(refuseEarlierReleases))
 }
 
-// refuseEarlierReleases refuses the first call of a client that does not know the weak sandbox. Such a client would
-// make a release there, and its proxy would pass on other users' builds.
+// refuseEarlierReleases is an interceptor for a farm with the weak sandbox. It refuses the first call of a client that
+// is too old to know about that sandbox. Such a client would ignore the sandbox's restrictions: it would make a release
+// on this farm, and its proxy would submit builds for other users.
 func refuseEarlierReleases(ctx context.Context, in any, call *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 	agent := strings.Join(metadata.ValueFromIncomingContext(ctx, "user-agent"), " ")
 	if call.FullMethod == gavelv1.Farm_Info_FullMethodName && !strings.Contains(agent, api.UserAgent) {

@@ -73,12 +73,12 @@ func (t *notifier) recordAnswer(id raft.ServerID, target raft.ServerAddress, m *
 }
 
 // nextCommitMessage returns a message with the new commit index for a follower that has not received that index yet. If
-// ok is true, the caller must send the message and then call news again with sent set to true.
+// ok is true, the caller must send the message, and then call nextCommitMessage again with `sent` set to true.
 //
-// There is a message only if the committed entry has the same term as the last message that the follower
-// accepted. If the terms differ, a later leader may have replaced the entries that this node had sent. A
-// follower that has not heard of that leader would still accept a message of the old term, and would apply
-// the replaced entries, which were never committed.
+// There is a message only if the committed entry has the same term as the last message that the follower accepted. If
+// the terms differ, a later leader may have replaced the entries that this node had sent. A follower that has not heard
+// of that leader would still accept a message of the old term, and would apply the replaced entries, which were never
+// committed.
 func (t *notifier) nextCommitMessage(id raft.ServerID, sent bool) (m raft.AppendEntriesRequest, target raft.ServerAddress, ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

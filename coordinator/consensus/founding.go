@@ -47,8 +47,8 @@ var ErrForgotten = errors.New("this coordinator has taken part in the cluster be
 // errFounding is the answer to raft's messages before the cluster is founded.
 var errFounding = errors.New("the cluster is not founded yet, because some members have not started")
 
-// founding leads a node through the stages. Only one goroutine at a time may call ask and
-// advance.
+// founding takes a node through the stages in which a new cluster starts: stageBlank, stagePledged and stageFounded.
+// Only one goroutine at a time may call the methods ask and advance.
 type founding struct {
 	config *Config
 	self   Peer
@@ -89,7 +89,8 @@ func (f *founding) enterBlank() error {
 	return f.enter(stageBlank)
 }
 
-// enter writes the stage to disk before any peer can see the new stage.
+// enter moves this node to the given stage of founding the cluster. It writes the stage to disk before any peer can see
+// it.
 func (f *founding) enter(stage uint64) error {
 	if err := f.bolt.SetUint64(foundingKey, stage); err != nil {
 		return fmt.Errorf("writing the cluster's founding stage: %w", err)
@@ -100,9 +101,9 @@ func (f *founding) enter(stage uint64) error {
 
 func (f *founding) done() bool { return f.stage.Load() == stageFounded }
 
-// A node reports its founding stage in the term field of a pre-vote response. The value is 0 if the node
-// is blank and 1 if it has pledged. Otherwise the value is raft's current term, which is above 1 from the
-// first election on.
+// These values tell a peer how far a node has got in founding the cluster (see stageBlank). They are sent in the term
+// field of a pre-vote response. answerBlank means that the node has no data. answerPledged means that it has agreed to
+// found a new cluster. Any higher value is raft's current term, and shows that an election has taken place.
 const (
 	answerBlank   = 0
 	answerPledged = 1
@@ -159,8 +160,9 @@ func (f *founding) hear(peer string, term uint64) {
 	f.heard[peer] = max(f.heard[peer], term)
 }
 
-// advance moves to the next stage if the peers' answers allow it. Any answer since this node started will
-// do, however old: if the node has lost votes or entries, it lost them before it started.
+// advance moves to the next stage of founding the cluster, if the peers' answers allow it. It uses every answer that
+// has arrived since this node started, however old. The answers serve to detect that this node has lost votes or
+// entries, and any such loss happened before the node started.
 func (f *founding) advance() error {
 	missing := f.missing()
 	blank, led := 0, ""

@@ -46,9 +46,10 @@ const (
 	// maxTickMillis is the largest amount of farm time that one tick may add under the farm's rules.
 	maxTickMillis = 60_000
 
-	// minQuiet and maxQuiet bound the gap between ticks while no deadline is near. Within these bounds, the gap equals the
-	// time for which this node has been leader. A crash loses the farm time since the last tick, so a leader that crashes
-	// often loses at most half of its time.
+	// minQuiet and maxQuiet are the shortest and the longest gap between two ticks (commands that record the passing of
+	// farm time) while no deadline is near. Within these bounds, the gap equals the time for which this node has been
+	// leader. A crash loses the farm time since the last tick. With this rule, a leader that crashes often loses at most
+	// half of the time for which it has led.
 	minQuiet = 30 * time.Second
 	maxQuiet = 2 * time.Hour
 
@@ -78,18 +79,22 @@ const (
 	// a message has at most maxAppendEntries × maxEntryBytes.
 	maxAppendEntries = 64
 
-	// Raft checks every snapshotInterval, plus a random delay of up to one more interval, whether a
-	// snapshot is due. A snapshot is due after snapshotThreshold entries, which is a few minutes of ticks.
-	// A restart replays at most that many entries, in about a second. After the first snapshot, the log
-	// keeps trailingLogs older entries for followers that were briefly offline. After later snapshots, it
-	// keeps all entries since the second-newest snapshot.
+	// These constants control Raft's snapshots. snapshotInterval is how often Raft checks whether a snapshot is due. Raft
+	// adds a random delay of up to the same length.
+	//
+	// snapshotThreshold is the number of entries after which a snapshot is due. The regular ticks of farm time alone reach
+	// it in a few minutes. A restart replays at most that many entries, which takes about a second.
+	//
+	// trailingLogs is how many older entries the log keeps after the first snapshot, for followers that were briefly
+	// offline. After later snapshots, the log keeps all entries since the second-newest snapshot.
 	snapshotInterval  = 30 * time.Second
 	snapshotThreshold = 4096
 	trailingLogs      = 2048
 
-	// A snapshot is also taken after snapshotCommands commands, plus one for each snapshotBytesPerCommand
-	// bytes of the last snapshot. Replaying a command takes about 0.1 ms of processor time, and writing a
-	// megabyte of snapshot takes about 20 ms. So snapshots cost a tenth as much as the commands.
+	// These constants set the number of commands after which a snapshot is due, however few entries hold them. The number
+	// is snapshotCommands, plus the size of the last snapshot divided by snapshotBytesPerCommand. Replaying a command takes
+	// about 0.1 ms of processor time, and writing a megabyte of snapshot takes about 20 ms. So snapshots cost a tenth as
+	// much as the commands.
 	snapshotCommands        = 512
 	snapshotBytesPerCommand = 512
 

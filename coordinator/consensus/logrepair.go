@@ -188,13 +188,13 @@ func (s *store) drop(c *Config, v survey, all bool) error {
 	return nil
 }
 
-// ReplaceLog replaces a damaged or missing raft.db, which also held the node's term and vote, with an empty one. term
-// must be the highest term of all other voters, read after the loss, so that this node cannot have voted in a later
-// term.
+// ReplaceLog replaces a damaged or missing raft.db with an empty one. That file also held the node's term and vote. So
+// the caller must ask all other voters for their terms after the loss, and pass the highest as `term`. This node cannot
+// have voted in a later term than that.
 //
-// The node continues in the next term, which deposes the leader. It then waits for an entry of that term. Only a leader
-// that was elected without this node can send such an entry, and that leader has all committed entries. So the other
-// voters must form a majority by themselves.
+// The node continues in the following term, which deposes the current leader. It then waits until it has received an
+// entry of that term. Only a leader that was elected without this node can send such an entry, and that leader has all
+// committed entries. The other voters must therefore be able to form a majority by themselves.
 func ReplaceLog(dir string, term uint64) error {
 	path, fresh, place := filepath.Join(dir, "raft.db"), filepath.Join(dir, "raft.db.new"), filepath.Join(dir, "damaged")
 	err := errors.Join(os.RemoveAll(fresh), os.MkdirAll(place, 0o700))

@@ -32,7 +32,7 @@ type Proposer interface {
 
 // Peers reaches the other coordinators.
 type Peers interface {
-	// Partial sends another coordinator this node's partial beacon signature p for the demand d.
+	// Partial sends another coordinator p, which is this node's part of the joint signature that d requests.
 	Partial(ctx context.Context, to ID, d raftfsm.Demand, p beacon.Partial) error
 	// Vouch asks a coordinator to sign a claim about an assignment: that its outputs are stored (TypeStored), or that its opening does
 	// not match its commitment (TypeMismatch). The signature covers build.VouchBytes. If the coordinator refuses, the error says why.
@@ -50,7 +50,8 @@ type Store interface {
 	Stored(ctx context.Context, b *build.Build, attempt int) error
 }
 
-// Salts checks the salted digests of builds.
+// Salts checks the salted digests of builds. A salted digest is a hash of a result's files with a value that differs
+// for each worker. It shows that the worker really had those files.
 type Salts interface {
 	// Check checks the salted digests of b.Attempts[attempt], and returns the findings for coordinators to sign. The outputs must be stored.
 	Check(ctx context.Context, b *build.Build, attempt int) (*build.Checked, error)
@@ -85,7 +86,8 @@ type Config struct {
 	Salts    Salts // if nil, salted digests are not checked
 }
 
-// Duties carries out the duties of one coordinator.
+// Duties performs the tasks that the farm state gives one coordinator, such as generating keys, signing random draws
+// and running auctions.
 type Duties struct {
 	config  Config
 	cluster ID

@@ -66,8 +66,9 @@ func (k *keyManager) awaitShare(ctx context.Context, key beacon.GroupKey) (beaco
 	}
 }
 
-// keyStep identifies one step of a key generation. Its field deals is a digest of the deals that the step concerns, so
-// that a restarted generation repeats its steps.
+// keyStep identifies one step that this node must take in generating a group key. The field `deals` is a digest of the
+// members' messages that the step works on. If the key generation restarts with new messages, its steps therefore count
+// as new, and are taken again.
 type keyStep struct {
 	kind    stepKind
 	next    bool   // whether it is for the key of a handover
@@ -141,8 +142,8 @@ func dealsDigest(deals [][]byte) [32]byte {
 	return [32]byte(h.Sum(nil))
 }
 
-// step carries out one step. An error is only logged, because a retry would fail too. The
-// generation continues without this node, by the others' deals and deadlines.
+// step carries out one step of generating a group key. An error is only logged, because a retry would fail too. The key
+// generation then continues without this node: its deadline passes, and the other members' contributions make the key.
 func (k *keyManager) step(ctx context.Context, duty keyDuty) {
 	var err error
 	switch duty.kind {
@@ -285,10 +286,13 @@ func (k *keyManager) justify(ctx context.Context, of *Generation, accuser uint32
 	return nil
 }
 
-// loadShare makes this node's share of a group key available for signing. It reads the share from its file. If the file is
-// missing or belongs to another key, it computes the share from the deals in the farm state. The share is written to
-// disk before anyone uses it, and a crash before that only makes the node compute it again. The node's polynomial is
-// then deleted. The share of a new key replaces the share of the former key.
+// loadShare makes this node's share of a group key available for signing. It normally reads the share from its file.
+//
+// If the file is missing or belongs to another key, loadShare computes the share from the messages of the key
+// generation, which are in the farm state. It writes the share to disk before anyone can use it, replacing any share of
+// a former key. After a crash before that write, the node simply computes the share again.
+//
+// Finally loadShare deletes the secret polynomial that the node used in the key generation.
 func (k *keyManager) loadShare(ctx context.Context, of *Generation, next bool) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -411,7 +415,9 @@ func (k *keyManager) openShares(of *Generation) (beacon.Share, error) {
 	return beacon.CombineShares(k.memberIndex(of), parts, of.Group.Shares[k.memberIndex(of)-1])
 }
 
-// justifiedShare returns the share that a dealer published after this node complained.
+// justifiedShare returns this node's share from a deal, one member's message in a key generation, if that member had to
+// publish the share because this node complained about it. If no such share was published, it returns the error given
+// as `why`.
 func (k *keyManager) justifiedShare(of *Generation, deal *beacon.Deal, why error) (beacon.Secret, error) {
 	for _, raw := range of.Justified {
 		var j beacon.Justification

@@ -3,8 +3,9 @@ package duty
 import "time"
 
 const (
-	// rankDelay is the delay per position in the roster before a follower makes a proposal that any coordinator could make.
-	// It is longer than a proposal takes.
+	// rankDelay staggers the proposals that any coordinator could make, so that they are rarely made twice. Before such a
+	// proposal, a follower waits for rankDelay multiplied by its position in the list of coordinators. rankDelay is longer
+	// than a proposal takes.
 	rankDelay = 200 * time.Millisecond
 
 	// A failed duty is tried again after retryMin, and then after twice as long each time,

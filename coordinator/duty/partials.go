@@ -97,8 +97,9 @@ func (p *partials) setDemands(now []raftfsm.Demand) {
 	}
 }
 
-// get returns the partial signatures that a group's members have sent for a demand, each under
-// its own number, and a channel that signals new ones.
+// get returns the partial signatures that the given members have sent for the requested signature d. It ignores a
+// signature that does not carry its sender's own member number. The returned channel signals when more arrive. ok is
+// false if nothing is stored for d.
 func (p *partials) get(d raftfsm.Demand, members []build.Coordinator) (parts []beacon.Partial, arrived <-chan struct{}, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -126,8 +127,9 @@ func (d *Duties) TakePartial(from ID, demand raftfsm.Demand, p beacon.Partial) e
 	return fmt.Errorf("%s sent a partial signature as member %d, but does not have that member number in any signing group known to this coordinator", shortid.Of(from), p.Index)
 }
 
-// keyedDemand is a demand with the group key that must sign it. If a market's demand is still open
-// after a handover, the new key signs it again.
+// keyedDemand is a request for the coordinators' joint signature, together with the group key that must make the
+// signature. A market's request may still be open when the group key is replaced. It then becomes a different
+// keyedDemand, so it is signed again with the new key.
 type keyedDemand struct {
 	raftfsm.Demand
 	key  beacon.GroupKey

@@ -107,8 +107,9 @@ func (s source) Look() (look Look) {
 	return look
 }
 
-// readOld fills in l.Old with the replaced signing groups that builds still need, and records which group each demand
-// and opening belongs to.
+// readOld fills in l.Old with the earlier groups of signing coordinators, whose keys were replaced but are still needed
+// by builds. If there are any, it also records which group is responsible for each requested signature (l.Signers) and
+// for each build's encrypted openings (l.Lodged).
 func (l *Look) readOld(st *raftfsm.State) {
 	for _, o := range st.ServingGroups() {
 		made := raftfsm.KeyDuty{Deals: o.Keys.Deals, Qualified: o.Keys.Qualified, Done: true}
@@ -126,7 +127,8 @@ func (l *Look) readOld(st *raftfsm.State) {
 	}
 }
 
-// generation copies a key generation.
+// generation returns a Generation with copies of the given data about a key generation, so that the result can be used
+// after the farm state is unlocked.
 func generation(c beacon.Ceremony, members []build.Coordinator, duty raftfsm.KeyDuty, k *raftfsm.KeyGeneration) Generation {
 	g := Generation{Ceremony: c, Members: members, Key: duty, Justified: slices.Clone(k.Justified), Group: k.Group}
 	g.Key.Deals, g.Key.Qualified = slices.Clone(duty.Deals), slices.Clone(duty.Qualified)

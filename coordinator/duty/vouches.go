@@ -52,8 +52,9 @@ func (d *Duties) checkOutputs(ctx context.Context, b *build.Build, attempt int) 
 	return found, nil
 }
 
-// deliverable returns a build and the index of an assignment's attempt, if that attempt may deliver its outputs. That
-// requires an opened commitment and a verdict.
+// deliverable checks that the worker with the given assignment may deliver its outputs now. For that, the worker must
+// have revealed its result, and the build must have a verdict. It returns the build, and the index of the worker's
+// attempt in the build.
 func (d *Duties) deliverable(buildID, assignment ID) (*build.Build, int, error) {
 	b, ok := d.config.Source.Build(buildID)
 	if !ok {
@@ -66,10 +67,9 @@ func (d *Duties) deliverable(buildID, assignment ID) (*build.Build, int, error) 
 	return b, attempt, nil
 }
 
-// CollectStored gathers the signatures of t coordinators that the outputs of an assignment
-// are stored, and proposes them. It returns at once if the state already has them. The
-// error wraps ErrNotStored, with the reasons, if fewer than t coordinators sign before ctx
-// ends.
+// CollectStored gets a majority of the coordinators to sign that the outputs of an assignment are stored, and proposes
+// those signatures. It returns at once if the farm state already has them. If too few coordinators sign before ctx
+// ends, the error wraps ErrNotStored and gives their reasons.
 func (d *Duties) CollectStored(ctx context.Context, buildID, assignment ID) error {
 	for {
 		if err := d.collectStored(ctx, d.roster(), buildID, assignment); !errors.Is(err, errNewRoster) {

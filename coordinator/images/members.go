@@ -16,7 +16,9 @@ const freeIt = "The admin can free the name with `gavel image rm %s --key FARM/k
 
 func (r *Registry) isMember(account [32]byte) bool { return r.IsMember != nil && r.IsMember(account) }
 
-// mayChange returns an error unless an account may move or remove a name without being the admin.
+// mayChange returns an error unless the account `by` may point the name x at another image, or remove it. The account
+// must own the name. If it held the name as a member of the farm, it must still be a member. The admin's rights are not
+// considered here.
 func (r *Registry) mayChange(x name, by [32]byte) error {
 	switch {
 	case x.Owner != by:

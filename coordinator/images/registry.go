@@ -58,7 +58,7 @@ type Image struct {
 	// AddedBy is the account that uploaded the image. AddedWallMillis is the coordinator's wall time at the upload.
 	AddedBy         [32]byte `json:"added_by"`
 	AddedWallMillis int64    `json:"added_wall_millis"`
-	// ByMember is set if AddedBy has been a member of the farm since it added the image.
+	// ByMember is true if the account AddedBy was a member of the farm when it added the image, or at some later time.
 	ByMember bool `json:"by_member,omitempty"`
 	// Manifests are the digests of OCI manifests and indexes that also identify the image. Only Manifests and ByMember
 	// change after the record is written.

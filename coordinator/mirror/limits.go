@@ -18,7 +18,8 @@ const (
 	// usesPause is the shortest time between two reports of used blobs to the peers. maxUses limits the blobs that are tracked.
 	usesPause = 20 * time.Millisecond
 	maxUses   = 1 << 16
-	// mergeWait limits how long a call to the peers waits for the shelf's previous call. Meanwhile it collects the items of more callers.
+	// mergeWait is the longest that a call to the peers is held back while the previous call for the same Shelf is still
+	// running. During the wait, the items of other callers are added to the call.
 	mergeWait = 5 * time.Millisecond
 	// maxKeys limits the keys of one message. With the longest keys, that is about 1 MiB.
 	maxKeys = 4096
@@ -35,8 +36,9 @@ const (
 	checkLimit = 3 * time.Second
 	// minorityGrace is how long a lookup waits for the remaining peers after a majority has answered that it lacks an item.
 	minorityGrace = time.Second
-	// compareEvery is the interval of routine comparisons of the stores. A comparison lists whole stores, so a pause
-	// follows each one. The pause is comparePause, plus compareShare times the comparison's duration.
+	// compareEvery is how often a coordinator routinely compares its stores with its peers' stores. A comparison lists
+	// whole stores, which is costly, so each one is followed by a pause. The pause is compareShare times as long as the
+	// comparison took, plus comparePause.
 	compareEvery = time.Hour
 	comparePause = 2 * time.Second
 	compareShare = 4

@@ -23,8 +23,9 @@ type merged[I, R any] struct {
 	err    error
 }
 
-// join adds items to the call that is collecting items. It returns that call, and the index of items[0] in it. If there is
-// no such call, or it is full, join starts a new call that will execute `run`. All callers must pass the same `run`.
+// join adds items to the next call to the peers, which is still collecting items. It returns that call, and the
+// position of items[0] among the call's items. If no call is collecting, or that call is full, join starts a new one.
+// The function `run` performs a call, and all callers of join must pass the same function.
 func (g *merger[I, R]) join(items []I, bytes int, run func([]I) (R, error)) (call *merged[I, R], at int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -65,8 +65,9 @@ type Config struct {
 
 // Mirror keeps one coordinator's stores in sync with those of its peers. It is safe for concurrent use.
 type Mirror struct {
-	// Wanted, unless nil, returns a filter that selects which of a shelf's missing items a comparison copies. It is called once
-	// for each group of items that would be copied together. Reads ignore the filter. Set Wanted before the first comparison.
+	// Wanted, unless nil, limits which missing items this machine copies when it compares its store with a peer's. It gets
+	// the name of a Shelf, such as "blobs", and returns a filter for the items. It is called again for each batch of items.
+	// An item that somebody reads is copied regardless of the filter. Set Wanted before the first comparison.
 	Wanted func(shelf string) func(Stamp) bool
 	// Retain, unless nil, returns the current retention time of a shelf's unused items. It overrides the time that was
 	// passed to Add. Set it before the first comparison.
@@ -76,7 +77,8 @@ type Mirror struct {
 	// to copy, or nil to copy nothing. To decide, that function may call `lacking`, which lists the items that this machine
 	// does not have. Set Choose before the mirror first compares its items with a peer's.
 	Choose map[string]func(ctx context.Context, lacking func(visit func(Stamp))) func(Stamp) bool
-	// Evidence, unless nil, reports whether a comparison must copy an item regardless of its age and of free space.
+	// Evidence, unless nil, reports whether an item is needed for proofs. When this machine compares its store with a
+	// peer's, it copies such an item however old the item is, and even if space is short.
 	Evidence func(shelf, key string) bool
 
 	config  Config
@@ -104,7 +106,8 @@ type peerState struct {
 	missed  bool   // the peer missed a write, and has not been told yet
 }
 
-// New returns a mirror without shelves. Add all of them before Register and Run.
+// New returns a Mirror that mirrors nothing yet. Add each Shelf (a type of item, such as blobs or logs) before calling
+// Register and Run.
 func New(c Config) *Mirror {
 	m := &Mirror{
 		config: c, missed: make(chan struct{}, 1), copying: make(chan struct{}, 1),

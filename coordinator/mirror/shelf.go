@@ -232,9 +232,10 @@ func (s *Shelf) fetch(ctx context.Context, keys []string, thorough bool) error {
 	return nil
 }
 
-// missing returns the digests whose items a majority lacks. It copies the other items until a majority has them. Use it only
-// for shelves of immutable items. The callback `lacking` looks up many items on this machine at once, records their use, and
-// returns the absent ones.
+// missing returns those digests in ds whose items the coordinators do not have. It makes sure that each of the other
+// items is on a majority of them, by copying it if necessary. Use it only for items that never change.
+//
+// The callback `lacking` looks up many items on this machine at once, records their use, and returns the absent ones.
 func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) (missing []cas.Digest, err error) {
 	if ds, err = s.unconfirmed(ctx, ds, key, lacking); err != nil {
 		return nil, err

@@ -207,8 +207,8 @@ func (p *Publisher) witnessed(ctx context.Context, note []byte) []byte {
 	return note
 }
 
-// cosigned is a size and root hash of this node's log. Every checkpoint that the node has signed is at or below that
-// size.
+// cosigned records how far this node has vouched for its transparency log. The node has signed no checkpoint for more
+// than Size leaves. Root is the log's root hash at that size.
 type cosigned struct {
 	Size uint64
 	Root ID

@@ -23,8 +23,9 @@ type LoggedBuild struct {
 	Place Place
 }
 
-// Place locates a build's leaves in the log. Starting at First, there is one provenance leaf for each attempt in
-// Attempts, followed by the summary.
+// Place says where a build's leaves are in the transparency log. The leaves are consecutive, and First is the number of
+// the first one. Each worker's attempt in Attempts has one leaf, for that worker's signed statement. The leaf for the
+// cluster's signed summary of the build comes last.
 type Place struct {
 	First      uint64
 	Attempts   []uint32
@@ -40,7 +41,8 @@ func (p *Place) Code(c *wire.Coder) {
 	c.Bytes32(&p.Transcript)
 }
 
-// derived holds the leaves and files of an item.
+// derived holds everything that one item, such as a settled build, adds to the transparency log: its leaves, and the
+// files that are published beside them.
 type derived struct {
 	leaves [][]byte
 	files  []tlog.File

@@ -19,8 +19,9 @@ const heldPrefix = "held/"
 
 func heldPath(epoch uint64) string { return heldPrefix + strconv.FormatUint(epoch, 10) }
 
-// heldEpoch is an epoch that is not published yet, because it or an earlier epoch still contains secrets. Other
-// coordinators can still copy it, so that a new coordinator need not wait for the longest running build.
+// heldEpoch is an epoch (a stretch of Raft entries) that is not published yet, because it or an earlier epoch still
+// contains secrets of running builds. Other coordinators may copy it nevertheless. Otherwise a new coordinator could
+// not catch up until the longest running build has ended.
 type heldEpoch struct {
 	Item    raftfsm.EpochItem
 	Entries evidence.EpochEntries
@@ -63,8 +64,9 @@ func (o *outbox) held(epoch string) ([]byte, error) {
 	return wire.Encode(&h), nil
 }
 
-// hold stores an epoch from a peer until it may be published. It writes to disk at once, because Raft's log does not
-// have these entries.
+// hold stores a peer's copy of an epoch (a stretch of Raft entries) in the outbox, where it waits until it may be
+// published. hold writes to disk at once, because this node's Raft log lacks these entries and could not restore them
+// after a crash.
 func (o *outbox) hold(h *heldEpoch) error {
 	return o.commit(func(tx *bbolt.Tx) error {
 		for i := range h.Entries {

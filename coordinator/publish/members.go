@@ -74,9 +74,12 @@ func (p *Publisher) isListed() (is bool) {
 	return is
 }
 
-// verifyPeerCheckpoint verifies a peer's checkpoint. It must be cosigned by a majority of the current roster, or of an earlier
-// roster to which this node belonged. Earlier rosters count because the current one may need this node for its first
-// checkpoint. Rosters from before this node joined do not count, because one of them may consist of the founder alone.
+// verifyPeerCheckpoint verifies a checkpoint from a peer. A majority of a roster (a list of the coordinators) must have
+// cosigned it. That may be the current roster, or an earlier one that included this node.
+//
+// Earlier rosters are accepted because the current roster may be unable to sign its first checkpoint until this node
+// has caught up. Rosters from before this node joined are not accepted, because one of them may consist of the founder
+// alone.
 func (p *Publisher) verifyPeerCheckpoint(note []byte) (*tlog.Opened, error) {
 	if !p.isListed() {
 		return nil, errUnnamed

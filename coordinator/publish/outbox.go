@@ -285,8 +285,11 @@ func (o *outbox) writeQueue() error {
 
 func (o *outbox) announce() { retry.Wake(o.news) }
 
-// storeApplied stores one applied entry with its transcripts and log items. It skips items that the log has already copied from
-// peers. Epochs are always stored, because this node publishes their entries itself if it has them all.
+// storeApplied writes one applied Raft entry to the outbox, with the transcripts and the items that it has produced for
+// the transparency log. It skips the items with numbers below `logged`, which the log has already copied from peers.
+//
+// An item that ends an epoch (a stretch of Raft entries) is still recorded as an unpublished epoch. This node publishes
+// that epoch's entries itself if it has them all.
 func storeApplied(tx *bbolt.Tx, a *raftfsm.Applied, logged uint64) error {
 	if err := tx.Bucket(bucketEntries).Put(numberKey(a.Index), a.Record); err != nil {
 		return err

@@ -38,7 +38,8 @@ func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (rep
 	return len(paths), errors.Join(err, s.bucket)
 }
 
-// bundleScrub is one pass over the bundles.
+// bundleScrub is one check of all bundles for damage. A bundle is a compressed archive of the files of one range of the
+// transparency log.
 type bundleScrub struct {
 	*Publisher
 	repaired []string

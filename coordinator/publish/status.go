@@ -152,7 +152,8 @@ func (p *Publisher) cosignStatus(ctx context.Context, note []byte) ([]byte, erro
 	return p.cosign(origin, opened.Size, note)
 }
 
-// cosign returns this coordinator's signature line with the present time, for a note about size leaves.
+// cosign signs a note about the transparency log, such as a checkpoint, and returns this coordinator's signature line.
+// The line includes the present time. The argument `size` is the number of leaves that the note covers.
 func (p *Publisher) cosign(origin string, size uint64, note []byte) ([]byte, error) {
 	members, err := p.cosigners(size)
 	if err != nil {

@@ -172,8 +172,8 @@ func someOf(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// beginsWithinMillis is the longest that a build waits if it has a free worker
-// and enough validators.
+// beginsWithinMillis is the time within which a build is expected to begin if a worker is free and there are enough
+// validators. For a build that has been queued for longer, whyQueued reports a delay.
 const beginsWithinMillis = 10_000
 
 // hindranceOf returns the reason why a worker cannot take a build now. The text is empty if the worker can

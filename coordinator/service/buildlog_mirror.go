@@ -147,10 +147,12 @@ func (l localLogs) Put(ctx context.Context, items []mirror.Item) error {
 	return nil
 }
 
-// extend appends the chunks that the log lacks. r reads another copy of the log file, starting at the offset `at`. If a
-// builder sent different logs to two coordinators, each coordinator keeps the version that it received. If the store
-// has no room, the copy stays incomplete. That is an error unless the copy is optional, because a worker discards the
-// chunks that a majority has confirmed.
+// extend appends to this log the chunks that it lacks, from another coordinator's copy of the log. r reads that copy,
+// beginning at the byte offset `at`. Chunks that are already here are never replaced, even if the builder sent
+// different ones to the other coordinator.
+//
+// If the store has no room, this log stays incomplete. extend then returns an error unless `optional` is set. The error
+// matters because a worker discards its chunks once a majority of the coordinators has confirmed them.
 func (w *logWriter) extend(at uint64, r io.Reader, optional bool) error {
 	for {
 		var head [4]byte

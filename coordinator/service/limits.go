@@ -112,8 +112,8 @@ const (
 	// logRest is how long to wait for the next chunk after the command has ended, if the log uses an end marker.
 	// This allows for several tries, because a worker resends a failed chunk every two seconds.
 	logRest = 10 * time.Second
-	// logGone applies after the command has ended. If the log file was last written at least this long ago, a
-	// reader does not wait for the end marker.
+	// logGone is how long a build's log file must be unchanged before a reader stops expecting its end marker. It applies
+	// only after the build's command has ended.
 	logGone = time.Minute
 	// logAfterVerdict is how long after the verdict the builder may still add to the
 	// log.

@@ -43,7 +43,7 @@ type demandServer struct {
 	server *Server
 }
 
-// Report accepts the report of a front end that runs outside the coordinators.
+// Report accepts a report of how many actions are queued at a front end outside the coordinators, such as gavel proxy.
 func (d demandServer) Report(ctx context.Context, in *gavelv1.DemandReport) (*gavelv1.DemandResponse, error) {
 	caller, err := d.server.Caller(ctx)
 	if err != nil {

@@ -84,7 +84,8 @@ func (e *earlyResults) committedBy(worker build.ID) map[build.ID][]listing {
 	return out
 }
 
-// earlyUploads returns the listings whose blobs a worker may upload before the verdict.
+// earlyUploads says what a worker may upload before the verdict. It returns the manifest and the list of side outputs
+// of each result that the worker is delivering early. The worker may upload the blobs that those name.
 func (b *Blobs) earlyUploads(worker build.ID) (out []pendingListing) {
 	for id, listings := range b.early.committedBy(worker) {
 		b.fsm.Read(func(st *raftfsm.State) {

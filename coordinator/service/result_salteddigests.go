@@ -19,7 +19,9 @@ import (
 // waits only seconds for an answer and then asks again, so the check must outlive the call.
 const saltPatience = 30 * time.Second
 
-// errUploaderLacked refuses an upload whose outputs do not match the worker's salted digest.
+// errUploaderLacked means that a worker's uploaded outputs do not match the salted digest that it revealed earlier. A
+// salted digest is a hash of the outputs with a value that differs for each worker. It shows that the worker really had
+// those bytes.
 var errUploaderLacked = errors.New("the salted digest in the uploader's opening does not match these outputs")
 
 // saltKey identifies a saltPass. It includes the number of attempts, because a build may get more validators
@@ -29,7 +31,8 @@ type saltKey struct {
 	attempts int
 }
 
-// saltPass is one check of the workers' salted digests, which reads all bytes of a delivered result.
+// saltPass is one check of the salted digests that a build's workers have revealed. A salted digest is a hash of the
+// result's files with a value that differs for each worker. So the check reads all bytes of the delivered result.
 type saltPass struct {
 	done    chan struct{} // closed when lacking and err are set
 	lacking []uint32
@@ -73,7 +76,8 @@ func (s *saltPasses) await(ctx context.Context, key saltKey, find func(context.C
 	}
 }
 
-// begin starts a pass. The caller must hold s.mu.
+// begin starts a check of salted digests, by calling find in the background, and registers the check under key. The
+// caller must hold s.mu.
 func (s *saltPasses) begin(key saltKey, find func(context.Context) ([]uint32, error)) *saltPass {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &saltPass{done: make(chan struct{})}
@@ -98,9 +102,11 @@ func (s *saltPasses) begin(key saltKey, find func(context.Context) ([]uint32, er
 	return p
 }
 
-// Check returns the statement that coordinators sign for an attempt whose outputs are stored. Under
-// RuleSaltedOutputs the statement lists the attempts that have the same result but a wrong salted digest.
-// Check fails if the given attempt is among those attempts.
+// Check returns the statement that coordinators sign once the outputs of a worker's attempt are stored.
+//
+// Under build.RuleSaltedOutputs, each worker also reveals a hash of the outputs with its own salt, to show that it
+// really had them. Check recomputes those hashes. The statement lists the attempts that claimed the same result with a
+// wrong hash. Check fails if the given attempt is one of them.
 func (b *Blobs) Check(ctx context.Context, of *build.Build, attempt int) (*build.Checked, error) {
 	a := &of.Attempts[attempt]
 	m := &build.Checked{Vouched: build.Vouched{Build: of.ID, Lease: a.Lease(of.ID), Digest: a.Result()}}

@@ -82,9 +82,9 @@ func readAnnex(ctx context.Context, from cas.Store, d cas.Digest) (*annex.Annex,
 	return annex.Decode(raw)
 }
 
-// checkOpening returns an error if an opening's row digests or annex do not match the build's action and the
-// worker's upload. The check must happen before the result counts as stored, because readers then trust these
-// digests and the annex.
+// checkOpening checks what a worker has revealed in o against the build's action and the worker's upload. It checks the
+// list of side outputs (the annex), and, for a build of many actions, the digest of each action's result. It must
+// succeed before the result counts as stored, because readers trust that data from then on.
 func (b *Blobs) checkOpening(ctx context.Context, of *build.Build, worker build.ID, o *build.Opening, u *uploadedResult) error {
 	if len(o.Rows) == 0 && !of.Rules.Has(build.RuleAnnex) {
 		return nil

@@ -93,7 +93,8 @@ func (s *Server) enterFor(m *build.Command) (leave func(), err error) {
 	return s.enter(s.pending, by)
 }
 
-// maxLag is the tolerance for a command's expiry. The sender may have got the farm time from a node that is this far ahead of this node.
+// maxLag is the extra time allowed when a command is checked for expiring too far in the future. The sender has
+// computed the expiry from another node's farm time, and this node may lag behind that node by up to maxLag.
 const maxLag = time.Hour
 
 // precheck refuses a malformed, expired or wrongly signed command, so that it never reaches the Raft log. Apply would refuse it too.

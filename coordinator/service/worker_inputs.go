@@ -36,9 +36,11 @@ func (b *Blobs) inputsToPush(ctx context.Context, worker build.ID, actions []ass
 	}
 }
 
-// chooseInputs selects the input blobs to send with a worker's new actions, and remembers those actions as the worker's
-// most recent ones. An action's directories are sent either all or not at all, and so are its files. A worker that must
-// ask for some blobs gets the rest in the same round trip.
+// chooseInputs selects the input blobs to send along with a worker's new actions, and remembers those actions as the
+// worker's most recent ones.
+//
+// It sends either all directories that the worker lacks for an action, or none. The same goes for the action's files.
+// Sending only some would save nothing, because the worker would still need a round trip for the rest.
 func (b *Blobs) chooseInputs(ctx context.Context, worker build.ID, actions []assignedAction) (chosen []cas.Digest) {
 	last, _ := b.visited.Get(worker) // of two calls at once, one may be forgotten, and its blobs are sent again
 	room := int64(pushBytes)

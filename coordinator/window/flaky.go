@@ -16,9 +16,11 @@ import (
 // testRun matches the directory of one run of a test under --runs_per_test. The group is the number of runs.
 var testRun = regexp.MustCompile(`/run_\d+_of_(\d+)/`)
 
-// flakyTests returns the targets of the tests that both passed and failed with the same inputs. A rejected test result
-// normally counts as flakiness. It is blamed on its worker only if that worker alone was convicted, or if the worker
-// also differed in an action that is not a test.
+// flakyTests returns the targets of the tests that both passed and failed with the same inputs.
+//
+// A test also counts as flaky if the farm rejected one worker's result of it, unless the worker is to blame. The worker
+// is to blame if it was the only one convicted, or if the farm also rejected its result of an action that is not a
+// test.
 func (r run) flakyTests() map[string]bool {
 	flaky, suspect := map[string]bool{}, map[string]bool{}
 	for _, note := range r.Catches {

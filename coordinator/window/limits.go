@@ -11,8 +11,8 @@ const (
 	// their total number, and so their memory.
 	maxLoginsEach = 16
 	maxLogins     = 1 << 14
-	// maxLoginAccounts is the maximum number of accounts in one login. The two are a private farm's owner, and its account
-	// "local".
+	// maxLoginAccounts is the maximum number of accounts with which a browser is logged in at once. The owner of a private
+	// farm needs two: the owner's own account, and the account "local", with which Bazel builds on the farm's machine.
 	maxLoginAccounts = 2
 
 	// maxStreams limits the live-update streams of logged-in users, and separately those of anonymous users. Both together
@@ -21,9 +21,9 @@ const (
 	// streamLife is how long a live-update stream stays open. It is shorter than the server's timeouts. The browser then
 	// opens another stream.
 	streamLife = 4 * time.Minute
-	// eventPause is the shortest time between two events of a stream. eventRest is the longest wait for a change of the
-	// farm before the page is rendered again. After a page that is slow to render, the pause is eventShare times the
-	// rendering time.
+	// These constants pace the live updates of a page. eventPause is the shortest time between two updates. eventRest is
+	// the longest: after that time the page is rendered again even if the farm has not changed. For a page that is slow to
+	// render, the pause is lengthened to eventShare times the rendering time.
 	eventPause = 400 * time.Millisecond
 	eventRest  = 2 * time.Second
 	eventShare = 5

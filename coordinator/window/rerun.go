@@ -101,7 +101,8 @@ func (*rerunReasons) Example(a *gavelv1.ExplainedAction) string { return clip(ex
 // Unshown returns the number of causes that Shown omits.
 func (y *rerunReasons) Unshown() int { return max(0, len(y.Causes)-shownCauses) + int(y.MoreCauses) }
 
-// Own returns the differences between a single action and its earlier run that the listed causes do not already state.
+// Own describes how a single action differs from its earlier run, with one line for each difference. It leaves out the
+// differences that the page already lists as causes.
 func (y *rerunReasons) Own() (lines []string) {
 	for _, line := range explain.OwnChanges(y.Explanation, shownDetails) {
 		lines = append(lines, visible(line))

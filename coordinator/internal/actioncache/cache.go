@@ -187,9 +187,12 @@ func (s *Server) parseQuery(ctx context.Context, in interface {
 	return q, nil
 }
 
-// origin is like assured.OriginOf, but also returns the call's token. A caller without the account's key always counts
-// as a plain client, whatever its headers claim. The cache checks only that a build belongs to the account, so such a
-// caller could otherwise name another user's build and then read its outputs.
+// origin says whether a call comes from a plain client or from a proxy's pipeline, as assured.OriginOf does. It also
+// returns the call's token.
+//
+// A caller that lacks the account's key always counts as a plain client, whatever its headers claim. A pipeline may
+// cache the result of any build of its account. So one user of an account could otherwise pose as a pipeline, name
+// another user's build, and then read that build's outputs.
 func (c *Config) origin(ctx context.Context) (origin assured.Origin, blake3 string, t Token) {
 	if c.Client != nil {
 		var straight bool
@@ -201,8 +204,10 @@ func (c *Config) origin(ctx context.Context) (origin assured.Origin, blake3 stri
 	return origin, blake3, t
 }
 
-// TakesUploads reports whether the caller may upload results. A proxy of an earlier release may not, because the cache
-// cannot tell that proxy's look-ups for Execute from those of its clients.
+// TakesUploads reports whether the caller may upload results.
+//
+// A proxy of an earlier release may not. Uploaded results must never answer an Execute call. But such a proxy does not
+// say whether a look-up is for an Execute call or comes from its client.
 func (s *Server) TakesUploads(ctx context.Context) bool {
 	origin, _, token := s.config.origin(ctx)
 	return origin == assured.Client && s.config.Note != nil && token.Limits&tokens.ReadOnly == 0

@@ -87,8 +87,8 @@ func (p *resolvedPlatform) Code(c *wire.Coder) {
 	}
 }
 
-// route says where an action runs: in which image (Root), in which pool, on which kind of machine, and in which silo.
-// The fields are copied from an action.Place.
+// route says where an action runs: in which image (Root), in which pool, on which kind of machine, and in which
+// namespace of the cache (Silo). The fields are copied from an action.Place.
 type route struct{ Root, Pool, Kind, Silo string }
 
 // Code is the canonical encoding.

@@ -30,8 +30,8 @@ func (q Query) names() (all []name) {
 	return all
 }
 
-// id returns the id of the action's row of the given kind for a circle. A circle is the group that shares the row: one
-// owner, or a team.
+// id returns the id of one of the cache's database rows about action n. The argument `kind` names the type of row, such
+// as "judgement". The argument `circle` identifies the accounts that share the row: a single owner, or a team.
 func (n name) id(kind, instance string, circle build.ID) build.ID {
 	function := "sha256"
 	if n.blake3 {
@@ -61,9 +61,11 @@ func (c *Config) readerOf(caller build.ID) reader {
 
 func (r reader) team() build.ID { return wire.NewHasher("team").Text(r.Team).Sum() }
 
-// readCircles returns the circles (the reader itself and its team) whose uploads the reader may use. A team's customers have
-// a separate circle. So their uploads cannot push out those of members, and a verdict on them reveals nothing about a
-// member's build.
+// readCircles returns the ids under which r looks for results that clients have uploaded. One id stands for r alone. If
+// r has a team, a second id stands for that team.
+//
+// Customers in a team share a different id than its members do. So customers' uploads cannot push out those of members.
+// And the verdict on a customer's upload reveals nothing about a member's build.
 func (r reader) readCircles() []build.ID {
 	switch {
 	case r.Team == "":

@@ -25,8 +25,8 @@ const (
 	// keptMillis is how long a record of an answer is kept.
 	keptMillis = 30 * 24 * hourMillis
 	hourMillis = 3_600_000
-	// slackMillis is how far a record's time may lag behind the latest answer. With this slack, all hits on one shift need
-	// only one write.
+	// slackMillis is how much older than a new cache hit the stored record of that build may be, without the record being
+	// written again. So the many hits on one shift (a build of many short actions) need only one write.
 	slackMillis = 1000
 	// lockTimeout is how long to wait for another process to close the book.
 	lockTimeout = time.Second
@@ -42,12 +42,18 @@ const (
 	Unconfirmed
 	// Early marks a builder's result that was served before the verdict.
 	Early
-	// Withheld marks a contradicted result that the account's front end did not pass on.
+	// Withheld marks a result that was not passed on to the account's client, because another worker got a different
+	// result.
 	Withheld
 )
 
-// bucketGiven maps hour ‖ account ‖ build to the last wall time in that hour ‖ How ‖ the rows that were hit. Numbers have
-// 8 bytes, big-endian. The bucket's sequence is the time before which records were dropped.
+// bucketGiven records which builds' results each account has received, hour by hour.
+//
+// A key is the concatenation of an hour, an account and a build id. The value begins with the last wall time in that
+// hour at which the account got the result. Then come the flags of type How, and the indexes of the build's actions
+// that were cache hits. Numbers have 8 bytes, big-endian.
+//
+// The bucket's bbolt sequence number holds the time before which all records have been deleted.
 var bucketGiven = []byte("given")
 
 // bucketBegun records since when this coordinator has kept records of the results that it serves. The bucket has no

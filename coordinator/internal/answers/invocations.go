@@ -274,8 +274,9 @@ func (v *invocations) forget(age time.Duration) error {
 // forgetInvocations is how many records forget deletes in one transaction, so that answers need not wait.
 const forgetInvocations = 32
 
-// dropInvocations deletes the records of invocations from a copy of a Book. A farm that is restored from the copy would
-// otherwise miss the later answers of invocations that were still running.
+// dropInvocations deletes the records of Bazel invocations from the backup copy of a Book at path. An invocation that
+// was running during the backup has got more results since. A farm that is restored from the copy would take that
+// invocation's record as complete, although it lacks those results.
 func dropInvocations(path string) error {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, NoFreelistSync: true})
 	if err != nil {

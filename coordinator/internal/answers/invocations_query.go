@@ -103,8 +103,9 @@ func askRecord(ctx context.Context, p members.Peer, in *gavelv1.InvocationReques
 	return r
 }
 
-// merge combines the answers from all coordinators' reports. It fails unless `needed` coordinators, a majority, have a
-// complete record. Each answer is stored on a majority, so one of those records then contains it.
+// merge combines the coordinators' records of the results that one Bazel invocation has received. It fails unless a
+// majority of the coordinators has an undamaged record. The argument `needed` is the size of a majority. Each result
+// was recorded by a majority too, and any two majorities overlap, so no result is missed.
 func merge(reports []report, needed int) (*gavelv1.InvocationRecord, error) {
 	all, began := new(gavelv1.InvocationRecord), time.Now()
 	for _, r := range reports {
@@ -160,8 +161,11 @@ func (s *Server) InvocationHere(in *gavelv1.InvocationRequest, out grpc.ServerSt
 	return sendRecord(out.Send, r)
 }
 
-// recordHere returns this coordinator's record of an invocation. It reads the unconfirmed answers first. An answer is
-// added to the record before it stops being unconfirmed, so this order misses none.
+// recordHere returns this coordinator's record of a Bazel invocation, together with the account's direct answers that
+// are still being confirmed.
+//
+// It reads those pending answers before the record. An answer is always added to the record before it stops being
+// pending. So this order misses no answer that is confirmed during the call.
 func (s *Server) recordHere(account build.ID, invocation string) (*gavelv1.InvocationRecord, error) {
 	open := s.Book.openDirect(account)
 	r, err := s.Book.invocations.read(invocationKey(account, invocation))

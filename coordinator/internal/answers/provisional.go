@@ -46,7 +46,8 @@ type provisional struct {
 	overdue   time.Time     // when the orphans should have been adopted
 }
 
-// read migrates the answers of earlier data formats, and then loads all provisional answers.
+// read loads from the database the records of all results that were served before their verdict. It first converts any
+// records in earlier data formats.
 func (p *provisional) read(tx *bbolt.Tx) error {
 	*p = provisional{open: map[uint64]*entry{}, orphans: map[uint64]bool{}, distrust: map[build.ID]time.Time{}, changed: make(chan struct{}), overdue: time.Now().Add(adoptTimeout)}
 	all, err := tx.CreateBucketIfNotExists(bucketProvisional)

@@ -84,8 +84,10 @@ func (s *Server) hasRule(rule build.Rule) (has bool) {
 	return has
 }
 
-// replicate stores part of an invocation's record on a majority of the coordinators. plain means that the part needs no later check. It
-// then tries only once and ignores a failure, so that the cache can still serve confirmed results during a network partition.
+// replicate stores part of a Bazel invocation's record on a majority of the coordinators.
+//
+// The argument `plain` says that the results in the part need no later check. replicate then tries only once, and
+// ignores a failure. So the cache can still serve confirmed results during a network partition.
 func (s *Server) replicate(ctx context.Context, account build.ID, invocation string, part *gavelv1.InvocationRecord, plain bool) error {
 	if invocation == "" {
 		return nil
@@ -168,7 +170,9 @@ func (s *Server) outboxOf(p members.Peer) *outbox {
 	return o.(*outbox)
 }
 
-// put queues some parts, and reports whether `result` will receive the outcome. It will not if hurried is set and the last call failed.
+// put queues parts of records to be sent to a peer. Normally the channel `result` later receives the outcome, and put
+// returns true. But if `hurried` is set and the last call to that peer has failed, put returns false, and the channel
+// receives nothing. The parts are sent in either case.
 func (o *outbox) put(to members.Peer, parts []*gavelv1.InvocationRecord, result chan<- copied, hurried bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -23,9 +23,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// bucketUploads records the uploads that an account has made or used, or whose withdrawal it must be told about. It
-// maps hour ‖ account ‖ upload id to the last wall time in that hour ‖ gavelv1.UploadedResult. As in bucketGiven,
-// the sequence number is the time before which records were dropped.
+// bucketUploads records, for each account, the uploaded results that it has made or used, or whose withdrawal it must
+// be told about.
+//
+// A key is the concatenation of an hour, an account and an upload's id. The value is the last wall time of the record
+// in that hour, followed by a gavelv1.UploadedResult. The bucket's bbolt sequence number holds the time before which
+// all records have been deleted.
 var bucketUploads = []byte("uploads")
 
 // NoteUpload records an upload for an account. The record is on the disk when it returns.

@@ -23,7 +23,8 @@ const (
 	maxReferences = 1000
 	// maxRecordBytes limits the size of a record. It is more than a record with maxReferences references needs.
 	maxRecordBytes = 64 << 10
-	// maxPerShard bounds the records of a reader or a team, which are spread over 256 shards.
+	// maxPerShard limits the pushed assets of one account, user or team. Their records are spread over 256 shards, and each
+	// shard may hold this many.
 	maxPerShard = 1000
 	// shardBytes is the length of the key prefix that identifies a shard: the namespace and one byte of the name.
 	shardBytes = len(build.ID{}) + 1

@@ -42,7 +42,10 @@ func (peerView) Version(string, time.Time) (uint64, error)            { return 0
 func (peerView) List(context.Context, func(mirror.Stamp) error) error { return nil }
 func (peerView) Put(context.Context, []mirror.Item) error             { return errors.ErrUnsupported }
 
-// Open returns the age of a blob's row in nanoseconds (8 bytes), the row's content, and the blob if that is asked for and in memory.
+// Open answers a peer's question about a blob that this coordinator knows to be in the bucket. The answer has up to
+// three parts. The first is the time since the blob's recorded use, as 8 bytes of nanoseconds. The second is the
+// content of the blob's local record. The third is the blob itself, if the peer asked for it and it is cached in
+// memory.
 func (h peerView) Open(_ context.Context, asked string, _ uint64) (io.ReadCloser, int64, error) {
 	d, err := cas.ParseDigest(asked[min(1, len(asked)):])
 	if err != nil {
@@ -101,9 +104,11 @@ func (s *Store) askPeers(ctx context.Context, kind string, ds []cas.Digest) {
 	calls.Wait()
 }
 
-// acceptPeerAnswer stores a peer's answer about a blob, and reports whether the answer had the requested information. began is when
-// the call started. A row is rejected if it is older than this coordinator's last evidence that the blob may have
-// vanished.
+// acceptPeerAnswer stores what a peer has said about a blob in the bucket, and reports whether the answer had the
+// requested information. The argument `began` is when the call to the peer started.
+//
+// The answer says when the blob was last known to be in the bucket. It is rejected if that was too long ago, or if this
+// coordinator has since seen a sign that the blob may have vanished.
 func (s *Store) acceptPeerAnswer(d cas.Digest, answer []byte, began time.Time, kind string) bool {
 	if len(answer) < 8 {
 		return false

@@ -146,7 +146,8 @@ func (s *Store) recordAccess(ctx context.Context, d cas.Digest, written time.Tim
 	}
 }
 
-// writeRow writes a blob's row.
+// writeRow records in the local database that blob d is in the bucket, and that its last use there was at the given
+// time. It ignores errors.
 func (s *Store) writeRow(d cas.Digest, used time.Time) {
 	_ = s.known.Put(rows.Row{Key: key(d.Hash), Content: s.content(d), Time: used})
 }

@@ -120,7 +120,8 @@ type entryReader struct {
 	entries [blockItems][]byte
 }
 
-// before returns the entry of the item before a cursor, or nil if the index has none.
+// before returns the index entry of the build at which a search with this cursor continues. That is the item of the
+// transparency log with the number cursor-1. It returns nil if the index has no such entry.
 func (r *entryReader) before(ctx context.Context, cursor uint64) (*entry, error) {
 	if cursor == 0 {
 		return nil, nil

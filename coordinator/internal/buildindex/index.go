@@ -127,7 +127,8 @@ func (x *Index) Run(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// Current waits a moment for Run, and reports whether the counts include all builds of the log.
+// Current reports whether the index's counts include all builds of the transparency log. It first asks the goroutine in
+// Index.Run to index the newest builds, and waits at most pagePatience for that.
 func (x *Index) Current(ctx context.Context) bool {
 	if x.DB == nil {
 		return false

@@ -25,7 +25,9 @@ func (t trigrams) bitOf(text string) (index int, mask byte) {
 	return int(hash>>3) & (len(t) - 1), 1 << (hash & 7)
 }
 
-// trigramsOf returns the shortest filter that has at most a third of its bits set, unless that is longer than limit.
+// trigramsOf returns a Bloom filter of all three-byte sequences in the texts. It makes the filter as short as it can
+// while at most a third of the bits are set. If that is longer than `limit` bytes, it shrinks the filter further, which
+// causes more false positives.
 func trigramsOf(texts []string, limit int) trigrams {
 	t, set := make(trigrams, gramBytes), 0
 	for _, text := range texts {

@@ -13,10 +13,12 @@ import (
 // Near is the threshold for regular ticks: the leader sends them once the next deadline is at most this far away.
 const Near = 10 * time.Second
 
-// Due returns the farm time until the state needs its next tick. pending is false if the state needs none.
+// Due returns how much farm time may pass before the state needs a tick, the command that advances farm time. pending
+// is false if the state needs no tick.
 //
-// Dispatching a build, and the reason given for its wait, depend on the build's age, and not all of those steps have a
-// deadline. So a state with live builds needs a tick after half the age of the youngest build.
+// Normally that is the time until the next deadline. But some things depend on a build's age without having a deadline,
+// such as when the build is dispatched and how its wait is explained. So while there are live builds, Due returns at
+// most half the age of the youngest, or Near if that is longer.
 func Due(s *raftfsm.State) (left time.Duration, pending bool) {
 	at, pending := s.NextDeadline()
 	millis := min(at-s.Now(), (24 * time.Hour).Milliseconds())

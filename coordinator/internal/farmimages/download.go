@@ -25,8 +25,9 @@ import (
 	"gavel/sandbox/image"
 )
 
-// Manifests returns the digests of those OCI manifests and indexes among `documents` that resolve to the image `root`
-// on this farm's architecture.
+// Manifests finds the OCI manifests and indexes that identify one image. It looks among `documents` for those that
+// resolve to the image with the digest `root` on this farm's architecture. It returns their digests, each marked as
+// added by the account `by`.
 func Manifests(root string, documents [][]byte, by [32]byte) (out []images.Manifest) {
 	for _, raw := range ociimage.Naming(digest.Digest(root), runtime.GOARCH, documents) {
 		out = append(out, images.Manifest{Digest: digest.FromBytes(raw).String(), By: by})

@@ -77,7 +77,7 @@ func (h *head) Code(c *wire.Coder) {
 	}
 }
 
-// readHead returns a head without batches if the content is absent or damaged.
+// readHead decodes the stored summary of a run. It returns an empty summary if the content is absent or damaged.
 func readHead(content []byte) *head {
 	if h := new(head); wire.Decode(content, h) == nil {
 		return h

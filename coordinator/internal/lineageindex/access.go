@@ -52,7 +52,9 @@ const (
 	public accessLevel = iota
 	// readable also lets the caller read the step's command and inputs.
 	readable
-	// own grants the same access as readable. In addition, the caller's builds may have used the step's result as an input.
+	// own is the highest level of access. Like readable, it lets the caller read the step's command and inputs. It also
+	// means that the step's result is available to the caller, so the caller's builds may have used that result as an
+	// input.
 	own
 )
 
@@ -127,8 +129,9 @@ func (q *question) byOwner(r *run) accessLevel {
 	return q.rightToOwner(r.owner)
 }
 
-// loadRights fills q.steps with the caller's rights to other accounts' runs. The right is `own` if the cache gave the caller the run's result. It
-// is `readable` if the caller has uploaded the same action and inputs, which the cache also requires before it shares a result.
+// loadRights works out the caller's access to other accounts' runs, and stores it in q.steps. The level is `own` if the
+// cache has given the caller the run's result. It is `readable` if the caller has itself uploaded the same action and
+// inputs. That is the same condition under which the cache would share the result.
 func (q *question) loadRights(runs []*run) error {
 	var steps []lineage.Step
 	var strange []*run

@@ -139,7 +139,8 @@ type unlogged struct {
 	signature []byte // the worker's signature of a direct answer
 }
 
-// provisional asks all coordinators for provisional answers that are refuted or have no verdict yet. It omits those the caller may not read.
+// provisional asks all coordinators for the results that they served before the verdict, and that are either refuted or
+// still without a verdict. It omits the results that the caller may not read.
 func (q *question) provisional(in *gavelv1.AnsweredRequest) (out []unlogged, err error) {
 	all, err := q.askAllCoordinators(in)
 	for _, a := range all.GetAnswers() {

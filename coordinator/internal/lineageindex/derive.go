@@ -175,7 +175,8 @@ func (b *batch) keepEnds(s *settled, m *build.Manifest) error {
 	return nil
 }
 
-// ran returns step i of the build, ready for batch.add. variant is 0 for the delivered result, and otherwise the attempt's index plus 1.
+// ran returns the index record for one result of step i of the build, to be passed to batch.add. The argument `variant`
+// says whose result it is. It is 0 for the delivered result, and otherwise the index of the worker's attempt plus 1.
 func (s *settled) ran(i, variant int, result *build.Manifest) *indexedRun {
 	row := i
 	if s.rows == 0 {

@@ -169,9 +169,12 @@ func (b *batch) revive(ctx context.Context, log Log, id build.ID) error {
 	return err
 }
 
-// unsearched reports how many expired steps a recall cannot search. All of them settled before sinceMillis. Both
-// results are 0 if no expired step can have used the node `of`. Set `noted` if that node is a worker or an image,
-// because bucketExpired records their uses.
+// unsearched reports how many steps a recall cannot search because they have expired from the index. All of them
+// settled before sinceMillis. Both results are 0 if no expired step can have used the recalled thing, which is the
+// argument `of`.
+//
+// Set `noted` if that thing is a worker or an image. For those, bucketExpired still says whether an expired step used
+// them.
 func (x *Index) unsearched(of node, noted bool) (sinceMillis int64, steps uint64, err error) {
 	err = x.read(func(r reading) error {
 		k, _ := r.in(bucketExpired).Cursor().Seek(of[:])

@@ -197,8 +197,12 @@ func after(prefix []byte) []byte {
 	return append(bytes.Clone(prefix), bytes.Repeat([]byte{255}, 2+len(runKey{}))...)
 }
 
-// makersOf returns the best-checked and newest runs under prefix, which is a file and an account. These runs may only have copied the
-// file. So makersOf adds two runs that may have created it: the oldest of the least checked runs, and a refuted run.
+// makersOf returns up to maxOfOwner runs of one account that made one file. The argument `prefix` identifies the file
+// and the account.
+//
+// It prefers the best-checked runs, and among those the newest. But such runs may merely have copied the file. So if it
+// must leave runs out, it still includes two that may have created the file: the oldest of the least checked runs, and
+// a refuted run.
 func (r reading) makersOf(prefix []byte) (out []maker, err error) {
 	var keys [][]byte
 	made := r.in(bucketMade)

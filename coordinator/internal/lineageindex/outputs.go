@@ -9,7 +9,8 @@ import (
 // The index finds a file by its digest. It finds an output of Bazel also by its path and digest together, because thousands of
 // steps may make the same bytes, and a query lists only a few. Both kinds of name have 32 bytes, and share bucketMade.
 
-// outputName returns the name under which the index lists an output of Bazel.
+// outputName returns the key under which the index lists an output of Bazel. The key is a hash of the output's path and
+// digest, so equal files at different paths have different keys.
 func outputName(o lineage.Output) lineage.Sum {
 	return wire.NewHasher("lineage output").Text(o.Path).Fixed(o.Sum).Sum()
 }
@@ -33,7 +34,9 @@ func (b *batch) addDisputed(r *indexedRun) {
 	}
 }
 
-// namesOf maps each name under which the index lists the result m to the first output path with that name. m may be nil.
+// namesOf returns the keys under which the index lists the outputs of the result m, each with its output's path. Every
+// file has its digest as a key. If several files have the same digest, the first path is used. An output of Bazel has a
+// second key, from outputName. m may be nil.
 func namesOf(m *build.Manifest) map[lineage.Sum]string {
 	paths := map[lineage.Sum]string{}
 	if m == nil {

@@ -21,11 +21,13 @@ import (
 type producer struct {
 	maker
 	right accessLevel
-	// mine is true if the calling account requested the run's action, or got its result from the cache. beside is true if
-	// the owner of one of the proof's final steps (question.beside) did so.
+	// mine is true if the calling account has requested the run's action, or got its result from the cache. beside says the
+	// same about another account: the owner of one of the last steps of the proof that the caller is assembling
+	// (question.beside).
 	mine, beside bool
 	expired      bool // the run's evidence is no longer kept
-	// wrong is the manifest of an unsettled or refuted result. It is nil if the index has the manifest under the run's key.
+	// wrong holds the manifest of the run's result if the index does not have it under the run's key. That happens for a
+	// result that has not settled or was refuted. Otherwise the field is nil.
 	wrong     *build.Manifest
 	signature []byte
 }

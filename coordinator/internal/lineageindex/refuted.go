@@ -50,7 +50,11 @@ func (s *Server) Refuted(ctx context.Context, account build.ID, step lineage.Ste
 	return against != nil, err
 }
 
-// rival returns a reproduced run that refutes r, or nil. If `agrees` accepts the result of any run that could refute r, rival returns nil.
+// rival looks for a run that refutes r: a run of the same action that validators have reproduced, and that has a
+// different result. It returns nil if there is none.
+//
+// The callback `agrees` reports whether a result supports r. If it returns true for any run that could refute r, then r
+// stands, and rival returns nil.
 func (q *question) rival(r *run, agrees func(*build.Manifest) bool) (against *run, _ error) {
 	if !r.refutable() {
 		return nil, nil

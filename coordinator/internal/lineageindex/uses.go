@@ -97,7 +97,8 @@ func (x *Index) runs(keys []runKey) (out []*run, err error) {
 	return out, err
 }
 
-// reproduced returns the cold runs of an action that other machines confirmed, up to the newest maxCandidates.
+// reproduced returns the runs of an action that other machines have confirmed, and that were built without directories
+// kept from earlier builds. If there are more than maxCandidates, it returns only the newest.
 func (x *Index) reproduced(action lineage.Sum) ([]*run, error) {
 	var keys []runKey
 	err := x.users(actionNode(action), map[node]bool{}, func(k runKey) error {

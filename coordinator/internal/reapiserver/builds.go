@@ -44,7 +44,8 @@ func (b builds) stillServes(ctx context.Context, account build.ID) error {
 	return b.farm.RequireAdmission(ctx, account)
 }
 
-// Watch implements gavelv1.BuildsServer. A stream watches at most twice as many builds as the farm can have.
+// Watch implements gavelv1.BuildsServer. One stream may have at most 2×raftfsm.MaxUnderWay watches open, which is
+// twice the farm's limit of builds in progress.
 func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gavelv1.Watched]) error {
 	account, leave, err := b.admit(stream.Context())
 	if err != nil {

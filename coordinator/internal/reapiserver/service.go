@@ -71,7 +71,8 @@ type tenantConfig struct {
 	flags      string
 }
 
-// tenant is the running pipeline of one order.
+// tenant is a running pipeline that serves Remote Execution requests, for all callers that build with the same account
+// and settings (the same order).
 type tenant struct {
 	*pipeline.Pipeline
 	notes *frontend.Notes

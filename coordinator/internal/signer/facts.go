@@ -97,8 +97,10 @@ func resultOf(b lineage.Build, row int) (*build.Manifest, error) {
 	return rows[row], nil
 }
 
-// checkNotRefuted returns an error if a weakly checked result is contradicted by a verified run of the same action. A result is
-// weakly checked if nobody rebuilt it, if it was built warm, or if its draw was narrowed.
+// checkNotRefuted returns an error if a verified run of the same action contradicts a weakly checked result.
+//
+// A result is weakly checked in three cases. Nobody rebuilt it. Or it was built with directories kept from earlier
+// builds. Or its validators were drawn from so few workers that all of them may be the builder's accomplices.
 func checkNotRefuted(ctx context.Context, index lineage.Farm, f *provenance.Facts) error {
 	if f.Assurance.Verdict != assurance.Unsampled && !f.Assurance.Warm && !f.Assurance.Narrowed() {
 		return nil

@@ -149,8 +149,8 @@ func (g *graph) earlierSteps(e *opened, last lineage.Step) (steps []provenance.E
 	return steps, nil
 }
 
-// makers returns `last`, followed by the other steps that made the file, that the farm vouches for, and that the caller
-// may read.
+// makers returns the steps that made the file, beginning with the step given as `last`. Another step is included only
+// if the caller may read it and the farm vouches for it (see checkTrusted).
 func (g *graph) makers(last lineage.Step) []lineage.Step {
 	steps := []lineage.Step{last}
 	for _, p := range g.made {

@@ -135,8 +135,8 @@ func describeSkew(ahead time.Duration) string {
 	return by + " ahead of"
 }
 
-// linkFault returns the network fault that keeps this node from following the leader or from sending it commands, if
-// any.
+// linkFault returns an error if this node has no working link to a leader. That is so if it knows no leader, if the
+// leader does not answer it, or if it keeps lagging behind the entries that the leader has applied.
 func (j *judge) linkFault(s observation) error {
 	i := slices.IndexFunc(s.peers, func(p peer) bool { return p.id == s.raft.Leader })
 	if countStreak(&j.lacking, s.applied < j.goal && i >= 0) == 0 {
@@ -191,9 +191,11 @@ func (s *observation) majorityWithout() bool {
 	return 2*n > s.voters
 }
 
-// succession returns the voters that could take over as leader. It also returns an error if this node seems cut off.
-// That is the case if most answering followers cannot reach it (deaf is then true), or if it reaches none of several
-// peers.
+// succession returns the voters that could take over from this node as leader.
+//
+// It also returns an error if this node seems cut off, in one of two ways. Either most of the voters that answer say
+// that they cannot reach this node, and then `deaf` is true. Or there are at least two other voters, and this node
+// reaches none of them.
 func (s *observation) succession() (successors []string, deaf bool, unreachable error) {
 	var silent []string
 	answer, complain := 0, 0
