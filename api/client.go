@@ -243,8 +243,8 @@ func (c *Client) storeInfo(info *gavelv1.InfoResponse) {
 	c.info, c.asked = info, time.Now()
 }
 
-// recentInfo returns the cached Info response and its age. If the response is older than infoMaxAge, recent fetches a
-// new one.
+// recentInfo returns the cached Info response and its age. If the response is older than infoMaxAge, recentInfo fetches
+// a new one.
 func (c *Client) recentInfo(ctx context.Context) (*gavelv1.InfoResponse, time.Duration, error) {
 	c.mu.Lock()
 	// Use the wall clock too, because the monotonic clock stops while the machine is suspended.

@@ -117,9 +117,10 @@ type Action struct {
 	// OutputsAtRoot says that Outputs are relative to the input root and not to WorkDir, and that "." may be an
 	// output. OutputsAtRoot requires Annexed.
 	OutputsAtRoot bool
-	// Reports are optional output paths in addition to Outputs, sorted. They go into the annex and are not
-	// compared between workers. If Reports is not empty, the command must make all its Outputs. Reports
-	// requires Annexed, and cannot be combined with Test, because a test's Outputs are already reports.
+	// Reports lists, sorted, the paths of optional files that the command may write besides Outputs, such as test reports.
+	// They are delivered as side outputs, and are not compared between workers. If Reports is not empty, the command must
+	// make all its Outputs. Reports requires the field Annexed. It cannot be combined with the field Test, because a test's
+	// Outputs are already treated as reports.
 	Reports []string
 	// OnDisk says that the command's files are written to the worker's disk
 	// instead of memory. Use it only under rules 9 or newer.

@@ -33,13 +33,13 @@ const (
 
 	// MaxRows is the maximum number of actions (rows) in a shift, a build that holds many short actions.
 	MaxRows = attest.MaxRows
-	// RowMillis is the time limit, in milliseconds, of one action (row) of a shift.
+	// RowMillis is the time limit, in milliseconds, of each action in a shift (a build that runs many short actions).
 	RowMillis = 10_000
 
 	rowsFile    = "rows"
 	endsFile    = attest.EndsSubject
 	rowsOutputs = "outputs"
-	// maxRowsBytes is the maximum total size of the encoded actions (rows) of a shift.
+	// maxRowsBytes limits the total size of the encoded actions in a shift (a build that runs many short actions).
 	maxRowsBytes = 32 << 20
 )
 
@@ -55,8 +55,8 @@ func (a *Action) Rows() int {
 	return n
 }
 
-// checkShift returns an error if an action uses the command name of shifts but
-// is not a valid shift.
+// checkShift returns an error if an action poses as a shift (a build that runs many short actions). That is so if the
+// action uses the command name that is reserved for shifts, but lacks the form of a shift.
 func (a *Action) checkShift() error {
 	if len(a.Argv) == 0 || a.Argv[0] != shiftCommand {
 		return nil
@@ -67,7 +67,8 @@ func (a *Action) checkShift() error {
 	return nil
 }
 
-// row is an encoded action and its command, as stored in the file of rows.
+// row is one action of a shift (a build that runs many short actions). It holds the encoded action and its encoded
+// command, as the shift's list of actions stores them.
 type row struct{ action, command []byte }
 
 func (r *row) Code(c *wire.Coder) {
@@ -89,9 +90,9 @@ func NewShift(of []*Action) (*Action, map[cas.Digest][]byte, error) {
 	return NewShiftWithin(of, int64(len(of))*RowMillis)
 }
 
-// NewShiftWithin is like NewShift, but takes one time limit for all rows together. Choose a limit well above
-// twice the rows' usual total time, because a builder that is allowed to skip rows starts no new row after
-// half of the limit.
+// NewShiftWithin makes a shift (one action that runs many short actions), like NewShift, but takes one time limit for
+// all the actions together. Choose a limit well above twice their usual total time. The reason is that a builder that
+// may skip actions starts no new one after half of the limit.
 func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest][]byte, error) {
 	if len(of) == 0 || len(of) > MaxRows {
 		return nil, nil, fmt.Errorf("%w: the shift has %d actions, want 1 to %d", ErrMalformed, len(of), MaxRows)
@@ -139,7 +140,8 @@ func NewShiftWithin(of []*Action, timeoutMillis int64) (*Action, map[cas.Digest]
 	return s, map[cas.Digest][]byte{cas.Of(list): list, s.InputRoot: directory, s.Digest: action, s.Command: command}, nil
 }
 
-// ReadRows returns the actions of a shift. `read` returns a blob after checking its digest.
+// ReadRows returns the actions in a shift (a build that runs many short actions). The callback `read` must return a
+// blob after checking the blob's digest.
 func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, error) {
 	raw, err := read(a.InputRoot)
 	if err != nil {
@@ -185,8 +187,9 @@ func RowInputs(row int) string { return rowDirName(row) }
 // RowOutputs returns a row's output directory in the shift's result.
 func RowOutputs(row int) string { return rowsOutputs + "/" + rowDirName(row) }
 
-// Joined combines the rows' results into the shift's result. It also returns the content of EndsFile, which says
-// how each row ended. A row that hit a limit is listed in EndsFile but has no outputs.
+// Joined combines the results of the actions of a shift (a build that runs many short actions) into the shift's result.
+// It also returns the content of EndsFile, which says how each action ended. An action that hit a limit is listed in
+// EndsFile but has no outputs.
 func Joined(results []*build.Manifest) (m *build.Manifest, ends []byte, err error) {
 	m = &build.Manifest{Status: build.StatusExited}
 	var text strings.Builder
@@ -211,8 +214,9 @@ func Joined(results []*build.Manifest) (m *build.Manifest, ends []byte, err erro
 // content.
 const EndsFile = endsFile
 
-// Split returns the results of a shift's rows. It is the inverse of Joined, so a row that hit a limit has a
-// ResourceLimit status and no outputs. `read` returns a blob after checking the blob's digest.
+// Split divides the result of a shift (a build that runs many short actions) into the results of its actions. It is the
+// inverse of Joined. An action that hit a limit gets a ResourceLimit status and no outputs. The argument `rows` is the
+// number of actions. The callback `read` must return a blob after checking the blob's digest.
 func Split(m *build.Manifest, rows int, read func(cas.Digest) ([]byte, error)) ([]*build.Manifest, error) {
 	if m.Status != build.StatusExited || m.ExitCode != 0 || len(m.Outputs) == 0 || m.Outputs[0].Path != endsFile || m.Outputs[0].Size > attest.MaxEndsBytes {
 		return nil, errors.New("the shift's result is invalid: the shift did not succeed, or its file of exit statuses is missing or too large")

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// rowLine is the format of the header line that precedes each row's text in the log of a shift. The header gives the
-// text's length.
+// rowLine is the format of a header line in the log of a shift (a build that runs many short actions). One such line
+// precedes the text that each action printed, and gives the length of that text.
 const rowLine = "gavel: action %d took %d ms and printed %d bytes (%08x)\n"
 
 // RowLog is the output of one row of a shift.

@@ -19,7 +19,8 @@ type Recent struct {
 	// State is the build's current state. Verdict is empty until the build has a verdict.
 	State   string `json:"state"`
 	Verdict string `json:"verdict"`
-	// Stopped is true if the command ran into a rate pool's time limit, which was shorter than the command's own timeout.
+	// Stopped is true if the command was ended before its own timeout, because it ran far longer than declared. Only a rate
+	// pool (a pool that pays workers by run time) sets such a limit.
 	Stopped bool `json:"stopped,omitempty"`
 	// ExitCode is the command's exit code, if a result was delivered.
 	ExitCode *uint32 `json:"exit_code,omitempty"`

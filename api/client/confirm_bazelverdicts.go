@@ -81,8 +81,9 @@ func (v *verdictFinder) awaitVerdict(ctx context.Context, a *answer) (err error)
 	return nil
 }
 
-// identifyWorker sets a.worker to the worker that gave an early answer. It also records in a.slashed whether the worker of
-// an early or direct answer was slashed in build b.
+// identifyWorker finds the worker behind a result that Bazel got before its verdict. If the answer names no worker, and
+// only one builder committed to a result in build b, that builder is stored in a.worker. Then a.slashed is set to
+// whether a.worker was slashed (lost its stake) in b.
 func (a *answer) identifyWorker(b *givenBuild) {
 	builders := slices.DeleteFunc(slices.Clone(b.Attempts), func(run *gavelv1.Attempt) bool { return !committedAsBuilder(run) })
 	if len(a.Worker) == 0 && len(builders) == 1 {

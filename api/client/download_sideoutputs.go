@@ -28,8 +28,9 @@ type Stream struct {
 	Cut bool `json:"cut,omitempty"`
 }
 
-// readAnnex returns a delivered result's non-empty stdout and stderr streams, and the files that were not compared
-// between machines. For a shift, each file's path starts with the output directory of the file's row.
+// readAnnex returns the side outputs of a delivered result: its non-empty stdout and stderr, and the files that were
+// not compared between machines. If the build is a shift (a batch of actions), each file's path starts with the output
+// directory of the action that wrote the file.
 func readAnnex(ctx context.Context, from *client.Client, b *gavelv1.Build) (streams []Stream, files []build.Output, err error) {
 	if len(b.Annex) == 0 {
 		return nil, nil, nil

@@ -20,8 +20,9 @@ import (
 // ErrOpen says that a message cannot be decrypted: it was encrypted for another key or context, or has been modified.
 var ErrOpen = errors.New("the sealed message cannot be decrypted")
 
-// Lodgement encrypts the opening of a worker's commitment to every coordinator of the cluster. The coordinators must be
-// sorted by id. It returns the canonical build.Lodgement that a Commit carries.
+// Lodgement encrypts the opening of a worker's commitment (the data that reveals the worker's result) to every
+// coordinator. The coordinators must be sorted by id. It returns the encoded build.Lodgement, which the worker sends in
+// its Commit command.
 func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, commitment build.ID, opening *build.Opening) ([]byte, error) {
 	if len(coordinators) == 0 || len(coordinators) > MaxCoordinators {
 		return nil, fmt.Errorf("cannot encrypt a commitment's opening for %d coordinators: want 1 to %d", len(coordinators), MaxCoordinators)
@@ -138,5 +139,6 @@ func OpenStream(key *PrivateKey, sum [32]byte, sealed []byte) ([]byte, error) {
 	return open(key, streamInfo(sum), sealed)
 }
 
-// streamInfo returns the HPKE info of an encrypted stdout or stderr: the preimage of H("stream" ‖ sum).
+// streamInfo returns the HPKE info parameter with which a command's stdout or stderr is encrypted. It consists of the
+// label "stream" and the given hash. These are the bytes that wire.Hasher would hash for H("stream" ‖ sum).
 func streamInfo(sum [32]byte) []byte { return wire.NewHasher("stream").Fixed(sum).Preimage() }

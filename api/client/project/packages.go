@@ -26,7 +26,8 @@ type packaged struct {
 // that date.
 var suites = [3]string{"bookworm", "trixie", "testing"}
 
-// firstSuite is the index in suites of the stable release, the oldest from which images are normally proposed.
+// firstSuite is the index of Debian's stable release in the list `suites`. Gavel normally proposes no image of an older
+// Debian release.
 const firstSuite = 1
 
 var programs = map[string]packaged{

@@ -13,11 +13,13 @@ import (
 )
 
 const (
-	// MaxStreamBytes bounds one stream of one run. A client holds it in memory to decrypt it.
+	// MaxStreamBytes limits the size of one run's stdout, and of its stderr. The limit is needed because a client holds the
+	// whole stream in memory to decrypt it.
 	MaxStreamBytes = 256 << 20
 	// Grace is the time between SIGTERM and SIGKILL for a command at its time limit.
 	Grace = 5 * time.Second
-	// MaxBytes bounds an encoded annex. One run may list as many files as a manifest.
+	// MaxBytes limits the size of an encoded Annex, the list of a build's side outputs. It is slightly more than the limit
+	// for a manifest (the list of a result's files), because an Annex may list just as many files.
 	MaxBytes = build.MaxManifestBytes + 1024
 	// sealBytes is the overhead of encrypting a stream: an X25519 public key and an authentication tag.
 	sealBytes = 32 + 16
@@ -58,7 +60,7 @@ type Stream struct {
 	// Sealed is the text encrypted to the LogKey of the build's terms. If it is not zero, the store has only this blob and
 	// not Plain.
 	Sealed Blob
-	// Cut says that the command printed more than MaxStreamBytes. The stream has the first of them.
+	// Cut says that the command printed more than MaxStreamBytes bytes, and that the stream was truncated to that size.
 	Cut bool
 }
 

@@ -120,8 +120,9 @@ func (r *Run) Check(of *action.Action, result *build.Manifest, sealed bool) erro
 	return CheckFiles(r.Files)
 }
 
-// CheckFiles returns an error unless it is safe for a client to write files to its disk. No second machine has
-// reproduced these files, so only this check stops a link that leads out of the build.
+// CheckFiles returns an error unless a client can safely write the given files to its disk. The files come from a
+// single worker, and no second machine has reproduced them. So only this check stops a symlink that leads out of the
+// build's directory.
 func CheckFiles(files []build.Output) error { return tree.CheckAlone(Entries(files), tree.Limits{}) }
 
 // Entries returns outputs as entries of a tree.

@@ -16,8 +16,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Spool is a worker's directory for the blobs of one annex, each named by its SHA-256. The directory is created with
-// the first blob, so a command that prints nothing creates no file.
+// Spool is a directory in which a worker keeps the side outputs of one build, such as its stdout and stderr. Each file
+// is named by its SHA-256. The directory is created with the first file, so a command that prints nothing leaves
+// nothing on the disk.
 type Spool string
 
 func (s Spool) path(sum build.ID) string { return filepath.Join(string(s), hex.EncodeToString(sum[:])) }
@@ -28,7 +29,8 @@ func (s Spool) Open(d cas.Digest) (io.ReadCloser, error) { return os.Open(s.path
 // Read returns the bytes of a blob.
 func (s Spool) Read(d cas.Digest) ([]byte, error) { return os.ReadFile(s.path(d.Sum())) }
 
-// take moves a file into the spool, unless the spool has its content.
+// take moves a file into the directory s, where the file is named by its hash, the argument `sum`. It does nothing if s
+// already has a file with that hash.
 func (s Spool) take(file string, sum build.ID) error {
 	if _, err := os.Lstat(s.path(sum)); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -71,8 +73,8 @@ func (s Spool) Put(data []byte) (Stream, error) {
 // Writer returns a writer of one stream. The caller must close it.
 func (s Spool) Writer() *Writer { return &Writer{spool: s, most: MaxStreamBytes} }
 
-// Writer spools the first MaxStreamBytes of a stream. Write never fails, so a full disk does not change what the
-// command does.
+// Writer saves a command's stdout or stderr to a file in a Spool directory. It keeps only the first MaxStreamBytes
+// bytes. Write never fails, so a full disk does not change what the command does.
 type Writer struct {
 	spool  Spool
 	most   uint64

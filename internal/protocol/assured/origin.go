@@ -9,8 +9,9 @@ import (
 	"gavel/cas"
 )
 
-// Origin tells the action cache on whose behalf a proxy calls it. The proxy's clients and its own Execute use the same
-// methods, but only a client may store or receive an unverified upload.
+// Origin tells the action cache who is behind a call from a proxy: a client of the proxy, or the proxy's own code that
+// executes actions. Both use the same methods. The cache must tell them apart, because only a client may store or
+// receive a result that was uploaded and is not verified.
 type Origin uint8
 
 const (

@@ -28,7 +28,7 @@ const (
 	Setting  = "setting"
 )
 
-// How something differs.
+// These are the values of Change.How. They say in which way a file, argument or setting differs between two actions.
 const (
 	Changed   = "changed"
 	Added     = "added"

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// MaxBytes bounds one reason. It has room for the few wrapped errors of a sandbox.
+	// MaxBytes limits the length of the reason that a worker gives for abandoning a build. It is enough for a sandbox's
+	// error that is wrapped a few times.
 	MaxBytes = 400
 	// shownReasons limits the distinct reasons in one message, because each worker of a large pool may give a different
 	// one.

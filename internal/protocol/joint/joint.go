@@ -94,8 +94,9 @@ func (s *Sender) sendBatchWith(own *answer) {
 	}
 }
 
-// takeBatch removes own and the oldest other waiting answers from the queue, and returns them. It returns nil if own has
-// already left the queue.
+// takeBatch removes a batch of answers (bids, passes and reveals) from the queue, and returns it. The batch has the
+// caller's answer, the argument `own`, followed by the oldest other answers. The result is nil if the caller's answer
+// has already left the queue.
 func (s *Sender) takeBatch(own *answer) []*answer {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 type Commitment struct {
 	Worker string
 	Hash   []byte
-	// Result is the digest of the revealed result. It is empty if the run hit a limit and was set aside, or is Mismatched.
+	// Result is the digest of the result that the worker revealed. It is empty if the run was set aside because it hit a
+	// limit. It is also empty if the field Mismatched is true.
 	Result []byte
 	// Mismatched says that the worker revealed something else than it had committed to.
 	Mismatched bool

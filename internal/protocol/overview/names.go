@@ -103,9 +103,10 @@ func projectOf(repository string) string {
 	return repository[strings.LastIndexByte(repository, '/')+1:]
 }
 
-// Call sets the title, project and commit of o from the invocation notes about a build. A row other than -1 selects an
-// action of a shift. A source that the action itself names takes precedence over a note. The caller must check that the
-// reader may see the notes.
+// Call sets the title, project and commit of o. It takes them from the notes that a run of Bazel or gavel run has
+// recorded about the given build. If the build is a batch of actions, the argument `row` selects one action; -1 means
+// the whole build. If the action itself names a repository and commit, these take precedence over the notes. The caller
+// must check that the reader may see the notes.
 func (o *Overview) Call(notes []*gavelv1.InvocationNote, build []byte, row int) {
 	named := false
 	for _, n := range notes {

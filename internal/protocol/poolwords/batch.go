@@ -26,8 +26,9 @@ func Epoch(e *build.Epoch, now int64) string {
 	return fmt.Sprintf("epoch %d is beginning, and the workers open their sealed asks", e.Number)
 }
 
-// Payment returns a line that says how much the worker of ask i in a cleared lot is paid. Under VCG pricing, the line
-// also lists the other asks that make up this amount.
+// Payment returns a line that says how much one worker is paid in an auction for many builds at once (a lot). The
+// auction must be decided. The worker is the one that made the offer lot.Asks[i]. Under VCG pricing, the line also
+// lists the other workers' offers that make up this amount.
 func Payment(rules *build.BatchRules, lot *build.LotCase, i int, name func(build.ID) string) string {
 	a := &lot.Asks[i]
 	builds := words.Count(a.Given, "build")

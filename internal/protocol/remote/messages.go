@@ -34,7 +34,7 @@ func Step(m *gavelv1.Step) (lineage.Step, error) {
 	return lineage.Step{Build: id, Row: int(m.GetRow())}, err
 }
 
-// StepMessages is the inverse of Steps.
+// StepMessages converts steps to their protocol messages. Steps converts them back.
 func StepMessages(steps []lineage.Step) (out []*gavelv1.Step) {
 	for _, s := range steps {
 		out = append(out, StepMessage(s))
@@ -68,7 +68,7 @@ func Assurance(m *gavelv1.StepAssurance) assurance.Assurance {
 	}
 }
 
-// ProducerMessage is the inverse of Producer.
+// ProducerMessage converts a lineage.Producer to its protocol message. Producer converts it back.
 func ProducerMessage(p lineage.Producer) *gavelv1.Producer {
 	return &gavelv1.Producer{
 		Step: StepMessage(p.Step), File: p.File[:], Path: p.Path, Assurance: AssuranceMessage(p.Assurance), Refuted: p.Refuted, Own: p.Own, Readable: p.Readable,

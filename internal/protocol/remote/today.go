@@ -9,8 +9,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Today returns a function for use as check.Today. The function asks the farm for its current record of the steps that
-// led to a file of the build id.
+// Today returns a function for use as check.Today. Given a file of the build with this id, the function asks the farm
+// which steps led to that file, and returns the farm's current record of them.
 func Today(farm lineage.Farm, id build.ID) func(context.Context, lineage.Sum) (*lineage.Proof, string, error) {
 	return func(ctx context.Context, file lineage.Sum) (*lineage.Proof, string, error) {
 		p, _, err := walk.File(ctx, farm, file, walk.Options{Build: id})

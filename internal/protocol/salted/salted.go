@@ -1,5 +1,7 @@
-// Package salted computes the salted digests of build.RuleSaltedOutputs, for workers and coordinators alike. It
-// decides nothing and keeps nothing. It reads each content once, however many salts there are.
+// Package salted hashes the bytes of a build's outputs together with a salt that differs for each worker. Such a salted
+// digest shows that a worker had the files, and did not just copy their digests (see build.RuleSaltedOutputs). Workers
+// and coordinators both use the package. It decides nothing and keeps nothing. It reads each file's content once,
+// however many salts there are.
 package salted
 
 import (

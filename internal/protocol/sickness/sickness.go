@@ -13,7 +13,8 @@ func Parts() []string {
 	return []string{build.SickDisk.String(), build.SickEngine.String(), build.SickSandbox.String(), Unknown}
 }
 
-// Says returns a clause that describes the failure of a part, to follow "NAME is sick: ".
+// Says returns a clause that tells which part of a worker has failed, such as "its disk is full or has failed". The
+// clause is meant to follow "NAME is sick: ".
 func Says(part string) string {
 	switch part {
 	case Unknown:

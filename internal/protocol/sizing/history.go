@@ -9,7 +9,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Stopped is the status that the farm shows for a build that its rate pool stopped before its own timeout.
+// Stopped is the status of a build that was ended before its own timeout, because it ran far longer than declared. Only
+// a rate pool (a pool that pays workers by run time) stops builds in this way.
 const Stopped = "stopped"
 
 // runsCounted is the maximum number of recent runs on which an estimate is based.

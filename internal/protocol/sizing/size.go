@@ -71,9 +71,10 @@ func Check(s build.Size, a *action.Action, rows []*action.Action, lane build.Lan
 	return nil
 }
 
-// DefaultPool returns the pool for a standing order that names neither a pool nor a price. That is the first open rate
-// pool that has workers, either its own or those of the farm's default pool. The result "" means the farm's default
-// pool. On a private farm it is always "", so that actions never go to strangers by default.
+// DefaultPool chooses the pool for a token whose settings name neither a pool nor a price. It returns the first open
+// pool that pays by run time and has workers. The workers may be the pool's own, or shared with the farm's default
+// pool. The result "" means the farm's default pool. On a private farm the result is always "", so that actions never
+// go to strangers by default.
 func DefaultPool(pools []*gavelv1.Pool) string {
 	for _, p := range pools {
 		if first := pools[0]; !p.Closed && p.Lane == build.LaneRate.String() && first.Lane != build.LaneHouse.String() && (p.Shares == first.Name || p.Workers > 0) {

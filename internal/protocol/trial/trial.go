@@ -43,8 +43,9 @@ func admitsOnlyIt(class string) bool {
 	return len(parts) == 3 && parts[2] == Sandbox
 }
 
-// Lacks returns the error for a feature that a trial farm does not have. The error's advice is about this machine,
-// because a trial farm serves only the machine that it runs on.
+// Lacks returns the error for a feature that a trial farm (a farm with only the weak sandbox) does not have. The error
+// says how to enable the full sandbox on this machine. That advice fits, because a trial farm serves only the machine
+// that it runs on.
 func Lacks(what string) error {
 	return fmt.Errorf("this farm has only the weaker sandbox, so it takes no %s. Make a new farm with the full sandbox. To enable that sandbox, %s", what,
 		cmp.Or(userns.Change(), "run gavel doctor and follow its advice"))

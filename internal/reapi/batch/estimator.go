@@ -68,8 +68,9 @@ func (e *Estimator) Learn(k Key, seen Estimate) {
 // Avoid keeps an action out of shifts for some time, because its results differ.
 func (e *Estimator) Avoid(k Key, now time.Time) { e.apart.Add(k, now.Add(apartFor)) }
 
-// Expect estimates an action's run time from its own earlier runs, or else from runs of the same kind. For an action
-// that was passed to Avoid, it returns a time that is too long for any shift.
+// Expect estimates an action's run time from its own earlier runs, or else from runs of actions of the same kind, such
+// as CppCompile. For an action that was recently passed to Avoid, it returns a time so long that the action is never
+// batched with others.
 func (e *Estimator) Expect(k Key, now time.Time) (_ Estimate, known bool) {
 	if until, ok := e.apart.Peek(k); ok && now.Before(until) {
 		return Estimate{apartFor, apartFor}, true

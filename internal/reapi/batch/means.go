@@ -7,17 +7,20 @@ import (
 )
 
 const (
-	// kindRuns and nameRuns are the numbers of runs that are averaged for a kind and for a single action. Beyond them, the
-	// mean is a moving average that favours newer runs.
+	// kindRuns and nameRuns say how many runs count equally in a mean run time. kindRuns applies to a kind of action, such
+	// as CppCompile, and nameRuns to a single action. After that many runs, the mean becomes a moving average that favours
+	// newer runs.
 	kindRuns = 64
 	nameRuns = 4
-	// fewRuns is the number of runs that a kind needs before its mean is trusted for a new action.
+	// fewRuns is how often actions of one kind, such as CppCompile, must have run before their mean run time is trusted for
+	// a new action of that kind.
 	fewRuns = 4
 	// cheap is the run time below which a wrong declaration costs less than measuring the true time.
 	cheap = 100 * time.Millisecond
-	// trustedFor is the run time that every builder is assumed to have reported correctly at the start, so that one short
-	// run hardly changes its correction factor. comparedFor is the total compared run time after which a builder's older
-	// comparisons are halved.
+	// trustedFor and comparedFor tune the factor that corrects the run times that a builder reports. The factor compares
+	// the builder's times with its validators' times. Every builder starts as if it had reported the duration trustedFor
+	// correctly, so that one short run hardly changes its factor. When the compared times add up to comparedFor, they are
+	// halved, so that older runs count less.
 	trustedFor  = time.Second
 	comparedFor = 10 * time.Minute
 	maxBuilders = 10_000

@@ -14,24 +14,26 @@ const (
 	// shortBelow is the limit on an action's worst-case run time for joining a shift. It is far below the time limit of a
 	// shift's rows.
 	shortBelow = action.RowMillis * time.Millisecond / 4
-	// leastLength is the minimum run time of a full shift. For less work, a second shift costs more than it gains by
-	// running in parallel.
+	// leastLength is the shortest run time at which a shift (one build that runs a batch of short actions) can count as
+	// full. Less work is not split into two shifts, because the second shift would cost more time than running in parallel
+	// saves.
 	leastLength = 300 * time.Millisecond
 	// mostLength is the run time at which a shift counts as full. It is short because every action of a shift waits for the
 	// shift's end.
 	mostLength = 2 * time.Second
-	// lull is how long the queue waits for the client's next action if no shift is in flight, or the next shift is nearly
-	// full.
+	// lull is how long the queue waits for the client's next action before it submits a shift (one build that runs a batch
+	// of short actions). This wait applies if the farm is building no shift, or if the next shift is nearly full.
 	lull = 30 * time.Millisecond
 	// patienceEach is how long an action waits for its shift to fill, per row of a full shift. mostPatience caps the total
 	// wait.
 	patienceEach = 20 * time.Millisecond
 	mostPatience = 500 * time.Millisecond
-	// scoutFor is how long actions of an unknown kind wait for the first action of that kind to be measured. Otherwise
-	// dozens of short actions would each be built alone.
+	// scoutFor is how long actions of a kind that has never run, such as the first CppCompile actions, are held back.
+	// Meanwhile the first of them runs, and shows how long that kind takes. Without this wait, dozens of short actions
+	// would each be built alone instead of in one batch.
 	scoutFor = 500 * time.Millisecond
-	// answeredFor is how long actions that already have a direct answer are collected for one shift. No client waits for
-	// that shift.
+	// answeredFor is how long the queue collects actions that already have a direct answer, before it submits them as one
+	// build. The delay is harmless, because no client waits for that build.
 	answeredFor = time.Second
 )
 
@@ -49,8 +51,9 @@ func (c Capacity) maxBuilds() int { return c.Slots + c.Slots/2 + 2 }
 // agreed on.
 func (c Capacity) shifts() int { return max(2, c.Slots/max(1, c.Runs)) }
 
-// fullShift returns the number of rows and the run time at which a shift is full, if a client keeps inFlight short actions
-// in flight that each add the time `each`.
+// fullShift returns the limits at which a shift (one build that runs a batch of short actions) is full: a number of
+// actions, and a run time. The argument `inFlight` is how many short actions the client has outstanding at a time. The
+// argument `each` is the time that one action adds to a shift.
 func (c Capacity) fullShift(inFlight int, each time.Duration) (rows int, length time.Duration) {
 	work := time.Duration(inFlight) * each
 	parts := min(max(1, int(work/leastLength)), c.shifts())

@@ -8,10 +8,10 @@ import (
 	"gavel/api/action"
 )
 
-// maxWaiting bounds the rows that wait.
+// maxWaiting limits the number of actions that wait in a Queue.
 const maxWaiting = 100_000
 
-// ErrCrowded is the error of Add when too many rows wait.
+// ErrCrowded is the error of Queue.Add when too many actions wait in the queue.
 var ErrCrowded = errors.New("this account has too many waiting actions")
 
 // Row is an action that waits for its build.
@@ -32,9 +32,9 @@ type Row struct {
 	gone  bool
 }
 
-// Queue holds the actions of one order that wait to be submitted. Invocations take turns, so that a large invocation
-// does not keep a small one waiting. Each time that a row is passed over it gains priority, so that no row waits for
-// ever.
+// Queue holds the actions of one order that wait to be submitted. Invocations (runs of a client such as Bazel) take
+// turns, so that a large one does not keep a small one waiting. An action gains priority each time that it is passed
+// over, so that no action waits for ever.
 type Queue struct {
 	*Estimator
 	turns    [][]*Row // the rows of each invocation in order of arrival, and these in the order of their turns
@@ -197,8 +197,8 @@ func (q *Queue) nextReady(now time.Time) (_ *Row, ready time.Time) {
 	return nil, ready
 }
 
-// nextAnswered removes and returns the oldest row that already has a direct answer, together with the answered rows
-// that fit into its shift.
+// nextAnswered removes from the queue, and returns, actions that already have a direct answer. It takes the oldest one,
+// and as many others as fit into the same shift (one build that runs many short actions).
 func (q *Queue) nextAnswered() []*Row {
 	var l load
 	for _, r := range q.answered {

@@ -20,9 +20,9 @@ const (
 	// overhead of encryption.
 	partBytes      = 32 << 10
 	MaxSealedBytes = partBytes + 64
-	// eagerParts is the number of console parts that are sent as soon as Bazel prints them. Later parts wait until they
-	// have gatheredBytes, because a page decrypts each part separately. maxParts exceeds the number of parts that can
-	// result, and limits the work for a forged console.
+	// eagerParts is how many parts (chunks) of Bazel's console output are sent as soon as Bazel prints them. Each later
+	// part waits until it has gatheredBytes bytes, because a web page must decrypt each part separately. maxParts limits
+	// the work for a forged console output; a genuine one has fewer parts.
 	eagerParts    = 200
 	gatheredBytes = 8 << 10
 	maxParts      = 2000

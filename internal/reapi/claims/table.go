@@ -23,7 +23,7 @@ const (
 	// grace is how long a follower keeps waiting after a change of the Raft leader, so that the building request has time
 	// to renew its claim.
 	grace = 2 * RenewEvery
-	// MaxAtOnce limits the claims of one call.
+	// MaxAtOnce limits how many claims one call may send. A claim announces that a request wants to build an action.
 	MaxAtOnce = 4096
 	// These limit the claims per action, per account and in total. Further claims are not recorded, so their actions are
 	// built separately. A claim takes about 400 bytes.
@@ -78,7 +78,7 @@ type entry struct {
 	builds  bool
 }
 
-// Check returns an error for malformed claims.
+// Check returns an error if any of the claims is malformed. A claim announces that a request wants to build an action.
 func Check(all []*gavelv1.Claim) error {
 	if len(all) > MaxAtOnce {
 		return status.Errorf(codes.InvalidArgument, "the call has %d claims, at most %d are allowed", len(all), MaxAtOnce)
@@ -94,8 +94,9 @@ func Check(all []*gavelv1.Claim) error {
 	return nil
 }
 
-// State records claims that have passed Check, and returns the state of each. The caller must not change the claims
-// afterwards.
+// State records claims, and tells each claim's request whether to build its action or to wait for another request. A
+// claim announces that a request wants to build an action. The claims must have passed Check, and the caller must not
+// change them afterwards.
 func (t *Table) State(by Asker, all []*gavelv1.Claim, farm Farm, now time.Time) (states []*gavelv1.ClaimState) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -41,9 +41,12 @@ type invocationKey struct {
 	id      string
 }
 
-// record remembers the outputs of an action that was requested at `began`. It returns a new id for the action as `step`.
-// `after` is the id of the action that made this action's newest input, or 0. Inputs are matched to earlier outputs by
-// path. If no path matches, they are matched by digest, because a test sees its files under other paths.
+// record remembers the outputs of an action, and finds the earlier action that made its newest input. The result `step`
+// is a new id for the action. The result `after` is the id of that earlier action, or 0. An earlier action counts only
+// if it had ended at the time `began`, when this action was requested.
+//
+// Inputs are matched to earlier outputs by path. If no path matches, they are matched by digest, because a test sees
+// its files under other paths.
 func (p producers) record(of invocationKey, a pipeline.Answer, began time.Time) (step, after uint64) {
 	base := maphash.Comparable(p.seed, of)
 	hash := func(name string) uint64 { return base ^ maphash.String(p.seed, name) }

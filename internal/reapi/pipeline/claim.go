@@ -25,18 +25,23 @@ const (
 	claimsEvery = 100 * time.Millisecond
 	// claimsTimeout is the timeout for sending claims. It leaves time for a second try before the claims expire.
 	claimsTimeout = (claims.Lasts - claims.RenewEvery) / 2
-	// A follower is a request that waits for another request's build of an equal action. If that build has had no worker for
-	// queuedAtMost, the follower builds the action itself. The limit is only stalledAfter if no build that this pipeline follows has
-	// had a worker for that long. queuedAtMost is long, because a busy farm would not start a second build any sooner.
+	// stalledAfter and queuedAtMost limit how long a request waits for another request's build of an equal action, while
+	// that build has no worker. After the limit, the waiting request builds the action itself.
+	//
+	// The usual limit is queuedAtMost. It is long, because a busy farm would not start a second build any sooner. The
+	// shorter limit stalledAfter applies if none of the builds that this pipeline waits for has had a worker for that long.
 	stalledAfter = 30 * time.Second
 	queuedAtMost = 5 * time.Minute
 )
 
 // Claims tells the farm which actions a pipeline is building, so that concurrent equal actions share one build.
 type Claims interface {
-	// Ask is like Cache.Lookup. After a miss it also sends the claim c, and returns the claim's state or nil.
+	// Ask looks up an action in the cache, like Cache.Lookup. After a miss it also sends the claim c, which tells the farm
+	// that this request wants to build the action. The returned state says whether to build or to wait for another request.
+	// It may be nil.
 	Ask(ctx context.Context, a Action, o assurance.Order, c *gavelv1.Claim) (*repb.ActionResult, *gavelv1.ClaimState, error)
-	// Renew sends claims to the farm, and returns the state of each.
+	// Renew sends claims to the farm again. A claim announces that a request wants to build an action. The state that Renew
+	// returns for each claim says whether to build, or to wait for another request.
 	Renew(ctx context.Context, all []*gavelv1.Claim) ([]*gavelv1.ClaimState, error)
 }
 
@@ -72,8 +77,9 @@ func newClaimer(to Claims, f *farm, t *tasks) *claimer {
 	return c
 }
 
-// claim creates an action's claim, but does not send it. Usually claim.ask sends it with the cache lookup. If ask is not called,
-// the claim is first sent when the action has been building for claims.RenewEvery.
+// claim creates a claim, which tells the farm that this request wants to build the action. It does not send the claim.
+// Usually the claim's method ask sends it, along with the cache lookup. Otherwise it is first sent when the action has
+// been building for the duration claims.RenewEvery.
 func (all *claimer) claim(a Action, o assurance.Order) *claim {
 	action := wire.NewHasher("claim").Text(a.Instance).Text(a.Name.String()).Sum()
 	says := &gavelv1.Claim{Ticket: rand.Uint64(), Action: action[:], Stage: gavelv1.Claim_STAGE_ASKS, Pool: o.Pool, Validators: uint32(o.Validators), TestsOnce: o.TestsOnce}

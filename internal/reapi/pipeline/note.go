@@ -37,7 +37,8 @@ func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.Inv
 	}
 }
 
-// NoteShared records answer a for m's invocation, when its request got the answer of another request. Get a from Answer.Noted.
+// NoteShared records that a run of Bazel received the answer a, which was produced for another request for the same
+// action. The metadata m identifies that run. Get the argument a from Answer.Noted.
 func (p *Pipeline) NoteShared(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.InvocationAnswer) error {
 	return p.note.begin(ctx, m, a)()
 }

@@ -89,7 +89,8 @@ func (s *liveOrder) expired() bool {
 	return !s.Until.IsZero() && time.Now().After(s.Until.Round(0)) // use the wall clock, which also advances during suspend
 }
 
-// givesEarly reports whether the order accepts provisional answers and its pool provides them.
+// givesEarly reports whether a client may get a builder's result before validators have checked it. The order must
+// accept such results and must not have expired. The farm must offer them, and the order's pool must be private.
 func (s *liveOrder) givesEarly() bool {
 	if !s.Provisional || s.expired() {
 		return false

@@ -234,9 +234,12 @@ func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswe
 	return final, err
 }
 
-// judge rebuilds an action until it is known whether the provisional answer g was right. An early answer is refuted if the
-// verdict of its own build contradicts it. Otherwise an answer is refuted only if two verified builds contradict it and agree with
-// each other. If g is refuted, `against` is the first verified build that contradicted it.
+// judge finds out whether g, an answer that a client got before its verdict, was right. It rebuilds the action as often
+// as needed.
+//
+// An early answer (a builder's result, handed out before validation) is refuted if the verdict of its own build
+// contradicts it. In all other cases, an answer is refuted only if two verified builds contradict it and agree with
+// each other. If g is refuted, the result `against` is the first verified build that contradicted g.
 func (p *provisional) judge(a Action, g *Given, first func() (Answer, error)) (final, against Answer, err error) {
 	a.Fresh, a.Resumed, a.verified = true, false, true
 	final, err = first()

@@ -164,8 +164,8 @@ func (r *resume) refresh(ctx context.Context, fetch bool) (err error) {
 	return err
 }
 
-// indexBuilds replaces r.builds and r.rows from the list. It keeps other processes' builds that are running or were recently
-// delivered.
+// indexBuilds replaces the index of the builds that can be resumed (r.builds) and of their actions (r.rows). From the
+// given list it takes the builds that other processes submitted, and that are still running or were recently delivered.
 func (r *resume) indexBuilds(ctx context.Context, list []*gavelv1.Build) error {
 	var last int64
 	for _, b := range list {
@@ -240,7 +240,8 @@ func (r *resume) read(ctx context.Context, b *gavelv1.Build) (*earlierBuild, err
 	return e, nil
 }
 
-// actionsOf returns a build's action and its rows. If the action is not a shift, rows has only the action itself.
+// actionsOf reads the action of build b, and returns it as the result `of`. If that action is a shift (a batch of
+// actions), the result `rows` lists the actions in the batch. Otherwise `rows` has only the build's action.
 func (r *resume) actionsOf(ctx context.Context, b *gavelv1.Build) (of *action.Action, rows []*action.Action, err error) {
 	if len(b.ActionDigest) != len(build.ID{}) {
 		return nil, nil, cas.ErrNotFound

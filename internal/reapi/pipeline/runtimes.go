@@ -32,7 +32,8 @@ type RunTimes interface {
 	Report(context.Context, []*gavelv1.RunTime) error
 }
 
-// shareRunTimes fetches the earlier times, and then reports new ones until the pipeline stops.
+// shareRunTimes exchanges the run times of actions with other processes, through the given store. It first fetches the
+// times that earlier processes have measured. It then reports newly measured times until the pipeline stops.
 func (b *batcher) shareRunTimes(store RunTimes) {
 	b.recallRunTimes(store)
 	close(b.recalled)

@@ -11,15 +11,16 @@ import (
 // shift usually takes two seconds at most.
 const shiftMillis = 3 * action.RowMillis
 
-// groupOf returns a key that is equal for actions that may share a shift.
+// groupOf returns a key that is equal for actions that may be batched into one build.
 func groupOf(a Action, limits build.Size) string {
 	return fmt.Sprintf("%q %q %s %t %t %x %t %t %v", a.Place.Pool, a.Place.Kind, a.Action.Root, a.Action.Annexed, a.Action.Test, a.builder, a.provisional, a.verified, limits)
 }
 
 func (a Action) isTest() bool { return a.tests || a.Action.Test }
 
-// inShift returns len(rows) if the rows are submitted as a shift, and 0 if the only row is submitted as a plain action. An action
-// that got a direct answer always needs a shift, even if it is the only row.
+// inShift returns how many actions are submitted as a shift (one build that runs a batch of actions). That is
+// len(rows), or 0 if there is only one action and it is submitted as a plain build. An action that got a direct answer
+// always needs a shift, even if it is alone.
 func inShift(rows []*row) int {
 	if len(rows) == 1 && rows[0].builder == (build.ID{}) {
 		return 0
@@ -27,7 +28,8 @@ func inShift(rows []*row) int {
 	return len(rows)
 }
 
-// shiftOf returns the action to submit for rows: a shift, or the lone action itself.
+// shiftOf returns the single action to submit to the farm for the given queued actions. That is a shift, an action that
+// runs all of them as a batch. A lone action is returned as it is, unless it got a direct answer.
 func shiftOf(rows []*row) (Action, error) {
 	first := rows[0]
 	if inShift(rows) == 0 {

@@ -16,8 +16,8 @@ import (
 // sampling rate is 0, and its builder is then paid for the actual time.
 const unknownTakes = time.Second
 
-// stoppedError says that a rate pool stopped a build after the given time.
-// Clients never see this error.
+// stoppedError says that a build was stopped after the given time, because it ran far longer than declared. Only a pool
+// that pays workers by run time does this. Clients never see this error.
 type stoppedError struct{ after time.Duration }
 
 func (e stoppedError) Error() string {
@@ -126,8 +126,8 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 	return nil
 }
 
-// flatTerms sets a fixed price and budget in t. flatTerms is used when an order is for a rate pool, but the action
-// is routed to a pool that does not pay by time.
+// flatTerms sets a price and a budget in t that do not depend on the run time. It is needed when the order's pool pays
+// workers by run time, but an action is sent to another pool that does not.
 func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps sizing.Caps) {
 	t.Reserve = sizing.FlatPrice
 	switch {
@@ -142,8 +142,9 @@ func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps sizing
 	}
 }
 
-// limitsOf returns an action's declared size if the action runs in a rate pool, and the zero size otherwise. Only actions of equal
-// size may share a shift, because a rate pool charges each row for the cores and memory of the largest row.
+// limitsOf returns the size (cores and memory) to declare for an action, if the action's pool pays workers by run time.
+// For other pools it returns the zero size. Only actions of equal size may be batched into one build, because such a
+// pool charges each action of a batch for the cores and memory of the largest one.
 func (s *liveOrder) limitsOf(a Action) (size build.Size) {
 	_, pool := s.defaultTerms()
 	if a.Place.Pool != "" {

@@ -63,7 +63,8 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 	return out
 }
 
-// rowLogs maps the number of each row that ran to its log and run time. `last` is the row that may have ended the shift, or -1.
+// rowLogs returns the log and the run time of each action that ran in a shift (one build that runs a batch of actions),
+// by the action's index. The result `last` is the index of the action that may have ended the shift, or -1.
 func (a Answer) rowLogs() (ran map[int]action.RowLog, last int) {
 	if a.runs == nil {
 		return action.ReadRowLogs(a.log)

@@ -24,7 +24,9 @@ func Row(property string) build.PlatformRow {
 	return build.PlatformRow{Name: name, Value: cmp.Or(value, "*")}
 }
 
-// rows returns a copy of like for each NAME or NAME=VALUE in a list that is separated by white space.
+// rows returns one entry of the platform table for each property in a list. The properties are separated by white
+// space, and each is NAME or NAME=VALUE. Each entry is a copy of the argument `like`, with that property's name and
+// value.
 func rows(like build.PlatformRow, properties string) (all []build.PlatformRow) {
 	for property := range strings.FieldsSeq(properties) {
 		r := Row(property)
@@ -46,9 +48,10 @@ func refuse(why, properties string) []build.PlatformRow {
 	return rows(build.PlatformRow{Means: build.MeansRefuse, Why: why}, properties)
 }
 
-// defaults are the built-in rows of the platform table, for the properties that clients send to other farms. Hints are
-// ignored. A request that most actions can do without causes a warning. A property is refused if it demands other
-// machines, or if ignoring it would silently change results.
+// defaults holds the built-in entries of the platform table, which says what each platform property of an action means
+// to the farm. The entries cover the properties that clients send to other build farms. A property that is only a hint
+// is ignored. A property that asks for something that most actions can do without causes a warning. A property is
+// refused if it demands other machines, or if ignoring it would silently change results.
 var defaults = slices.Concat(
 	mean(build.MeansImage, "container-image root"),
 	mean(build.MeansIgnore, "container-image=none container-registry-username container-registry-password"),

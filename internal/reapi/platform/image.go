@@ -26,7 +26,8 @@ type Image struct {
 	Root  string          // its config digest
 	Env   []attest.EnvVar // its ENV; callers share it
 	Bytes uint64          // in the store; 0 if only workers can have it
-	// OtherOwner is the account that owns the name by which the image was found, if that is neither the caller nor a member.
+	// OtherOwner is set if the image was found under a name that belongs to a stranger. It is then that stranger's account.
+	// It is empty if the name belongs to the caller or to a member.
 	OtherOwner string
 }
 
@@ -54,8 +55,9 @@ func StoredImage(root string, config []byte, bytes uint64) (Image, error) {
 	return img, nil
 }
 
-// NoImage returns the error for an action whose image the farm does not have. Bazel does not retry after its status. If
-// pulls is true, the message also says how to allow the farm to pull the image.
+// NoImage returns the error for an action whose image the farm does not have. The error's gRPC code is
+// FailedPrecondition, so that Bazel does not retry. If the argument `pulls` is true, the message also says how to allow
+// the farm to pull the image.
 func NoImage(ref ociimage.Reference, pulls bool) error {
 	text := fmt.Sprintf("the farm has no image %s. Add it with `%s`", ref, ref.AddCommand())
 	if pulls && ref.Registry != "" {

@@ -20,7 +20,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// maxProperties bounds the properties of a platform, each of which is compared with every row.
+// maxProperties limits the number of an action's platform properties. The limit bounds the work, because each property
+// is compared with every entry of the farm's platform table.
 const maxProperties = 1000
 
 // Farm is a snapshot of the settings with which a farm interprets platform properties.
@@ -152,8 +153,9 @@ func (r *propertyParser) applyProperty(name, value string) (err error) {
 	return nil
 }
 
-// route stores a pool's or a kind's name in *set. It returns an error if another property has already set a different
-// name.
+// route stores in *set the name of the pool or the machine kind that a platform property asks for. The argument `to` is
+// the name, and `what` says in errors what it names. It is an error if the name is too long, or if another property has
+// already set a different name.
 func route(set *string, to, what string) error {
 	if len(to) > build.MaxNameBytes {
 		return fmt.Errorf("the %s name is longer than the limit of %d bytes", what, build.MaxNameBytes)

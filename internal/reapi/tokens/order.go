@@ -42,7 +42,8 @@ func Supported(ctx context.Context, farm *client.Farm) (*gavelv1.InfoResponse, e
 	return info, refusal.Plain(err)
 }
 
-// Open opens a standing order for the account of farm, and returns its token.
+// Open creates a token for the account with which the argument `farm` is connected. To do so it opens a standing order,
+// which permits the coordinators to submit builds for that account within the given limits.
 func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
 	info, err := Supported(ctx, farm)
 	if err != nil {
@@ -74,7 +75,9 @@ func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
 	return t, nil
 }
 
-// New makes the token of the order that will have this id, and sets the order's secret hash and log key.
+// New makes a token with a new secret for the standing order o, which is an account's permission to submit builds
+// within limits. The argument `id` is the id that the order will have. New stores the hash of the secret and the public
+// log key in o.
 func New(id build.ID, logKey *seal.PrivateKey, l Limits, o *build.StandingOrder) Token {
 	t := Token{order: id}
 	rand.Read(t.secret[copy(t.secret[:], logKey.Bytes()):])
@@ -93,7 +96,8 @@ func (order Order) In(info *gavelv1.InfoResponse) client.Order {
 	return each
 }
 
-// Caps returns the most that a standing order allows for one build.
+// Caps returns the highest price and budget for one build that is submitted with a token. The argument o is the token's
+// standing order, which holds its limits.
 func Caps(o *build.StandingOrder) (c sizing.Caps) {
 	if o.MaxPrice > 0 {
 		c.Price = &o.MaxPrice
@@ -143,7 +147,9 @@ func Revoke(ctx context.Context, farm *client.Farm, order build.ID) error {
 	return err
 }
 
-// Terms returns the terms of an action under a standing order, as client.Order.Terms does.
+// Terms returns the pool, validators and prices with which to submit an action for a token. They come from the token's
+// standing order, which is the account's permission to submit builds within limits. The terms are computed as in
+// client.Order.Terms.
 func Terms(o *build.StandingOrder, info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
 	each := client.Order{Action: *a, Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}
 	auctioned := func(p *gavelv1.Pool) bool {

@@ -162,7 +162,8 @@ func isExposed(p *peer.Peer) bool {
 // behind gives it for a new token too.
 var ErrUnknown = status.Error(codes.Unauthenticated, "this farm does not know the token: the token belongs to another farm, or has ended. Make a new one with gavel keys token")
 
-// Check returns the order of a token that is valid now. The error is a gRPC status.
+// Check verifies that a token is valid at the given time. It returns the token's standing order, which is the account's
+// permission to submit builds within limits. The error is a gRPC status.
 func Check(st *raftfsm.State, t Token, now time.Time) (build.StandingOrder, error) {
 	o, ok := st.StandingOrder(t.order)
 	if !ok {

@@ -14,7 +14,8 @@ import (
 )
 
 // Read returns the Go modules that the lock files list, and the settings with which the go command finds them without a
-// network. fetch.Wanted describes the parameters.
+// network. The argument `dir` is the project's directory, and `locks` are the paths of lock files in it. The argument
+// `at` is the absolute path at which the build will see the modules.
 func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	p := &project{dir: dir, release: web != nil && web.Release != nil}
 	found, err := p.readLocks(ctx, locks)

@@ -89,9 +89,11 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 // pnpmKey matches name@1.0.0, /name@1.0.0(peer@2.0.0) and /name/1.0.0_peer@2.0.0.
 var pnpmKey = regexp.MustCompile(`^/?((?:@[^/@]+/)?[^/@]+)[@/]([^(_]*)`)
 
-// addPnpmLock adds the packages of a pnpm-lock.yaml. It provides them as a file-based registry, which all versions of
-// pnpm support, whereas the format of pnpm's store differs between versions. The build gets an edited lock file only if
-// addResolution has rewritten an entry, as it does for a URL, or for a release of recipe 1.
+// addPnpmLock adds the packages of a pnpm-lock.yaml. The build gets them as a registry made of files, which all
+// versions of pnpm support. pnpm's own store is not used, because its format differs between versions.
+//
+// The build gets an edited lock file only if addResolution has rewritten an entry. That happens for a package given by
+// URL, and for a release that is built by recipe 1, the first version of the way in which releases are built.
 func (r *lockReader) addPnpmLock(text []byte) error {
 	documents, err := parsePnpm(text)
 	if err != nil {

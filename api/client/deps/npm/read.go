@@ -23,8 +23,9 @@ import (
 //go:embed headers.cjs
 var headers []byte
 
-// Read returns the packages that lock files of npm, pnpm and Yarn 1 list. fetch.Wanted describes the parameters and the
-// result.
+// Read returns the packages that lock files of npm, pnpm and Yarn 1 list, and the settings with which these tools find
+// them without a network. The argument `dir` is the project's directory, and `locks` are the paths of lock files in it.
+// The argument `at` is the absolute path at which the build will see the packages.
 func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {

@@ -58,8 +58,9 @@ func readLock(dir, name string, s settings, set pythons, on machine) (*lock, err
 	return &lock{name: name, scope: r.scope, packages: packages, notes: r.notes, expanded: r.expanded}, nil
 }
 
-// readFile reads one requirements file. If the user has named no Python version, its packages are for the versions that its
-// header names, or else for those of the file that includes it (outer).
+// readFile reads one requirements file. Its packages are chosen for the Python versions that the user has named. If the
+// user has named none, the versions in the file's header apply. If the header names none either, the argument `outer`
+// applies: the versions of the file that includes this one.
 func (r *reader) readFile(name string, outer pythons, constraint bool) error {
 	if r.included++; r.included > maxIncluded {
 		return fmt.Errorf("%s includes more than %d files: does one include itself?", name, maxIncluded)

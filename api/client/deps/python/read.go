@@ -12,7 +12,8 @@ import (
 )
 
 // Read returns the Python packages that the lock files list, and the settings with which pip, uv and Poetry find them
-// without a network. fetch.Wanted describes the parameters.
+// without a network. The argument `dir` is the project's directory, and `locks` are the paths of lock files in it. The
+// argument `at` is the absolute path at which the build will see the packages.
 func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	own, err := readSettings()
 	if err != nil {
