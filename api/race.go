@@ -212,9 +212,10 @@ func (f *failover) replace(old *link) {
 	}
 }
 
-// allFailedError returns the error of a race in which every attempt failed. The error is normally retryable. It is final if
-// the caller has not accepted a disaster recovery of the farm. It is also final if the race included all endpoints and each
-// failed permanently, as with "wrong cluster". `others` is true if the race skipped endpoints that the call had already tried.
+// allFailedError returns the error for a round of parallel connection attempts in which every attempt failed. The error
+// is normally retryable, but it is final in two cases. One is that the farm went through a disaster recovery that the
+// caller has not accepted. The other is that all endpoints were tried and each failed permanently, as with "wrong
+// cluster". The argument `others` is true if the round skipped endpoints that the call had already tried.
 func (f *failover) allFailedError(lost []entrant, others bool) error {
 	slices.SortFunc(lost, func(a, b entrant) int { return a.at - b.at })
 	f.mu.Lock()

@@ -11,7 +11,7 @@ import (
 // precedes the text that each action printed, and gives the length of that text.
 const rowLine = "gavel: action %d took %d ms and printed %d bytes (%08x)\n"
 
-// RowLog is the output of one row of a shift.
+// RowLog holds the run time and the printed text of one action in a shift (a build that runs many short actions).
 type RowLog struct {
 	Took time.Duration
 	Text []byte

@@ -28,8 +28,7 @@ type givenBuild struct {
 	results []*build.Manifest // the delivered result of each action; nil if no result can be read
 }
 
-// wholeBuild is a row number that stands for an entire build: all rows of a shift, or the single action of
-// any other build.
+// wholeBuild stands for an entire build, where the index (row) of one action in a batch of actions is expected.
 const wholeBuild = -1
 
 // assuranceOf returns the assurance of one row of the delivered result: how well other machines checked it.
@@ -46,8 +45,9 @@ func (b *givenBuild) refuted(row int) bool {
 	return b.Delivered && b.assuranceOf(row).Meets(assurance.Order{}) != nil
 }
 
-// withheldFromClients reports whether the front end that serves Bazel withheld a delivered row (action result) from its clients. A
-// front end never hands out a row of a shift if the row is contradicted or has no verdict.
+// withheldFromClients reports whether the result of one action of build b was kept from Bazel, although the farm
+// delivered the build. The argument `row` is the action's index in a batch of actions, or wholeBuild. The server that
+// Bazel calls never hands out an action's result from a batch if that result is contradicted or has no verdict.
 func (b *givenBuild) withheldFromClients(row int) bool {
 	a := b.assuranceOf(row)
 	a.Withdrawn = false // ignore a withdrawal, because clients may have received the row before it was withdrawn

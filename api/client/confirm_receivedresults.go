@@ -19,7 +19,8 @@ import (
 
 // This file lists the results that an account may have got within some time. The farm records only the builds, so each of their rows counts.
 
-// addGiven adds to the list the results of the `given` builds, oldest first, and then the cache hits from other builds.
+// addGiven adds results to the list of results to check. It first adds those of the builds in the argument `given`,
+// oldest first. Then it adds the cache hits that came from other builds.
 func (l *checkList) addGiven(ctx context.Context, store blobSource, given []*givenBuild, hits []lineage.Step) error {
 	hitRows := map[build.ID][]int{}
 	for _, s := range hits {

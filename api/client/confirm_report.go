@@ -45,7 +45,8 @@ type Confirmed struct {
 	Partial bool `json:"partial,omitempty"`
 	// Unfollowed says why some inputs or steps could not be checked. It is empty if all were checked.
 	Unfollowed string `json:"unfollowed,omitempty"`
-	// AlsoUnfollowed lists the reasons, after the first one in Unfollowed, why some inputs or steps could not be checked.
+	// AlsoUnfollowed lists further reasons why some inputs or steps could not be checked. The field Unfollowed has the
+	// first reason.
 	AlsoUnfollowed []string `json:"also_unfollowed,omitempty"`
 	// Invocations lists the requested Bazel invocation ids for which the farm has a record. Unrecorded lists the requested
 	// ids for which it has none. If BazelBuild.Run is set, all ids count as recorded, because Bazel need not call the farm
@@ -86,9 +87,10 @@ type Shipped struct {
 	Uncompared int `json:"uncompared,omitempty"`
 	// Flags are the Bazel flags that would make Bazel send its locally run actions to the farm.
 	Flags []string `json:"flags,omitempty"`
-	// Ask lists the outputs that failed the check, and that Bazel has kept from an earlier run or a cache. Once they
-	// are deleted, Bazel asks the farm for them. Rebuild lists the outputs whose steps are not checked well enough; for
-	// these, Bazel must also skip the cache. All paths are relative to Bazel's execution root.
+	// Ask and Rebuild list the outputs that failed the check, by the cure that they need. The outputs in Ask are ones that
+	// Bazel has kept from an earlier run or a cache. Deleting them makes Bazel request them from the farm. The outputs in
+	// Rebuild come from steps with too few checks, so Bazel must also skip the cache for them. All paths are relative to
+	// Bazel's execution root.
 	Ask     []string `json:"ask,omitempty"`
 	Rebuild []string `json:"rebuild,omitempty"`
 	// Written lists the checked files that Bazel wrote itself, and whose text is not in the action graph. These files pass

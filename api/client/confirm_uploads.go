@@ -19,7 +19,8 @@ type UsedUpload struct {
 	Action   string   `json:"action_digest"` // the action digest that the client sent, as HASH/SIZE
 	Instance string   `json:"instance,omitempty"`
 	Outputs  []string `json:"outputs"` // only the first few outputs
-	// Made is true if the checked run of Bazel made the result itself. Made and Target are set only for an invocation.
+	// Made is true if the run of Bazel that is being checked uploaded this result itself. Made and Target are set only if
+	// the check is for particular runs of Bazel.
 	Made   bool   `json:"made,omitempty"`
 	Target string `json:"target,omitempty"`
 }

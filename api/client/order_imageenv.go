@@ -35,8 +35,9 @@ func (f *Farm) applyImageConfig(ctx context.Context, o *Order) error {
 	return nil
 }
 
-// addImageEnv adds an image's environment variables to the action, except those that the action already sets. If the command's
-// program is not in o.Dir, take may also rewrite the command to run that program from the image's working directory.
+// addImageEnv adds an image's environment variables to the action, except those that the action already sets. If the
+// command's program is not in o.Dir, addImageEnv may also rewrite the command to run that program from the image's
+// working directory.
 func (o *Order) addImageEnv(s ociimage.Surroundings, say func(format string, args ...any)) {
 	a := &o.Action
 	given := func(name string) bool {

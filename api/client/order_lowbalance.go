@@ -48,9 +48,10 @@ func (f *Farm) fitToBalance(ctx context.Context, d *draft) bool {
 	return true
 }
 
-// termsWithin returns terms for the draft that cost at most balance, or nil if there are none. It lowers only default
-// values. In a rate pool it lowers the run time that was guessed for a command's first build, down to shortGuess. In an
-// auction it lowers the maximum price, down to a validator's fee.
+// termsWithin returns terms for the draft build that cost at most the given balance, or nil if there are none. It
+// lowers only values that the user has not set. In a pool that pays by run time, it lowers the time that was guessed
+// for a command's first build, but not below shortGuess. In a pool with auctions it lowers the maximum price, but not
+// below a validator's fee.
 func (d *draft) termsWithin(balance escrow.Credits) *build.Terms {
 	o, e := *d.order, d.estimate
 	fits := func() *build.Terms {

@@ -54,8 +54,9 @@ func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.Valu
 	return v
 }
 
-// Finish records when an auction's winner finished, and the value of the result at that time to a requester who pays
-// for speed. Since rules version 10, Worth depends on Millis only if the winner promised a finish time.
+// Finish records when an auction's winner finished, and what the result was then worth to a requester who pays for
+// speed. Since version 10 of the farm's rules, the field Worth depends on the field Millis only if the winner promised
+// a finish time.
 type Finish struct {
 	Millis int64 `json:"millis"` // since bidding opened
 	Worth  int64 `json:"worth"`  // in micro-credits; the winner is paid Worth minus Report.Reference

@@ -31,7 +31,8 @@ func (f *Fallback) Through(open func(context.Context, string) (net.Conn, error))
 	}
 }
 
-// takePlain reports whether the connection that is starting should use plain text, and resets that request.
+// takePlain reports whether the connection that is starting should use plain text instead of TLS. It clears the flag
+// that asks for plain text, so the flag applies to one connection only.
 func (f *Fallback) takePlain() bool {
 	if f == nil || !f.plain.Swap(false) {
 		return false

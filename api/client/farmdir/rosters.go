@@ -50,8 +50,9 @@ func (d Dir) Follow(o *api.Options, failed func(error)) {
 	}
 }
 
-// Advise adds advice to the error of a connection that Follow has configured. It does so if the error may come from
-// saved membership changes that the farm has lost, as after a restore from an older copy.
+// Advise adds advice to the error of a connection that the method Follow has configured. It does so if a server was not
+// recognised as a coordinator, and this directory has saved changes to the list of coordinators. The farm may have lost
+// those changes, as after a restore from an older copy. The advice is to delete the saved changes.
 func (d Dir) Advise(err error) error {
 	var amongOthers interface{ MetStranger() } // the error of several servers, of which one was a stranger
 	if !errors.Is(err, api.ErrStranger) && !errors.As(err, &amongOthers) || len(d.Remembered()) == 0 {

@@ -15,8 +15,9 @@ type Tool struct {
 	Version string `json:"version"` // the lowest that will do; empty for any
 }
 
-// packaged lists the Debian packages that provide a program. An image has the program if its source names the first
-// package. The other packages are recommended or virtual dependencies, which debootstrap does not install by itself.
+// packaged lists the Debian packages that provide a program. An image counts as having the program if it was made from
+// a package list that includes the first of these packages. The other packages are recommended or virtual dependencies,
+// which debootstrap does not install by itself.
 type packaged struct {
 	packages []string
 	versions [3]string // in the suites; empty where it does not matter

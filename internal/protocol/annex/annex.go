@@ -47,7 +47,8 @@ type Run struct {
 	Files []build.Output
 	// TookMillis is the command's duration, at least 1. It is 0 for an action of a shift that did not run.
 	TookMillis uint64
-	// EndedShift says that this row hit a limit and so ended its shift.
+	// EndedShift says that this action hit a limit, and so ended the whole shift (the build that ran it in a batch of
+	// actions).
 	EndedShift bool
 }
 
@@ -86,7 +87,8 @@ func (b Blob) Digest() cas.Digest {
 	return cas.OfSum(b.Sum, int64(b.Size))
 }
 
-// Stored returns the blob that the store has for a stream.
+// Stored returns the blob under which the farm's store keeps the stream. That is the encrypted blob if there is one,
+// and otherwise the plain text.
 func (s Stream) Stored() Blob {
 	if s.Sealed.Size > 0 {
 		return s.Sealed
@@ -123,10 +125,10 @@ func Decode(raw []byte) (*Annex, error) {
 	return a, nil
 }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the Annex in the canonical wire format.
 func (a *Annex) Code(c *wire.Coder) { wire.Records(c, &a.Runs, build.MaxRows) }
 
-// Code is the canonical encoding.
+// Code encodes or decodes the Run in the canonical wire format.
 func (r *Run) Code(c *wire.Coder) {
 	for _, s := range r.Streams() {
 		s.code(c)

@@ -27,9 +27,9 @@ func (a *Annex) Name() build.Annexed {
 	return x
 }
 
-// Claim returns the description of the annex that goes into a worker's revealed result. actions and results must have
-// one element for each run. A run's streams are excluded from comparison if the run is a test, hit a limit or did not
-// run, or if skip returns true.
+// Claim returns the description of the side outputs that a worker reveals with its result. The arguments `actions` and
+// `results` must have one element for each run. A run's stdout and stderr are not compared between workers if the run
+// is a test, hit a limit or did not happen. Nor are they if the callback `skip` returns true.
 func (a *Annex) Claim(actions []*action.Action, results []*build.Manifest, skip func(run int) bool) build.Annexed {
 	x := a.Name()
 	x.Tests, x.Skipped = make([]byte, (len(a.Runs)+7)/8), make([]byte, (len(a.Runs)+7)/8)

@@ -42,7 +42,8 @@ func AsExecute(ctx context.Context, blake3 cas.Digest) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, originHeader, said)
 }
 
-// OriginOf returns the origin of an incoming call, and the name that AsExecute was given.
+// OriginOf returns who is behind an incoming call from a proxy: a client, or the proxy's own code that executes
+// actions. It also returns the action's BLAKE3 digest, if the proxy passed one to AsExecute.
 func OriginOf(ctx context.Context) (_ Origin, blake3 string) {
 	said := metadata.ValueFromIncomingContext(ctx, originHeader)
 	if len(said) != 1 {

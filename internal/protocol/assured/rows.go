@@ -8,8 +8,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// RowChecks returns the verdict of each action (row) of a shift, for the Build message from which OfRow reads it. It
-// returns nil if every row is checked exactly as well as the whole result (see build.Build.RowsDiffer).
+// RowChecks returns the verdict of each action in a shift (a build that runs many short actions). The result goes into
+// the protocol's Build message, where OfRow reads it. It is nil if every action is checked exactly as well as the whole
+// build (see build.Build.RowsDiffer).
 func RowChecks(b *build.Build) *gavelv1.RowChecks {
 	if !b.RowsDiffer() {
 		return nil
@@ -40,9 +41,9 @@ func DifferingRows(b *build.Build) (out []uint32) {
 	return slices.Compact(out)
 }
 
-// OfRow returns how well one row of a shift was checked, or the whole result for row -1. It is the equivalent of
-// build.Build.RowAssurance for the protocol's Build message. The answer is final once the message says that the result
-// is delivered.
+// OfRow returns how well one action of a shift (a build that runs many short actions) was checked. The argument `row`
+// is the action's index, or -1 for the whole result. The answer is final once the message says that the result is
+// delivered. OfRow is the equivalent of build.Build.RowAssurance for the protocol's Build message.
 func OfRow(b *gavelv1.Build, row int) assurance.Assurance {
 	a := Of(b)
 	if row < 0 || b.RowChecks == nil {

@@ -49,7 +49,8 @@ func (t *tracer) summarise(e *gavelv1.Explanation, executed []*gavelv1.Invocatio
 	}
 }
 
-// onlySideEffects returns 1 if all changes of a cause are side effects of a commit or an edit, and otherwise 0.
+// onlySideEffects returns 1 if all changes in c merely follow from a new commit or an edited file, and 0 otherwise. An
+// example of such a change is a different git index.
 func onlySideEffects(c *gavelv1.Cause) int {
 	if len(c.Changes) == 0 {
 		return 0

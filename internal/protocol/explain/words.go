@@ -12,7 +12,8 @@ import (
 	"gavel/internal/protocol/overview"
 )
 
-// The reasons of a cause, besides Changed. gavelv1.Cause describes them.
+// These constants, and the constant Changed, are the possible reasons why an action ran again. They are values of the
+// field Reason of gavelv1.Cause, which describes each.
 const (
 	New         = "new"
 	Gone        = "gone"
@@ -159,7 +160,8 @@ func sentence(subject string, c *gavelv1.Cause) string {
 	return subject + short(first) + " and " + short(c.Changes[1])
 }
 
-// Phrases returns at most limit changes as clauses, and then a count of the others.
+// Phrases describes each of the first `limit` changes in a clause. If changes are left over, a last line counts them,
+// as in "and 3 more changes". The argument `more` is added to that count.
 func Phrases(changes []*gavelv1.Change, more uint32, limit int) (lines []string) {
 	for _, c := range changes[:min(len(changes), limit)] {
 		lines = append(lines, Phrase(c))

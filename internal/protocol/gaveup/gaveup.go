@@ -54,7 +54,8 @@ func Line(text string) string {
 	return part(text[:half]) + cut + part(text[len(text)-half:])
 }
 
-// Reason returns the farm's reason for a build's verdict, followed by Sentences.
+// Reason returns the farm's reason for a build's verdict. If workers gave up the build, their reasons follow, as the
+// function Sentences formats them.
 func Reason(b *gavelv1.Build) string {
 	said := Sentences(b)
 	if b.Reason == "" || said == "" {

@@ -69,8 +69,9 @@ func (s *Sender) Send(ctx context.Context, kind build.Type, payload wire.Record)
 	}
 }
 
-// sendBatchWith waits until no command is in flight, or until own has waited long enough. It then sends own together with
-// other waiting answers, unless another batch has already taken own.
+// sendBatchWith sends the caller's answer, the argument `own`, in one command with other waiting answers. It first
+// waits until no command is in flight, but no longer than bidPatience or revealPatience. It sends nothing if another
+// call has meanwhile taken the caller's answer along.
 func (s *Sender) sendBatchWith(own *answer) {
 	patience := bidPatience
 	if own.kind == build.TypeReveal {

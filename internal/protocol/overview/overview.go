@@ -1,6 +1,6 @@
-// Package overview answers a developer's first questions about a build, for the window, the terminal and JSON.
-// It gives two separate answers: the outcome says whether the command worked, and the trust says how well other
-// machines checked that. It never calls a build passed unless it has seen that every command succeeded.
+// Package overview answers a developer's first questions about a build, for the web pages, the terminal and JSON. It
+// gives two separate answers. The Outcome says whether the command worked. The Trust says how well other machines
+// checked the result. The package never calls a build passed unless it has seen that every command succeeded.
 package overview
 
 import (

@@ -46,8 +46,9 @@ func Payment(rules *build.BatchRules, lot *build.LotCase, i int, name func(build
 	return fmt.Sprintf("%s. Without %s, %s", text, name(a.Worker), joinFirst(parts))
 }
 
-// replacements describes the workers that would have taken the builds of ask i in its absence, and returns their total
-// price for these builds. The asks of a lot are sorted by price.
+// replacements describes who would have got the builds that the offer lot.Asks[i] won, had that offer not been made. It
+// returns a phrase for each such worker, and the total price of these builds. Builds that nobody else would take count
+// at the reserve price. The offers in lot.Asks are sorted by price.
 func replacements(reserve escrow.Credits, lot *build.LotCase, i int, name func(build.ID) string) (parts []string, cost escrow.Credits) {
 	left := lot.Asks[i].Given
 	for j := range lot.Asks {

@@ -23,7 +23,8 @@ import (
 // salt reads it.
 const bufferBytes = 128 << 10
 
-// Source opens an output. Its reader must end with an error unless the content has the digest.
+// Source opens an output file, given its path and digest. If the file's content does not match the digest, the returned
+// reader must end with an error.
 type Source func(path string, d cas.Digest) (io.ReadCloser, error)
 
 // Sums returns SHA-256(salt ‖ contents) for each salt. contents is the concatenation of the manifest's files in the

@@ -8,7 +8,8 @@ import "gavel/raftfsm/build"
 // only way to signal sickness for a worker of an earlier release, or under rules without build.RuleHealth.
 const Unknown = "unknown"
 
-// Parts returns all values of a sick worker's Worker.Sick.
+// Parts returns the names of all parts of a worker that can fail, such as its disk. They are the possible values of the
+// field Worker.Sick.
 func Parts() []string {
 	return []string{build.SickDisk.String(), build.SickEngine.String(), build.SickSandbox.String(), Unknown}
 }

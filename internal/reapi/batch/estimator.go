@@ -65,7 +65,8 @@ func (e *Estimator) Learn(k Key, seen Estimate) {
 	e.names.Add(k, name)
 }
 
-// Avoid keeps an action out of shifts for some time, because its results differ.
+// Avoid makes an action be built alone for some time, instead of in a batch. Call it for an action whose results differ
+// between runs.
 func (e *Estimator) Avoid(k Key, now time.Time) { e.apart.Add(k, now.Add(apartFor)) }
 
 // Expect estimates an action's run time from its own earlier runs, or else from runs of actions of the same kind, such

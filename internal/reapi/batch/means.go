@@ -15,7 +15,8 @@ const (
 	// fewRuns is how often actions of one kind, such as CppCompile, must have run before their mean run time is trusted for
 	// a new action of that kind.
 	fewRuns = 4
-	// cheap is the run time below which a wrong declaration costs less than measuring the true time.
+	// cheap is the run time below which an action's time need not be known exactly. For such a short action, paying for a
+	// wrongly declared time costs less than having validators measure the true time.
 	cheap = 100 * time.Millisecond
 	// trustedFor and comparedFor tune the factor that corrects the run times that a builder reports. The factor compares
 	// the builder's times with its validators' times. Every builder starts as if it had reported the duration trustedFor
@@ -46,8 +47,8 @@ func (m mean) with(took time.Duration, most int) mean {
 // did.
 type reports struct{ own, others time.Duration }
 
-// Means tracks the average run times of actions. Unlike an [Estimate], these averages are unbiased, because a build
-// that is not sampled pays for the time that was declared.
+// Means tracks the average run times of actions. Unlike an [Estimate], these averages lean neither high nor low. That
+// matters because they are declared to the farm, and a build without validators is charged for the declared time.
 type Means struct {
 	kinds    *simplelru.LRU[string, mean]
 	names    *simplelru.LRU[Key, mean]

@@ -18,8 +18,8 @@ const (
 	// full. Less work is not split into two shifts, because the second shift would cost more time than running in parallel
 	// saves.
 	leastLength = 300 * time.Millisecond
-	// mostLength is the run time at which a shift counts as full. It is short because every action of a shift waits for the
-	// shift's end.
+	// mostLength is the run time at which a shift (one build that runs a batch of short actions) is always full. It is
+	// short because every action must wait for the end of its shift.
 	mostLength = 2 * time.Second
 	// lull is how long the queue waits for the client's next action before it submits a shift (one build that runs a batch
 	// of short actions). This wait applies if the farm is building no shift, or if the next shift is nearly full.
@@ -43,8 +43,9 @@ type Capacity struct {
 	Runs  int // of each action: the builder's, and those of the validators
 }
 
-// maxBuilds returns how many builds may be in flight at the farm. It exceeds the slots, so that the next build is agreed on
-// while one runs. Further actions stay in the queue, where invocations take turns.
+// maxBuilds returns how many builds may be in flight at the farm. That is more than the workers can run at once, so
+// that the farm can assign the next build while one runs. Further actions stay in the queue, where the runs of
+// different clients take turns.
 func (c Capacity) maxBuilds() int { return c.Slots + c.Slots/2 + 2 }
 
 // shifts returns how many shifts the farm can run at once. It is at least two, so that one shift runs while the next is
@@ -61,7 +62,8 @@ func (c Capacity) fullShift(inFlight int, each time.Duration) (rows int, length 
 	return min(max(1, int((length+each-1)/each)), action.MaxRows), max(length, leastLength)
 }
 
-// load collects the rows of one shift. Their inputs form one tree, which must stay within the tree limits.
+// load collects the actions that will be batched into one build. Their inputs form one tree, which must stay within the
+// limits on a tree's bytes and entries.
 type load struct {
 	rows           []*Row
 	most           int // rows, by the strictest of them
@@ -69,7 +71,9 @@ type load struct {
 	bytes, entries int64
 }
 
-// tryAdd adds r unless the shift is full or belongs to another group. The first row always fits.
+// tryAdd adds the action r to the batch l. It does nothing if the batch is full, or if r's Group differs from that of
+// the batch's actions. The arguments `rows` and `length` limit the batch's number of actions and its run time. The
+// first action always fits.
 func (l *load) tryAdd(r *Row, rows int, length time.Duration) {
 	most := min(cmp.Or(l.most, rows), r.Most)
 	if len(l.rows) > 0 && (r.Group != l.rows[0].Group || len(l.rows) >= most || l.length >= length ||

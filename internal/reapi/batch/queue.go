@@ -68,7 +68,8 @@ func (q *Queue) Add(r *Row, now time.Time) error {
 	return nil
 }
 
-// Remove takes out a row that nobody wants any more. It does nothing to one that has left the queue.
+// Remove takes an action that nobody wants any more out of the queue. It does nothing if the action has already left
+// the queue.
 func (q *Queue) Remove(r *Row) { r.gone = true }
 
 // InFlight returns the number of actions that are queued, or are in shifts at the farm. It does not count actions that

@@ -26,12 +26,14 @@ const (
 	eagerParts    = 200
 	gatheredBytes = 8 << 10
 	maxParts      = 2000
-	// partsPerEvent is the range of sequence numbers that one event has for its console parts. It exceeds the parts of head
-	// and tail together, so the numbers stay in order.
+	// partsPerEvent is how many sequence numbers each of Bazel's events reserves for the parts (chunks) of its console
+	// output. It is more than the number of parts that are ever sent, for the beginning and the end of the output together.
+	// So an event's numbers never run into those of the next event.
 	partsPerEvent = 1 << 8
 )
 
-// Key is the log key to which a console is encrypted.
+// Key is the public key to which Bazel's console output is encrypted. It is a log key, the same key that encrypts build
+// logs.
 type Key struct {
 	Public [32]byte
 	Order  []byte // the standing order that has this key; nil for an account's own

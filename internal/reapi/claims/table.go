@@ -68,7 +68,7 @@ type key struct {
 	action  build.ID
 }
 
-// entry is the last claim of one request.
+// entry holds the latest claim that one request has sent. A claim announces that the request wants to build an action.
 type entry struct {
 	Asker
 	*gavelv1.Claim

@@ -52,7 +52,7 @@ type batcher struct {
 	waiting map[*row]bool // the queued rows for which a client is waiting
 }
 
-// row is an action in the queue.
+// row is an action that is queued to be built, alone or in a batch.
 type row struct {
 	Action
 	done  chan outcome // buffers one value
@@ -70,7 +70,8 @@ type outcome struct {
 	final  func() outcome // waits for the outcome with the verdict; nil unless the answer is provisional
 }
 
-// flight is a batch that the farm is building. The build is cancelled when no client waits for any of its rows.
+// flight is a batch of actions that the farm is building as one build. The build is cancelled when no client waits for
+// any of these actions.
 type flight struct {
 	wanted int
 	cancel context.CancelCauseFunc
@@ -226,7 +227,8 @@ func (b *batcher) start(queued []*batch.Row) {
 	})
 }
 
-// outcomes divides the answer of a build among its rows, and updates the time estimates.
+// outcomes divides the answer of a build among the actions that were batched into it, and updates the estimates of
+// their run times.
 func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 	if err != nil {
 		o := outcome{err: err}

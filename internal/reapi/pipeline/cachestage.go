@@ -18,9 +18,9 @@ type Cache interface {
 	Keep(ctx context.Context, a Action, r *repb.ActionResult) error
 }
 
-// Unkept is an exit code that makes Cache.Keep compare without caching. Keep finds the build that the metadata names, and checks
-// clients' uploads for the same action against that build's result. Use it when a result must not be cached, for example
-// because the command failed.
+// Unkept is a special exit code for a result that is passed to Cache.Keep but must not be cached, for example because
+// the command failed. Keep then only compares. It finds the build that the result's metadata names. It checks whether
+// results that clients uploaded for the same action agree with that build's result.
 const Unkept = -1
 
 // An action is uploaded during its cache lookup only while at most maxAhead actions are running. When more are running, they will

@@ -98,7 +98,8 @@ func (c *claim) ask(ctx context.Context, a Action, o assurance.Order) (known *re
 	return known, state.GetOther() != gavelv1.ClaimState_OTHER_UNSPECIFIED, err
 }
 
-// enter moves a claim to a stage, and schedules the claim to be sent within delay. The caller holds c.mu.
+// enter records in the claim how far its request has got (the stage). It schedules the claim to be sent to the farm
+// within the given delay. The caller holds c.mu.
 func (c *claim) enter(stage gavelv1.Claim_Stage, delay time.Duration) {
 	c.says.Stage, c.due, c.open[c] = stage, time.Now().Add(delay), true
 	retry.Wake(c.opened)

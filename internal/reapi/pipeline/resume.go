@@ -24,8 +24,9 @@ import (
 const (
 	// MaxRecent is how many of an order's newest builds are searched for a build to resume.
 	MaxRecent = 500
-	// A settled build can be resumed if it settled at most tailMillis before the order's last submission, or later. Settled builds
-	// are resumed because a process can die before it caches its last results.
+	// tailMillis limits which finished builds of an earlier process can be resumed. A build is too old if it settled (was
+	// paid for) more than tailMillis before the order's last submission. Finished builds are resumed at all because a
+	// process can die before it caches its last results.
 	tailMillis = 2 * 60_000
 	// runningFor is how long a build that the farm listed as running is assumed to be still running. During that time, a request for
 	// the same action is treated as resuming the build.

@@ -17,16 +17,16 @@ import (
 const (
 	// MaxReportedTimes is the most run times in one report.
 	MaxReportedTimes = 4096
-	// runTimesTimeout is how long the first build waits for the earlier times, and how long a pipeline that stops waits
-	// for its last report.
+	// runTimesTimeout limits two waits for the farm's record of run times. The first build waits that long for the times
+	// that earlier processes have measured. A pipeline that stops waits that long to report its own last times.
 	runTimesTimeout = 5 * time.Second
-	// reportTimesEvery is the least time between two reports.
+	// reportTimesEvery is the shortest time between two reports of newly measured run times to the farm.
 	reportTimesEvery = time.Second
 )
 
 // RunTimes keeps the run times of actions for later pipelines. A pipeline also works if every call fails.
 type RunTimes interface {
-	// Recall returns the reported times. Of two with one id, the later counts.
+	// Recall returns the run times that were reported earlier. If two entries have the same id, the later one counts.
 	Recall(context.Context) ([]*gavelv1.RunTime, error)
 	// Report replaces at most MaxReportedTimes times.
 	Report(context.Context, []*gavelv1.RunTime) error
@@ -96,7 +96,8 @@ func encodeTimes(id batch.TimesID, t batch.Times) *gavelv1.RunTime {
 	return out
 }
 
-// decodeTimes keeps each time within what a build can take, because any teammate may have reported it.
+// decodeTimes converts an action's run times from their protocol message. It limits each time to the range from 0 to
+// the longest timeout of a build. The times are not trusted, because any member of the team may have reported them.
 func decodeTimes(t *gavelv1.RunTime) batch.Times {
 	duration := func(micros int64) time.Duration {
 		return time.Duration(min(max(micros, 0), 1000*build.MaxTimeoutMillis)) * time.Microsecond

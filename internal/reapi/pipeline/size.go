@@ -11,9 +11,11 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// unknownTakes is the run time that is assumed for a kind of action that has never run. The value is low because most actions are
-// short. A low guess does not underpay the builder in a rate pool. A build whose time was guessed gets validators, unless its
-// sampling rate is 0, and its builder is then paid for the actual time.
+// unknownTakes is the run time that is assumed for an action if no action of its kind, such as CppCompile, has ever
+// run. The value is low because most actions are short.
+//
+// A low guess does not underpay the builder in a pool that pays by run time. A build whose time was guessed gets
+// validators, unless its sampling rate is 0. The builder of a validated build is paid for the actual time.
 const unknownTakes = time.Second
 
 // stoppedError says that a build was stopped after the given time, because it ran far longer than declared. Only a pool
@@ -43,9 +45,11 @@ func (b *batcher) expect(rows []*row) sizing.Estimate {
 	return sizing.Estimate{Millis: sum.Round(time.Millisecond).Milliseconds(), Guess: 2*guessed > sum}
 }
 
-// learnTimes adds the run times of a build's rows to b.means. The side outputs have each row's time, including the sandbox overhead.
-// The builder's result has the total time without that overhead, and a pool pays for this total. So each row's time is scaled to the
-// total. The builder reports both numbers and could lie, so the validators' times correct them. The caller holds b.mu.
+// learnTimes adds the run times of a build's actions to the averages in b.means. The caller holds b.mu.
+//
+// The builder reports a time for each action, which includes the sandbox's overhead. It also reports the total time
+// without that overhead, and the pool pays for this total. So each action's time is scaled to fit the total. The
+// builder could lie about both numbers, so the times that the validators report are used to correct them.
 func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	took := func(r *annex.Run) float64 { return float64(min(r.TookMillis, build.MaxTimeoutMillis)) }
 	var all, ran float64
@@ -99,8 +103,9 @@ func othersRan(b *gavelv1.Build) (sum int64) {
 	return sum / int64(max(1, len(times)))
 }
 
-// declare sets the action's size in the terms t, and the amounts that depend on that size. `from` is the order's pool, which
-// differs from t.Pool if the action was routed elsewhere.
+// declare writes the action's size (cores, memory and expected run time) into the terms t. It also sets the price and
+// the budget that depend on that size. The argument `from` is the order's pool. It differs from t.Pool if the action
+// asked for another pool.
 func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string, a Action) error {
 	pool, caps := sizing.Rules(poolNamed(info, t.Pool)), o.Caps
 	switch own := poolNamed(info, from); {

@@ -11,10 +11,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// split divides the answer of a shift among its rows. `rows` is the number of rows, or 0 for an action that was built alone. A row
-// is retried alone if it hit a limit or its result is not checked well enough. If a limit ended the whole shift, the side outputs say
-// which row hit the limit. Without side outputs, the last row in the log is blamed. If no row can be blamed, all rows are retried
-// in smaller shifts.
+// split divides the answer of a shift (one build that runs a batch of actions) among its actions. The argument `rows`
+// is the number of actions, or 0 for an action that was built alone.
+//
+// An action is retried alone if it hit a limit, or if its result had fewer checks than required. If a limit ended the
+// whole shift, the build's side outputs say which action hit the limit. Without side outputs, the last action in the
+// log is blamed. If no action can be blamed, all are retried in smaller shifts.
 func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome {
 	if rows == 0 {
 		return []outcome{{answer: whole, seen: batch.Estimate{Adds: whole.Took(), Takes: whole.Took()}}}

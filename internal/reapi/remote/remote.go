@@ -81,8 +81,9 @@ func (s store) PutAll(ctx context.Context, blobs map[cas.Digest][]byte) error {
 	return s.Upload(ctx, all, func(d cas.Digest) { s.memory.Offer(blobs[d]) }) // a client reads the Tree of an output directory next
 }
 
-// account implements pipeline.Cache, pipeline.Claims and pipeline.Record with calls to the farm. The coordinators store
-// the record by build, and gavel confirm checks those builds itself.
+// account implements pipeline.Cache, pipeline.Claims and pipeline.Record with calls to the farm. For pipeline.Record,
+// the coordinators store which builds gave the account a result before the verdict. The command gavel confirm then
+// checks those builds itself.
 type account struct{ farm *api.Client }
 
 func (c account) Lookup(ctx context.Context, a pipeline.Action, o assurance.Order) (*repb.ActionResult, error) {

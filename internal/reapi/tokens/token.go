@@ -1,6 +1,7 @@
 // Package tokens implements the bearer tokens with which Bazel uses a farm without a proxy: their text, their creation
-// and revocation, and a coordinator's check of them. A token names a standing order, and the farm state has only a hash
-// of its secret. A token is not a signing key, and only the Remote Execution API accepts it.
+// and revocation, and a coordinator's check of them. A token names a standing order, which is an account's permission
+// for the coordinators to submit builds on its behalf, within limits. The farm's state has only a hash of the token's
+// secret. A token is not a signing key, and only the Remote Execution API accepts it.
 package tokens
 
 import (
@@ -47,7 +48,8 @@ var anyToken = regexp.MustCompile(`(?i)` + Prefix + `[a-z0-9]+`)
 // Hide replaces tokens, and parts of them, in a text that people will see.
 func Hide(s string) string { return anyToken.ReplaceAllLiteralString(s, Prefix+"…") }
 
-// Token is a standing order's id and its secret. Tokens can be compared with ==.
+// Token is a bearer token with which Bazel uses a farm. It holds a secret, and the id of a standing order (an account's
+// permission to submit builds within limits). Tokens can be compared with ==.
 type Token struct {
 	order  build.ID
 	secret [logKeyBytes + randomBytes]byte
