@@ -17,8 +17,8 @@ import (
 const (
 	// maxForeignOutputs is the sandbox's limit on the number of outputs. A command may list each output twice.
 	maxForeignOutputs = 125_000
-	// maxPlainOutputs is the limit on the number of outputs for an action without an annex (see Action.Annexed). It
-	// replaces maxForeignOutputs.
+	// maxPlainOutputs limits the number of outputs of an action that has no side outputs (Action.Annexed is false). Other
+	// actions have the higher limit maxForeignOutputs.
 	maxPlainOutputs = 10_000
 )
 

@@ -181,10 +181,12 @@ func (a *Action) ReadRows(read func(cas.Digest) ([]byte, error)) ([]*Action, err
 	return out, nil
 }
 
-// RowInputs returns a row's input directory, relative to the shift's input root.
+// RowInputs returns the directory below a shift's input root that holds the inputs of one action. A shift is a build
+// that runs many short actions, and `row` is the action's index in it.
 func RowInputs(row int) string { return rowDirName(row) }
 
-// RowOutputs returns a row's output directory in the shift's result.
+// RowOutputs returns the directory in a shift's result that holds the outputs of one action. A shift is a build that
+// runs many short actions, and `row` is the action's index in it.
 func RowOutputs(row int) string { return rowsOutputs + "/" + rowDirName(row) }
 
 // Joined combines the results of the actions of a shift (a build that runs many short actions) into the shift's result.

@@ -17,7 +17,8 @@ type RowLog struct {
 	Text []byte
 }
 
-// Append adds a row's text to the log of its shift.
+// Append adds the text of one action to the log of its shift (a build that runs many short actions). The argument `row`
+// is the action's index in the shift.
 func (l *RowLog) Append(log []byte, row int) []byte {
 	log = fmt.Appendf(log, rowLine, row, l.Took.Milliseconds(), len(l.Text), checksum(row, l.Took, l.Text))
 	return append(append(log, l.Text...), '\n')
@@ -27,9 +28,9 @@ func checksum(row int, took time.Duration, text []byte) uint32 {
 	return crc32.Update(crc32.ChecksumIEEE(fmt.Append(nil, row, took.Milliseconds())), crc32.IEEETable, text)
 }
 
-// ReadRowLogs returns the rows' logs by row number. last is the number of the last row in the log, or -1. Rows
-// with incomplete text are skipped. So is text between rows, such as a note that another worker restarted the
-// shift.
+// ReadRowLogs splits the log of a shift (a build that runs many short actions) into the logs of its actions, keyed by
+// each action's index. The result `last` is the index of the last action in the log, or -1. An action whose text is
+// incomplete is skipped. So is text between actions, such as a note that another worker restarted the shift.
 func ReadRowLogs(log []byte) (found map[int]RowLog, last int) {
 	found, last = make(map[int]RowLog), -1
 	for {

@@ -135,7 +135,8 @@ func succeeded(m *build.Manifest) bool {
 	return m.Status == build.StatusMissingOutput || m.Status == build.StatusExited && m.ExitCode == 0
 }
 
-// numberedAction pairs an action with its row number. The number is -1 if the build is not a shift.
+// numberedAction pairs an action with its index in a shift (a build that runs many short actions). The index is -1 if
+// the build is not a shift.
 type numberedAction struct {
 	*action.Action
 	number int

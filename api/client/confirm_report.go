@@ -120,7 +120,7 @@ type DirectAnswer struct {
 // Fallen is a result that a client received and that was later refuted.
 type Fallen struct {
 	Build string `json:"build"`
-	// Action is the action's row number if the build is a shift, and -1 otherwise.
+	// Action is the action's index if the build is a shift (a batch of actions), and -1 otherwise.
 	Action int `json:"action"`
 	// Command and Outputs are empty if the farm no longer has them, or if another account built the result.
 	Command []string `json:"command"`

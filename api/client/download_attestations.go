@@ -140,8 +140,10 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, b *gavelv1.Build
 	return out, nil
 }
 
-// isBehind reports whether the status list in `got` is older than the saved list. That is so if the farm signed the saved
-// list, and the saved list has all the fetched events followed by more. recovery is the id of the farm's last recovery.
+// isBehind reports whether the status list that was just fetched is older than the saved one. A status list is the
+// farm's signed list of withdrawn results and revoked keys. The fetched list is older if the saved list has all its
+// events followed by more, and is signed by the farm. The argument `recovery` is the id of the farm's last disaster
+// recovery.
 func isBehind(got *gavelv1.AttestationsResponse, saved []byte, recovery build.ID) bool {
 	fetched, err := evidence.ReadUnverifiedStatus([]byte(got.Status))
 	if err != nil {
@@ -159,9 +161,9 @@ func isBehind(got *gavelv1.AttestationsResponse, saved []byte, recovery build.ID
 	return err == nil
 }
 
-// fetchEnds returns the action.EndsFile of a shift, which says which rows (actions) failed. Verification summaries from
-// before rules version 9 lack that information. fetchEnds returns "" if no row failed. It also returns "" if the file
-// cannot be fetched; gavel verify then asks the user for the file.
+// fetchEnds returns the content of action.EndsFile for a shift (a build that runs many short actions). That file says
+// which actions failed, which verification summaries from before version 9 of the farm's rules do not. The result is ""
+// if no action failed. It is also "" if the file cannot be fetched; gavel verify then asks the user for the file.
 func fetchEnds(ctx context.Context, f *Farm, manifest []byte) string {
 	var m build.Manifest
 	if wire.Decode(manifest, &m) != nil {

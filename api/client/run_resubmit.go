@@ -96,8 +96,11 @@ func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte,
 	return [32]byte(receipt.Subject), nil
 }
 
-// nextTerms returns the terms and the pool for the replacement of a stopped or interrupted build. A stopped build gets more time. A budget above
-// the minimum must have been set by the user, and limits all tries together. So nextTerms subtracts the ended build's cost from such a budget.
+// nextTerms returns the terms and the pool for a build that replaces one that was interrupted, or stopped for running
+// too long. The replacement of a stopped build gets more time.
+//
+// If the ended build's budget is above the minimum, the user must have set it. A user's budget limits all tries
+// together, so nextTerms subtracts the ended build's cost from it.
 func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, *gavelv1.Pool, error) {
 	t := new(build.Terms)
 	if err := wire.Decode(ended.Terms, t); err != nil {

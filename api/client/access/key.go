@@ -85,9 +85,9 @@ func LoadKey(ctx context.Context, text string) (*Key, error) {
 	return &Key{Signer: Signer{s}, ID: s.ID, File: text}, nil
 }
 
-// ClusterOfVariable returns the farm id from the exported key line in $GAVEL_KEY, or zero if the variable has no such
-// line. A plain key file has no farm id. If such a file is used while the variable is set, the client expects the farm
-// with this id.
+// ClusterOfVariable returns the farm's id from $GAVEL_KEY, if that variable holds a line that gavel keys export has
+// printed. Otherwise it returns zero. A plain key file names no farm. So a client that uses such a file while the
+// variable is set expects the farm with this id.
 func ClusterOfVariable() (id [32]byte) {
 	text := strings.Trim(strings.TrimSpace(os.Getenv(KeyVariable)), `"'`)
 	if !isLine(text) {

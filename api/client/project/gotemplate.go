@@ -173,7 +173,8 @@ func (d templateData) fill(text string) (string, error) {
 	return marked, nil
 }
 
-// sampler returns a Replacer that replaces the placeholder of each build-time value by that value's sample number i.
+// sampler returns a Replacer that fills a text with example values. It replaces each placeholder for a value that is
+// known only at build time, such as the version. Each such value has two examples, and i selects one.
 func sampler(i int) *strings.Replacer {
 	var pairs []string
 	for _, v := range lateValues {

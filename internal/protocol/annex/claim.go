@@ -17,7 +17,8 @@ import (
 // Digest returns the digest of the annex that an opening names.
 func Digest(x *build.Annexed) cas.Digest { return cas.OfSum(x.Sum, int64(x.Bytes)) }
 
-// Name returns the annex's digest and sizes, in the form in which a worker's revealed result (its opening) states them.
+// Name returns the digest and the size of the encoded Annex, and the total size of the blobs that it lists. A worker
+// states these values when it reveals its result.
 func (a *Annex) Name() build.Annexed {
 	d := cas.Of(wire.Encode(a))
 	x := build.Annexed{Sum: d.Sum(), Bytes: uint64(d.Size)}
@@ -76,8 +77,9 @@ func (a *Annex) digests(x *build.Annexed) (out []build.StreamDigest) {
 	return out
 }
 
-// Check returns an error unless the annex is the one that x describes, and fits the actions that were run and their
-// results. sealed says that streams must be encrypted.
+// Check verifies a worker's side outputs. They must fit the actions that were run and their results. They must also
+// match x, the description that the worker revealed with its result. If the argument `sealed` is true, stdout and
+// stderr must be encrypted.
 func (a *Annex) Check(x *build.Annexed, actions []*action.Action, results []*build.Manifest, sealed bool) error {
 	if len(a.Runs) != len(actions) {
 		return fmt.Errorf("the side outputs have %d runs, but the build has %d actions", len(a.Runs), len(actions))
@@ -147,8 +149,9 @@ func declares(paths []string, p string) bool {
 	}
 }
 
-// Failed returns placeholder results for the actions (rows) of a shift, which is a build of several actions, if the
-// shift failed as a whole. With these results, the rows' streams are not compared, and only a test may have files.
+// Failed returns placeholder results for a shift (a build that runs many short actions) that failed as a whole. The
+// argument `rows` is the number of actions. Each result says that its action hit a limit. So no action's stdout or
+// stderr is compared, and only a test may have files among its side outputs.
 func Failed(rows int) []*build.Manifest {
 	return slices.Repeat([]*build.Manifest{{Status: build.StatusOOM}}, rows)
 }

@@ -12,7 +12,8 @@ import (
 // detect this if the stream is encrypted.
 var ErrGarbled = errors.New("a stream's content does not match its digest in the side outputs")
 
-// Open returns the bytes of a stream, given the blob that Stored names.
+// Open returns the plain text of a stream, such as stdout. The argument `stored` is the content of the blob that the
+// method Stored names. Open decrypts it if necessary, and checks the text's digest.
 func (s Stream) Open(key *seal.PrivateKey, stored []byte) (plain []byte, err error) {
 	plain = stored
 	if s.Sealed.Size > 0 {

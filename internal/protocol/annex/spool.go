@@ -41,7 +41,8 @@ func (s Spool) take(file string, sum build.ID) error {
 	return os.Rename(file, s.path(sum))
 }
 
-// TakeFiles moves the contents of files from below dir into the spool.
+// TakeFiles moves the given files into the directory s, where each is named by its digest. Their paths are relative to
+// dir. Empty files are skipped.
 func (s Spool) TakeFiles(dir string, files []build.Output) error {
 	for i := range files {
 		if f := &files[i]; f.Size > 0 {
@@ -53,7 +54,7 @@ func (s Spool) TakeFiles(dir string, files []build.Output) error {
 	return nil
 }
 
-// TakeRun moves the blobs of a run from another spool into this one.
+// TakeRun moves the streams and files of the run r from another Spool directory into s.
 func (s Spool) TakeRun(from Spool, r *Run) error {
 	for _, d := range (&Annex{Runs: []Run{*r}}).Blobs() {
 		if err := s.take(from.path(d.Sum()), d.Sum()); err != nil {
@@ -121,7 +122,8 @@ func (w *Writer) Close() (Stream, error) {
 // ErrKey says that nothing can be encrypted to a log key.
 var ErrKey = errors.New("the log key is not a usable encryption key")
 
-// Seal encrypts the streams of an annex to a log key, and adds the encrypted forms to the spool.
+// Seal encrypts each stream in a, such as stdout, to the public key given as the argument `to`. It stores the encrypted
+// copies in the directory s, and records them in each stream's field Sealed.
 func (s Spool) Seal(a *Annex, to build.ID) error {
 	done := map[Blob]Blob{{}: {}}
 	for i := range a.Runs {

@@ -64,8 +64,8 @@ func runs(b *gavelv1.Build) (out []assurance.Run) {
 	return out
 }
 
-// ResultEvicted is the start of the error message for a submission that an earlier result would answer, if that
-// result's outputs have left the store.
+// ResultEvicted begins the error message with which the farm refuses a build that it would have answered with an
+// earlier result. The farm refuses because the outputs of that result are no longer in its store.
 const ResultEvicted = "the earlier result of this build has left the farm's store"
 
 // MaxResubmissions is how often an action is submitted again because its result was contradicted.

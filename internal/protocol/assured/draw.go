@@ -6,7 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// DrawMessage is the inverse of Draw. It returns nil for the zero Draw.
+// DrawMessage converts the record of a draw of validators to its protocol message. It returns nil for the zero value.
+// The function Draw converts the message back.
 func DrawMessage(d assurance.Draw) *gavelv1.ValidatorDraw {
 	if d == (assurance.Draw{}) {
 		return nil

@@ -23,7 +23,8 @@ func RowChecks(b *build.Build) *gavelv1.RowChecks {
 	return out
 }
 
-// DifferingRows returns the rows of a shift for which the workers have revealed different digests.
+// DifferingRows returns the indexes of those actions in a shift (a build that runs many short actions) for which the
+// workers have revealed different digests.
 func DifferingRows(b *build.Build) (out []uint32) {
 	var first []build.ID
 	for i := range b.Attempts {

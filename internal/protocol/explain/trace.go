@@ -151,7 +151,8 @@ func (t *tracer) number(c Change) int {
 	return t.numbers[c]
 }
 
-// compare sets the predecessor and the reason of a finding, and returns the changes as the asker may see them.
+// compare compares the action that n describes with its earlier run. It records in f that earlier run, and the reason
+// why the action ran again. It returns the changes, without the values that the caller may not see.
 func (t *tracer) compare(ctx context.Context, n *gavelv1.InvocationNote, f *finding) (d Difference, _ error) {
 	a, err := t.Run.read(ctx, n)
 	if err != nil && !errors.Is(err, cas.ErrNotFound) {

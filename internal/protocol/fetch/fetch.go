@@ -57,7 +57,7 @@ type Statement struct {
 	Refused string
 }
 
-// Statements returns the statements of steps, in their order.
+// Statements fetches the signed statement of each step from the farm. It returns them in the order of the steps.
 func Statements(ctx context.Context, c Client, steps []lineage.Step) (out []Statement, _ error) {
 	for len(out) < len(steps) {
 		in := &gavelv1.StepStatementsRequest{}

@@ -29,8 +29,9 @@ const (
 // because Bazel prints the reason unchanged.
 var serviceCommand = regexp.MustCompile(`##([A-Za-z]*\[)`)
 
-// Line returns a text as one printable line of at most MaxBytes. A longer text loses its middle, because the cause of a
-// wrapped error is at its end. The line cannot end the quotes around it, and has no command for a CI service.
+// Line converts a text to one printable line of at most MaxBytes bytes. A longer text loses its middle, because the
+// cause of a wrapped error is at its end. Double quotes become single quotes, so the line is safe to print in quotes.
+// Sequences that a CI service would take for a command, such as "::", are broken up.
 func Line(text string) string {
 	text = strings.Map(func(r rune) rune {
 		switch {

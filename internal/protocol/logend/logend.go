@@ -19,7 +19,8 @@ var (
 	ErrLost = errors.New("the farm has no log of this build: it was removed for its age or for room, was lost in a crash, or has not come from the worker")
 )
 
-// Marks records whether a reader has seen the empty start and end chunks of the last builder's log. The zero value has
+// Marks tracks whether a reader has received a whole build log. A worker marks the start and the end of a log with an
+// empty chunk. Marks records which of the two the reader has seen, for the build's last builder. The zero value has
 // seen no chunk.
 type Marks struct{ some, begun, ended bool }
 

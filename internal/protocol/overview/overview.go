@@ -62,7 +62,8 @@ type Overview struct {
 	ReproducedBy int `json:"reproduced_by"`
 	// WarmOnly is true if every machine that reproduced the result used a cache that earlier builds had written.
 	WarmOnly bool `json:"warm_only,omitempty"`
-	// Rejected are the workers that were caught or outvoted, as Trust says.
+	// Rejected lists the workers whose results were rejected. The field Trust says whether they were caught forging or
+	// merely outvoted.
 	Rejected []string `json:"rejected,omitempty"`
 
 	// Name, Command and Commit describe the action, and are empty if the reader cannot read it. A shift has no command.

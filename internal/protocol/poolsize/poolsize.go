@@ -14,8 +14,8 @@ import (
 // UsualValidators is how many validators a build has unless its requester asks for others.
 const UsualValidators = 2
 
-// panel is the number of independent machines or operators that a pool needs for a builder, the usual validators and a
-// panel of three.
+// panel is the number of independent machines or operators that a pool needs to settle a dispute by a panel. It counts
+// the builder, the usual validators, and the three further workers that form the panel.
 const panel = 1 + UsualValidators + 3
 
 // Decides describes how a pool resolves differing results of a build with the usual number of validators.

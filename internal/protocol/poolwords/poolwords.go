@@ -39,7 +39,8 @@ func (s Standing) String() string {
 	return fmt.Sprintf("%s asks %s a core-second", s.Worker, s.Rate)
 }
 
-// Rates returns the workers' current rates in a rate pool, the lowest first.
+// Rates returns each worker's current price per core-second, the lowest first. It returns nil unless the pool pays by
+// run time.
 func Rates(p *build.Pool, m *build.Market, name func(build.ID) string) (out []Standing) {
 	if p.Lane != build.LaneRate {
 		return nil

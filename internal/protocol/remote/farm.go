@@ -47,8 +47,9 @@ type Farm struct {
 
 var _ lineage.Farm = (*Farm)(nil)
 
-// Producers implements lineage.Farm. After Patience it returns steps with the verdict assurance.Pending, of which
-// there is no evidence yet.
+// Producers implements lineage.Farm. It returns the steps that made the given files. It waits for their verdicts for up
+// to f.Patience. A step that still has none is returned with the verdict assurance.Pending; the farm has no evidence
+// for such a step yet.
 func (f *Farm) Producers(ctx context.Context, files []lineage.Sum, beside ...lineage.Step) ([]lineage.Producer, error) {
 	ask := func(files []lineage.Sum) *gavelv1.ProducersRequest {
 		in := &gavelv1.ProducersRequest{Beside: StepMessages(beside)}
@@ -125,7 +126,8 @@ func (f *Farm) producers(ctx context.Context, in *gavelv1.ProducersRequest) (out
 	return out, nil
 }
 
-// SilentCoordinator returns the name of a coordinator whose direct answers were missing from a list of producers, or "".
+// SilentCoordinator returns the name of a coordinator that was not reached when f asked which steps made a file. The
+// reply may then lack that coordinator's direct answers. The result is "" if all coordinators were reached.
 func (f *Farm) SilentCoordinator() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -20,7 +20,7 @@ func Sum(raw []byte) (lineage.Sum, error) {
 	return lineage.Sum(raw), nil
 }
 
-// StepMessage is the inverse of Step.
+// StepMessage converts a lineage.Step to its protocol message. Step converts it back.
 func StepMessage(s lineage.Step) *gavelv1.Step {
 	return &gavelv1.Step{Build: s.Build[:], Row: int32(s.Row)}
 }
@@ -51,7 +51,7 @@ func Steps(list []*gavelv1.Step) (out []lineage.Step, err error) {
 	return out, err
 }
 
-// AssuranceMessage is the inverse of Assurance.
+// AssuranceMessage converts an assurance.Assurance to its protocol message. Assurance converts it back.
 func AssuranceMessage(a assurance.Assurance) *gavelv1.StepAssurance {
 	return &gavelv1.StepAssurance{
 		Verdict: uint32(a.Verdict), Validators: uint32(a.Validators), Confirmations: uint32(a.Confirmations), Contradictions: uint32(a.Contradictions),

@@ -14,7 +14,7 @@ import (
 
 type credits = escrow.Credits
 
-// FlatPrice is the maximum price in a flat pool, if an order names none.
+// FlatPrice is the default maximum price of a build in a pool that pays a price for each build, and not by run time.
 const FlatPrice = 10 * escrow.One
 
 // FirstGuess is the run time that is declared for a command with no earlier builds. The value is generous,
@@ -28,8 +28,9 @@ type Caps struct{ Price, Budget *credits }
 // Estimate is how long a build is expected to run.
 type Estimate struct {
 	Millis int64
-	// Guess is true if Millis is not backed by an earlier run. A guess is not declared to a flat pool. In a rate pool, a
-	// build with a guessed time is validated rather than sampled, because an unsampled build pays for its declared time.
+	// Guess is true if Millis is not backed by an earlier run. A guessed time is not declared to a pool with flat prices.
+	// In a pool that pays by run time, a build with a guessed time gets validators, even if the pool checks only a sample.
+	// The reason is that a build without validators is charged for its declared time.
 	Guess bool
 	// Outran is the time in milliseconds after which an earlier run was stopped, or 0. The next run gets more time.
 	Outran int64
@@ -80,9 +81,11 @@ func (c Caps) check(t *build.Terms, pool *build.Pool) error {
 	return nil
 }
 
-// Mark stores the caps in terms that Declare has priced, so that CapsOf can recover them from the farm's record of the
-// build. A cap that equals the lowest possible amount is stored one micro-credit higher, to tell it from no cap. No
-// build can cost that extra micro-credit.
+// Mark writes the user's limits on price and budget into the terms t, after Declare has priced them. CapsOf can later
+// recover the limits from the farm's record of the build.
+//
+// Without a limit, the terms hold the lowest possible amount. So a limit that equals this amount is stored one
+// micro-credit higher, to tell the two cases apart. No build can cost that extra micro-credit.
 func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
 	if c.Price != nil {
 		t.Reserve = max(*c.Price, t.Reserve+1)

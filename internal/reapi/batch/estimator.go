@@ -14,7 +14,7 @@ const (
 	// project has some dozens of kinds.
 	maxKinds = 10_000
 	maxNames = 100_000
-	// apartFor is how long an action is kept out of shifts after its results differed between workers.
+	// apartFor is how long an action is built alone, instead of in a batch, after its results differed between workers.
 	apartFor = time.Hour
 )
 
@@ -30,8 +30,9 @@ type Estimate struct {
 	Takes time.Duration // itself, at worst
 }
 
-// toward moves the estimate 1/part of the way to the observation seen. If the observed run was slower, Takes jumps to
-// it at once.
+// toward returns e moved toward an observed run time, the argument `seen`. The argument `part` is a divisor: with 4,
+// the estimate moves a quarter of the way. If the observed run was slower, the field Takes jumps to the observed value
+// at once.
 func (e Estimate) toward(seen Estimate, part time.Duration) Estimate {
 	return Estimate{e.Adds + (seen.Adds-e.Adds)/part, max(seen.Takes, e.Takes-(e.Takes-seen.Takes)/part)}
 }

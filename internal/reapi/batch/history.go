@@ -37,7 +37,7 @@ type History struct {
 	changed   map[Key]bool      // since the last call of Changes
 }
 
-// NewHistory makes a history that fills and reads e and m.
+// NewHistory returns a History that loads earlier run times into e and m, and reads newly measured times from them.
 func NewHistory(e *Estimator, m *Means) *History {
 	return &History{estimator: e, means: m, changed: map[Key]bool{}}
 }

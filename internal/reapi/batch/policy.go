@@ -11,8 +11,8 @@ import (
 // Agreeing on a build costs the farm as much as running some twenty short actions, however few actions the build has.
 // So short actions are combined into a shift, and wait briefly if more are likely to come.
 const (
-	// shortBelow is the limit on an action's worst-case run time for joining a shift. It is far below the time limit of a
-	// shift's rows.
+	// shortBelow decides which actions are short enough to be batched into one build: their worst-case run time must be
+	// below it. It is far below the time limit that each action in a batch gets.
 	shortBelow = action.RowMillis * time.Millisecond / 4
 	// leastLength is the shortest run time at which a shift (one build that runs a batch of short actions) can count as
 	// full. Less work is not split into two shifts, because the second shift would cost more time than running in parallel
@@ -24,8 +24,8 @@ const (
 	// lull is how long the queue waits for the client's next action before it submits a shift (one build that runs a batch
 	// of short actions). This wait applies if the farm is building no shift, or if the next shift is nearly full.
 	lull = 30 * time.Millisecond
-	// patienceEach is how long an action waits for its shift to fill, per row of a full shift. mostPatience caps the total
-	// wait.
+	// patienceEach and mostPatience say how long an action waits for others to join its batch. It waits patienceEach for
+	// each action that a full batch would hold, but no longer than mostPatience.
 	patienceEach = 20 * time.Millisecond
 	mostPatience = 500 * time.Millisecond
 	// scoutFor is how long actions of a kind that has never run, such as the first CppCompile actions, are held back.
@@ -48,8 +48,8 @@ type Capacity struct {
 // different clients take turns.
 func (c Capacity) maxBuilds() int { return c.Slots + c.Slots/2 + 2 }
 
-// shifts returns how many shifts the farm can run at once. It is at least two, so that one shift runs while the next is
-// agreed on.
+// shifts returns how many shifts (builds that each run a batch of actions) the farm can run at once. It is at least
+// two, so that the farm can assign the next shift to workers while one runs.
 func (c Capacity) shifts() int { return max(2, c.Slots/max(1, c.Runs)) }
 
 // fullShift returns the limits at which a shift (one build that runs a batch of short actions) is full: a number of

@@ -49,7 +49,8 @@ type Queue struct {
 // NewQueue makes an empty queue.
 func NewQueue() *Queue { return &Queue{Estimator: NewEstimator(), scouts: map[string]time.Time{}} }
 
-// Add queues a row. An invocation that has no rows in the queue yet takes the last turn.
+// Add queues an action. If the action's invocation (the run of its client) has nothing in the queue yet, that
+// invocation takes the last turn.
 func (q *Queue) Add(r *Row, now time.Time) error {
 	r.came = now
 	if r.Answered {
@@ -119,7 +120,8 @@ func (q *Queue) Next(now time.Time, c Capacity) (rows []*Row, wake time.Time) {
 	return l.rows, wake
 }
 
-// Done records that a build from Next has ended, which makes room for another build.
+// Done records that a build has ended, which makes room for another build. Pass it the actions that Next returned for
+// that build.
 func (q *Queue) Done(rows []*Row) {
 	if rows[0].Answered {
 		return
@@ -174,8 +176,8 @@ func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length
 	return short, share, length
 }
 
-// nextReady returns the row whose turn it is, among the rows that may be submitted now. If there is none, it returns the
-// time at which the first row is ready.
+// nextReady returns the action whose turn it is, among the queued actions that may be submitted now. If there is none,
+// it returns nil and the time at which the first action will be ready.
 func (q *Queue) nextReady(now time.Time) (_ *Row, ready time.Time) {
 	for i, rows := range q.turns {
 		best := -1

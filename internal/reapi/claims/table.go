@@ -185,7 +185,8 @@ func (e *entry) decide(all []*entry, farm Farm, now time.Time) *gavelv1.ClaimSta
 	return state
 }
 
-// chooseFollowed makes e follow the entry whose build has progressed furthest, and returns that progress.
+// chooseFollowed chooses the request for whose build e will wait. It takes the one that has got furthest: finished,
+// then assigned to a builder, then queued. It returns how far that build has got.
 func (e *entry) chooseFollowed(all []*entry, farm Farm, now time.Time) (furthest gavelv1.ClaimState_Other) {
 	for _, other := range all {
 		if !e.mayFollow(other) {
@@ -207,8 +208,9 @@ func (e *entry) chooseFollowed(all []*entry, farm Farm, now time.Time) (furthest
 	return furthest
 }
 
-// mayFollow reports whether e may wait for other, because the action cache will give e the result of other. Only an
-// entry that builds can be followed, and such an entry follows nobody, so two requests never wait for each other.
+// mayFollow reports whether the request e may wait for the build of the request `other`, instead of building the action
+// itself. That is so if the action cache will later give that build's result to e. A request can only wait for one that
+// builds, and a request that builds waits for nobody. So two requests never wait for each other.
 func (e *entry) mayFollow(other *entry) bool {
 	apart := other.Account == e.Account && string(other.User) != string(e.User)
 	test := e.Test || other.Test

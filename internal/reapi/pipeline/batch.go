@@ -139,7 +139,8 @@ func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, erro
 	return o.answer, o.err
 }
 
-// try queues an action for a build of at most `most` rows, and waits for the outcome.
+// try queues an action and waits for the outcome. The argument `most` limits the size of the batch in which the action
+// is built; 1 means that it is built alone.
 func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	a.report(Progress{Stage: repb.ExecutionStage_QUEUED})
 	select {

@@ -51,9 +51,11 @@ func (b *budget) spend(most, cost escrow.Credits) {
 	b.changed = make(chan struct{})
 }
 
-// unpaid returns the error to report after budget.hold failed with err. `most` is the refused build's maximum cost. If too few credits
-// are left even for a typical action, unpaid calls Order.Spent. If enough are left for a typical action but not for the refused
-// shift, unpaid returns an error that lets the batcher retry with smaller shifts.
+// unpaid returns the error for a build that the order's remaining credits cannot cover. The argument err comes from
+// budget.hold, and the argument `most` is the build's maximum cost.
+//
+// If too few credits are left even for a typical action, unpaid calls Order.Spent. If they would cover a typical
+// action, and the build is a batch of actions, the error makes the caller retry with smaller batches.
 func (f *farm) unpaid(a Action, most escrow.Credits, err error) error {
 	f.budget.mu.Lock()
 	left := f.budget.limit - f.budget.spent

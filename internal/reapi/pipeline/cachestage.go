@@ -23,8 +23,9 @@ type Cache interface {
 // results that clients uploaded for the same action agree with that build's result.
 const Unkept = -1
 
-// An action is uploaded during its cache lookup only while at most maxAhead actions are running. When more are running, they will
-// probably share a shift, which is uploaded as a whole.
+// maxAhead limits early uploads. An action is uploaded while it is still being looked up in the cache only if at most
+// maxAhead actions are running. When more are running, they will probably be batched into one build, which is uploaded
+// as a whole.
 const maxAhead = 4
 
 // cache answers actions from the action cache, and offers each result to the cache once it has a verdict. If another

@@ -21,7 +21,9 @@ import (
 )
 
 const (
-	// claimsEvery is the interval between calls that send claims to the farm. A follower's claim is sent in every call, the others when due.
+	// claimsEvery is the interval between calls that send claims to the farm. A claim announces that a request wants to
+	// build an action. The claim of a request that waits for another request's build is sent in every call. Other claims
+	// are sent only when their renewal is due.
 	claimsEvery = 100 * time.Millisecond
 	// claimsTimeout is the timeout for sending claims. It leaves time for a second try before the claims expire.
 	claimsTimeout = (claims.Lasts - claims.RenewEvery) / 2
@@ -105,7 +107,8 @@ func (c *claim) enter(stage gavelv1.Claim_Stage, delay time.Duration) {
 	retry.Wake(c.opened)
 }
 
-// translated records whether the action is a test. It does nothing if c is nil.
+// translated is called once the client's action has been converted to the farm's form. It records in the claim whether
+// the action is a test. It does nothing if c is nil.
 func (c *claim) translated(p *Prepared) {
 	if c != nil {
 		c.mu.Lock()
@@ -209,8 +212,9 @@ func (c *claim) outlast(ctx context.Context, execute func(context.Context) (Answ
 	return Answer{}, ctx.Err()
 }
 
-// leave is called after the client has cancelled. Each later renewal asks the farm whether another request waits for the
-// build, and passes the reply to `decided`. leave returns false if no other request can be waiting.
+// leave is called after the client has cancelled its request, to find out whether the build is still needed. From then
+// on, each renewal of the claim asks the farm whether another request waits for the build. The reply goes to the
+// callback `decided`. The result is false if no other request can be waiting.
 func (c *claim) leave(decided func(wanted bool)) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

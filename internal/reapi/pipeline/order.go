@@ -77,8 +77,9 @@ func (s *liveOrder) requiredChecks() assurance.Order {
 	return o
 }
 
-// orderNow returns the checks that an earlier build of the action must pass. Beyond s.requiredChecks, a build without an image
-// must have used the pool's current tools. Those may have changed since it ran.
+// orderNow returns the checks that an earlier build of the action must pass to be reused. These are the checks from
+// s.requiredChecks, and one more: a build without an image must have used the tools that the pool's workers have now.
+// The tools may have changed since that build ran.
 func (s *liveOrder) orderNow(a Action) assurance.Order {
 	o := s.requiredChecks().For(a.isTest(), a.Place.Pool, a.Place.Kind)
 	o.Tools = poolNamed(s.lastInfo(), o.Pool).GetTools()

@@ -150,12 +150,14 @@ type Config struct {
 	Note   Note   // may be nil
 	Direct Direct // nil if there are no direct answers
 	Demand Demand // may be nil
-	// RunTimes, unless nil, has the run times of earlier pipelines, and gets those of this one.
+	// RunTimes, unless nil, stores how long actions took. The pipeline reads from it the times that earlier pipelines
+	// measured, and adds its own.
 	RunTimes RunTimes
 	// OwnKey is true if the coordinators do not have Order.LogKey. Command output that was encrypted for this key is then
 	// not stored as plaintext, unless the action cache needs it (see addStreams).
 	OwnKey bool
-	// Far is true if calls to the farm go over the network. An action is then uploaded during its cache lookup.
+	// Far is true if calls to the farm go over the network. To save time, an action is then uploaded while it is being
+	// looked up in the cache.
 	Far bool
 	// Recent lists the order's newest builds, newest first. The list must include every recent build whose submission the farm has
 	// accepted. Each entry has the build's id, state, action, submission and settlement times, and whether it was delivered. An entry

@@ -15,9 +15,9 @@ import (
 	"gavel/internal/reapi/platform"
 )
 
-// outputWeight is the number of inputs that one output counts as in a shift's size. It is 5 because a shift's limit on result
-// entries is a fifth of its limit on input entries. So an action with very many outputs gets its own shift, and cannot make
-// other actions fail.
+// outputWeight is how many inputs one output counts as, when actions are batched into one build. It is 5 because a
+// batch may have only a fifth as many outputs as inputs. So an action with very many outputs is built alone, and cannot
+// make other actions fail.
 const outputWeight = 5
 
 // Prepared is a client's action after translation to the farm's form.

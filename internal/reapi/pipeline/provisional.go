@@ -281,7 +281,8 @@ func (p *provisional) refute(wrong *Given, right Answer) {
 	p.clear(right)
 }
 
-// clear removes an answer's files from the refuted set. The answer must have a verdict.
+// clear removes the output files of a correct answer from the set of files that are known to come from wrong answers.
+// The answer must have a verdict.
 func (p *provisional) clear(right Answer) {
 	for _, d := range filesOf(right.Manifest) {
 		p.refuted.Remove(d)

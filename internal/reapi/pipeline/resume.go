@@ -139,7 +139,8 @@ func (r *resume) find(ctx context.Context, a Action) (e *earlierAction, own bool
 	return e, own, nil
 }
 
-// suits reports whether a build has the pool and kind that the action needs, and as many validators as the order requires.
+// suits reports whether the earlier build b can stand in for a new build of the action. It must have the right pool,
+// the machine kind that the action asks for, and as many validators as o requires.
 func (b *earlierBuild) suits(a Action, o assurance.Order) bool {
 	return b.terms.Pool == o.Pool && (a.Place.Kind == "" || a.Place.Kind == b.terms.Kind) && (!b.whole || b.terms.Order().Validators >= o.Validators)
 }

@@ -28,7 +28,8 @@ const (
 type RunTimes interface {
 	// Recall returns the run times that were reported earlier. If two entries have the same id, the later one counts.
 	Recall(context.Context) ([]*gavelv1.RunTime, error)
-	// Report replaces at most MaxReportedTimes times.
+	// Report stores the given run times, replacing earlier ones for the same actions. One call takes at most
+	// MaxReportedTimes entries.
 	Report(context.Context, []*gavelv1.RunTime) error
 }
 

@@ -57,7 +57,8 @@ func (a Answer) source() string {
 	return WorkerOf([32]byte(a.Build.Id))
 }
 
-// Took returns how long the builder ran, and at least a millisecond. For a row, that is the time of the whole shift.
+// Took returns how long the builder ran, and at least a millisecond. For an action that was built in a batch, that is
+// the time of the whole batch.
 func (a Answer) Took() time.Duration {
 	millis := a.Build.RunMillis
 	if isEarly(a.Build) {

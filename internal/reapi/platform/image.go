@@ -26,8 +26,8 @@ type Image struct {
 	Root  string          // its config digest
 	Env   []attest.EnvVar // its ENV; callers share it
 	Bytes uint64          // in the store; 0 if only workers can have it
-	// OtherOwner is set if the image was found under a name that belongs to a stranger. It is then that stranger's account.
-	// It is empty if the name belongs to the caller or to a member.
+	// OtherOwner is set if the image was found under a name that belongs to a stranger: an account that is neither the
+	// caller nor a member of the farm. It is then the name of that account.
 	OtherOwner string
 }
 

@@ -167,7 +167,8 @@ func route(set *string, to, what string) error {
 	return nil
 }
 
-// remedy returns advice on the commands with which the admin can allow actions that have a property.
+// remedy returns advice for an action whose platform property the farm does not accept. The advice names the commands
+// with which the admin can allow the property.
 func (f *Farm) remedy(property string) string {
 	return f.adminAdvice("set", property, "kind=KIND") + " (workers of that kind run it), or the same with pool=POOL, or with ignore (any worker runs it)"
 }

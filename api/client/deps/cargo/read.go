@@ -10,8 +10,9 @@ import (
 	"gavel/api/client/deps/fetch"
 )
 
-// Read returns the crates that lock files name, and the settings by which cargo finds them in a build
-// without a network. See fetch.Wanted.
+// Read returns the crates that lock files name, and the settings by which cargo finds them in a build without a
+// network. The argument `dir` is the project's directory, and `locks` are the paths of lock files in it. The argument
+// `at` is the absolute path at which the build will see the crates.
 func Read(ctx context.Context, web *fetch.Client, dir string, locks []string, at string) (*fetch.Wanted, error) {
 	root, err := filepath.Abs(dir)
 	if err != nil {

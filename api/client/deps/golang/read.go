@@ -64,8 +64,9 @@ func addInfo(files map[string][]byte, v module.Version) {
 	}
 }
 
-// graphInfos returns a .info file for each module version that a go.mod names. go list -m all requests these files, and
-// go.sum lacks the versions at which the module graph is pruned.
+// graphInfos returns a .info file for each module version that any of the go.mod files names. The command go list -m
+// all requests these files. The versions cannot be taken from go.sum, which omits those at which Go prunes the module
+// graph.
 func graphInfos(found []sumFile, got []fetch.Got) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, l := range found {

@@ -177,9 +177,11 @@ func (r *lockReader) addGitResolution(e *entry, n *yaml.Node) error {
 	return nil
 }
 
-// addResolution adds the package that the resolution node n describes. It rewrites n if n names another location than the
-// build has. mirrored says that the package's key is NAME@VERSION. Since version 10.34.2, pnpm refuses a file: URL
-// under such a key.
+// addResolution adds the package that n describes. The node n is the package's "resolution" in pnpm-lock.yaml, which
+// says where the package comes from. It is rewritten if the build has the package at another location.
+//
+// The argument `mirrored` says that the package's key in the lock file is NAME@VERSION. That matters because pnpm,
+// since version 10.34.2, refuses a file: URL under such a key.
 func (r *lockReader) addResolution(e *entry, n *yaml.Node, mirrored bool) error {
 	kind, integrity := field(n, "type").Value, field(n, "integrity").Value
 	e.resolved = field(n, "tarball").Value

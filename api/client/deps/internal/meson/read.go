@@ -20,7 +20,8 @@ import (
 	"gavel/api/client/deps/internal/locktext"
 )
 
-// Read returns the archives and commits that Meson wrap files name. fetch.Wanted describes the parameters.
+// Read returns the archives and commits that Meson wrap files name. The argument `dir` is the project's directory, and
+// `locks` are the paths of the wrap files in it.
 func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, _ string) (*fetch.Wanted, error) {
 	out := &fetch.Wanted{Written: map[string][]byte{}}
 	for _, name := range locks {
