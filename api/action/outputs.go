@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxForeignOutputs is the sandbox's limit on the number of outputs. A command may list each output twice.
+	// maxForeignOutputs is the largest number of outputs that a client's command may declare. It equals the sandbox's
+	// limit. The command may list each output twice.
 	maxForeignOutputs = 125_000
 	// maxPlainOutputs limits the number of outputs of an action that has no side outputs (Action.Annexed is false). Other
 	// actions have the higher limit maxForeignOutputs.

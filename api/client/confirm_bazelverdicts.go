@@ -120,7 +120,8 @@ func (v *verdictFinder) awaitBuild(ctx context.Context, id build.ID) (*givenBuil
 	return once.(func() (*givenBuild, error))()
 }
 
-// rebuild submits an answer's action again as a build of its own, and waits for the verdict. `earlier` is the answer's original build, or nil.
+// rebuild submits the action behind the answer a again, alone, and waits for the verdict. The argument `earlier` is the
+// build from which the answer first came, or nil.
 func (v *verdictFinder) rebuild(ctx context.Context, a *answer, earlier *givenBuild) (*givenBuild, error) {
 	var of *action.Action
 	var err error
@@ -146,8 +147,9 @@ func (v *verdictFinder) rebuild(ctx context.Context, a *answer, earlier *givenBu
 	}
 }
 
-// submit submits an action whose inputs are already in the store. The build is free, because only private pools give
-// provisional answers.
+// submit submits an action whose inputs are already in the store, to get a verdict on a result that Bazel received
+// early. The build is free, because only private pools hand out results before their verdict. For any other pool,
+// submit returns an error.
 func (v *verdictFinder) submit(ctx context.Context, a action.Action, pool, kind string) (id build.ID, _ error) {
 	f := v.farm
 	info, err := f.Info(ctx)

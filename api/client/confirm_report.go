@@ -56,8 +56,9 @@ type Confirmed struct {
 	// Unexplained lists the generated inputs that no step of the farm made. Either Bazel itself or a local command wrote
 	// them. Only a check with Bazel's action graph can tell the two cases apart.
 	Unexplained []string `json:"unexplained,omitempty"`
-	// Count counts the parties that vouch for the least well checked step. It is nil if there is no step. It ignores tests
-	// that ran once, and the unconfirmed results of accepted targets.
+	// Count says how many independent parties vouch for the weakest step, the one with the fewest such parties. It is nil
+	// if there is no step. It ignores tests that ran only once. It also ignores unconfirmed results of targets that the
+	// caller has exempted from the check.
 	Count *dossier.Count `json:"count,omitempty"`
 	// Outvoted lists the workers whose results were overruled by other workers in the checked builds, sorted by name. An
 	// outvoted worker does not make the check fail.

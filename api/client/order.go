@@ -410,7 +410,8 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	return t, o.setValueOfSpeed(t, pool)
 }
 
-// coverRisk raises the default budget to cover the order's ValueAtRisk. Under RuleFinesFollowPay, a smaller budget would
+// coverRisk raises the budget in t to the amount that the order's ValueAtRisk calls for, unless the user has set a
+// budget. It applies only if the farm's rules include build.RuleFinesFollowPay. Under that rule, a smaller budget would
 // mean a smaller fine for a worker that forges the result.
 func coverRisk(t *build.Terms, info *gavelv1.InfoResponse, caps sizing.Caps) {
 	if caps.Budget == nil && build.Rules(info.Rules).Has(build.RuleFinesFollowPay) {

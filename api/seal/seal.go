@@ -51,9 +51,12 @@ func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, c
 	return lodged, nil
 }
 
-// OpenLodgement decrypts the opening that was encrypted to one coordinator. index is that coordinator's position, from
-// 0, among the `count` coordinators sorted by id. The caller must check that the opening matches the commitment. The
-// error wraps ErrOpen whenever the lodgement is at fault.
+// OpenLodgement decrypts the opening of a worker's commitment (the data that reveals the worker's result). The argument
+// `lodged` holds one encrypted copy of the opening for each coordinator, sorted by the coordinators' ids. The argument
+// `count` is their number, and `index` is this coordinator's position, from 0.
+//
+// The caller must check that the opening matches the commitment. The error wraps ErrOpen whenever the lodged data is at
+// fault.
 func OpenLodgement(key *PrivateKey, index, count int, cluster, buildID, assignment, commitment build.ID, lodged []byte) (*build.Opening, error) {
 	var l build.Lodgement
 	if err := wire.Decode(lodged, &l); err != nil {
@@ -103,8 +106,9 @@ func OpenLog(key *PrivateKey, buildID, assignment build.ID, sequence uint64, sea
 // with one, so its reader can tell whether the log is complete. Other logs do not show whether their end is missing.
 func EmptyLog(sealed []byte) bool { return len(sealed) == overheadBytes }
 
-// logInfo returns the HPKE info of a log chunk: the preimage of H("log" ‖ build ‖ assignment ‖ sequence). It
-// omits the cluster, because the build's id is a hash that already covers the cluster.
+// logInfo returns the HPKE info parameter with which a chunk of a build's log is encrypted. It consists of the label
+// "log", the ids of the build and of the assignment, and the chunk's sequence number. It omits the cluster's id,
+// because the build's id is a hash that already covers it.
 func logInfo(buildID, assignment build.ID, sequence uint64) []byte {
 	return wire.NewHasher("log").Fixed(buildID).Fixed(assignment).U64(sequence).Preimage()
 }

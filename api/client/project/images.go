@@ -102,9 +102,10 @@ func (p *Project) Proposal(images []Image) (name, source string) {
 	return freeName(name, images), "docker://docker.io/library/" + name
 }
 
-// DebianProposal is like Proposal, for a machine that cannot reach an image registry. It proposes the first Debian
-// suite in which all tools are new enough, or else the newest suite. It begins with the stable suite, or for Bazel with
-// the one before it.
+// DebianProposal suggests an image made of Debian packages that has all of the project's tools. It replaces Proposal on
+// a machine that cannot reach an image registry. It chooses the oldest Debian release in which all tools are new
+// enough, or else the newest release. The search begins at the stable release, or for a Bazel project at the release
+// before that.
 func (p *Project) DebianProposal(images []Image) (name, source string) {
 	var include []string
 	for _, t := range p.Tools {

@@ -22,8 +22,9 @@ type script struct {
 // writtenBy returns the final outputs of a script: the files that it writes and that none of its later commands reads.
 func writtenBy(text string) []string { return readScript(text).outputs() }
 
-// outputs returns the script's final outputs. If the script may write files that its text does not show, outputs returns
-// the directories that the script made in place of the known files in them.
+// outputs returns the script's final outputs. Some commands may write files that the script's text does not show. In
+// that case, a directory that the script made is returned instead of the known files inside it, so that the unknown
+// files are included too.
 func (s *script) outputs() []string {
 	if len(s.written) == 0 {
 		return s.dirs

@@ -47,8 +47,8 @@ type Report struct {
 	Files []string
 	// Farms are the ids, in hex, of the farms that built the release. The check trusts these farms.
 	Farms []string
-	// Count counts the parties that vouch for the least well checked job, on the first farm. Request.Validators sets a
-	// required minimum.
+	// Count says how many independent parties vouch for the release's weakest job, the one with the fewest such parties. If
+	// several farms built the release, only the first counts. Request.Validators sets a required minimum.
 	Count dossier.Count
 	// Machines is the number of machines that got the same result. Machines on one host count once. It is the lowest such number
 	// among the release's jobs, and counts only the first farm.

@@ -25,7 +25,8 @@ const (
 	sealBytes = 32 + 16
 )
 
-// These are the flags in the field streams_compared, which has one byte for each row.
+// These flags say whether an action's stdout and its stderr were compared between workers. They are bits in the
+// protocol's field streams_compared, which has one byte for each action of a build.
 const (
 	StdoutCompared = 1 << iota
 	StderrCompared

@@ -14,7 +14,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Digest returns the digest of the annex that an opening names.
+// Digest returns the digest of a build's list of side outputs (the Annex). The argument x is the description of that
+// list that the worker revealed with its result.
 func Digest(x *build.Annexed) cas.Digest { return cas.OfSum(x.Sum, int64(x.Bytes)) }
 
 // Name returns the digest and the size of the encoded Annex, and the total size of the blobs that it lists. A worker
@@ -49,9 +50,12 @@ func (a *Annex) Claim(actions []*action.Action, results []*build.Manifest, skip 
 	}
 }
 
-// digests returns one digest of standard output and one of standard error for each group of x.Width runs. A digest is
-// H("streams" ‖ width ‖ run, size, SHA-256 and cut of each stream that is neither empty nor skipped). It is omitted
-// if there is no such stream.
+// digests returns the hashes by which workers compare what their commands printed. The runs are taken in groups of
+// x.Width. Each group gets one digest for stdout and one for stderr.
+//
+// A digest is a hash of the label "streams", the width, and four values for each stream: the run's index, the size, the
+// SHA-256, and whether the stream was truncated. Streams that are empty or that x skips are left out. A digest is
+// omitted if no stream is left for it.
 func (a *Annex) digests(x *build.Annexed) (out []build.StreamDigest) {
 	width := int(x.Width)
 	for place := 0; place/2*width < len(a.Runs); place++ {
@@ -96,7 +100,9 @@ func (a *Annex) Check(x *build.Annexed, actions []*action.Action, results []*bui
 	return nil
 }
 
-// Check returns an error unless a run fits its action and its result.
+// Check returns an error unless the side outputs of one run are allowed for its action and its result. For example,
+// each file must be below a path that the action declares. The argument `sealed` says whether stdout and stderr must be
+// encrypted.
 func (r *Run) Check(of *action.Action, result *build.Manifest, sealed bool) error {
 	for _, s := range r.Streams() {
 		switch encrypted := s.Sealed.Size > 0; {

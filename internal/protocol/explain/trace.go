@@ -24,7 +24,7 @@ type Question struct {
 	// Subject, if not empty, is the subject of the explanation's sentences. The default is the number of actions, such as
 	// "3 actions".
 	Subject string
-	// Page returns the path of an action's page.
+	// Page returns the URL path of the web page that shows an action.
 	Page func(*gavelv1.InvocationNote) string
 	// Patience limits the duration of the trace. Actions that were not compared in time get the reason NotCompared.
 	Patience time.Duration
@@ -42,7 +42,7 @@ type finding struct {
 	reportOf *gavelv1.InvocationNote // the test whose report the action writes, or nil
 }
 
-// tracer answers one question.
+// tracer holds the state for answering one Question, which asks why some actions ran.
 type tracer struct {
 	Question
 	Comparer
@@ -208,9 +208,11 @@ func (t *tracer) producerOf(ctx context.Context, file string) *gavelv1.Invocatio
 	return nil
 }
 
-// indexProducers maps the outputs of the executed actions to these actions, using at most a third of t.Patience. Cache
-// hits are numerous and seldom lead to a change, so their outputs are read later, and only if their first output is in
-// a changed file's directory.
+// indexProducers builds the map from each output to the action that made it. It reads the full lists of outputs only
+// for actions that were executed, and spends at most a third of t.Patience on that.
+//
+// Cache hits are numerous and seldom explain a change, so they are indexed by their first output only. Their other
+// outputs are read later, if a changed file is in the same directory as that first output.
 func (t *tracer) indexProducers(ctx context.Context) {
 	t.producers, t.unread = map[string]*gavelv1.InvocationNote{}, map[string][]*gavelv1.InvocationNote{}
 	until, left := time.Now().Add(t.Patience/3), maxProducers

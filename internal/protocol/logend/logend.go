@@ -39,7 +39,8 @@ func (m *Marks) See(offset uint64, text []byte, superseded bool) {
 // Some reports whether a chunk was seen.
 func (m Marks) Some() bool { return m.some }
 
-// Whole reports whether no chunk is known to be missing. The log of an early release has no marks, and counts as whole.
+// Whole reports whether the reader has seen some of the log, and nothing is known to be missing. Workers of early
+// releases do not mark a log's start and end, so their logs always count as whole.
 func (m Marks) Whole() bool { return m.some && (m.ended || !m.begun) }
 
 // Lack returns an error that says why the log of b is incomplete, or nil if nothing is missing. b may be nil if the

@@ -1,6 +1,6 @@
-// Package logkey derives the key to which the builds of a standing order encrypt their logs. The order's
-// token carries that key. The owner derives it again from their own log key, on any machine. The package also has
-// the key of logs that a team shares.
+// Package logkey derives the keys that encrypt the logs of builds that are submitted with a token. Each token has its
+// own key, which the token itself carries. The account that owns the token can derive the same key again from its own
+// log key, on any machine. The package also has the key for logs that a team shares.
 package logkey
 
 import (

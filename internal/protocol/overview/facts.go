@@ -111,7 +111,8 @@ func (f *Facts) Whole() *Overview {
 	return o
 }
 
-// Row returns the overview of one action of a shift. a is that action, or nil. Time and cost are the shift's.
+// Row returns the overview of one action in a shift (a build that runs many short actions). The argument `row` is the
+// action's index, and a is the action itself, or nil. The time and the cost are those of the whole shift.
 func (f *Facts) Row(row int, a *action.Action) *Overview {
 	o := overviewOf(f.Build, row)
 	o.describe(a)

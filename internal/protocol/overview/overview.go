@@ -24,7 +24,7 @@ import (
 // Outcome says whether a build's command succeeded. The colour in which a build is shown depends only on its Outcome.
 type Outcome string
 
-// The outcomes.
+// These are the values of Outcome, which says whether a build's command succeeded.
 const (
 	Running Outcome = "running"
 	Passed  Outcome = "passed"

@@ -13,7 +13,8 @@ import (
 // maxNamed bounds the accounts that one line names.
 const maxNamed = 4
 
-// Epoch returns a line that describes the current phase of a batch pool, and when the pool fixes its next prices.
+// Epoch returns a line that describes the current round (epoch) of a pool that auctions many builds at once. While the
+// round takes builds, the line also says when their prices will be fixed.
 func Epoch(e *build.Epoch, now int64) string {
 	switch e.State {
 	case build.EpochIdle:

@@ -48,10 +48,11 @@ func Read(m *gavelv1.Sandbox) build.Sandbox {
 	return s
 }
 
-// LeftOut returns a message that explains which builds a worker does not get from a pool that requires the sandbox
-// profile p, and how to fix that. It returns "" if the worker provides p on all its platforms. members are the pool's
-// workers. The message suggests another profile for the pool only if no member would lose work, because the farm would
-// refuse that change.
+// LeftOut returns a message that explains which builds a worker does not get because it lacks the pool's sandbox
+// profile p, and how to fix that. It returns "" if the worker provides p on all its platforms.
+//
+// The message may suggest another profile for the pool. It does so only if none of the pool's workers (the argument
+// `members`) would lose work by it, because the farm refuses a change by which one would.
 func LeftOut(s build.Sandbox, platforms []string, pool string, lane build.Lane, p build.Profile, members iter.Seq[build.Offering]) string {
 	switch {
 	case s.GivesAll(p, platforms, lane):

@@ -46,12 +46,13 @@ func Median(values []int64) int64 {
 	return slices.Sorted(slices.Values(values))[(len(values)-1)/2]
 }
 
-// Expect estimates the run time of a command from its earlier builds, which are ordered newest first. It uses the
-// newest successful run, and the earlier ones that took about as long. It ignores failed commands, which may have ended
-// early.
+// Expect estimates the run time of a command from its earlier builds, which must be ordered newest first. It takes the
+// median of the newest successful run and of earlier ones that took about as long. It ignores failed commands, which
+// may have ended early.
 //
-// The estimate is a guess if that newest run declared other cores than cpuMillis. If a later run was stopped or timed
-// out, the estimate is a guess from that run's time limit instead.
+// The estimate is marked as a guess if that newest run declared a number of cores other than cpuMillis (in
+// thousandths). If an even newer run was stopped or timed out, the estimate is instead a guess that is based on that
+// run's time limit.
 func Expect(earlier []*gavelv1.Build, cpuMillis uint32) (e Estimate, known bool) {
 	var times []int64
 	for _, b := range earlier {

@@ -40,9 +40,11 @@ type Estimate struct {
 // time.
 func After(millis int64) Estimate { return Estimate{Millis: 2 * millis, Guess: true, Outran: millis} }
 
-// Declare sets the size in t to s, with the estimated run time. It leaves t unchanged if the time is a guess and the
-// pool has prices but is no rate pool. In a rate pool it also sets the maximum price and the budget to the lowest
-// values that this size needs, and returns an error if they exceed caps.
+// Declare writes a build's size into the terms t: the cores and memory from s, and the run time from e.
+//
+// In a pool that pays by run time, it also sets the maximum price and the budget to the lowest values that this size
+// needs. It returns an error if these exceed the user's limits, the argument `caps`. In any other pool with prices, it
+// leaves t unchanged if the run time is only a guess.
 func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
 	s.Millis = min(max(1, e.Millis), t.TimeoutMillis)
 	if pool.Lane != build.LaneRate {
@@ -99,8 +101,9 @@ func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
 	}
 }
 
-// CapsOf recovers the user's caps from the terms of a build in a rate pool. An amount counts as a cap if it differs
-// from the amount that the build's size implies.
+// CapsOf recovers the user's limits on price and budget from the terms of a build, in a pool that pays by run time.
+// Without a limit, these amounts follow from the build's declared size. So an amount that differs from that value must
+// be the user's limit.
 func CapsOf(t *build.Terms, pool *build.Pool) (c Caps) {
 	if t.Reserve != pool.Rate.Most(t) {
 		c.Price = new(t.Reserve)

@@ -50,8 +50,9 @@ func Of(a *action.Action, rows []*action.Action) build.Size {
 	return s
 }
 
-// Check returns an error if a declared size contradicts its action. In a rate pool a run gets only what is declared, so
-// a smaller size would change the action's result and keep its digest.
+// Check returns an error if the size s, as declared in a build's terms, contradicts the limits in the build's action.
+// In a pool that pays by run time, a run gets only the declared cores and memory. A smaller size could therefore change
+// the action's result, although the action's digest stays the same.
 func Check(s build.Size, a *action.Action, rows []*action.Action, lane build.Lane) error {
 	want, cores := Of(a, rows), a.Limits.CPUMillis != 0
 	for _, r := range rows {

@@ -77,8 +77,9 @@ func (q *Queue) Remove(r *Row) { r.gone = true }
 // already have a direct answer.
 func (q *Queue) InFlight() int { return q.waiting + q.short }
 
-// Next removes and returns the rows of the next build. If no build is ready, wake is the time at which to call Next
-// again, or zero if no row waits for a timer. Call Done for each build when its rows have their answers.
+// Next removes from the queue, and returns, the actions for the next build. If no build is ready, the result `wake` is
+// the time at which to call Next again, or zero if no action waits for a timer. Call Done for each build when its
+// actions have their answers.
 func (q *Queue) Next(now time.Time, c Capacity) (rows []*Row, wake time.Time) {
 	q.dropRemoved()
 	if len(q.answered) > 0 {
@@ -144,8 +145,9 @@ func (q *Queue) dropRemoved() {
 	q.turns = slices.DeleteFunc(q.turns, func(rows []*Row) bool { return len(rows) == 0 })
 }
 
-// plan sets the time from which each row may be submitted. It returns the short rows, and the number of rows and the
-// run time of a full shift.
+// plan sets the time from which each queued action may be submitted. The result `short` lists the actions that are
+// short enough to be batched. The results `share` and `length` are the number of actions and the run time at which a
+// batch is full.
 func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length time.Duration) {
 	var work time.Duration
 	for _, r := range slices.Concat(q.turns...) {

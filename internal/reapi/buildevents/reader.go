@@ -1,6 +1,6 @@
-// Package buildevents turns Bazel's build events into notes for the window, by an allow-list. It reads the command,
-// the target patterns, branch and commit, the ends of targets and tests, times and the console. It never decodes another
-// field, so options, headers and the environment cannot reach a note, and it encrypts the console.
+// Package buildevents turns Bazel's build events into notes for the farm's web pages. It reads only the fields on an
+// allow-list: the command, the target patterns, the branch and commit, the outcomes of targets and tests, times, and
+// the console output. So options, headers and the environment cannot reach a note. The console output is encrypted.
 //
 // The field numbers are those of build_event_stream.proto in Bazel's source.
 package buildevents
@@ -25,7 +25,8 @@ const (
 // NotConfirmed is the detail of a note of KIND_DIFFERS if Bazel was given a wrong result before the verdict.
 const NotConfirmed = "the early answer was not confirmed"
 
-// Incomplete is the detail of a note without a kind. It says that events or notes of the invocation were dropped.
+// Incomplete marks an invocation some of whose events or notes were dropped. It is sent as the field Detail of an
+// InvocationNote whose field Kind is not set.
 const Incomplete = "incomplete"
 
 // NotesPause is how long a front end collects notes before it sends them, so that a busy farm gets few calls.

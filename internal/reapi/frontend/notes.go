@@ -175,7 +175,8 @@ func (n named) addTo(note *gavelv1.InvocationNote) {
 	note.Action, note.ActionBytes, note.Blake3 = new(n.action.Sum())[:], n.action.Size, n.blake3
 }
 
-// stillDiffers adds a note if a cached result was found not reproducible when it was built.
+// stillDiffers tells the farm, in a note for the web pages, that the cached result r is not reproducible. It does so
+// only if r was marked as not reproducible when it was built.
 func (n *Notes) stillDiffers(m *repb.RequestMetadata, r *repb.ActionResult) {
 	if pipeline.IsNotReproducible(r) {
 		note := noteOf(gavelv1.InvocationNote_KIND_DIFFERS, m, r)

@@ -71,7 +71,7 @@ func New(admit func(context.Context) (*Session, error), onClose func()) *Server 
 	return s
 }
 
-// Register adds both services to a gRPC server.
+// Register adds the services Execution and Operations to a gRPC server.
 func (s *Server) Register(to *grpc.Server) {
 	repb.RegisterExecutionServer(to, s)
 	longrunningpb.RegisterOperationsServer(to, s)

@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	// An action gets a direct answer only while fewer than directBelow actions are in flight. Otherwise a shift is cheaper.
+	// directBelow limits direct answers: an action gets one only while fewer than directBelow actions are in flight. With
+	// more, it is cheaper to batch them into one build.
 	directBelow = 8
 	// directWithin is the longest expected run time of an action that gets a direct answer.
 	directWithin = 500 * time.Millisecond
@@ -59,8 +60,8 @@ type row struct {
 	batch *flight      // nil while the row is queued
 }
 
-// outcome is what one build gave for one row: an answer, an error, or a request to retry. If the field `again` is not 0, the row
-// must be built again, in a batch of at most that many rows.
+// outcome is what a build gave for one of its actions: an answer, an error, or a request to retry. If the field `again`
+// is not 0, the action must be built again, in a batch of at most that many actions.
 type outcome struct {
 	answer Answer
 	err    error

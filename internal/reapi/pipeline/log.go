@@ -122,8 +122,9 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 	return p.bytes(), cut
 }
 
-// addLog sets an answer's stdout to the command's log. Version 8 of the rules has no side outputs, so addLog parses the log
-// to learn whether the worker refused an output file.
+// addLog sets an answer's stdout to the command's log. If outputs are missing, it also parses the log to learn whether
+// the worker refused an output file, and then sets the exit code to 1. The log is the only source for this under
+// version 8 of the farm's rules, which has no side outputs.
 func (a *Answer) addLog() error {
 	a.Result.StdoutRaw = a.log
 	if a.Manifest.Status != build.StatusMissingOutput {

@@ -31,8 +31,8 @@ const (
 	maxOpen = 20_000
 	// maxRefuted limits how many output files of refuted provisional answers are remembered.
 	maxRefuted = 100_000
-	// After confirmTries builds without a verified result, an answer counts as not confirmed.
-	// The pause between tries grows by confirmPause each time.
+	// confirmTries is how many builds are tried to check an answer that a client got before its verdict. If none gives a
+	// verified result, the answer counts as not confirmed. The pause between tries grows by confirmPause each time.
 	confirmTries = 4
 	confirmPause = 10 * time.Second
 	// opinionPause is the pause before a second rebuild, after the first rebuild has contradicted a provisional
@@ -187,7 +187,8 @@ func (p *provisional) mayGive(ctx context.Context, a Action, g *Given, answer *A
 	return err == nil
 }
 
-// give returns a provisional answer with its Final function set, and starts to confirm it in the background. It must already be recorded.
+// give hands out an answer that has no verdict yet, and starts to confirm it in the background. The returned answer has
+// its field Final set, which waits for the verdict. The caller must already have stored the answer in the Record.
 func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 	a.provisional, a.Progress = false, nil
 	first := answer.Final

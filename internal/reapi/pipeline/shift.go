@@ -7,8 +7,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// shiftMillis caps the time limit of a shift. The cap is low because a longer limit needs a larger stake, and a
-// shift usually takes two seconds at most.
+// shiftMillis caps the time limit of a shift (one build that runs a batch of short actions). The cap is low because a
+// worker must put up a larger stake for a longer limit. It is enough, because a shift usually takes two seconds at
+// most.
 const shiftMillis = 3 * action.RowMillis
 
 // groupOf returns a key that is equal for actions that may be batched into one build.

@@ -94,7 +94,8 @@ func (b *blobs) read(ctx context.Context, d cas.Digest, limit int64) (raw []byte
 	return raw, err
 }
 
-// reader returns a function that reads a build's manifest or a part of a shift, with the retries of b.patiently.
+// reader returns a function that reads a blob of at most build.MaxManifestBytes bytes, such as a build's list of
+// outputs. The function retries after temporary errors, as the method `patiently` does.
 func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
 	return func(d cas.Digest) ([]byte, error) { return b.patiently(ctx, d, build.MaxManifestBytes) }
 }

@@ -86,8 +86,8 @@ func (a *amounts) take(row *build.PlatformRow, text string) error {
 	return err
 }
 
-// applyTo sets the resource limits and timeouts of at. A limit that equals the sandbox's default stays 0 unless a
-// property names it, so that the farm's action is the same as in earlier releases.
+// applyTo sets the resource limits and timeouts in the given Place. A limit that equals the sandbox's default is left
+// at 0, unless a platform property names it. That keeps the farm's encoded action the same as in earlier releases.
 func (a *amounts) applyTo(farm build.PlatformLimits, at *action.Place) error {
 	memory := cmp.Or(a.most.MemoryBytes, max(farm.MemoryBytes, a.minMemory))
 	if farm.MaxMemoryBytes > 0 && memory > farm.MaxMemoryBytes {
@@ -124,7 +124,8 @@ func size(row *build.PlatformRow, text string) (int64, error) {
 	return quantity.Bytes(text, unit)
 }
 
-// minimum is like size, but also accepts 0.
+// minimum parses the value of a platform property that asks for a minimum number of bytes. It is like the function
+// `size`, but also accepts 0.
 func minimum(row *build.PlatformRow, text string) (int64, error) {
 	if text == "0" {
 		return 0, nil

@@ -36,8 +36,9 @@ func Parts(c *api.Client, o pipeline.Order, log *slog.Logger) (pipeline.Config, 
 	}, err
 }
 
-// Serve creates a pipeline and a REAPI front end for it. Each caller gets a copy of the session `all`, with the id that
-// user returns. The zero id means the owner of the account's key.
+// Serve creates a pipeline that executes actions, and a Remote Execution API server for it. The argument `all` is the
+// template for each caller's session. The callback `user` returns the caller's id, which is stored in that session. The
+// zero id means the owner of the account's key.
 func Serve(ctx context.Context, c *api.Client, parts pipeline.Config, all frontend.Session, user func(context.Context) build.ID) (*frontend.Server, error) {
 	p, err := pipeline.New(ctx, parts)
 	if err != nil {

@@ -85,9 +85,9 @@ func New(id build.ID, logKey *seal.PrivateKey, l Limits, o *build.StandingOrder)
 	return t
 }
 
-// In returns the terms of one build on the farm that info describes. If the order names no pool, maximum price or
-// budget, In selects the farm's rate pool. An order with --max-price or --budget stays in the default pool, so these
-// flags keep their meaning of flat amounts.
+// In returns the settings for each build of this order, on the farm that info describes. If the order names no pool,
+// maximum price or budget, the result selects the pool that pays by run time, if the farm has one. An order with
+// --max-price or --budget stays in the default pool, where these flags mean flat amounts for a build.
 func (order Order) In(info *gavelv1.InfoResponse) client.Order {
 	each := order.Each
 	if each.Pool == "" && each.MaxPrice == nil && each.Budget == nil {

@@ -65,9 +65,11 @@ func (r *Repositories) Add(ctx context.Context, web *Client, commits []*Commit) 
 	return out, nil
 }
 
-// registerNames records and returns one repository name for each address of a commit. Each address needs its
-// own repository, because another commit may share only some of the addresses. Git rewrites an address by its
-// prefix, and also finds NAME.git under NAME, so both spellings lead to the same repository.
+// registerNames records and returns the names of the local repositories that stand in for a commit's URLs in the build.
+// Each URL gets its own repository, because another commit may share only some of the URLs.
+//
+// A URL is recorded without its .git suffix. Git rewrites a URL by its prefix, and finds NAME.git under NAME too, so
+// both spellings lead to the same repository.
 func (r *Repositories) registerNames(c *Commit) (names []string) {
 	if r.names == nil {
 		r.names = map[string]string{}

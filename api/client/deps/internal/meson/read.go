@@ -39,10 +39,12 @@ func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, _ stri
 	return out, nil
 }
 
-// Choose splits automatically detected wrap files into those to fetch (chosen) and those to omit (left). It omits a
-// wrap that pins no hash or commit, unless meson.build asks for that subproject directly; other wraps are only
-// fallbacks for libraries that the image lacks. If two wraps have the same name, Meson uses the one higher in the tree,
-// which must come first in locks.
+// Choose splits automatically detected Meson wrap files into those to fetch (the result `chosen`) and those to omit
+// (the result `left`). It omits a wrap that pins no hash or commit, because such a wrap is usually just a fallback for
+// a library that the image lacks. It keeps the wrap anyway if meson.build asks for that subproject directly.
+//
+// If two wraps have the same name, Meson uses the one that is higher in the directory tree. That one must come first in
+// the argument `locks`.
 func Choose(dir string, locks []string) (chosen, left []string) {
 	text, _, _ := locktext.Read(filepath.Join(dir, "meson.build")) // Meson says what is wrong with it
 	required, seen := map[string]bool{}, map[string]bool{}
