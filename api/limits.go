@@ -54,7 +54,9 @@ const (
 	// silent, such as the log of a build that prints nothing. A stream to a stopped coordinator breaks in less than this
 	// time.
 	workingStream = 15 * time.Second
-	// pollSlack delays a health check a little, so that the next membership poll can be answered first and make the check unnecessary.
+	// pollSlack is a short extra delay before a coordinator's health check. A client may also poll the coordinator
+	// regularly for changes to the list of coordinators. The delay lets the answer to the next poll arrive first, which
+	// makes the health check unnecessary.
 	pollSlack = 100 * time.Millisecond
 
 	// spreadBytes is the minimum size of a blob transfer that is load-balanced over all coordinators. Smaller transfers

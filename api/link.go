@@ -26,7 +26,8 @@ type link struct {
 	polled atomic.Pointer[time.Time]
 }
 
-// untilProbe returns the time until the next health check is due. An answered membership poll postpones the check.
+// untilProbe returns the time until the server's next health check is due. The check is postponed whenever the server
+// answers a poll for changes to the list of coordinators, because that shows it to be alive.
 func (l *link) untilProbe() time.Duration {
 	if at := l.polled.Load(); at != nil {
 		return time.Until(at.Add(probeEvery + pollSlack))

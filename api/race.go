@@ -44,9 +44,9 @@ func (f *failover) joinRace(tried map[int]bool) (r *race, own bool) {
 	return f.racing, true
 }
 
-// finishRace ends a round of connection attempts, and passes err to the calls that wait for it. `whole` is false if the
-// race was cut short because its starter's context ended. The waiting calls then do not get err, because their own
-// contexts may still be live.
+// finishRace ends a round of connection attempts, and passes err to the calls that wait for the round. The argument
+// `whole` is false if the round was cut short because the call that started it was cancelled or timed out. The waiting
+// calls then do not get err, because they may still have time to try again.
 func (f *failover) finishRace(r *race, err error, whole bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -57,8 +57,9 @@ func (f *failover) finishRace(r *race, err error, whole bool) {
 	close(r.over)
 }
 
-// covers reports whether the race contacted every endpoint that is not in `tried`. If so, the race's error also applies
-// to a call that skips those endpoints.
+// covers reports whether this round of connection attempts contacted every endpoint that a call still wants to try. The
+// argument `tried` holds the endpoints that the call skips. If the result is true, the round's error also applies to
+// that call.
 func (r *race) covers(tried map[int]bool) bool {
 	for at := range r.without {
 		if !tried[at] {

@@ -86,9 +86,9 @@ func (c *Client) removed(id []byte) bool {
 	return was && build.MemberIndex(c.rosters.Newest(nil), build.ID(id)) < 0
 }
 
-// adoptRosters adds the rosters (lists of coordinators) that a server reports, and returns true if any was new. `changes` is
-// the server's list of rosters without its first `known` entries. The client drops a roster that it already has only
-// after a disaster recovery that the caller has accepted.
+// adoptRosters adds the rosters (lists of coordinators) that a server reports, and returns true if any was new. The
+// argument `known` is how many rosters the server has left out at the start of its list, and `changes` holds the rest.
+// The client drops a roster that it already has only after a disaster recovery that the caller has accepted.
 func (c *Client) adoptRosters(cluster [32]byte, known int, changes [][]byte) (grown bool, err error) {
 	c.adopting.Lock()
 	defer c.adopting.Unlock()
@@ -113,12 +113,13 @@ func (c *Client) adoptRosters(cluster [32]byte, known int, changes [][]byte) (gr
 	return true, nil
 }
 
-// extendRosters returns the first `known` rosters of `have`, followed by the decoded `changes`. It returns nil if no change is
-// new.
+// extendRosters adds the rosters (lists of coordinators) that a server reports to those that the client has. The
+// argument `have` is the client's list. The result keeps its first `known` entries, followed by the decoded argument
+// `changes`. The result is nil if no change is new.
 //
-// It checks the signatures of the new rosters. If founders (the genesis keys) is nil, it checks only the signatures of
-// disaster recoveries. The changes may contradict `have` only if they include a newer recovery, because a recovered
-// farm may have lost its latest rosters.
+// It checks the signatures of the new rosters. If the argument `founders` (the coordinators in the genesis) is nil, it
+// checks only the signatures of disaster recoveries. The changes may contradict the client's list only if they include
+// a newer recovery, because a recovered farm may have lost its latest rosters.
 func extendRosters(cluster [32]byte, founders []build.Coordinator, have build.Rosters, known int, changes [][]byte) (chain build.Rosters, _ error) {
 	if n := known + len(changes); n > build.MaxRosters {
 		return nil, fmt.Errorf("the server lists %d membership changes, but a farm can have at most %d", n, build.MaxRosters)

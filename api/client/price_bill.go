@@ -9,8 +9,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Bill is the itemised cost of a build in a rate pool. A run earns ⌊Rate · CPUMillis · (FixedMillis + PaidMillis)
-// / 10⁶⌋. Amounts are micro-credits.
+// Bill is the itemised cost of a build in a rate pool, a pool that pays workers by run time. Amounts are micro-credits.
+// Each run earns its rate per core-second, times its cores, times its paid time plus a fixed time. The exact formula is
+// ⌊Rate · CPUMillis · (FixedMillis + PaidMillis) / 10⁶⌋.
 type Bill struct {
 	CPUMillis   int64      `json:"cpu_millis"`   // the CPU share that each run is paid for, in thousandths of a core
 	FixedMillis int64      `json:"fixed_millis"` // a flat time that is added to each run's paid time

@@ -59,8 +59,8 @@ type Report struct {
 	// built the delivered result without such directories.
 	Warm     []string `json:"warm,omitempty"`
 	WarmOnly bool     `json:"warm_only,omitempty"`
-	// Narrowed is set if the validators were drawn from so few independent parties that the result fails a strict check. It
-	// says how few there were.
+	// Narrowed is a warning that the validators were drawn from too few independent parties, so that the result fails a
+	// strict check. Its text says how many parties there were. It is empty if there were enough.
 	Narrowed string `json:"narrowed,omitempty"`
 	// Poisoned lists the workers that got one result with their warm cache and another when they rebuilt without
 	// it. These workers have deleted their warm cache. A non-deterministic build causes the same symptom.
@@ -208,8 +208,9 @@ type Seat struct {
 	// LackedBytes says that the worker had the delivered result's digest, but not the files. Such a worker does
 	// not count as agreeing.
 	LackedBytes bool `json:"lacked_bytes,omitempty"`
-	// Kind is the worker's machine kind. KindPanel says that the worker was drawn because another machine of its kind got
-	// a differing result. Such a panel has only machines of that kind.
+	// Kind is the worker's machine kind, a label that the admin gives to similar machines. KindPanel says that the worker
+	// was drawn for a panel of machines of that kind only. Such a panel is drawn when one machine of the kind got a
+	// differing result.
 	Kind      string `json:"kind,omitempty"`
 	KindPanel bool   `json:"kind_panel,omitempty"`
 	// Finding is the outcome ("same", "depends", …) of the worker's extra builds in a varied environment. Tried lists the

@@ -134,8 +134,8 @@ func (o *Order) declareReports(rules build.Rules) error {
 	return err
 }
 
-// verifyNever implements --verify never. If o.Once is set and the pool allows it, verifyNever changes t to request
-// no rebuild.
+// verifyNever implements the flag --verify never. If o.Once is set, it changes the terms t so that no validator runs
+// the build again. It returns an error if the pool or the order's other options do not allow that.
 func (o *Order) verifyNever(t *build.Terms, private bool) error {
 	switch {
 	case !o.Once:

@@ -36,10 +36,12 @@ type Worker struct {
 	Busy      uint32   `json:"busy"` // the number of assignments for which the worker has not sent a result yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
-	// SeatsHidden says that State and Busy omit the worker's runs as a validator of other accounts' builds.
+	// SeatsHidden says that the fields State and Busy are incomplete. They then omit the runs in which the worker validates
+	// other accounts' builds.
 	SeatsHidden bool `json:"seats_hidden,omitempty"`
-	// Kind is the machine kind that the admin has set for the worker. KindTooSmall lists the pools in which too few
-	// independent parties have machines of that kind. In those pools the worker gets no work that needs a stake.
+	// Kind is the worker's machine kind, a label that the admin gives to similar machines. KindTooSmall lists the pools in
+	// which too few independent parties have machines of that kind. In those pools the worker gets no work that needs a
+	// stake.
 	Kind         string      `json:"kind,omitempty"`
 	KindTooSmall []SmallKind `json:"kind_too_small,omitempty"`
 	// Suspended says that the worker sent wrong results. Private pools then use the worker only if no verdict is
@@ -244,8 +246,9 @@ func (f *Farm) buildsThatMayDraw(ctx context.Context, w *Worker) ([][32]byte, er
 	return mayDraw(w, info.Pools, running), nil
 }
 
-// mayDraw returns the ids of the builds that have left the queue, in the pools that w serves. These builds may still
-// draw w, because a build's eligible workers are fixed when its auction opens.
+// mayDraw returns the ids of the builds that may still draw the worker w at random, for example as a validator. These
+// are the builds in w's pools that have left the queue. Draining w does not exclude it from them, because a build's
+// eligible workers are fixed when its auction opens.
 func mayDraw(w *Worker, pools []*gavelv1.Pool, running []*Listed) (ids [][32]byte) {
 	for _, b := range running {
 		serves := slices.ContainsFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == b.Pool && (p.Name == w.Pool || p.Shares == w.Pool) })
@@ -294,8 +297,8 @@ func (f *Farm) awaitNoAssignments(ctx context.Context, seen func(builds int)) er
 	return ctx.Err()
 }
 
-// countBuildsNeeding counts the builds that still need a worker. Each sealed bid or ask counts as a build too,
-// because the worker is fined if it leaves before revealing that bid or ask.
+// countBuildsNeeding counts the builds that still need a worker. Each bid or price offer that the worker has sealed but
+// not yet revealed counts as a build too, because the worker is fined if it leaves before revealing it.
 func countBuildsNeeding(a *gavelv1.Assignments) int {
 	builds := make(map[string]bool)
 	for _, l := range a.Leases {

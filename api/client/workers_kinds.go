@@ -50,9 +50,9 @@ func (f *Farm) workerIDs(ctx context.Context, names ...string) (ids []build.ID, 
 	return ids, nil
 }
 
-// SmallKind describes a pool in which too few machines have a worker's machine kind. Domains is the number of
-// independent operators or machines that have the kind, and Needed is the required number. The pool gives workers of
-// that kind no work that needs a stake.
+// SmallKind describes a pool that has too few machines of a worker's kind. A kind is a label that the admin gives to
+// similar machines. The field Domains counts the independent operators or machines with that kind, and Needed is the
+// required number. The pool gives workers of that kind no work that needs a stake.
 type SmallKind struct {
 	Pool    string `json:"pool"`
 	Domain  string `json:"domain"` // the pool's unit of independence: operator or machine

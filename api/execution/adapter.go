@@ -49,7 +49,8 @@ type Near interface {
 	repb.ActionCacheServer
 }
 
-// PreparedIn always returns nil, because no server calls a Near.
+// PreparedIn always returns nil. Its only use would be inside a call to the interface Near, and no server makes such
+// calls.
 func PreparedIn(context.Context, cas.Digest) *action.Action { return nil }
 
 // Direct gets direct answers for one account: results that a single worker returns before the farm has built the

@@ -119,7 +119,8 @@ func (w *Writer) Close() (Stream, error) {
 	return w.stream, nil
 }
 
-// ErrKey says that nothing can be encrypted to a log key.
+// ErrKey says that the public key for a build's logs is invalid, so that the build's stdout and stderr cannot be
+// encrypted to it.
 var ErrKey = errors.New("the log key is not a usable encryption key")
 
 // Seal encrypts each stream in a, such as stdout, to the public key given as the argument `to`. It stores the encrypted

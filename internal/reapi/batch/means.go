@@ -64,10 +64,12 @@ func NewMeans() *Means {
 	return m
 }
 
-// Weigh returns the factor by which to correct the run times that a builder has reported for one build. own is their
-// sum. others is the time that the validators reported, or 0 if there were none. In that case the factor comes from the
-// builder's earlier validated builds. These are a fair sample, because a builder does not know whether it will be
-// checked.
+// Weigh returns the factor by which to correct the run times that a builder has reported for one build. The argument
+// `own` is the sum of these times. The argument `others` is the time that the validators reported, and the factor is
+// others/own.
+//
+// If the build had no validators, `others` is 0, and the factor comes from the builder's earlier validated builds.
+// These are a fair sample, because a builder does not know whether it will be checked.
 func (m *Means) Weigh(builder string, own, others time.Duration) float64 {
 	r, _ := m.builders.Get(builder)
 	if own <= 0 || others <= 0 {
@@ -91,8 +93,9 @@ func (m *Means) Ran(k Key, took time.Duration) {
 	m.names.Add(k, name.with(took, nameRuns))
 }
 
-// Mean returns the average run time of an action, or else of its kind, or 0. sure is false if the true time may differ
-// by enough to matter.
+// Mean returns the average run time of an action. For an action that has never run, it returns the average of its kind,
+// such as CppCompile, or 0 if the kind is unknown too. The result `sure` is false for an unknown kind. It is also false
+// if the kind's average rests on too few runs or varies widely, unless that average is below the constant `cheap`.
 func (m *Means) Mean(k Key) (_ time.Duration, sure bool) {
 	if own, ok := m.names.Peek(k); ok {
 		return own.took, true
@@ -101,7 +104,8 @@ func (m *Means) Mean(k Key) (_ time.Duration, sure bool) {
 	return kind.took, ok && (kind.took < cheap || kind.runs >= fewRuns && kind.spread < kind.took)
 }
 
-// Recalled reports whether Mean returns a time that only earlier processes have measured.
+// Recalled reports whether the average run time that Mean gives for this action comes entirely from earlier processes,
+// with no run measured by this one.
 func (m *Means) Recalled(k Key) bool {
 	if own, ok := m.names.Peek(k); ok {
 		return own.recalled

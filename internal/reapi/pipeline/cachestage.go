@@ -109,9 +109,9 @@ func (c *cache) lookup(ctx context.Context, a Action) (known *repb.ActionResult,
 	return known, false, err
 }
 
-// mayFollow translates an action, and reports whether the action should wait for the request that is building an equal one.
-// An action with do_not_cache does not wait. An action that can resume an earlier build does not wait either, because the
-// other request's process may have died.
+// mayFollow reports whether an action should wait for another request that is building an equal action. To decide, it
+// first converts the action to the farm's form. An action with do_not_cache does not wait. Nor does an action that can
+// resume an earlier build, because the other request's process may have died.
 func (c *cache) mayFollow(ctx context.Context, a *Action) bool {
 	if a.ahead == nil {
 		p, err := c.next.prepare(ctx, *a)

@@ -19,8 +19,9 @@ import (
 // Note, because the action cache records them itself. assured.MetadataOf(ctx) has the invocation's build request id.
 type Note func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error
 
-// begin records an answer in the background, so that the caller can make another call to the farm meanwhile. The client may get
-// the answer only if wait returns nil. Nothing is recorded if n or a is nil, or if the request has no invocation id.
+// begin starts to add the answer a to the farm's record of a run of Bazel. It works in the background, so that the
+// caller can make another call to the farm meanwhile. The client may get the answer only if the returned function
+// `wait` returns nil. Nothing is recorded if n or a is nil, or if the metadata m has no invocation id.
 func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.InvocationAnswer) (wait func() error) {
 	if n == nil || a == nil || m.GetToolInvocationId() == "" {
 		return func() error { return nil }

@@ -68,7 +68,8 @@ type Outcome struct {
 	Row   int
 }
 
-// Record is the durable record of an order's answers that have no verdict yet. gavel confirm waits for these verdicts.
+// Record durably stores the answers that clients received before their verdict, for as long as the verdict is missing.
+// The command gavel confirm waits for these verdicts.
 type Record interface {
 	// Open records an answer, and returns once it is on disk.
 	Open(ctx context.Context, g *Given) error
@@ -164,9 +165,9 @@ func (p *provisional) ask(ctx context.Context, a Action) *Given {
 	return g
 }
 
-// mayGive reports whether a client may have an answer before the verdict, and records the answer if so. The result
-// of a failed command must wait for its verdict, so that one bad machine cannot fail anybody's build. A result
-// that contains a previously refuted file must wait too.
+// mayGive reports whether a client may have an answer before the verdict, and records the answer if so. The result of a
+// failed command must wait for its verdict, so that one bad machine cannot fail anybody's build. A result must also
+// wait if it contains a file from an earlier answer that turned out to be wrong.
 func (p *provisional) mayGive(ctx context.Context, a Action, g *Given, answer *Answer) bool {
 	is := assurance.Assurance{Failed: failed(g.Manifest), Withdrawn: slices.ContainsFunc(filesOf(g.Manifest), p.refuted.Contains)}
 	if is.Meets(assurance.Order{Provisional: a.provisional, Succeeded: true}) != nil {

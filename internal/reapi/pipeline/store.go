@@ -38,7 +38,7 @@ type Store interface {
 	Image(ctx context.Context, name string) (platform.Image, error)
 }
 
-// User is one of several people who build under one account. Each has their own blobs and cached results.
+// User is one of several people who build under one account. Each user has separate blobs and cached results.
 type User struct {
 	ID    build.ID
 	Blobs UserBlobs

@@ -121,8 +121,9 @@ func (l *lock) readPackages(raw json.RawMessage) error {
 	return nil
 }
 
-// add appends an entry to the lock. It clears e.bundled if the entry has its own URL or hash. The lock file also marks
-// the project's own bundleDependencies as bundled, but npm installs those like any other package.
+// add appends an entry to the parsed lock file. It clears e.bundled if the entry has its own URL or hash. The reason is
+// that lock files also mark the project's own bundleDependencies as bundled, although npm downloads those like any
+// other package.
 func (l *lock) add(e entry) {
 	e.bundled = e.bundled && e.resolved == "" && e.integrity == ""
 	l.entries = append(l.entries, e)

@@ -46,9 +46,10 @@ func (r *lockReader) addToMirror(e *entry, sum fetch.Sum) error {
 	return r.addTarball(e, sum, place)
 }
 
-// useMirror configures pnpm to use the file-based registry. Environment variables are enough for most projects. A
-// project that also uses npm or has scoped registries gets a generated .npmrc, because pnpm before 11 reads npm's
-// variable, and shells drop the variable for a scope.
+// useMirror configures pnpm in the build to use the registry that consists of local files. Environment variables are
+// enough for most projects. Two kinds of project get a generated .npmrc. One also uses npm: pnpm before version 11
+// reads the same variable as npm, so the two could not have different registries. The other has registries for scopes
+// such as @acme: shells drop the variable for a scope.
 func (w *wanted) useMirror() error {
 	if !slices.ContainsFunc(w.readings, func(r *lockReader) bool { return r.scopes != nil }) {
 		return nil
