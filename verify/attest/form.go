@@ -12,8 +12,8 @@ import (
 type Form uint32
 
 const (
-	// FormFirst uses URLs below gavel.dev, a DNS name that no farm owns. In this form, a summary says PASSED for every result
-	// that was reproduced.
+	// FormFirst is the oldest format of Gavel's statements. Its URLs are below gavel.dev, a DNS name that no farm owns. In
+	// this format, a summary says PASSED for every result that was reproduced.
 	FormFirst Form = 0
 	// FormStated is the second form. Its URIs have the scheme "gavel:", so nobody has to own a DNS name. Two changes protect
 	// verifiers that read only SLSA's standard fields: a summary says FAILED if the command failed or an output differs from a

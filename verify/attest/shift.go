@@ -36,9 +36,9 @@ func (e Ends) Succeeded(row int) bool {
 	return strings.HasPrefix(string(e), line[1:]) || strings.Contains(string(e), line)
 }
 
-// FindEnds returns the content of the ends file that has this SHA-256, or "" if it finds none. If all rows succeeded, the
-// content depends only on the number of rows, so FindEnds first tries that content for every possible number. It then tries
-// each of the candidates.
+// FindEnds returns the "ends file" that has this SHA-256, or "" if it finds none. That file says how each action ended
+// in a build with many actions. If all actions succeeded, the file depends only on their number. So FindEnds first
+// generates the file for every possible number, and then tries the candidates.
 func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 	var all []byte
 	h := sha256.New()

@@ -79,7 +79,8 @@ func (a *auditor) keyName(pkix []byte) string {
 	return fmt.Sprintf("%s %x", a.replay.State().Name(id), id[:8])
 }
 
-// slots returns the expected leaves for any item except a build.
+// slots returns the leaf that the log must have for an event of the state machine, such as the end of an epoch or a key
+// change. The event must not be a build.
 func (a *auditor) slots(item *raftfsm.Item) ([]slot, error) {
 	switch {
 	case item.Epoch != nil:

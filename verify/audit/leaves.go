@@ -146,8 +146,9 @@ func (r *leafReader) next(ctx context.Context, after uint64) (*segment, error) {
 // maxAhead later epochs, it ends the segment without the missing leaf.
 const maxAhead = 3
 
-// lastEpoch returns the highest epoch number in seen. It ignores numbers so high that more than maxAhead epochs between `after`
-// and that number would be missing. complete reports whether seen has every epoch from after+1 to last.
+// lastEpoch returns the highest plausible epoch number in the set `seen`. A number is implausible if it exceeds after +
+// len(seen) + maxAhead, because too many epochs before it would be missing. complete reports whether the set has every
+// epoch from after+1 up to the returned one.
 func lastEpoch(seen map[uint64]bool, after uint64) (last uint64, complete bool) {
 	complete = true
 	for n := after + uint64(len(seen)) + maxAhead; n > after; n-- {

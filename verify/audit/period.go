@@ -158,7 +158,9 @@ func replayFromSnapshot(g *raftfsm.Genesis, snapshot []byte, e *evidence.Epoch) 
 	return r, nil
 }
 
-// saveProgress saves nothing. After the period's last segment it loads the later key and roster changes, which say who must sign the checkpoint.
+// saveProgress saves nothing, because the audit of a period cannot be resumed. It only acts after the period's last
+// leaf, when it loads the later changes of keys and coordinators. The audit needs those changes to know who must have
+// signed the log's checkpoint.
 func (m periodMemory) saveProgress(_ context.Context, a *auditor, s *segment) error {
 	if !m.whole && s != nil && s.end()+1 == a.leaves.span.to && a.leaves.span.to < a.checkpoint.Size {
 		a.loadEventsFromStatus(a.checkpoint.Size)

@@ -12,7 +12,8 @@ type memory interface {
 	// start sets a.leaves to a reader that begins at the first leaf to check. marks lists the tree sizes for which a.rootAt must
 	// later return the log's root hash.
 	start(ctx context.Context, a *auditor, marks []uint64) error
-	// saveProgress may save the audit's progress. It is called after each segment, and with a nil segment when the replay ends.
+	// saveProgress may save the audit's progress. It is called after each stretch s of the log has been checked, which is
+	// normally one epoch. It is called once more, with s nil, when the replay ends.
 	saveProgress(ctx context.Context, a *auditor, s *segment) error
 	// compare checks the log against the earlier audit's checkpoint. It is called after all leaves are read.
 	compare(a *auditor)
@@ -42,7 +43,8 @@ func (a *auditor) saveProgress(ctx context.Context, s *segment) error {
 	return cmp.Or(a.memory.saveProgress(ctx, a, s), interrupted)
 }
 
-// rootAt returns the log's root at the given size, if that size was in the marks passed to memory.start.
+// rootAt returns the root hash that the log had when it had `size` leaves. Roots are remembered only for the sizes that
+// were passed to memory.start; for any other size, ok is false.
 func (a *auditor) rootAt(size uint64) (root [32]byte, ok bool) {
 	if root, ok = a.leaves.skipped[size]; ok || a.leaves.span != nil {
 		return root, ok

@@ -37,8 +37,9 @@ type resumingMemory struct {
 	leaves uint64
 	stored seenCheckpoint
 
-	// boundary is the index of the leaf that ends the last epoch before any violation. A later audit can resume there.
-	// stoppable is true until this audit moves past that leaf. The state can be captured only while stoppable is true.
+	// boundary is the index of the leaf at which a later audit can resume. That leaf ends the last epoch before the first
+	// violation. The field `stoppable` is true until this audit moves past that leaf. Only until then can the audit's state
+	// be captured.
 	boundary  uint64
 	position  tlog.Position
 	stoppable bool

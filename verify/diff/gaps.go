@@ -108,9 +108,9 @@ func (h *hidden) add(at int64, raw []byte) {
 	}
 }
 
-// compareHidden describes how the non-zero bytes in the gaps of two files differ, with their offset in the file. It
-// returns nil if the general comparison should be used instead, as when both sides have such bytes and more than one
-// byte differs.
+// compareHidden describes how two files differ in the gaps between their members, such as padding. It gives the offset
+// of the difference in the file. It handles two cases: only one file has non-zero bytes in its gaps, or exactly one
+// byte differs. Otherwise it returns nil, and the caller should use the general comparison.
 func compareHidden(m *member, kind string, x, y *hidden) *Difference {
 	var places []hiddenByte
 	switch {

@@ -89,7 +89,8 @@ func (b *pairReader) decode(raw []byte) uint64 {
 	return 0
 }
 
-// leb reads a LEB128 that must be equal. The value is correct only if it is unsigned.
+// leb reads a variable-length integer (LEB128) from both files, where it must have the same bytes. A signed integer is
+// skipped correctly, but the returned value is right only for an unsigned one.
 func (b *pairReader) leb() (v uint64) {
 	for shift := 0; ; shift += 7 {
 		raw := b.raw(1)

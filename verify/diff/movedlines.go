@@ -100,8 +100,9 @@ func (s *session) withoutDates(l string) string {
 	return trimListItem(m.text)
 }
 
-// orderOf returns the finding that the lines a are the lines b in a different order, with the reason if the lines
-// reveal one. a and b are subsets of the lines x and y, which begin at line n+1.
+// orderOf returns a finding which says that a and b have the same lines in a different order. The finding names the
+// reason, such as another locale, if the lines reveal one. The lines a are taken from x, and the lines b from y. Both x
+// and y begin at line n+1 of their files.
 func orderOf(n int, x, y, a, b []string) Finding {
 	first := 0
 	for a[first] == b[first] {

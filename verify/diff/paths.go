@@ -70,8 +70,8 @@ func rootOf(a, b string) root {
 	return root{a, b}
 }
 
-// sameStrings compares two tables of strings that end with NUL. They must have the same strings in
-// any order, except for paths below the roots.
+// sameStrings compares two tables of NUL-terminated strings. The tables must have the same strings, in any order. Two
+// paths count as the same if they differ only in a pair of build directories that r lists.
 func (r *roots) sameStrings(x, y []byte) error {
 	p, q, err := splitStringTables(x, y)
 	if err != nil {

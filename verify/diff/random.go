@@ -13,7 +13,8 @@ var (
 	commitWord = lazy(`(?i)(?:(?:(?:\b|_)(?:commit|revision|rev|git|hg|svn|changeset|head|describe|tree|branch|vcs)|[a-z](?:commit|revision))(?:[ ._-]?(?:id|hash|sha|ref))?(?:\.full|\.abbrev)?[^0-9a-z]{1,4}(?:g(?:it)?)?|\d\.\d+[0-9a-z.~-]*[-+.~](?:g(?:it)?\.?)?|\x00[-.+](?:g(?:it)?\.?)?)$`)
 )
 
-// isID reports whether the text before a number marks it as an id, and not as a commit or a digest.
+// isID reports whether the words before a number say that the number is an id. It is false if they also mention a
+// commit or a digest.
 func isID(before, _, _ string) bool {
 	return idWord().MatchString(before) && !commitWord().MatchString(before) && !digestWord().MatchString(before)
 }

@@ -303,7 +303,9 @@ type mention struct {
 	of counterpart
 }
 
-// base64 finds a digest at the end of a run of characters, which may begin with "sha256-".
+// base64 looks for a known digest, in base64, at the end of the characters in `run`. Only the end is searched, because
+// a prefix such as "sha256-" may come first. It returns the digest's offset in `run`, and the matching digest of the
+// first side, which must occur in the text a. If it finds none, text is "".
 func (r *references) base64(a, run []byte) (from int, text string, c counterpart) {
 	for _, n := range base64Lengths {
 		if n > len(run) {
@@ -326,7 +328,9 @@ func (r *references) base64(a, run []byte) (from int, text string, c counterpart
 	return 0, "", c
 }
 
-// translateSizes replaces each second-side size that appears near its content's digest with the first side's size.
+// translateSizes rewrites the file sizes in a text from the second of the two compared sides. If the text has a file's
+// size near that file's digest, the size is replaced by the size of the corresponding file on the first side. `named`
+// lists the digests in the text.
 func (r *references) translateSizes(text []byte, named []mention) []byte {
 	const near = 300 // bytes, as in an index of images
 	var out bytes.Buffer
@@ -370,9 +374,9 @@ func (r *references) translateInstalledSize(a, b []byte) ([]byte, bool) {
 	return slices.Concat(b[:y[2]], []byte(was), b[y[3]:]), true
 }
 
-// sameListing reports whether the text a equals b, which is the text `original` with translated digests. If a and
-// original both have sorted lines, the order of the lines is ignored, because translating the digests changes that
-// order.
+// sameListing reports whether the texts a and b, which list digests, are equal. b is a copy of the text `original` in
+// which each digest was replaced by its counterpart on a's side. Replacing digests can break a sorted order. So if both
+// a and `original` are sorted, the order of the lines is ignored.
 func sameListing(a, b, original []byte) bool {
 	if bytes.Equal(a, b) {
 		return true

@@ -41,8 +41,9 @@ func (p *programPair) relocations() (map[string]map[int]relocation, error) {
 	return out, nil
 }
 
-// readRelocations reads one table of Elf64_Rela entries from both sides. A relocation's target may differ only in the
-// sections that are compared field by field.
+// readRelocations reads the same table of Elf64_Rela entries from both programs. The entries must be equal, with one
+// exception. If the argument `fields` is true, an entry may point to different offsets in a table of debug strings. The
+// caller then compares the relocated section field by field.
 func (p *programPair) readRelocations(b *pairReader, symbols []byte, fields bool) (map[int]relocation, error) {
 	const symbolBytes = 24
 	out := make(map[int]relocation)

@@ -67,7 +67,9 @@ const simulatedHost = 1
 // wholeBuild is passed in place of a row number to mean all rows of a build.
 const wholeBuild = -1
 
-// countOf counts the workers that got the delivered result, or one row of it. It leaves out rechecks, and workers that copied a digest.
+// countOf counts the workers that got the delivered result. In a build with many actions, a worker also counts if it
+// got that result only for the action with the index `row`. Repeated runs do not count, nor do workers that only copied
+// a digest.
 func countOf(t *build.Transcript, row int, revoked map[ID]*evidence.Key) Count {
 	b := &t.Build
 	rows := b.DeliveredRows()
@@ -85,8 +87,9 @@ func countOf(t *build.Transcript, row int, revoked map[ID]*evidence.Key) Count {
 	return assurance.CountOf(vouchers)
 }
 
-// count returns the number of machines that vouch for the checked file. row is the file's row if only that row of a
-// shift was reproduced, and wholeBuild otherwise.
+// count returns the number of machines that vouch for the checked file. Normally row is wholeBuild. In a build with
+// many actions, the validators may have reproduced the file's action but not all others. Then row is the index of the
+// file's action.
 func (q *inquiry) count(row int) Count {
 	if q.summary == nil {
 		return assurance.CountOf([]assurance.Voucher{{

@@ -128,9 +128,12 @@ func (q *inquiry) openNamed() {
 	}
 }
 
-// Standing returns how well one row of a shift was checked, or the whole build if row is -1. It ignores the row's exit status.
-// The returned Evidence is for a policy check, and has no source commit and no packages. Standing returns an error if the
-// result was withdrawn, or if the summary says FAILED and the row was not reproduced on its own.
+// Standing returns how well one action of the build was checked. row is the action's index in a build with many
+// actions, or -1 for the whole build. The action's exit status is ignored. The returned Evidence is for a policy check,
+// and has no source commit and no packages.
+//
+// Standing returns an error if the result was withdrawn. It also returns one if the farm's summary says FAILED, unless
+// the validators reproduced this particular action.
 func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) {
 	record, e := &b.Transcript.Build, b.Report.evidence
 	a, byRow := b.assurance, false
@@ -153,8 +156,9 @@ func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) 
 	return a, e, nil
 }
 
-// agreeOn sets the verdict in e to agreed, and lists in e the parties that got the row's delivered result. Standing calls it
-// when the row was reproduced, but the whole shift was not.
+// agreeOn makes e describe one action of a build with many actions; row is the action's index. It sets the verdict to
+// agreed, and lists the parties that got the delivered result for that action. Standing calls it when that action was
+// reproduced, but the whole build was not.
 func (b *Build) agreeOn(row int, e *policy.Evidence) {
 	record, whole := &b.Transcript.Build, e.Agreed
 	digest := record.DeliveredRows()[row]

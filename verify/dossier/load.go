@@ -100,7 +100,8 @@ func (f *Files) gather(place string, names []string, read func(name string) ([]b
 	return ReadGenesis(genesis)
 }
 
-// endsAbove looks for a downloaded shift's FileEnds in the parent directories of file, and returns the contents of each one found.
+// endsAbove returns the contents of each file named FileEnds that it finds in the parent directories of the given file.
+// A build with many actions has such a file, which says how each action ended.
 func endsAbove(file string) (found [][]byte) {
 	abs, err := filepath.Abs(file)
 	if err != nil {

@@ -93,8 +93,9 @@ func decodeCanonical(entry []byte, v any) error {
 	return nil
 }
 
-// Ends reports whether the leaf is the last leaf of an item, such as a build or an epoch. Only a worker's provenance is
-// never the last: more leaves of the same build follow it, ending with the summary that clusterKey signs.
+// Ends reports whether this log entry is the last one about its subject, such as a build. That is true of every entry
+// except a worker's provenance statement. A build's provenance statements are followed by its summary, which is signed
+// with clusterKey.
 func (l *Leaf) Ends(clusterKey []byte) bool {
 	return l.Record == nil || bytes.Equal(l.Record.PKIX, clusterKey)
 }

@@ -19,8 +19,9 @@ func (l *Log) Append(entries [][]byte) (first uint64, err error) {
 	return first, nil
 }
 
-// AppendAt adds a batch whose first entry has the index first. Entries that the log has already
-// must be equal, and only the rest is appended. first must not be beyond the end of the log.
+// AppendAt adds a batch of entries at a given position: entries[0] gets the index in the argument `first`. That index
+// must not be beyond the end of the log. If the log already has some of these positions, their entries must be equal,
+// and only the rest is appended.
 func (l *Log) AppendAt(first uint64, entries [][]byte) error {
 	return l.AppendWithFiles(first, entries, nil)
 }

@@ -59,7 +59,8 @@ func (t tile) limit() int64 {
 	return int64(t.width) * hashBytes
 }
 
-// parseTilePath parses a path in exactly the form that path writes.
+// parseTilePath parses the path of a tile or an entry bundle. It accepts only the spelling that the method tile.path
+// produces.
 func parseTilePath(p string) (tile, error) {
 	bad := fmt.Errorf("path %q: %w: no tile or entry bundle has this path", p, ErrMalformed)
 	rest, ok := strings.CutPrefix(p, "tile/")

@@ -120,8 +120,9 @@ func (l *Log) readSealed() (Checkpoint, error) {
 	return c, nil
 }
 
-// load reads the edge of the sealed tree. It checks the edge's root, and the entries of the last
-// bundle by their hashes. Readers check everything left of the edge when they read it.
+// load reads the last, incomplete tile of each level of the log's Merkle tree, and the last bundle of entries. The
+// tiles must produce the root of the given checkpoint, and the entries must match their hashes. Earlier tiles and
+// entries are checked only when they are read.
 func (l *Log) load(sealed Checkpoint) error {
 	e := edge{size: sealed.Size, hashes: make([][][32]byte, levels(sealed.Size))}
 	for level := range e.hashes {
@@ -267,7 +268,8 @@ func (l *Log) list(dir string) ([]string, error) {
 	return names, nil
 }
 
-// sealed returns the edge and root of the sealed entries at one moment.
+// sealed returns a consistent snapshot of the Merkle tree over the entries that are durably written: the tree's right
+// edge and its root hash.
 func (l *Log) sealed() (e edge, root [32]byte) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -308,8 +310,8 @@ func (l *Log) RootAt(size uint64) ([32]byte, error) {
 	return l.nodes(e).rootAt(size)
 }
 
-// Inclusion proves that the entry at index is in the tree of the first size entries (see
-// VerifyInclusion).
+// Inclusion returns a proof that the entry with this index was in the log when the log had `size` entries.
+// VerifyInclusion checks the proof.
 func (l *Log) Inclusion(index, size uint64) ([][32]byte, error) {
 	e, _ := l.sealed()
 	if size > e.size {

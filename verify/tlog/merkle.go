@@ -50,7 +50,7 @@ func foldRoot(subtrees [][32]byte) [32]byte {
 // the subtrees of a level from the left.
 type nodes func(level uint, index uint64) ([32]byte, error)
 
-// rootAt returns the root of the first size leaves.
+// rootAt returns the root hash that the tree had when its number of leaves was `size`.
 func (n nodes) rootAt(size uint64) ([32]byte, error) {
 	ids := compact.RangeNodes(0, size, nil)
 	hashes, err := n.read(ids)

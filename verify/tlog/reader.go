@@ -209,7 +209,8 @@ func (r *Reader) Inclusion(ctx context.Context, index uint64) ([][32]byte, error
 	return r.nodes(ctx).inclusion(index, r.at.Size)
 }
 
-// Consistency proves that the checkpoint's tree extends that of size old.
+// Consistency returns a proof that the log at the reader's checkpoint extends an earlier version of the log. The
+// argument `old` is the number of entries in that version.
 func (r *Reader) Consistency(ctx context.Context, old uint64) ([][32]byte, error) {
 	return r.nodes(ctx).consistency(old, r.at.Size)
 }
@@ -266,8 +267,8 @@ func (r *Reader) checkBundle(ctx context.Context, t tile, entries [][]byte) erro
 // up.
 const readAhead = 4
 
-// Entries yields the entries from index from up to, but not including, to. Each is checked before
-// it is yielded. It ends at the first error, which has the type *FileError if a file is wrong.
+// Entries yields the entries whose indexes are in the range [from, to). Each entry is checked before it is yielded. The
+// sequence ends at the first error, which has the type *FileError if a file is wrong.
 func (r *Reader) Entries(ctx context.Context, from, to uint64) iter.Seq2[Leaf, error] {
 	return func(yield func(Leaf, error) bool) {
 		if from > to || to > r.at.Size {

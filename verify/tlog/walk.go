@@ -29,7 +29,8 @@ type Walk struct {
 	size  uint64
 	edge  edge // of the entries read
 	tiles edge // the same, computed from the hashes in the lowest tiles
-	// contradictions are the lowest tiles that differ from their bundles.
+	// contradictions lists the tiles of leaf hashes (level 0) that do not match the entries in the corresponding entry
+	// bundle.
 	contradictions []contradiction
 	faults         []Fault
 	marks          map[uint64][32]byte // roots at the sizes that the caller asked for
@@ -348,7 +349,8 @@ func (w *Walk) compareBundle(ctx context.Context, t tile, want []byte) error {
 	return nil
 }
 
-// compareSealed compares the file of the sealed size with the entries that were read.
+// compareSealed checks the file in which the log's writer records the size and root hash of its durable entries. It
+// reports a fault unless both values match the entries that the walk has read.
 func (w *Walk) compareSealed(ctx context.Context) error {
 	content, err := w.from.Read(ctx, sealedPath, MaxNoteBytes)
 	lacks := Lacking(err, MaxNoteBytes)

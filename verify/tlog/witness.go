@@ -153,8 +153,8 @@ func (w *Witness) Update(old uint64, path [][32]byte, signed []byte) (line []byt
 	return Cosign(signed, w.self.Name, w.now().Unix(), w.sign, w.self.PKIX)
 }
 
-// admit returns an error unless c may follow the latest checkpoint. The order of the checks is
-// that of the specification.
+// admit returns an error unless the witness may accept c as the successor of its latest checkpoint of this log. It
+// makes the checks in the order of the C2SP specification tlog-witness.
 func (log *witnessed) admit(old uint64, path [][32]byte, c Checkpoint, signed []byte) error {
 	// One valid signature is enough, but a wrong one by a known key makes the note invalid.
 	_, unsigned := note.Open(signed, note.VerifierList(log.keys...))

@@ -11,7 +11,8 @@ import (
 
 // This file checks the workers' classes, which name their installed tools. It follows PROTOCOL 8.6, and does not call the state machine.
 
-// toolsOf reduces a worker's class to the part that identifies its tools.
+// toolsOf returns the part of a worker's class that identifies the installed tools. The class is the string with which
+// a worker describes its build environment.
 func toolsOf(class string) string {
 	class, _, _ = strings.Cut(class, "/tools-")
 	at := strings.Index(class, "/host-")
@@ -145,8 +146,11 @@ func (j *judge) endIfToolsDiffer(found [32]byte) bool {
 	return false
 }
 
-// withoutJudgement sets the outcome of a build whose panel chose no result. Normally it sets the given verdict and delivers the builder's result. But
-// if a pool with prices mixed classes and the votes come from several of them, the build is unverified and nobody is paid.
+// withoutJudgement sets the outcome of a disputed build for which the extra validators chose no result. Normally it
+// sets the given verdict and delivers the builder's result.
+//
+// The exception is a pool with prices in which the build ran on workers with different installed tools. The tools may
+// explain the different results, so the build is unverified and nobody is paid.
 func (j *judge) withoutJudgement(verdict build.State) {
 	classes := map[string]bool{}
 	for _, a := range j.opened() {

@@ -75,8 +75,9 @@ func (j *judge) rankingPrice(bid *build.Bid) escrow.Credits {
 	return max(bid.Price, -j.b.Terms.Reserve)
 }
 
-// owedAtLimit returns what the winner w owes if it won at a negative price, its run hit a limit, and other workers confirmed a result. The debt is a
-// negative amount. In all other cases owedAtLimit returns 0.
+// owedAtLimit returns the debt of the auction's winner w, as a negative amount. There is a debt only if three things
+// hold: w won at a negative price, w's run hit a time or memory limit, and other workers confirmed a result. Otherwise
+// owedAtLimit returns 0.
 func (j *judge) owedAtLimit(w indexedAttempt, confirmed bool) escrow.Credits {
 	if !j.has(build.RuleNegativePrices) || j.b.Posted || !w.limited() || !confirmed {
 		return 0

@@ -51,7 +51,8 @@ func (j *judge) collectDraws() {
 	}
 }
 
-// purposes returns the purposes that this build's draws may have. They depend on the pool's lane.
+// purposes lists what this build's random draws may decide, such as the builder or the validators. The list depends on
+// how the pool assigns builds, for example by auction or by lot.
 func (j *judge) purposes() []string {
 	if j.b.Contest != nil {
 		return []string{build.PurposePanel}

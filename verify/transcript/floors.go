@@ -15,8 +15,8 @@ func (j *judge) leastStake(k int) escrow.Credits {
 	return escrow.Credits(k+1)*j.t.Params.ValidatorFee + escrow.Credits(2*k+1)*j.panelFee(j.t.Params.ValidatorFee)
 }
 
-// lotteryPrice returns the builder's pay in a lottery, the lower of the validator fee and the upload fee. In other lanes it
-// is 0.
+// lotteryPrice returns the builder's pay in a pool that uses execution tickets. The pay is the validator fee or the
+// upload fee, whichever is lower. In other pools it is 0.
 func (j *judge) lotteryPrice() escrow.Credits {
 	if !j.priced(build.RuleLotteryPaysBuilder) || j.t.Pool.Lane != build.LaneLottery {
 		return 0

@@ -103,9 +103,10 @@ func (j *judge) addToPoll(p *poll, end int, judged [32]byte) {
 	}
 }
 
-// needsMoreVotes reports whether the dissenting result v needs more votes (PROTOCOL 8.3). It does as long as the workers of the
-// same kind of machine have neither confirmed nor refuted it. It also does if it is confirmed, but ties with the result
-// that the first panel chose.
+// needsMoreVotes reports whether more workers must run the build to decide about the dissenting result v (PROTOCOL
+// 8.3). More are needed while workers with the dissenter's hardware and kernel have neither confirmed nor refuted v.
+// More are also needed if v is confirmed, but has exactly as many votes as the result that the first panel of
+// validators chose.
 func (j *judge) needsMoreVotes(p *poll, v vote) bool {
 	c, yes := int(j.b.Kinds.Colluders), p.votes[v]
 	no := p.ofKind[v.kind] - yes
@@ -159,7 +160,9 @@ func (j *judge) seatOfKind(p *poll, a indexedAttempt) {
 	}
 }
 
-// unasked returns the workers of a kind that may still get a seat on the second panel, in the order in which they are asked.
+// unasked returns the workers that may still join the second panel, in the order in which they are asked. That panel
+// repeats a disputed build on machines like the dissenting worker's. Only workers with the given kind of hardware and
+// kernel are returned.
 func (j *judge) unasked(p *poll, kind string) []build.Candidate {
 	turn := map[string]int{j.attempts.winner.Domain: len(j.b.Names)}
 	for i, c := range j.b.Names {
@@ -172,7 +175,8 @@ func (j *judge) unasked(p *poll, kind string) []build.Candidate {
 	return left
 }
 
-// dependsOnKind sets the verdict to environment-dependent if workers of one kind have confirmed a dissenting result.
+// dependsOnKind sets the verdict to environment-dependent if a dissenting result was confirmed by other workers with
+// the same hardware and kernel.
 func (j *judge) dependsOnKind() {
 	e, w := &j.ending, j.attempts.winner
 	if len(e.confirmed) == 0 {
@@ -184,7 +188,9 @@ func (j *judge) dependsOnKind() {
 	}
 }
 
-// kindFee returns the fee of a seat on the second panel (φ in PROTOCOL 8.3).
+// kindFee returns the fee of one validator on the second panel (φ in PROTOCOL 8.3). That panel repeats a disputed
+// build on machines with the same hardware and kernel as the dissenting worker. The fee is reduced if the rest of the
+// build's budget cannot pay every member in full.
 func (j *judge) kindFee() escrow.Credits {
 	t, p, w := &j.b.Terms, &j.t.Params, j.attempts.winner
 	if len(j.attempts.kin) == 0 || w == nil {

@@ -31,7 +31,8 @@ func (j *judge) lackingFine(a indexedAttempt) escrow.Credits {
 	return min(j.b.Stake, max(j.fineOf(a), j.lapseFine(a)))
 }
 
-// withLacking adds fines for validators and panel members that lacked the output bytes, unless they already lose stake.
+// withLacking adds a fine to losses for each validator that claimed a result but could not show that it had the output
+// files. That includes the extra validators of a dispute. A run that is already in losses gets no second fine.
 func (j *judge) withLacking(losses map[int]escrow.Credits) map[int]escrow.Credits {
 	for _, a := range slices.Concat(j.attempts.seats, j.attempts.panel, j.attempts.kin) {
 		if _, loses := losses[a.index]; loses || !a.LackedBytes {
@@ -45,8 +46,9 @@ func (j *judge) withLacking(losses map[int]escrow.Credits) map[int]escrow.Credit
 	return losses
 }
 
-// builderLacking returns the fine of a builder that lacked the output bytes. The fine is capped at the stake that remains
-// after the builder's debt and the upload fee. A builder that has lost stake for its result pays no more.
+// builderLacking returns the fine of a builder that claimed a result but could not show that it had the output files.
+// The fine is at most the stake that remains after the builder's debt and the upload fee. It is 0 if the builder
+// already loses stake for its result.
 func (j *judge) builderLacking(w indexedAttempt, price escrow.Credits, losses map[int]escrow.Credits) escrow.Credits {
 	if _, lost := losses[w.index]; lost || !w.LackedBytes {
 		return 0

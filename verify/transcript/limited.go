@@ -87,10 +87,13 @@ func (j *judge) checkReplacements() (passed int) {
 	return passed
 }
 
-// replayReplacements replays one round of replacing validators. holders has the current attempt of each seat, builder first. Each
-// validator that hit a limit is replaced by an attempt from next, lowest seat first. One seat is added if the builder
-// hit a limit. Like the farm, it stops at the first seat that was not refilled. It returns the new holders, the number
-// of attempts taken from next, and the number of runs replaced.
+// replayReplacements recomputes how the farm replaced, in one round, the validators whose runs hit a time or memory
+// limit. `holders` has the current run of each position (seat), beginning with the builder. `next` has the later runs
+// in the record.
+//
+// The seats are refilled from `next`, lowest seat first. One seat is added if the builder hit a limit. Like the farm,
+// replayReplacements stops at the first seat that was not refilled. It returns the new holders, the number of runs
+// taken from `next`, and the number of runs replaced.
 func (j *judge) replayReplacements(holders, next []indexedAttempt) (after []indexedAttempt, given, left int) {
 	if limited, _, one := splitLimited(holders); !one {
 		j.deviatef(next[0].field("Seat"), "the seat of a silent worker (a run that hit a limit is replaced only if all runs within the limits agree)", "%d", next[0].Seat)

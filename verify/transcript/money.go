@@ -296,7 +296,9 @@ func (j *judge) fullPrice(w indexedAttempt) escrow.Credits {
 	return max(-r, min(r, price))
 }
 
-// offered returns the build's value at the finish time by which the bid is ranked, and whether the bidder promised that time.
+// offered returns what the build is worth to the requester if this bid wins, which depends on the finish time. Normally
+// the time is the one that the bidder promised. If the bidder promised none, the duration in the build's terms is used,
+// and the result `promised` is false.
 func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
 	switch {
 	case !j.has(build.RuleSpeedPromised):

@@ -8,8 +8,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// withNewcomers appends the record's extra workers to the drawn permutation. These must be workers that joined a private
-// pool while the build ran. Each must hold a seat, and its independent party must have no other role in the build.
+// withNewcomers returns the drawn order of workers, followed by the extra workers that the build's record lists. An
+// extra worker must have joined a private pool while the build ran, and must have become a validator. The independent
+// party (operator or machine) to which it belongs must have no other role in the build.
 func (j *judge) withNewcomers(drawn []build.Candidate) []build.Candidate {
 	b := j.b
 	if !j.house || !j.has(build.RuleNewcomersValidate) || len(b.Names) <= len(drawn) {

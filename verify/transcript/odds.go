@@ -39,8 +39,10 @@ func (j *judge) allCollude(m, k int) int64 {
 	return chance.Int64() + int64(rest.Sign())
 }
 
-// meetsOdds reports whether k validators drawn from m parties are safe enough. The chance that all of them collude must
-// be at most the farm's limit p_max, or at most the chance for the ordered number of validators from the whole pool.
+// meetsOdds reports whether it is safe enough to draw k validators from m independent parties. The measure is the
+// chance that all k collude with the builder. That chance must not exceed the higher of two limits. One is the farm's
+// setting p_max. The other is the same chance for a normal draw, with the requested number of validators from the whole
+// pool.
 func (j *judge) meetsOdds(m, k int) bool {
 	whole := j.allCollude(int(j.b.Odds.Parties)-1, int(min(j.b.Terms.Validators, build.MaxSeats)))
 	return k <= m && j.allCollude(m, k) <= max(int64(j.t.Params.PMaxPPM), whole)

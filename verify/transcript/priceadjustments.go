@@ -81,8 +81,12 @@ func (j *judge) sparedFees() escrow.Credits {
 	return escrow.Credits(fees.Int64())
 }
 
-// shareDispute divides the cost of the rechecks and a full panel equally among the workers in losses. It raises a lower fine to that share, up to the
-// stake, unless another worker had the same result. A worker without locked stake counts in the division too, and owes its share as a debt.
+// shareDispute makes the fined workers pay for a dispute. The cost is the fees for the repeated runs and for a full
+// panel of extra validators. Each worker in losses has an equal share. A smaller fine is raised to that share, but not
+// above the stake.
+//
+// A fine is not raised if another worker had the same result. A worker without locked stake has a share too, and owes
+// it as a debt.
 func (j *judge) shareDispute(losses map[int]escrow.Credits) {
 	if !j.priced(build.RuleFinesPayDispute) || j.b.Contest != nil {
 		return

@@ -109,8 +109,9 @@ func (j *judge) paidTime(a indexedAttempt) int64 {
 	return lowerMedian(append(j.othersTimes(a), b.Terms.Size.Millis))
 }
 
-// othersTimes returns the run times that all workers but a's reported in the first round and on panels. Each time has two caps: the run's time limit,
-// and (farm time from assignment to commitment + 2 s) × the number of rows.
+// othersTimes returns the run times, in milliseconds, that workers other than the one of run a reported. Repeated runs
+// are left out. Each time is capped at the run's time limit. It is also capped at the number of actions in the build ×
+// (2 s + the time that the farm measured from assignment to commitment).
 func (j *judge) othersTimes(a indexedAttempt) (times []int64) {
 	for _, o := range slices.Concat(j.attempts.builders, j.attempts.seats, j.attempts.panel, j.attempts.kin) {
 		if reported := int64(o.Opening.Work.Millis); o.opened() && o.Worker != a.Worker && reported > 0 {
@@ -136,7 +137,8 @@ func (j *judge) runFee(a indexedAttempt) escrow.Credits {
 	return j.cost(j.t.Pool.Rate.ValidatorRate, j.paidTime(a))
 }
 
-// limitFines adds to losses the runs that hit a limit although the command can end within its limits. It applies only to rate pools.
+// limitFines adds to losses each run that hit a time or memory limit, although other runs showed that the command can
+// finish within the limits. It applies only to pools that charge by the core-second.
 func (j *judge) limitFines(losses map[int]escrow.Credits) {
 	if !j.rated() {
 		return
@@ -158,14 +160,16 @@ func (j *judge) limitFines(losses map[int]escrow.Credits) {
 	}
 }
 
-// unpaidRecheck reports whether an attempt is a recheck that earns no fee. That is so in a rate pool if the panel found that
-// the command hits a limit, but this worker's first run did not.
+// unpaidRecheck reports whether a is a worker's repeated run that earns no fee. That happens only in a pool that
+// charges by the core-second. The extra validators must have found that the command hits a time or memory limit,
+// although this worker's first run hit none.
 func (j *judge) unpaidRecheck(a indexedAttempt) bool {
 	return j.rated() && a.Round == build.RoundRecheck && j.ending.judged && j.ending.atLimit &&
 		slices.ContainsFunc(j.firstParties(), func(p indexedAttempt) bool { return p.Worker == a.Worker && !p.limited() })
 }
 
-// rateAward checks the award in a rate pool: the builder and its rate must follow from the lowest asks, which Build.Bids records.
+// rateAward checks the choice of the builder in a pool that charges by the core-second. Build.Bids records the lowest
+// prices that workers asked. The builder and its price must follow from those prices.
 func (j *judge) rateAward() {
 	b, w := j.b, j.attempts.winner
 	expect(j, "Build.Allotted", [32]byte{}, b.Allotted)

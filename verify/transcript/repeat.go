@@ -86,8 +86,9 @@ func (j *judge) decideRepeat(parties []indexedAttempt) {
 	j.withoutJudgement(build.EnvironmentDependent)
 }
 
-// slashGuilty slashes the workers that got the same wrong result twice. It slashes nobody if any worker's two results differ, or
-// if the panel is not unanimous.
+// slashGuilty marks the workers that lose their stake for a wrong result. A worker is guilty if its first run and its
+// repeated run gave the same result, and that result is not the one in the argument `judged`. Nobody is marked if any
+// worker's two results differ, or if the extra validators that decided the dispute (voters) are not unanimous.
 func (j *judge) slashGuilty(parties, voters []indexedAttempt, judged [32]byte) {
 	if j.rowDigestsConflict(judged) {
 		return

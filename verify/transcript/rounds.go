@@ -22,10 +22,12 @@ type ending struct {
 	found                   [32]byte
 	passed                  int            // number of validator runs that were replaced because they hit a limit
 	instead                 escrow.Credits // the fee of the extra validator, if the builder hit a limit
-	// confirmed holds the dissenting results that workers of one kind confirmed. It is nil if no panel judged a result.
+	// confirmed holds the results that differ from the chosen one, but that other workers with the same hardware and kernel
+	// also got. It is nil if no panel of extra validators chose a result.
 	confirmed map[[32]byte]bool
 	kindFee   escrow.Credits
-	// ranOut is true if replacing a run that hit a limit used up the drawn workers, so that none is left for a panel.
+	// ranOut is true if no drawn worker is left to decide a dispute. The last ones were used to replace runs that hit a
+	// time or memory limit.
 	ranOut bool
 	// displaced is true if the builder's result would have been delivered, but other machines contradict it.
 	displaced bool
@@ -98,8 +100,9 @@ func (j *judge) noMore(list []indexedAttempt, why string) {
 	}
 }
 
-// slashMismatches slashes workers whose opening does not match their commitment. The slash always applies to the worker's attempt
-// in the first round or on the panel, because rechecks lock no stake.
+// slashMismatches marks the workers that lose their stake because the result that they revealed does not match the hash
+// that they had committed to. The mark goes on the worker's original run, even if the mismatch was in a repeated run,
+// because a repeated run locks no stake.
 func (j *judge) slashMismatches() {
 	for i := range j.b.Attempts {
 		m := &j.b.Attempts[i]
@@ -309,7 +312,8 @@ func (j *judge) checkRechecks(parties []indexedAttempt) bool {
 	return changed
 }
 
-// checkPanel checks that the panel consists of the next workers in the permutation, and computes the verdict from their results.
+// checkPanel checks the panel, which is the group of extra validators that decides a dispute. Its members must be the
+// next unused workers in the randomly drawn order. checkPanel then computes the verdict from their results.
 func (j *judge) checkPanel(parties []indexedAttempt) {
 	used := -1
 	for _, a := range j.attempts.seats {

@@ -4,7 +4,8 @@ import "slices"
 
 // This file checks the rows of a shift (PROTOCOL 7.9).
 
-// row returns the digest that an attempt claims for a row, or zeros.
+// row returns the result digest that this run claims for action i of a build with many actions. It returns zeros if the
+// run has no such digest.
 func (a indexedAttempt) row(i int) (digest [32]byte) {
 	if i < len(a.Opening.Rows) {
 		digest = a.Opening.Rows[i]
@@ -12,23 +13,27 @@ func (a indexedAttempt) row(i int) (digest [32]byte) {
 	return digest
 }
 
-// checkLeftOut checks Build.LeftOut. A shift may omit rows only in a private pool, and only if its builder has committed or the
-// build is a challenge.
+// checkLeftOut checks Build.LeftOut, which names the omitted actions of a build with many actions. Actions may be
+// omitted only in a private pool. In addition, the builder must have committed to a result, or the build must be a
+// challenge (a new check of an old result).
 func (j *judge) checkLeftOut() {
 	if w := j.attempts.winner; !j.house || j.b.Contest == nil && (w == nil || !w.committed()) {
 		expect(j, "Build.LeftOut", "", string(j.b.LeftOut))
 	}
 }
 
-// rowDigestsConflict reports whether two runs that share the given result claim different row digests. At least one claim is then false.
+// rowDigestsConflict applies to a build with many actions, in which each run claims a digest for every action. It
+// reports whether two runs have the given overall result, but claim different digests for an action. At least one of
+// those claims is then false.
 func (j *judge) rowDigestsConflict(result [32]byte) bool {
 	with := slices.DeleteFunc(j.opened(), func(a indexedAttempt) bool { return a.result() != result })
 	return slices.ContainsFunc(with, func(a indexedAttempt) bool { return !slices.Equal(a.Opening.Rows, with[0].Opening.Rows) })
 }
 
-// builderRowRefuted reports whether the validators unanimously contradict the builder on some row of a shift. At least max(k, 2) validators must have a result,
-// and all must claim the same digest for that row, also in their rechecks. No other worker may claim the builder's digest.
-// Runs that hit a limit do not count.
+// builderRowRefuted reports whether all validators contradict the builder about one action in a build with many
+// actions. The requested number of validators, and at least two, must have a result. All of them must claim the same
+// digest for that action, also in their repeated runs. No other worker may claim the builder's digest. Runs that hit a
+// time or memory limit do not count.
 func (j *judge) builderRowRefuted(builder indexedAttempt) bool {
 	validators := slices.DeleteFunc(slices.Clone(j.firstParties()), func(a indexedAttempt) bool { return a.index == builder.index || !a.opened() || a.limited() })
 	if len(validators) < 2 || len(validators) < int(j.b.Terms.Validators) {

@@ -32,7 +32,8 @@ func (j *judge) checkPresent() {
 	}
 }
 
-// checkUnstaked checks Build.Unstaked, the attempts whose workers were seated while other builds had locked their stake.
+// checkUnstaked checks Build.Unstaked, which lists the validators' runs for which no stake was locked. That happens if
+// other builds have already locked the worker's stake.
 func (j *judge) checkUnstaked() {
 	last := int64(-1)
 	for i, n := range j.b.Unstaked {

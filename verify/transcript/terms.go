@@ -295,8 +295,9 @@ func (j *judge) stakeAmong(n, k int) (escrow.Credits, bool) {
 	return s, ok
 }
 
-// stakeOf returns the stake S₀ = max(R, D) of PROTOCOL 7.1, where R is the reserve price and lossOf computes D. The validators are drawn from n
-// independent parties, of which c collude. stakeOf returns false if no stake makes forging unprofitable.
+// stakeOf returns the stake that a builder must lock (S₀ in PROTOCOL 7.1). That is the reserve price or the result of
+// lossOf, whichever is higher. The k validators are drawn from n independent parties, of which c collude. stakeOf
+// returns false if no stake makes forging unprofitable.
 func stakeOf(n, c, k int, reserve, risk escrow.Credits, sample int64) (escrow.Credits, bool) {
 	least, ok := lossOf(n, c, k, reserve, risk, sample)
 	return max(reserve, least), ok

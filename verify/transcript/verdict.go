@@ -56,8 +56,9 @@ func (j *judge) decide(parties []indexedAttempt) {
 	j.deliverBuilders(build.EnvironmentDependent)
 }
 
-// slash slashes every attempt in list whose result differs from decided, unless the attempt hit a limit. Under RuleGuiltNeedsRepeat it slashes
-// nobody, and only stores the decided result in j.ending.
+// slash marks the runs in list whose workers lose their stake, because their result differs from the argument
+// `decided`. A run that hit a time or memory limit is spared. If RuleGuiltNeedsRepeat is in force, slash marks nobody,
+// and only stores the decided result in j.ending.
 func (j *judge) slash(list []indexedAttempt, decided [32]byte) {
 	if j.has(build.RuleGuiltNeedsRepeat) { // a slash needs a repeated wrong result, and a challenge's panel builds only once
 		j.ending.judged, j.ending.found = true, decided

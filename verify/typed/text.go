@@ -152,7 +152,7 @@ func lineFeeds(raw []byte) []byte {
 	return out
 }
 
-// lineAt returns the number of the line with the byte at.
+// lineAt returns the number, counted from 1, of the line that contains the given byte offset.
 func lineAt(text []byte, at int) int {
 	return 1 + bytes.Count(text[:min(max(at, 0), len(text))], []byte("\n"))
 }

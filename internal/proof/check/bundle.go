@@ -19,7 +19,8 @@ const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. If oth
 type Bundle struct {
 	// Report is the result of the first check. Its failures include those of Below.
 	*dossier.Report
-	// Below and Graph are the results of the second check, as Trace returns them. They are nil if no steps were checked.
+	// Below and Graph are the results of checking the earlier steps that made the build's inputs, as Trace returns them.
+	// They are nil if no such steps were checked.
 	Below *Report
 	Graph *Graph
 

@@ -297,7 +297,8 @@ func (q *inquiry) checkReleaseClaims(r *lineage.Release) {
 	}
 }
 
-// hasGenuineEnds reports whether b.Ends, a shift's list of exit statuses, is genuine: its SHA-256 must be the digest of the build's first output.
+// hasGenuineEnds reports whether b.Ends has the digest that the build's manifest records for its first output. b.Ends
+// lists the exit statuses in a build with many actions.
 func hasGenuineEnds(b *lineage.Build) bool {
 	var m build.Manifest
 	return wire.Decode(b.Manifest, &m) == nil && len(m.Outputs) > 0 && m.Outputs[0].Digest == sha256.Sum256(b.Ends)

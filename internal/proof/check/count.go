@@ -32,7 +32,8 @@ func (q *inquiry) demandCount() {
 // TooFew reports whether the evidence is genuine, and the check failed only because steps have fewer validators than the reader demands.
 func (r *Report) TooFew() bool { return !r.Verified() && r.shortSteps == len(r.Failures) }
 
-// Counted returns the text of the report's line about the count. The report must have steps.
+// Counted returns the report's line that says how many machines vouch for the file's weakest step. The report must have
+// at least one step.
 func (r *Report) Counted() string {
 	if len(r.Steps) == 1 {
 		return fmt.Sprintf("%v in its only step", r.Count)

@@ -92,7 +92,8 @@ func dissenters(t *build.Transcript, row int) (names []string) {
 	return names
 }
 
-// gotDeliveredResult reports whether attempt a got the result that was delivered. In a shift, only the given row must match.
+// gotDeliveredResult reports whether the worker's run a got the result that was delivered. In a build with many
+// actions, it is enough that the action with the index `row` matches.
 func gotDeliveredResult(b *build.Build, a *build.Attempt, row int) bool {
 	rows := b.DeliveredRows()
 	return b.Has(a) || row != lineage.Alone && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]

@@ -40,8 +40,10 @@ func (q *inquiry) checkProvenance(file *content) {
 	}
 }
 
-// jobSource returns the source, as git+URL@COMMIT, to assume for steps that name no commit, such as Bazel's. A release with a recipe
-// has its own source. Otherwise the CI job's repository is used, but only if the job is not Isolated and ran for the checkout's commit.
+// jobSource returns the source to assume for steps that name no commit, such as Bazel's steps. The form is
+// git+URL@COMMIT. A release that was built from gavel.toml names its own source. Otherwise the source is the CI job's
+// repository, provided that the job ran for the checked-out commit and could not run code from outside. In all other
+// cases jobSource returns "".
 func (q *inquiry) jobSource() string {
 	if q.report.byRecipe() {
 		return q.report.Release.Source

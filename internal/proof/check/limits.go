@@ -8,7 +8,8 @@ const (
 	// compressed blobs. This limit bounds memory, since an entry takes about 700 bytes. Honest proofs stay below the limit, because each
 	// real file adds a 32-byte digest that cannot be compressed.
 	freeEntries = 250_000
-	// entryBytes is how many bytes count as one directory entry in a proof's work limit. It applies to paths, and to blobs that are parsed again.
+	// entryBytes converts bytes into units of work. The work of checking a proof is limited, and is measured in directory
+	// entries. Each entryBytes bytes of a path, or of a blob that is parsed again, count as one entry.
 	entryBytes = 256
 	// maxUploads limits the steps whose input is a whole project directory, because comparing each with the commit runs git.
 	maxUploads = 1000

@@ -23,7 +23,8 @@ type Release struct {
 	Commit string `json:"commit"`
 	File   string `json:"file"`   // the path of the commit's gavel.toml
 	Recipe int    `json:"recipe"` // the version of the rules that turn the commit's jobs into actions
-	// Workflow is the path of the CI workflow file, if the policy trusts a workflow instead of a recipe. File is then empty.
+	// Workflow is the path of the CI workflow file that built the release. It is set if the reader's policy trusts that
+	// workflow instead of the jobs in gavel.toml. The field File is then empty.
 	Workflow string `json:"workflow,omitempty"`
 	// Job is the job that made the file, and Output is the file's path in that job. Both are empty if no released job made it.
 	Job    string `json:"job,omitempty"`
@@ -46,7 +47,8 @@ type Release struct {
 	LeftOut []string `json:"left_out"`
 	// LFS are the files that are stored in Git LFS.
 	LFS []string `json:"lfs,omitempty"`
-	// Addresses lists the registry addresses that the commit names. The proof shows that each resolves to the image that the commit pins.
+	// Addresses lists the references to container images in a registry that the commit names. The proof shows that each
+	// reference resolves to the image whose digest the commit pins.
 	Addresses []ImageAddress `json:"addresses,omitempty"`
 	// Farms lists the clusters whose proofs passed the check. It is empty unless the file is verified.
 	Farms []string `json:"farms,omitempty"`

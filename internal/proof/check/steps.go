@@ -42,10 +42,11 @@ func (s *step) checked(b *dossier.Build) lineage.Checked {
 	return lineage.Checked{Assurance: is, Result: s.result, Verdict: record.Verdict.String(), Once: record.Terms.SamplePPM == 0, Runs: s.runs(b), Outvoted: s.outvoted(b.Transcript)}
 }
 
-// outvoted returns the names of the workers whose result was overruled by other workers. The step may be one action (a
-// row) in a batch of actions (a shift). After a dispute, the names include workers that differ only in another row,
-// because that row's action may have been rebuilt on its own. A run that hit a time or memory limit claims no result,
-// so it neither overrules nor is overruled.
+// outvoted returns the names of the workers whose result for this step was overruled by other workers. A run that hit a
+// time or memory limit claims no result, so it neither overrules nor is overruled.
+//
+// The step may be one of many actions in a build. If that build was disputed, the list also has the workers that differ
+// only in another action, because that action may have been rebuilt on its own.
 func (s *step) outvoted(t *build.Transcript) (names []string) {
 	row := s.Row
 	if s.result.Status.ResourceLimit() {

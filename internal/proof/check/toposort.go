@@ -71,8 +71,9 @@ func settle(root *node, cycle func(waiting []*input) []*input) (order []*node) {
 	return order
 }
 
-// settleComponent settles one strongly connected component, and appends its nodes to order. The component's dependencies
-// must already be settled.
+// settleComponent appends the nodes of one strongly connected component to `order`, each after the nodes that it needs.
+// If a cycle blocks this, the callback `cycle` chooses the inputs that go first. Everything that the component needs
+// from outside must already be in `order`.
 func settleComponent(nodes, order []*node, cycle func([]*input) []*input) []*node {
 	next := len(order)
 	release := func(n *node) {

@@ -112,8 +112,8 @@ func (t *tracer) makers(c *content, sum lineage.Sum, target string) (numbers []i
 	return numbers
 }
 
-// collectBelow returns the steps that made the inputs at or below n, and counts the other inputs. lineage.MaxDepth
-// limits the recursion.
+// collectBelow returns the steps that made the input n, or the inputs in the directory n and its subdirectories. It
+// also counts the inputs there that no step made. The recursion is at most lineage.MaxDepth deep.
 func (t *tracer) collectBelow(n *node) inputOrigins {
 	r, seen := t.below[n]
 	switch in := n.input; {

@@ -90,7 +90,8 @@ func encodedTwice(text string) string {
 	return string(runes)
 }
 
-// encodedOnce is the inverse of encodedTwice. It leaves any other text as it is.
+// encodedOnce repairs a text that was encoded as UTF-8 twice, such as "Ã©" for "é". It returns any other text
+// unchanged.
 func encodedOnce(text string) string {
 	var raw []byte
 	for _, r := range text {

@@ -29,8 +29,9 @@ func (j *judge) noteOutvoted(s *walk.Step) {
 	}
 }
 
-// countFinding lowers the report's count of vouching machines for a finding that only a strict check refuses. A result
-// without a step counts as 0 machines.
+// countFinding updates the report's count of the machines that vouch for the weakest step. If fewer machines vouch for
+// the result in f, the count drops to that number. A result that no step on the farm made has 0 machines. Findings that
+// are Refuted, Flaky or Once, or that only blame an input, leave the count unchanged.
 func (j *judge) countFinding(f Finding) {
 	switch {
 	case f.With != "", f.Kind == Refuted, f.Kind == Flaky, f.Kind == Once:
@@ -41,8 +42,9 @@ func (j *judge) countFinding(f Finding) {
 	}
 }
 
-// countStep includes a step that contributed to a shipped file in the report's count. It skips a step that fails the
-// requirement: countFinding counts that step, unless its target is accepted.
+// countStep updates the report's count of the machines that vouch for the weakest step. s is a step that contributed to
+// a shipped file. If s is not verified as well as the user requires, the count stays unchanged here. countFinding
+// counts such a step, unless the user accepts its target without confirmation.
 func (j *judge) countStep(s *walk.Step) {
 	j.noteOutvoted(s)
 	if s.Assurance.Meets(j.requirement()) == nil {

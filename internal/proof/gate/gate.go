@@ -47,7 +47,8 @@ type Question struct {
 
 // Answer is a result that a client got, or may have got.
 type Answer struct {
-	// Step is the step whose verdict decides about the answer. It is zero if the farm could not build the action.
+	// Step is the run on the farm whose verdict says whether this answer to Bazel was right. It is zero if the farm could
+	// not build the action.
 	Step lineage.Step
 	// Logged says that the farm's log has a result of Step, so that there is evidence.
 	Logged bool
@@ -68,8 +69,8 @@ type Early struct {
 	Worker build.ID       // that gave it; zero if it is not known
 	// Slashed is true if the farm convicted the worker for this result.
 	Slashed bool
-	// Held is true if the remote execution front end found no proof that the result is wrong. If Step has a different
-	// result all the same, the action is not reproducible.
+	// Held is true if the server that gave this result to Bazel has found no proof that it is wrong. If Held is true but
+	// Answer.Step has a different result, the action is not reproducible.
 	Held bool
 }
 
@@ -138,7 +139,8 @@ type Finding struct {
 type Report struct {
 	// Findings has the causes first, and then the results that were built from them.
 	Findings []Finding
-	// Excused counts, for each target that the user accepts without confirmation, the findings that were suppressed.
+	// Excused counts the suppressed findings by Bazel target. A finding is suppressed if the user has chosen to accept its
+	// target without confirmation.
 	Excused map[string]int
 	// Unexplained are the paths of generated inputs that no step made. Without a graph, the gate cannot tell whether Bazel wrote them.
 	Unexplained []string
@@ -214,7 +216,8 @@ type findingKey struct {
 	action lineage.Sum
 }
 
-// add reports a finding, unless it is reported already or its target is accepted.
+// add adds a finding to the report, unless the report already has it. If the user accepts the finding's Bazel target
+// without confirmation, the finding is only counted in Report.Excused.
 func (j *judge) add(f Finding) {
 	if j.isDuplicate(f) {
 		return

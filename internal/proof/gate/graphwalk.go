@@ -80,8 +80,8 @@ type graphWalk struct {
 	open     []*node                          // commands whose derivations are not found yet
 }
 
-// judgeShipment walks Bazel's graph from the shipped files and tests, and reports each command on the way that no
-// confirmed step has run.
+// judgeShipment checks how the files that the user will ship were made. It follows Bazel's action graph from those
+// files and the tests back to the sources. It reports each command on the way that has no confirmed run on the farm.
 func (j *judge) judgeShipment(ctx context.Context, twins []*walk.Step) {
 	g := &graphWalk{
 		judge: j, recorded: map[string][]*walk.Step{}, outputs: map[*walk.Step]outputs{}, nodes: map[any]*node{}, commands: map[*action]bool{},
@@ -205,8 +205,9 @@ func (g *graphWalk) findDerivations(ctx context.Context) error {
 	return nil
 }
 
-// explainByRecord adds derivations from the answers that this invocation of Bazel received. It returns the nodes that
-// still lack a confirmed run of their current command.
+// explainByRecord looks for the origin of each node among the results that the farm sent to this invocation of Bazel.
+// It adds each matching step to the node's derivations. It returns the nodes whose current command still has no
+// confirmed run.
 func (g *graphWalk) explainByRecord(ctx context.Context, nodes []*node) (unexplained []*node) {
 	for _, n := range nodes {
 		var steps []*walk.Step
@@ -300,7 +301,8 @@ func (g *graphWalk) explainBy(n *node, makers map[lineage.Output][]lineage.Produ
 	g.addDerivations(n, steps)
 }
 
-// addDerivations adds a derivation to the node for each of the steps that made the node's content.
+// addDerivations records each of the given steps as a possible origin (derivation) of n. It skips a step that is
+// already recorded, or whose outputs do not contain n's content.
 func (g *graphWalk) addDerivations(n *node, steps []*walk.Step) {
 	tried := map[*walk.Step]bool{}
 	for _, d := range n.derivations {

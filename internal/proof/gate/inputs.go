@@ -16,9 +16,9 @@ import (
 type inputMode struct {
 	workspace string // see lineage.Recipe.Workspace
 	parts     bool   // the step reads single files of a generated directory
-	// pruned is true if Bazel keeps the step's outputs when an unused input changes. past is true if the step made such an
-	// unused input. In both cases the step may have read files of an earlier commit. Those files still need confirmed
-	// steps.
+	// Both flags mean that the step may have read files of an earlier commit. Such files must still come from confirmed
+	// steps. The flag `pruned` is true if Bazel does not rerun the step when an input changes that the step did not use.
+	// The flag `past` is true if this step made such an unused input for another step.
 	pruned, past bool
 }
 
@@ -78,8 +78,9 @@ func (g *graphWalk) directory(dir lineage.Digest, prefix string, how inputMode) 
 	})
 }
 
-// addInput adds an input to the node of a directory. If Bazel ignores the step's unused inputs, an input that differs
-// from the disk or is missing there is noted as possibly outdated.
+// addInput adds the input c to dir, the node of an input directory. For some steps Bazel keeps the outputs when an
+// unused input changes (how.pruned). An input of such a step may be outdated. So if c differs from the file on disk, or
+// that file is missing, addInput also lists c in dir.old.
 func (g *graphWalk) addInput(dir *node, c content, how inputMode) {
 	disk := g.Shipment.disk
 	if how.pruned && !how.past && (disk.content(c.path) == nil || disk.differs(c)) {
@@ -195,9 +196,9 @@ func (g *graphWalk) generated(a *artifact, c content, how inputMode) *node {
 	return &node{derivations: []*derivation{d}}
 }
 
-// templateInputs adds the input directories of an action template to a derivation. Each step of a template reads only
-// one file, so no step proves that a directory is complete. A directory is skipped if the template has steps, and
-// neither the disk nor the record of answers has the directory.
+// templateInputs adds the input directories of a Bazel action template to the inputs that d needs. A template runs one
+// step for each file in a directory, so no single step proves that the directory is complete. If the template has
+// steps, templateInputs skips a directory that is neither on disk nor among the results that the farm sent to Bazel.
 func (g *graphWalk) templateInputs(template *action, hasSteps bool, d *derivation) {
 	for _, tree := range g.Shipment.graph.treesOf(template) {
 		if !hasSteps || g.Shipment.disk.content(tree.path) != nil || len(g.recorded[tree.path]) > 0 {
@@ -206,7 +207,8 @@ func (g *graphWalk) templateInputs(template *action, hasSteps bool, d *derivatio
 	}
 }
 
-// command returns the node of a command's output. The node has no derivation until findDerivations has run.
+// command returns the node for the content c, which the action `maker` writes. The steps that may have made c are added
+// to the node later, by findDerivations.
 func (g *graphWalk) command(maker *action, c content, whole, past bool) *node {
 	type key struct {
 		sum  lineage.Sum

@@ -37,7 +37,7 @@ const MaxBeside = 32
 // Farm answers questions about settled builds, as far as the caller may see them.
 type Farm interface {
 	// Producers returns the steps that made these files. For each file, the caller's own steps come first, ordered from the
-	// best verified to the worst. A step that is named in beside is never omitted.
+	// best verified to the worst. The list may be shortened, but never omits a step that the argument `beside` names.
 	Producers(ctx context.Context, files []Sum, beside ...Step) ([]Producer, error)
 	// Evidence returns a proof's Genesis, Status, Builds and Blobs for these steps.
 	Evidence(ctx context.Context, of []Producer) (*Proof, error)

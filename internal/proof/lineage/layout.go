@@ -32,7 +32,9 @@ func (r *Recipe) Workspace() string {
 	return r.WorkDir
 }
 
-// Usual returns the path that an input has in Bazel's usual layout. workspace is the result of Recipe.Workspace.
+// Usual converts an input's path from Bazel's sibling repository layout to the default layout, in which other
+// repositories are below external/. workspace is the main repository's directory, as Recipe.Workspace returns it. If
+// workspace is "", the path is returned unchanged.
 func Usual(workspace, input string) string {
 	if workspace == "" {
 		return input

@@ -67,8 +67,8 @@ type Job struct {
 // Build contains the evidence for one build, and the build's actions that are part of the proof.
 type Build struct {
 	ID build.ID
-	// The fields of this group hold the files of the build's dossier (its saved evidence). Ends is empty unless a row of a
-	// shift failed.
+	// The fields of this group hold the files of the build's saved evidence. Ends says how each action ended in a build
+	// with many actions. It is empty unless one of those actions failed.
 	Summary, Transcript, Manifest, Ends []byte
 	Provenances                         [][]byte
 	Actions                             []Action

@@ -20,8 +20,9 @@ import (
 )
 
 const (
-	// dayMillis is the interval at which the current month's saved state is replaced. So computing a statement replays only
-	// its month and at most one more day.
+	// dayMillis is the interval at which the current month's saved state is replaced. So the last state of each month is at
+	// most a day older than the month's end. An account's monthly statement then needs a replay of only that month and at
+	// most one more day.
 	dayMillis = 24 * 3_600_000
 	// writePause is the interval at which a Keeper checks whether the epoch of a newly captured state has been published.
 	writePause = 5 * time.Second

@@ -116,7 +116,8 @@ func (f *folder) compare(r *check.Report) error {
 	return nil
 }
 
-// placeListed assigns an output to each line of SHA256SUMS. No output is assigned to two lines.
+// placeListed finds, for each line of SHA256SUMS, the job output that has the line's digest. No output is used for two
+// lines. A line without such an output is a failure.
 func (f *folder) placeListed() {
 	flat := !slices.ContainsFunc(f.list, func(l sumsLine) bool { return strings.Contains(l.name, "/") })
 	for _, l := range f.list {

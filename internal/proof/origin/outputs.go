@@ -75,7 +75,8 @@ func (o *output) likeness(name string) (bytes int) {
 	return bytes
 }
 
-// bestFit returns the candidate that fits a name best, or nil without candidates.
+// bestFit returns the output whose signed path is the closest match for a file name. The score of output.fit decides,
+// and output.likeness breaks ties. bestFit returns nil if there are no candidates.
 func bestFit(candidates []*output, name string) *output {
 	if len(candidates) == 0 {
 		return nil

@@ -33,8 +33,8 @@ const (
 
 // Facts describes one step, based on the farm's evidence.
 type Facts struct {
-	// Of supplies the cluster, the build, the action and the result. For a shift, the action and the result are those of
-	// the row.
+	// Of is a worker's provenance, from which the cluster, the build, the action and the result are taken. In a build with
+	// many actions, it describes only this step's action and result.
 	Of         *attest.Provenance
 	Row        int
 	Transcript lineage.Sum // the SHA-256 of the build's

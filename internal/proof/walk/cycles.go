@@ -32,9 +32,9 @@ func (w *walker) breakCycles() (level []*file) {
 	return level
 }
 
-// filesWithAlternatives returns the nearest files that depend on the given stray files, and that have another sound producer to
-// try. For example, after a comment has changed, two steps have made the same object file, but only one of them read
-// the commit's source.
+// filesWithAlternatives finds a way around the given files, whose origin is unknown. It follows them to the files that
+// were built from them, and returns the nearest ones that a sound, untried step has also made. For example, after a
+// comment has changed, two steps have made the same object file, but only one of them read the commit's source.
 func (w *walker) filesWithAlternatives(below []*file) (level []*file) {
 	for seen := map[*file]bool{}; len(below) > 0 && len(level) == 0; {
 		var above []*file

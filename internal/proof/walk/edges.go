@@ -15,9 +15,10 @@ import (
 
 func (w *walker) named() bool { return w.Build != build.ID{} }
 
-// lastProducers returns the producers of the wanted files. If Options.Build is set and that build did not make a file,
-// only the file's refuted producers are returned. They are kept because the farm lists a refuted result under the build
-// that refuted it.
+// lastProducers returns the steps that made the files for which a proof is wanted.
+//
+// Options.Build may name a build that did not make one of the files. For that file, only the steps whose result was
+// refuted are returned. These steps are kept because the farm lists a refuted result under the build that refuted it.
 func (w *walker) lastProducers(ctx context.Context) ([]lineage.Producer, error) {
 	if !w.named() {
 		return w.farm.Producers(ctx, sums(w.unasked))

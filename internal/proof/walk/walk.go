@@ -76,7 +76,8 @@ type walker struct {
 	anybody bool
 	// lenient makes a file a leaf of the proof if its command failed or is not reproducible.
 	lenient bool
-	// others is true if the proof's last step belongs to another account. beside lists the candidates for the last step.
+	// The field `others` is true if the proof's last step belongs to an account other than the caller's. The field `beside`
+	// lists the candidates for that last step.
 	others  bool
 	beside  []lineage.Step
 	files   map[lineage.Sum]*file
@@ -270,8 +271,8 @@ func rank(p lineage.Producer) int {
 	return rankSound
 }
 
-// settle records maker as the step that made f. It then settles the outputs of each step for which f was the last
-// unsettled input.
+// settle records that the origin of f is known: the step `maker` made it. If f was the last input of unknown origin for
+// some step, that step's outputs are settled in turn.
 func (f *file) settle(maker *step) {
 	if f.settled {
 		return
