@@ -30,7 +30,8 @@ func Envelope(statement, sig []byte) ([]byte, error) {
 	return canonicalJSON(rawEnvelope{statement, payloadType, []rawSignature{{Sig: sig}}}, true)
 }
 
-// ReadEnvelope reads an envelope in exactly the form that Envelope writes. Errors wrap ErrBundle.
+// ReadEnvelope parses a raw DSSE envelope. The bytes must be exactly those that the function Envelope produces. Errors
+// wrap ErrBundle.
 func ReadEnvelope(raw []byte) (statement, sig []byte, err error) {
 	if len(raw) > MaxBundleBytes {
 		return nil, nil, fmt.Errorf("%w: it has %d bytes, but the limit is %d", ErrBundle, len(raw), MaxBundleBytes)

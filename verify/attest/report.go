@@ -85,9 +85,11 @@ func parseProvenance(st *intoto.Statement) (*parsedStatement, error) {
 	return &parsedStatement{statement: st, provenance: p}, nil
 }
 
-// parseOwnSummary is a fast path for a Gavel cluster's summary, and returns nil for any other statement. It avoids protojson,
-// which would take longer than checking all signatures of a shift. SLSA's fields are derived from the parsed Summary instead of
-// being decoded. They equal the signed fields, because parseSummary accepts only the canonical encoding.
+// parseOwnSummary is a fast path for a verification summary that a Gavel farm wrote. It returns nil for any other
+// statement. It avoids protojson, which for a build with many actions would take longer than checking all signatures.
+//
+// SLSA's fields are derived from the parsed Summary instead of being decoded. They equal the signed fields, because
+// parseSummary accepts only the canonical encoding.
 func parseOwnSummary(payload []byte) *parsedStatement {
 	if !bytes.HasPrefix(payload, []byte(`{"_type":"`+intoto.StatementTypeUri+`","predicate":{"gavel_agreed":`)) {
 		return nil

@@ -70,7 +70,7 @@ func RowOf(name string) (row int, ok bool) {
 	return int(n), err == nil
 }
 
-// Kept returns the files of a shift's result, without the outputs of rows that failed.
+// Kept returns the given output files of a build with many actions, without the files of the actions that failed.
 func (e Ends) Kept(files []Subject) []Subject {
 	succeeded := map[string]bool{} // keyed by the four-digit row number
 	for line := range strings.Lines(string(e)) {

@@ -97,10 +97,12 @@ type Summary struct {
 	Subjects         []Subject // the delivered files, as each worker's provenance lists them
 	// Ends says how each row of a shift ended. If it is set, Subjects omits failed rows' files. It is empty before version 9 of the rules.
 	Ends Ends
-	// Tests lists the rows that are tests. A test outside a shift is row 0. Workers compare only a test's exit status.
+	// Tests lists the indexes of the build's actions that are tests. In a build with a single action, the index is 0.
+	// Workers compare only a test's exit status.
 	Tests []uint32
-	// Guessable lists the rows that produced no output bytes, so that a validator could guess their result. A command outside a
-	// shift is row 0. The field is set only if the build's rules include RuleSaltedOutputs.
+	// Guessable lists the indexes of the build's actions that produced no output bytes. A validator could guess such a
+	// result without building. In a build with a single action, the index is 0. The field is set only if the build's rules
+	// include RuleSaltedOutputs.
 	Guessable []uint32
 
 	GroupKey    [96]byte // the beacon's public key: a compressed point of the BLS group G2

@@ -42,7 +42,8 @@ func (w *Withheld) File() ([]byte, error) {
 	return canonicalJSON(withheldFile{Type: WithheldType, Commitment: hexDigest(w.Commitment()), Salt: hex.EncodeToString(w.Salt[:]), Command: w.Command}, true)
 }
 
-// ReadWithheld reads a file in exactly the form that File writes. Errors wrap ErrWithheld.
+// ReadWithheld parses the file that reveals a secret command. The bytes must be exactly those that the method
+// Withheld.File produces. Errors wrap ErrWithheld.
 func ReadWithheld(raw []byte) (*Withheld, error) {
 	if len(raw) > MaxWithheldBytes {
 		return nil, fmt.Errorf("%w: it has %d bytes, but the limit is %d", ErrWithheld, len(raw), MaxWithheldBytes)

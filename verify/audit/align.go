@@ -185,7 +185,8 @@ func (l *aligner) leavesInOrder() (leaves []int) {
 	return leaves
 }
 
-// compare checks the leaves that are in place, and the gaps between them.
+// compare checks the log's leaves against the expected ones. It checks each leaf that is in the expected order, and
+// passes the stretches between those leaves to l.gap.
 func (l *aligner) compare() {
 	i, j := 0, 0
 	for _, at := range l.leavesInOrder() {
@@ -196,7 +197,8 @@ func (l *aligner) compare() {
 	l.gap(i, len(l.slots), j, len(l.leaves))
 }
 
-// gap compares the slots in [i, n) with the leaves in [j, m). None of these leaves is in place.
+// gap checks a stretch in which the log does not have the expected leaves. It compares the expected leaves l.slots[i:n]
+// with the actual leaves l.leaves[j:m]. It reports each leaf that is out of order, changed, missing or extra.
 func (l *aligner) gap(i, n, j, m int) {
 	what := "no further leaf"
 	if i < len(l.slots) {
@@ -267,8 +269,9 @@ func (l *aligner) extra(j int) {
 	}
 }
 
-// compareUnmatched checks leaf j, which is at the position of slot i but has a different lookup key. If the leaf is of the
-// expected kind, the differences are reported field by field.
+// compareUnmatched compares the log's leaf j with the expected leaf i. The two are at the same position, but their
+// identifying fields, such as the build id, differ. If both are the same type of leaf, the differences are reported
+// field by field.
 func (l *aligner) compareUnmatched(i, j int) {
 	x := &l.leaves[j]
 	if l.leafFitsSlot(i, j) {

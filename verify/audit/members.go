@@ -55,8 +55,9 @@ type unusable struct{ error }
 
 func (u unusable) Unwrap() []error { return []error{u.error, ErrUnusable} }
 
-// lostIn returns the farm recovery that discarded some of the leaves of checkpoint c, if there is one. note is c with its signatures.
-// Three conditions must hold: c does not match this log, c extends past the recovery's leaf, and the roster before the recovery signed c.
+// lostIn returns the disaster recovery in which the farm lost some of the leaves that checkpoint c covers, if there is
+// one. note is c with its signatures. Three conditions must hold: c does not match this log, c has more leaves than the
+// log had before the recovery, and the coordinators from before the recovery signed c.
 func (a *auditor) lostIn(note []byte, c tlog.Checkpoint) (_ Recovery, lost bool) {
 	if root, ok := a.rootAt(c.Size); ok && root == c.Root {
 		return Recovery{}, false
@@ -113,10 +114,12 @@ func (a *auditor) certifiers(began beacon.GroupKey) []beacon.GroupKey {
 	return keys[len(keys)-1:]
 }
 
-// waitingBuildOf finds the build whose first leaf is x, among the settled builds that wait for a certificate.
-// If there has been only one group key, builds are certified in the order in which they settled, so x belongs
-// to the first waiting build. After a handover, the old and the new group both certify builds and the order is
-// unknown. Then x is matched by its build id or its worker's signature.
+// waitingBuildOf returns the build whose first log leaf is x. It searches the builds that have settled, but that the
+// coordinators have not yet signed with their group key.
+//
+// As long as there has been only one group key, builds are signed in the order in which they settled, so x belongs to
+// the first waiting build. After a change of that key, both keys sign builds and the order is unknown. Then x is
+// matched by its build id or its worker's signature.
 func (a *auditor) waitingBuildOf(x *leaf) (raftfsm.TranscriptOf, bool) {
 	if x.of == nil || x.of.Record == nil && x.of.Build == nil {
 		return raftfsm.TranscriptOf{}, false

@@ -159,9 +159,11 @@ func (m *resumingMemory) saveProgress(ctx context.Context, a *auditor, s *segmen
 	return m.save(a, false)
 }
 
-// save writes the captured state, unless a violation was found. It replaces the earlier audit's checkpoint only if ended is
-// true, which means that this audit is complete. If a violation is in a leaf that the next audit would skip, save erases the
-// stored progress and keeps only the stored checkpoint.
+// save stores the captured state of the audit, unless a violation was found. The state includes a signed checkpoint of
+// the log. An earlier audit's checkpoint is replaced only if this audit is complete, which the argument `ended` says.
+//
+// A violation may be in a leaf that the next audit would skip. Then save erases the stored progress, and keeps only the
+// stored checkpoint.
 func (m *resumingMemory) save(a *auditor, ended bool) error {
 	r := m.state
 	switch {

@@ -24,7 +24,8 @@ func (d *debugPair) lines() error {
 	return b.err
 }
 
-// lineUnit reads one table, after its length.
+// lineUnit compares one line number table in the .debug_line sections of both programs. b must be positioned after the
+// table's length field. The argument `offset` is the size of a DWARF offset, in bytes.
 func (d *debugPair) lineUnit(b *pairReader, offset int) {
 	version := b.number(2)
 	if version < 2 || version > 5 {

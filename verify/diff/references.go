@@ -152,7 +152,8 @@ func (r *references) addRenamed(a, b string) {
 	}
 }
 
-// grow records how much the members of an archive grew.
+// grow records by how much the members of the archive d are larger on the second side than on the first. That growth
+// can explain why a package states a different installed size.
 func (r *references) grow(d *Difference) {
 	var g growth
 	for _, m := range d.Members {
@@ -356,8 +357,9 @@ func (r *references) translateSizes(text []byte, named []mention) []byte {
 	return out.Bytes()
 }
 
-// translateInstalledSize replaces the installed size that a package states in b with the size in a. It does so only if the increase
-// equals the growth of an archive's members, and reports whether it did.
+// translateInstalledSize takes the metadata a and b of two packages, and returns b with a's installed size. It does so
+// only if the two sizes differ by exactly as much as the contents of some compared archive do. It reports whether it
+// replaced the size.
 func (r *references) translateInstalledSize(a, b []byte) ([]byte, bool) {
 	x, y := installedSize().FindSubmatchIndex(a), installedSize().FindSubmatchIndex(b)
 	if x == nil || y == nil || x[3]-x[2] > 15 || y[3]-y[2] > 15 {

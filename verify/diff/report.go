@@ -46,7 +46,7 @@ type Difference struct {
 	// applies, as when only a header differs.
 	SizeA int64 `json:"size_a"`
 	SizeB int64 `json:"size_b"`
-	// Range is where the bytes differ, if it was compared as bytes or lines.
+	// Range says where the bytes differ. It is set only if the content was compared as bytes or as lines.
 	Range *Range `json:"range,omitempty"`
 	// Findings are the causes found in this file or part itself. Each of its Members has its own findings.
 	Findings []Finding `json:"findings,omitempty"`

@@ -13,8 +13,9 @@ import (
 	"gavel/verify/attest"
 )
 
-// verifyBundle checks a bundle's signature, and that the bundle attests the checked file. A shift's summary does not list the
-// files of failed rows as subjects. verifyBundle still accepts such a file if the summary's manifest lists it.
+// verifyBundle checks a bundle's signature, and that the bundle attests the checked file. In a build with many actions,
+// the summary does not list the files of failed actions as subjects. verifyBundle still accepts such a file if the
+// manifest that the summary names lists it.
 func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report, error) {
 	if q.whole {
 		return attest.VerifyFirstSubject(raw, pub)
@@ -47,8 +48,9 @@ func (q *inquiry) verifyBundle(raw []byte, pub crypto.PublicKey) (*attest.Report
 var errEndsMissing = errors.New("the file is from a shift in which a command failed, and only the shift's output " + FileEnds +
 	" says which command. Put that output beside the bundle. To get it, run gavel download BUILD --inputs DIR")
 
-// rowFault returns an error if the checked file comes from a shift, unless a successful row is known to have made it. files
-// lists all files of the result, and names holds the checked file's names in that list.
+// rowFault checks that a successful action made the checked file, if the file comes from a build with many actions. It
+// returns an error if the action failed or its exit status is unknown. The argument `files` lists all files of the
+// result, and `names` has the checked file's names in that list.
 func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 	digest, isShift := attest.ShiftEnds(files)
 	var ends attest.Ends
@@ -72,8 +74,9 @@ func (q *inquiry) rowFault(files []attest.Subject, names []string) error {
 	return fmt.Errorf("the file comes from the failed command of row %d of the shift", row)
 }
 
-// rowReproduced reports whether other machines reproduced the file's row, although they did not reproduce the whole shift.
-// If so, it sets a.Verdict and the counts from that row. It needs both the transcript and the manifest.
+// rowReproduced handles a build with many actions that was not reproduced as a whole. It reports whether other machines
+// did reproduce the action that made the checked file. If so, it sets a.Verdict and the counts from that action. It
+// needs both the transcript and the manifest.
 func (q *inquiry) rowReproduced(a *assurance.Assurance, names []string) bool {
 	if !q.recomputed || len(q.files.Manifest) == 0 {
 		return false
@@ -105,7 +108,8 @@ func (q *inquiry) warnIfGuessable() {
 	}
 }
 
-// warnAboutTests adds a warning that test reports were not compared. It does so only if the build is a test, or a shift with a test.
+// warnAboutTests adds a warning that the validators compared only a test's exit status, and not its reports. It does so
+// only if the build is a test or contains one.
 func (q *inquiry) warnAboutTests() {
 	if q.summary != nil && len(q.summary.Summary.Tests) > 0 || q.recipe != nil && q.recipe.Test {
 		q.report.notProven("that the reports of a test in this build are right: only its exit status was compared")

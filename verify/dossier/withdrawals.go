@@ -13,9 +13,11 @@ import (
 	"gavel/verify/evidence"
 )
 
-// checkSummaryResult adds a failure if the summary was made after Trust.AsOf, or says FAILED. In two cases the decision on FAILED
-// is postponed, because a single row may still pass: when a whole build is checked, and for a non-reproducible shift
-// without expected digests.
+// checkSummaryResult adds a failure if the farm's summary was made after Trust.AsOf, or says FAILED.
+//
+// In a build with many actions, one action may pass although the summary says FAILED. So that decision is left to a
+// later step in two cases. The first is that a whole build is checked, and not one file. The second is a build with
+// many actions that was not reproducible, and for which no output digests were expected.
 func (q *inquiry) checkSummaryResult(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
 		q.report.fail("the summary did not exist yet on %s: its own date is %s", date(as.Unix()), date(r.Summary.WallMillis/1000))

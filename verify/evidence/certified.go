@@ -20,7 +20,8 @@ type Certified struct {
 	Item       *raftfsm.CertifiedItem
 	Transcript *build.Transcript // whose digest is Item.Transcript
 	Manifest   *build.Manifest   // of the delivered result
-	// Ends is the content of the output that attest.EndsToRead names, if the build is a shift.
+	// Ends says how each action ended, if the build runs many actions. It is the content of the output file that
+	// attest.EndsToRead names.
 	Ends attest.Ends
 }
 

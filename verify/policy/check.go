@@ -22,8 +22,8 @@ type Party struct {
 
 // Evidence holds the known facts about one result. The caller must have checked the signatures.
 type Evidence struct {
-	// Summarised is true if the evidence includes the cluster's verification summary. Without a summary, Agreed lists the signers
-	// of provenances, and there is no verdict.
+	// Summarised is true if the evidence includes the farm's signed verification summary. Without a summary there is no
+	// verdict, and the field Agreed lists only the workers whose signed provenance statements were given.
 	Summarised bool
 	ClusterKey [32]byte // SHA-256 of the key, in PKIX DER, that signed the summary
 	Verdict    string   // from the summary

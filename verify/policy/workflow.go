@@ -8,8 +8,8 @@ import (
 	"gavel/verify/typed"
 )
 
-// Workflow names the CI jobs that may release a file. Files built by tools such as Bazel have no recipe, so a Workflow is
-// checked instead.
+// Workflow names the CI jobs that may release a file. It is for files that a tool such as Bazel builds. Their commands
+// are not listed in gavel.toml, so the reader checks which CI job built them instead.
 type Workflow struct {
 	Repository string // the repository's URL, without .git
 	Ref        string // a tag pattern that begins with refs/tags/

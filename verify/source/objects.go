@@ -63,7 +63,7 @@ func (o *objects) readAll(id, kind string, limit int64) ([]byte, error) {
 	return []byte(out.String()), nil
 }
 
-// read writes an object's content to to. It returns an error if the content does not have the
+// read copies the content of a Git object to the given writer. It returns an error if the content does not hash to the
 // object's id.
 func (o *objects) read(id, kind string, limit int64, to io.Writer) (size int64, err error) {
 	if _, err := io.WriteString(o.ask, id+"\n"); err != nil {

@@ -126,7 +126,7 @@ func (r *record) Code(c *wire.Coder) {
 
 func isBundle(path string) bool { return strings.HasPrefix(path, "tile/entries/") }
 
-// encode returns the next record.
+// encode encodes the files of one write as the journal's next record.
 func (j *journal) encode(files []stored) ([]byte, error) {
 	r, size := make(record, len(files)), 4 // the count
 	for i, f := range files {

@@ -114,8 +114,8 @@ func (t tile) within(size uint64) bool {
 	return t.n<<tileHeight+uint64(t.width) <= size>>t.unit()
 }
 
-// widthAt returns how many hashes tile n of a level has in a tree of size entries; 0 if there is
-// no such tile.
+// widthAt returns the number of hashes in tile n of the given level, when the log has `size` entries. It returns 0 if
+// there is no such tile.
 func widthAt(level int, n, size uint64) int {
 	unit := tile{level: level}.unit()
 	if unit >= 64 || size>>unit <= n<<tileHeight {
@@ -124,7 +124,7 @@ func widthAt(level int, n, size uint64) int {
 	return int(min(tileWidth, size>>unit-n<<tileHeight))
 }
 
-// levels returns how many levels of tiles a tree of size entries has.
+// levels returns the number of levels of tiles in a log with the given number of entries.
 func levels(size uint64) int {
 	n := 0
 	for ; size > 0; size >>= tileHeight {

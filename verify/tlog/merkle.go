@@ -71,7 +71,8 @@ func (n nodes) read(ids []compact.NodeID) ([][32]byte, error) {
 	return hashes, nil
 }
 
-// inclusion returns the audit path of the leaf at index in the tree of size leaves.
+// inclusion returns the hashes that prove that the leaf with this index was in the tree when the tree had `size` leaves
+// (the audit path of RFC 6962).
 func (n nodes) inclusion(index, size uint64) ([][32]byte, error) {
 	ids, err := proof.Inclusion(index, size)
 	if err != nil {
@@ -113,9 +114,9 @@ func VerifyInclusion(index, size uint64, leafHash, root [32]byte, path [][32]byt
 	return nil
 }
 
-// VerifyConsistency checks that the tree of size leaves with newRoot begins with the tree of old
-// leaves with oldRoot. path is the proof of RFC 6962, section 2.1.2; it is empty if old is 0 or
-// size. The error wraps ErrProof.
+// VerifyConsistency checks that a newer Merkle tree begins with all leaves of an older one. The older tree has `old`
+// leaves and the root oldRoot. The newer has `size` leaves and the root newRoot. The argument `path` is the proof of
+// RFC 6962, section 2.1.2. It is empty if old == 0 or old == size. The error wraps ErrProof.
 func VerifyConsistency(old, size uint64, oldRoot, newRoot [32]byte, path [][32]byte) error {
 	if len(path) > maxProofHashes {
 		return fmt.Errorf("verifying that tree size %d extends size %d: %w: too many hashes (%d)", size, old, ErrProof, len(path))

@@ -180,7 +180,7 @@ func (r *Reader) nodes(ctx context.Context) nodes {
 	return tiledNodes(func(level int, n uint64) ([][32]byte, error) { return r.hashes(ctx, level, n) })
 }
 
-// RootAt returns the root of the first size entries.
+// RootAt returns the root hash that the log had when it had `size` entries.
 func (r *Reader) RootAt(ctx context.Context, size uint64) ([32]byte, error) {
 	if size > r.at.Size {
 		return [32]byte{}, fmt.Errorf("computing the root of %d entries: the checkpoint has only %d", size, r.at.Size)

@@ -88,8 +88,8 @@ func ResumeWalk(from Source, size uint64, p Position, marks ...uint64) (*Walk, e
 	return w, nil
 }
 
-// RootAt returns the root of the first size entries, if it was in marks and the walk has passed
-// it.
+// RootAt returns the root hash that the log had when it had `size` entries. ok is true only if that size was requested
+// (as a mark) when the walk began, and the walk has read that far.
 func (w *Walk) RootAt(size uint64) (root [32]byte, ok bool) {
 	root, ok = w.marks[size]
 	return root, ok && size <= w.edge.size && root != [32]byte{}
@@ -132,8 +132,9 @@ func describeBadFile(lacks string, content []byte, err error) string {
 	return fmt.Sprintf("%d bytes: %v", len(content), err)
 }
 
-// extend adds a bundle and compares the tiles that it completes. For entries that could not be
-// read it uses the hashes in their tile.
+// extend adds one bundle of entries to the tree that the walk computes, and checks the stored tiles that are now
+// complete. The argument `first` is the index of entries[0]. If an entry could not be read, its hash is taken from the
+// stored tile.
 func (w *Walk) extend(ctx context.Context, first uint64, entries [][]byte) error {
 	lowest := tile{0, first >> tileHeight, len(entries)}
 	content, lacks, err := w.read(ctx, lowest)
@@ -177,7 +178,9 @@ func (w *Walk) extend(ctx context.Context, first uint64, entries [][]byte) error
 	return nil
 }
 
-// compare compares a tile above the lowest level with the hashes below it.
+// compare checks a stored tile above level 0 against two expected contents. The argument `entries` is the tile as
+// computed from the log's entries, and `tiles` is the tile as computed from the stored level-0 tiles. It records a
+// fault if the stored tile matches neither.
 func (w *Walk) compare(ctx context.Context, entries, tiles stored) error {
 	t, err := parseTilePath(entries.path)
 	if err != nil {

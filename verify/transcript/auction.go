@@ -33,7 +33,8 @@ func (j *judge) dispatched() (want, ok bool) {
 	return false, false
 }
 
-// checkAllocation checks that the builder was found by the rules of the pool's lane.
+// checkAllocation checks that the builder was chosen by the method that the build's pool uses, such as an auction or a
+// random draw.
 func (j *judge) checkAllocation() {
 	b := j.b
 	switch j.t.Pool.Lane {

@@ -21,8 +21,9 @@ func (j *judge) checkLeased() {
 	j.notChecked("that the requester had leased the worker at that time: only the market's records can show this")
 }
 
-// checkPosted checks the builders of a build whose price was set without an auction. The last builder must not have failed. If there are several builders,
-// Build.AuctionNumber must be above 0, because it rises whenever a failed builder sends the build back to the queue.
+// checkPosted checks the builders of a build whose price was set without an auction. The last builder must not have
+// failed. A builder that fails sends the build back to the queue, which raises Build.AuctionNumber. So if there were
+// several builders, that number must be above 0.
 func (j *judge) checkPosted() {
 	builders := j.attempts.builders
 	if j.attempts.winner == nil {
@@ -152,7 +153,8 @@ func (j *judge) noteEarlierAuctions() {
 	}
 }
 
-// drawLane reports whether builders are drawn in this lane, without bids.
+// drawLane reports whether the build's pool draws its builders at random, without bids. That is so in a private pool,
+// and in a pool with execution tickets.
 func (j *judge) drawLane() bool {
 	return j.t.Pool.Lane == build.LaneHouse || j.t.Pool.Lane == build.LaneLottery
 }

@@ -66,7 +66,9 @@ func (j *judge) contestTerms() {
 	expect(j, "Build.Terms.Builder", [32]byte{}, t.Builder)
 }
 
-// checkChallengedBuild checks that the challenge's terms, stake and result match the header (claim) of the challenged build's transcript.
+// checkChallengedBuild checks a challenge, which is a new check of an earlier build's result. The challenge must have
+// the same terms and stake as that build, and must name its result. These values are read from the header of the
+// earlier build's transcript.
 func (j *judge) checkChallengedBuild() {
 	b, x, t := j.b, j.b.Contest, &j.b.Terms
 	if j.trust.Challenged == nil {

@@ -107,8 +107,8 @@ func (j *judge) poolColluders() int {
 	return j.colluders(max(0, int(max(j.b.Domains, j.b.Classes.Domains))-1))
 }
 
-// betweenClasses sets the verdict to unverified if the build mixes classes, and its first-round results differ between
-// classes but agree within each class. It reports whether it set the verdict.
+// betweenClasses handles a build that ran on workers with different installed tools. If the results differ, but workers
+// with the same tools agree, it sets the verdict to unverified. It reports whether it did.
 func (j *judge) betweenClasses(parties []indexedAttempt) bool {
 	results, pairs, classes := map[[32]byte]bool{}, map[string]bool{}, map[string]bool{}
 	for _, a := range parties {

@@ -20,9 +20,11 @@ func (j *judge) drawnBidCount() int {
 	return max(1, int(j.t.Pool.Settings.Chance))
 }
 
-// drawnAward checks j.awards[n] in a pool that draws the builder among the best bids. left holds the bids of the workers that had not yet failed the
-// build, best first, and left[at] is the winning bid. drawnAward returns the skipped bids, or nil for an award that failed: the record marks skipped
-// bids only for the last award.
+// drawnAward checks j.awards[n], one choice of a builder, in a pool that draws the builder from the highest-ranked
+// bids. `left` holds the ranked bids of the workers that had not yet failed the build, and left[at] is the winning bid.
+//
+// drawnAward returns the bids that the farm skipped. If this builder later failed, it returns nil, because the record
+// marks skipped bids only for the last builder.
 func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 	b, w := j.b, &j.awards[n]
 	if n < len(b.Penalties) {

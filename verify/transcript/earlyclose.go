@@ -139,8 +139,9 @@ func (j *judge) needsLots() bool {
 	return false
 }
 
-// checkAwardDraw checks that the auction has a random draw for its award exactly if the opened bids need one. It checks
-// Build.NoLots and Build.Sigma accordingly.
+// checkAwardDraw checks the random draw that chooses among an auction's bids, as in a tie. The record must have this
+// draw if the revealed bids need one, and must lack it otherwise. Build.NoLots must say that none was needed, and
+// Build.Sigma must be the draw's signature.
 func (j *judge) checkAwardDraw() {
 	b := j.b
 	p, made := j.proofs[build.PurposeAward]

@@ -14,7 +14,8 @@ import (
 // fullPanel returns the size of a full panel: 2k + 1 for k validators.
 func (j *judge) fullPanel() int { return 2*int(j.seatCount()) + 1 }
 
-// readKinds checks the record's kinds, and fills j.kinds.
+// readKinds checks Build.Kinds, and copies each eligible worker's kind into j.kinds. A kind is the admin's name for a
+// worker's hardware and kernel.
 func (j *judge) readKinds() {
 	b, k := j.b, &j.b.Kinds
 	j.kinds = map[[32]byte]string{}
@@ -113,9 +114,12 @@ func (j *judge) needsMoreVotes(p *poll, v vote) bool {
 	return yes <= c && no <= c && no < j.fullPanel()*yes || j.has(build.RuleNeverContradicted) && yes > c && yes == p.judged
 }
 
-// checkSecondPanel checks the second panel, which asks workers of a dissenter's kind of machine. It records the dissenting
-// results that this panel confirms. judged is the first panel's result. Each seat must still be needed after all
-// earlier votes are counted, because the farm never fills more seats at once than a decision needs.
+// checkSecondPanel checks the runs that test whether a dissenting result depends on the machine. This second panel
+// consists of workers with the dissenter's hardware and kernel. checkSecondPanel records the dissenting results that
+// they confirm. The argument `judged` is the result that the first panel chose.
+//
+// Each run must still have been needed after all earlier votes were counted, because the farm never starts more runs at
+// once than a decision needs.
 func (j *judge) checkSecondPanel(judged [32]byte) {
 	j.ending.confirmed = map[[32]byte]bool{}
 	if len(j.kinds) == 0 {
@@ -143,7 +147,9 @@ func (j *judge) checkSecondPanel(judged [32]byte) {
 	}
 }
 
-// seatOfKind checks that a seat on the second panel was needed, and went to the next worker of the dissenting kind.
+// seatOfKind checks one run on the second panel, which repeats a disputed build on machines with a dissenting worker's
+// hardware and kernel. The dissenting result must still have been undecided, and the run must have gone to the next
+// such machine in the drawn order.
 func (j *judge) seatOfKind(p *poll, a indexedAttempt) {
 	kind := j.kinds[a.Worker]
 	if !slices.ContainsFunc(p.odd, func(v vote) bool { return v.kind == kind && j.needsMoreVotes(p, v) }) {

@@ -9,8 +9,9 @@ import (
 
 // This file checks build.RuleSaltedOutputs, by which workers prove that they had the output bytes.
 
-// checkLackedBytes checks Attempt.LackedBytes, which marks a worker that could not prove that it had the outputs. The mark is allowed only in a pool with
-// prices, on an attempt that opened the delivered, non-empty result. It is never allowed on a recheck or on the uploader.
+// checkLackedBytes checks Attempt.LackedBytes, which marks a worker that could not prove that it had the output files.
+// The mark is allowed only in a pool with prices. The marked run must have revealed the delivered result, and that
+// result must not be empty. A repeated run is never marked, nor is the run whose worker uploaded the result.
 func (j *judge) checkLackedBytes() {
 	b, checked := j.b, false
 	for i := range b.Attempts {

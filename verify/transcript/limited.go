@@ -34,8 +34,9 @@ func splitLimited(holders []indexedAttempt) (limited, others []indexedAttempt, o
 	return limited, others, one && len(others) > 0
 }
 
-// disputes reports whether the given runs, which hit a limit, count as a disagreement instead of being replaced. They do if one of them is a
-// validator's run in a rate pool, because a rate pool never replaces such a run.
+// disputes reports whether the given runs, which hit a time or memory limit, count as a disagreement. Normally the farm
+// replaces such runs instead. But a pool that charges by the core-second never replaces a validator's run, so there
+// such a run starts a dispute.
 func (j *judge) disputes(limited []indexedAttempt) bool {
 	return j.rated() && slices.ContainsFunc(limited, func(a indexedAttempt) bool { return a.Seat != 0 })
 }

@@ -19,7 +19,7 @@ func (j *judge) recheckOf(a indexedAttempt) (indexedAttempt, bool) {
 	return indexedAttempt{}, false
 }
 
-// wavers reports whether a worker's recheck differs from its first result.
+// wavers reports whether the worker of run a got a different result when it repeated that run.
 func (j *judge) wavers(a indexedAttempt) bool {
 	r, ok := j.recheckOf(a)
 	return ok && j.differs(a, r)
@@ -119,8 +119,8 @@ func (j *judge) tied() bool {
 	return !decided
 }
 
-// outvote decides a build of a private pool by majority, when fewer than three panel members opened a result. seated is the
-// number of panel members that were asked.
+// outvote decides a disputed build of a private pool by the majority of all runs. It is used when fewer than three of
+// the extra validators revealed a result. The argument `seated` is the number of extra validators that were asked.
 func (j *judge) outvote(seated int) {
 	opened, _ := j.openedPanel()
 	if result, ok := j.majority(j.opened()); ok {

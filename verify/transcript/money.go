@@ -271,8 +271,9 @@ func (j *judge) debt(price escrow.Credits) escrow.Credits {
 // earned returns the builder's pay for a correct result.
 func (j *judge) earned(w indexedAttempt) escrow.Credits { return j.guardedPrice(j.fullPrice(w)) }
 
-// fullPrice returns the builder's price before j.guardedPrice adjusts it. After an auction, that is the build's value minus the reference score, kept
-// within plus or minus the reserve price. Without an auction, it is the price that the lane has set.
+// fullPrice returns the builder's price before j.guardedPrice adjusts it. After an auction, the price is the build's
+// value to the requester minus the reference score, which plays the part of the second price. It is kept within plus or
+// minus the reserve price. Without an auction, the pool's rules set the price.
 func (j *judge) fullPrice(w indexedAttempt) escrow.Credits {
 	b := j.b
 	if price := j.lotteryPrice(); price > 0 {

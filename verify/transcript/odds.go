@@ -134,9 +134,10 @@ func (j *judge) countOthers(drawn []build.Candidate) {
 	}
 }
 
-// countSeats checks Build.Odds.Seats. passed is the number of drawn workers that were skipped. opened is true if some
-// of them were skipped after the results were opened, which adds no seat. countSeats reports whether the farm ran out
-// of drawn workers while it tried to add a seat.
+// countSeats checks Build.Odds.Seats, the number of validators. In a private pool, that number may grow when drawn
+// workers are skipped; `passed` says how many were. `opened` is true if some were skipped after the results were
+// revealed, which adds no validator. countSeats reports whether the farm ran out of drawn workers while it tried to add
+// a validator.
 func (j *judge) countSeats(passed int, opened bool) (usedUp bool) {
 	if !j.has(build.RuleOddsKept) {
 		return false

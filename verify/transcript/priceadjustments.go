@@ -58,8 +58,8 @@ func (j *judge) validatorsFees() escrow.Credits {
 	return escrow.Credits(min(j.b.Terms.Validators, build.MaxSeats)) * fee
 }
 
-// guardedPrice caps a builder's price at the ceiling. If validators were drawn because the builder did not deliver, it
-// subtracts their fees.
+// guardedPrice adjusts a builder's price in two ways. It caps the price at Build.Ceiling, the limit that applies while
+// few workers are free. And if validators were drawn only because the builder did not deliver, it subtracts their fees.
 func (j *judge) guardedPrice(price escrow.Credits) escrow.Credits {
 	if j.b.Ceiling > 0 {
 		price = min(price, j.b.Ceiling)

@@ -41,7 +41,8 @@ func (j *judge) ownParams() {
 	}
 }
 
-// checkSize checks the ranges of the declared size. A rate pool requires a size.
+// checkSize checks that the run time, processors, memory and number of actions that the requester declared are within
+// their ranges. The declaration is optional, except in a pool that charges by the core-second.
 func (j *judge) checkSize() {
 	s := j.b.Terms.Size
 	if s == (build.Size{}) && !j.rated() {

@@ -25,7 +25,8 @@ func (j *judge) differs(first, second indexedAttempt) bool {
 	return !j.has(build.RuleLimitsDoNotVote) || !first.limited() && !second.limited()
 }
 
-// decideRepeat computes the verdict from the panel's opened results. Runs that hit a limit have no vote.
+// decideRepeat computes the verdict of a disputed build from the results that the panel of extra validators revealed. A
+// run that hit a time or memory limit does not vote for a result.
 func (j *judge) decideRepeat(parties []indexedAttempt) {
 	opened, _ := j.openedPanel()
 	var voters []indexedAttempt
@@ -175,8 +176,9 @@ func (j *judge) losses() map[int]escrow.Credits {
 	return out
 }
 
-// deterrent returns the fine that makes forging unprofitable: twice the profit that a forger could expect at this builder's pay. It uses the same
-// probabilities as the stake. added is the part of the fine that the value at risk causes.
+// deterrent returns the fine that makes forging unprofitable for the builder w. The fine is twice the profit that a
+// forger could expect at w's pay, with the same probabilities as for the stake. The requester may have declared what a
+// forgery would gain (the value at risk). The result `added` is the part of the fine that is due to that value.
 func (j *judge) deterrent(w indexedAttempt) (all, added escrow.Credits) {
 	t := &j.b.Terms
 	price := max(0, j.earned(w), j.bidPrice())

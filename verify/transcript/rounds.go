@@ -31,9 +31,10 @@ type ending struct {
 	ranOut bool
 	// displaced is true if the builder's result would have been delivered, but other machines contradict it.
 	displaced bool
-	// unpaid is true if results differ between classes of tools. Nobody is paid then.
+	// unpaid is true if workers with different installed tools got different results. Nobody is paid then.
 	unpaid bool
-	// panelled and panelSeats are the required values of Build.Panelled and Build.PanelSeats.
+	// panelled and panelSeats say whether a panel of extra validators was called, and how large it was. The record's
+	// Build.Panelled and Build.PanelSeats must have these values.
 	panelled   bool
 	panelSeats uint32
 }
@@ -225,8 +226,9 @@ func (j *judge) inOrder(a indexedAttempt, last int) int {
 	return here
 }
 
-// checkNextName checks Build.NextName, the first unused index of the permutation. last is the last validator's index. exhausted says that a seat could not
-// be filled, so the farm went through the whole permutation.
+// checkNextName checks Build.NextName, the position of the first unused worker in the randomly drawn order of workers.
+// Normally that position follows `last`, the position of the last validator. But if `exhausted` is true, the farm tried
+// every worker in search of a validator, so none is unused.
 func (j *judge) checkNextName(last int, exhausted bool) {
 	if len(j.attempts.panel) > 0 || j.b.Panelled {
 		return // j.seatPanel checks Build.NextName in this case
@@ -251,7 +253,8 @@ func (j *judge) firstParties() []indexedAttempt {
 	return out
 }
 
-// checkFirstRound compares the results of the first round. If they differ, it checks the rechecks and the panel.
+// checkFirstRound compares the results of the builder and its validators. If the results differ, it checks how the farm
+// settled the dispute: first those workers repeat their runs, and then a panel of extra validators may decide.
 func (j *judge) checkFirstRound() {
 	parties := j.firstParties()
 	equal := true
@@ -342,7 +345,9 @@ func (j *judge) checkPanel(parties []indexedAttempt) {
 	}
 }
 
-// panelSize returns the largest odd number that is at most min(2k+1, left). `left` counts the unused independent parties.
+// panelSize returns the number of extra validators that decide a dispute in a build with k validators. That is 2k+1, or
+// the largest odd number up to the argument `left` if that is smaller. `left` is the number of independent parties that
+// have no role in the build yet.
 func panelSize(k uint32, left int) int {
 	size := int(min(2*int64(k)+1, int64(left)))
 	if size%2 == 0 {

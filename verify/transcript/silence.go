@@ -25,8 +25,9 @@ func (j *judge) mayRetry(worker [32]byte, n int) bool {
 	return j.has(build.RuleSilentTriedAgain) && had < maxTries
 }
 
-// lateSeat checks a seat that was filled after the permutation was used up. The worker must be Build.Names[name], and its
-// independent party must have no other role in the build. The worker must be new to the pool, or be allowed a retry.
+// lateSeat checks a validator that was appointed after the randomly drawn order of workers was used up. The worker must
+// be Build.Names[name]. It must be new to the pool, or be allowed to try again. The independent party to which it
+// belongs must have no other role in the build.
 func (j *judge) lateSeat(a indexedAttempt, name int, drawn []build.Candidate) {
 	b, c := j.b, j.b.Names[name]
 	expect(j, a.field("Worker"), c.Worker, a.Worker)
@@ -66,7 +67,8 @@ func (j *judge) addedNames(drawn []build.Candidate) []build.Candidate {
 	return slices.Concat(drawn, j.b.Names[len(drawn):])
 }
 
-// drawnSeats returns the seats that were filled from the drawn permutation, without the late ones.
+// drawnSeats returns the runs of the validators that came from the randomly drawn order of workers. It omits the
+// validators that were appointed after that order was used up.
 func (s *attemptsByRole) drawnSeats() []indexedAttempt { return s.seats[:len(s.seats)-s.late] }
 
 // gaveUpBuilding reports whether a worker gave up as this build's builder, and therefore moves to the end of the drawn

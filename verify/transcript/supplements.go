@@ -76,8 +76,9 @@ func (j *judge) uploadPenalty() escrow.Credits {
 // term is the run time, in milliseconds, that one fee pays for. A longer run earns one fee for each started term.
 const term = 600_000
 
-// supplements returns the extra pay for long runs and for locked stake. It goes to the builder and to earners, the attempts that earn a fee. The
-// total is capped at left, the unspent budget.
+// supplements returns the extra pay for long runs and for locked stake. It goes to the builder, and to the workers of
+// the runs in `earners`, which are the runs that earn a fee. The total is at most the argument `left`, which is the
+// unspent budget.
 func (j *judge) supplements(earners []indexedAttempt, left escrow.Credits) []movement {
 	w := j.attempts.winner
 	if !j.has(build.RuleSupplements) || j.house || w == nil {

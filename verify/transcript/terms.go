@@ -120,7 +120,8 @@ func (j *judge) checkTerms() {
 	}
 }
 
-// rebuilds returns how many validator fees the budget must cover for k validators: 4k + 2, or 7k + 3 if the environment is varied.
+// rebuilds returns how many validator fees the budget must cover, including a possible dispute. With k validators that
+// is 4k + 2. It is 7k + 3 if the requester asked for extra runs in a varied environment (--vary).
 func (j *judge) rebuilds() int64 {
 	k := int64(j.b.Terms.Validators)
 	if j.b.Terms.Vary != 0 {
@@ -162,7 +163,8 @@ func (j *judge) value(finish int64) escrow.Credits {
 	return worth
 }
 
-// lanePrice checks the lane's requirements for the reserve price.
+// lanePrice checks the build's reserve price, which is the highest price that the requester offers. The allowed values
+// depend on how the pool assigns builds. For example, the price must be 0 in a pool with execution tickets.
 func (j *judge) lanePrice() {
 	t := &j.b.Terms
 	switch j.t.Pool.Lane {
@@ -277,8 +279,9 @@ func (j *judge) checkStake(n int) {
 	expect(j, "Build.Stake", whole(s), j.b.Stake)
 }
 
-// stakeAmong returns the stake that a class of n independent parties needs with k validators (S₀ in PROTOCOL 7.1). It also checks that the chance of
-// drawing only colluders is at most Params.PMaxPPM.
+// stakeAmong returns the stake that is needed if the builder and its k validators come from n independent parties (S₀
+// in PROTOCOL 7.1). It returns false if no stake makes forging unprofitable. It also reports a violation if the chance
+// of drawing only colluders exceeds Params.PMaxPPM.
 func (j *judge) stakeAmong(n, k int) (escrow.Credits, bool) {
 	t := &j.b.Terms
 	others := n - 1

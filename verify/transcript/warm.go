@@ -9,7 +9,9 @@ import (
 
 // This file checks warm builds (PROTOCOL 7.11).
 
-// warmTerms checks the warm directories of the terms, and that the terms have no option that conflicts with them.
+// warmTerms checks the directories that the requester asked workers to keep between builds, such as a compiler's cache.
+// Their paths must be clean, sorted and not nested. The request must have no option that conflicts with such
+// directories.
 func (j *judge) warmTerms() {
 	t := &j.b.Terms
 	if len(t.Warm) == 0 {

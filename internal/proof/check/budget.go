@@ -33,7 +33,8 @@ func (b *budget) spend(entries int) error {
 	return b.err
 }
 
-// chargeFailedParse charges the budget for a failed parse, which may have read a large blob.
+// chargeFailedParse subtracts a fixed amount from the work that the check of a proof may still do. Call it after a
+// parse has failed, because that parse may have read a large blob.
 func (b *budget) chargeFailedParse() error { return b.spend(freeEntries / 100) }
 
 type counter int

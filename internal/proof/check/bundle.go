@@ -17,7 +17,8 @@ const noGraph = "there is no " + lineage.GraphFile + " beside the bundle. If oth
 // Bundle is the combined result of two checks. The first checks a file against one build's attestations. The second
 // checks the steps that made that build's inputs.
 type Bundle struct {
-	// Report is the result of the first check. Its failures include those of Below.
+	// Report is the result of checking the file against its bundle. Its failures include those in the field Below, which is
+	// the report on the earlier steps.
 	*dossier.Report
 	// Below and Graph are the results of checking the earlier steps that made the build's inputs, as Trace returns them.
 	// They are nil if no such steps were checked.

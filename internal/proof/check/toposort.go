@@ -12,7 +12,7 @@ type node struct {
 	step     *step
 	input    *input
 
-	// Only the function settle sets these fields.
+	// The fields of this group are the working state of the topological sort. Only the function settle sets them.
 	neededBy   []*node
 	waitsFor   int
 	settled    bool

@@ -5,8 +5,9 @@ import (
 	"gavel/verify/policy"
 )
 
-// trustWorkflow prepares the check of a release that has no recipe, such as a Bazel release. It takes the workflow out of q.Policy, returns
-// it, and turns on Strict. If the policy has no tool_inputs list, all inputs from the build tool become allowed.
+// trustWorkflow prepares the check of a release that a CI workflow built, for example with Bazel, and not the jobs of
+// gavel.toml. It removes the workflow from q.Policy, returns it, and turns on Strict. If the policy has no tool_inputs
+// list, all inputs from the build tool become allowed.
 func (q *inquiry) trustWorkflow() *policy.Workflow {
 	p := *q.Policy
 	w := p.Workflow

@@ -286,8 +286,9 @@ func isFlaky(a *Answer, s *walk.Step, r *runs, told lineage.Sum) bool {
 	return witnessed && !a.Early.Slashed
 }
 
-// allDrawnAmong reports whether workers contains the builder and all validators of a step. Colluders are as unlikely to
-// fill all these seats for a test as for a forged file.
+// allDrawnAmong reports whether the set `workers` contains the builder and all validators of a step. That is good
+// evidence for a test's result: colluders are as unlikely to be drawn for all these roles in a test as in the build of
+// a file.
 func allDrawnAmong(s *walk.Step, workers map[build.ID]bool) bool {
 	drawn := 0
 	for _, run := range s.Runs {
@@ -302,7 +303,8 @@ func allDrawnAmong(s *walk.Step, workers map[build.ID]bool) bool {
 	return drawn > max(1, s.Assurance.Validators)
 }
 
-// fairlyChecked reports whether a step would be confirmed if its runs had agreed.
+// fairlyChecked reports whether a step was checked thoroughly enough to count as confirmed, apart from the fact that
+// its runs may have got different results.
 func fairlyChecked(s *walk.Step) bool {
 	agreed := s.Assurance
 	if agreed.Verdict == assurance.NotReproducible {

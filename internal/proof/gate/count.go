@@ -19,8 +19,8 @@ func (j *judge) lowerCount(c assurance.Count) {
 	j.report.Count = assurance.Weakest(j.report.Count, &c)
 }
 
-// noteOutvoted adds the workers that were outvoted in a step to the report. That exposes a forger, who loses many tries
-// before one passes.
+// noteOutvoted adds to the report the workers whose result for this step was overruled by other workers. The list helps
+// to expose a forger, who will be overruled many times before one forgery passes.
 func (j *judge) noteOutvoted(s *walk.Step) {
 	for _, worker := range s.Outvoted {
 		if builds := j.report.Outvoted[worker]; !slices.Contains(builds, s.Build) {
@@ -52,7 +52,8 @@ func (j *judge) countStep(s *walk.Step) {
 	}
 }
 
-// countBelow counts the steps that made the inputs of the answers.
+// countBelow updates the report's count of the machines that vouch for the weakest step. It takes into account all
+// earlier steps that the given steps depend on.
 func (j *judge) countBelow(answered []lineage.Step) {
 	var steps []*walk.Step
 	for _, s := range answered {

@@ -172,7 +172,8 @@ type judge struct {
 	blamed  map[*action]Kind // the graph's actions for which a cause is reported, with the worst kind
 }
 
-// Judge checks the evidence of all answers and of the steps below them. The error is that of ctx.
+// Judge checks the evidence for each result that the client got from the farm (q.Answers), and for the steps that made
+// its inputs. Problems go into the report. The returned error is ctx.Err().
 func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Report, error) {
 	j := &judge{
 		Question: q, farm: farm, survey: walk.NewSurvey(farm, check, q.Validators), report: Report{Excused: map[string]int{}, Outvoted: map[string][]build.ID{}},

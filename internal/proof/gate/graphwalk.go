@@ -42,7 +42,7 @@ type node struct {
 	old    []content
 	opened bool // it was queued for findDerivations
 
-	// The following fields are set in rating.go.
+	// The fields of this group say how well the node's origin is confirmed. graphWalk.rate and graphWalk.reportOn set them.
 	progress progress
 	rating   rating
 	best     *derivation

@@ -76,8 +76,9 @@ func (d *Dir) openFile(path string) (*os.File, fs.FileInfo, error) {
 	return f, info, nil
 }
 
-// listNumbered returns, in ascending order, each number n for which the directory dir has the entry path(n). An entry is named
-// after its first leaf, which is n times leaves.
+// listNumbered returns the numbers of the bundles or folders in the directory dir, in ascending order. Each covers as
+// many log entries as the argument `leaves` says, and is named after the first of them. An item with the number n is
+// listed only if its path equals path(n).
 func (d *Dir) listNumbered(dir string, leaves uint64, path func(uint64) string) (all []uint64, err error) {
 	entries, err := os.ReadDir(d.at(dir))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {

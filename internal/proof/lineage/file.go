@@ -26,8 +26,8 @@ const (
 	// releaseVersion is the file format version whose body ends with a Release. Other proofs use version 1, which every
 	// version of gavel can read.
 	releaseVersion = 2
-	// folderVersion is the file format version for releases made with recipe 2 or later. It adds Manifests and Attached at
-	// the end of the Release.
+	// folderVersion is the file format version that adds Manifests and Attached at the end of the Release. It is used if
+	// Release.Recipe, the version of the release rules, is 2 or higher.
 	folderVersion = 3
 	headerBytes   = len(magic) + 1 + 4
 	// converted is the magic with Windows line endings, as it appears in a proof that was copied as text.

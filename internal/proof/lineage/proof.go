@@ -8,7 +8,8 @@ type Sum = [32]byte
 // Alone is the row number of an action that ran as its own build, and not as a row of a shift (a batch of actions).
 const Alone = -1
 
-// Step names one action that ran: a build, or a row of a shift.
+// Step names one action that ran. Some builds, called shifts, run many actions. Row is the action's index in such a
+// build, and is Alone if the build has only one action.
 type Step struct {
 	Build build.ID
 	Row   int
@@ -25,8 +26,10 @@ type Proof struct {
 	// Provenance is the cluster's SLSA provenance of File as a bundle, or empty.
 	Provenance []byte
 	Builds     []Build
-	// Blobs are the encoded actions, commands and directories of all steps that are not refuted. For a shift without row
-	// digests, they also include the shift's own action, command, input root and list of rows.
+	// Blobs are the encoded actions, commands and directories of all steps that are not refuted.
+	//
+	// A step may be one of many actions in a build. If the workers of that build revealed no digest for each action, Blobs
+	// also has the enclosing build's action, command, input root and list of actions.
 	Blobs [][]byte
 	// Release is nil unless the proof is for all outputs of a release. File is then zero.
 	Release *Release
@@ -77,8 +80,8 @@ type Build struct {
 // Action is one step of a proof.
 type Action struct {
 	Row int
-	// Digest is the digest of the step's REAPI Action, which is in Proof.Blobs. For a row of a shift, the row digests that
-	// the workers revealed bind this action to the row's outputs.
+	// Digest is the digest of the step's REAPI Action, which is in Proof.Blobs. In a build with many actions, the workers
+	// reveal a separate digest for each action and its outputs. That proves which outputs belong to this action.
 	Digest Sum
 	// Refuted is the manifest of a result that a worker gave for this action, and that the farm refuted. It is empty if the
 	// step represents the result that the farm delivered.

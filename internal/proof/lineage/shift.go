@@ -12,9 +12,9 @@ import (
 	"gavel/verify/attest"
 )
 
-// Results splits the manifest of a shift into the delivered result of each row. A row that was left out has a status
-// for which ResourceLimit is true. ends is the content of the shift's list of exit statuses, and may be empty if all
-// rows succeeded.
+// Results splits the manifest of a build with many actions (a shift) into one result for each action. An action that
+// was left out gets a status for which ResourceLimit is true. The argument `ends` is the build's list of exit statuses,
+// and may be empty if all actions succeeded.
 func Results(shift *build.Manifest, ends []byte) ([]*build.Manifest, error) {
 	if len(shift.Outputs) == 0 || shift.Outputs[0].Path != attest.EndsSubject {
 		return nil, errors.New("the result does not belong to a shift: it lacks the list of exit statuses")
@@ -66,7 +66,7 @@ type WholeShift struct {
 	Blobs   []Sum // that show this: the shift's action, its command, its input root and its list of rows
 }
 
-// IsShift reports whether the command is that of a shift.
+// IsShift reports whether the recipe describes a shift, which is one build that runs many short actions.
 func (r *Recipe) IsShift() bool { return len(r.Argv) > 0 && r.Argv[0] == attest.ShiftCommand }
 
 // WholeShift reads the rows of a shift, given the digest of the shift's own action. Any command can have inputs and

@@ -92,8 +92,9 @@ func (f *folder) compareInputs(want lineage.Sum) {
 	}
 }
 
-// compareUnlistedInputs checks the inputs directory of a release made with recipe 1, whose proof has no digest of that
-// directory. It compares the files with the digests in the signed actions instead.
+// compareUnlistedInputs checks the inputs directory of a release that was made under version 1 of the release rules.
+// The proof of such a release has no digest of that directory. So the files are compared with the digests in the signed
+// actions instead.
 func (f *folder) compareUnlistedInputs(r *check.Report) {
 	names, _ := f.inputs()
 	if len(names) == 0 {

@@ -239,8 +239,8 @@ func (a *Answer) passedFolder(f *folder, r *check.Report) {
 // saltField is the number of the field salt in an action of the Remote Execution API.
 const saltField = 9
 
-// checkClaims compares the proof's unsigned claims (the tag, the commit and the jobs' names) with the salts of the
-// signed actions.
+// checkClaims checks the tag, the commit and the job names that a release's proof states without a signature. Each
+// job's signed action repeats these values in its field "salt", and they must match.
 func checkClaims(p *lineage.Proof, r *check.Report) error {
 	blobs := lineage.NewBlobs(p.Blobs)
 	for _, j := range p.Release.Jobs {

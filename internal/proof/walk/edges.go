@@ -49,9 +49,11 @@ func (w *walker) recordLastSteps(wanted []*file) {
 	}
 }
 
-// related reports whether the account that the proof follows ordered p's action or received its result. For a file
-// below bazel-out/, every account that made the wanted file counts. The reason is that gavel confirm repeats a
-// colleague's last step under the caller's account.
+// related reports whether the step p belongs to the account whose builds the proof follows. It does if that account
+// ordered p's action or received its result.
+//
+// If f is below bazel-out/, p may belong to any account that made the file being proven. The reason is that gavel
+// confirm repeats a colleague's last step under the caller's account, while the earlier steps remain the colleague's.
 func (w *walker) related(f *file, p lineage.Producer) bool {
 	return !p.Others && (!w.others || f.generated) || p.Beside && (w.others || f.generated)
 }
@@ -64,7 +66,8 @@ func (w *walker) priority(f *file, p lineage.Producer) int {
 	return rank(p)
 }
 
-// includesMaker reports whether the step that made a settled input belongs to the proof.
+// includesMaker reports whether the proof must contain the step that made the input f. It must if the step belongs to
+// the account whose builds the proof follows, or if the step or an earlier one is flawed.
 func (w *walker) includesMaker(f *file) bool {
 	return f.maker != nil && (w.related(f, f.maker.Producer) || w.flaw(f) != nil)
 }
@@ -86,8 +89,8 @@ func (w *walker) flaw(f *file) *file {
 	return f.flaw
 }
 
-// worstFlaw returns the most serious result of w.flaw among the files, or nil. A refuted step is more serious than one that
-// fails --strict.
+// worstFlaw searches the given files, and the files that they were built from, for one that a flawed step made. It
+// prefers a step whose result was refuted to a step that only fails --strict. It returns nil if there is no such file.
 func (w *walker) worstFlaw(files []*file) (found *file) {
 	for _, f := range files {
 		if flaw := w.flaw(f); flaw != nil && (found == nil || flaw.maker.Refuted && !found.maker.Refuted) {

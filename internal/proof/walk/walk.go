@@ -32,8 +32,8 @@ type Options struct {
 	Committed func(lineage.File) bool
 	// Provenances includes the workers' own statements in the proof. They are needed only for a policy that lists builders.
 	Provenances bool
-	// Build, unless zero, is the build that must contain the proof's last step. If it is zero, the last step is the best
-	// step that made the file.
+	// Build, unless zero, is the build that must contain the proof's last step. If it is zero, the walk chooses among all
+	// steps that made the file, and prefers the most thoroughly verified.
 	Build build.ID
 }
 
@@ -86,8 +86,8 @@ type walker struct {
 	steps   map[stepKey]*step
 	blobs   lineage.Blobs
 	proof   lineage.Proof
-	// unchecked lists the blobs that were fetched since evidence was last checked. It is filled only if surveying is true,
-	// because only a Survey needs it.
+	// The field `surveying` is true if the walker works for a Survey. Only then does the field `unchecked` list the blobs
+	// that were fetched since evidence was last checked.
 	surveying bool
 	unchecked [][]byte
 	// validators is the number of validators that a Survey requires for each step.
