@@ -8,10 +8,12 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Guessable returns the rows of result m that produced no output bytes. A validator can guess such a result without building.
-// Salted output digests cannot detect the guess, because there are no bytes to hash. Every test is guessable, because test
-// reports are not part of the result. For a shift, ends must be the content of the shift's ends file. For any other build,
-// ends is empty and the whole build counts as row 0.
+// Guessable returns the indexes of the actions in result m that produced no output bytes. A validator can guess such a
+// result without building. The farm cannot detect the guess by asking for a salted digest of the outputs, because there
+// are no bytes to hash. Every test is guessable, because test reports are not part of the result.
+//
+// For a build with many actions, `ends` must be its list of exit statuses. For any other build, `ends` is empty and the
+// only index is 0.
 func Guessable(m *build.Manifest, ends Ends) (runs []uint32) {
 	left := make([]bool, max(1, strings.Count(string(ends), "\n")))
 	for i := range m.Outputs {

@@ -15,22 +15,23 @@ import (
 // some rows fail. In the result, each row has its own directory, such as outputs/0007 for row 7. The result also has an
 // "ends file", which says how each row ended.
 const (
-	// ShiftCommand is the first argument of every shift.
+	// ShiftCommand is the first argument in the command of a shift, which is one build that runs many actions.
 	ShiftCommand = "gavel-shift"
-	// EndsSubject is the name of the ends file, the output of a shift that says how each row ended.
+	// EndsSubject is the name of the output file that says how each action ended, in a build with many actions.
 	EndsSubject = "ends"
-	// MaxRows is the maximum number of rows in a shift.
+	// MaxRows is the maximum number of actions that one build may run.
 	MaxRows = build.MaxRows
-	// MaxEndsBytes limits the size of the ends file.
+	// MaxEndsBytes limits the size of the file that lists the exit statuses in a build with many actions.
 	MaxEndsBytes = 64 * MaxRows
 )
 
-// Ends is the content of a shift's ends file (EndsSubject). It has a line for each row, such as "0007 exited 1".
+// Ends is the list of exit statuses of a build with many actions. It is the content of the output file named
+// EndsSubject. It has a line for each action, such as "0007 exited 1".
 type Ends string
 
 func succeededLine(row int) string { return fmt.Sprintf("%04d exited 0\n", row) }
 
-// Succeeded reports whether the command of a row succeeded.
+// Succeeded reports whether the action with this index exited with status 0.
 func (e Ends) Succeeded(row int) bool {
 	line := "\n" + succeededLine(row)
 	return strings.HasPrefix(string(e), line[1:]) || strings.Contains(string(e), line)
@@ -60,7 +61,8 @@ func FindEnds(digest [32]byte, candidates ...[]byte) Ends {
 
 var endsLines = regexp.MustCompile(`^([0-9]{4} [a-z-]+ [0-9]+\n)+$`)
 
-// RowOf returns the row that produced the named file in a shift's result.
+// RowOf returns the index (row) of the action that produced the named file, in a build with many actions. For example,
+// "outputs/0007/app" comes from action 7.
 func RowOf(name string) (row int, ok bool) {
 	rest, ok := strings.CutPrefix(name, "outputs/")
 	if !ok || strings.IndexByte(rest, '/') != 4 {
@@ -84,8 +86,9 @@ func (e Ends) Kept(files []Subject) []Subject {
 	})
 }
 
-// EndsToRead returns a shift's ends file if the caller must read that file to learn which rows failed. It returns nil
-// if m is not a shift's result, or if the file's digest already shows that all rows succeeded.
+// EndsToRead returns the output that lists the exit statuses in a build with many actions. The caller must read that
+// file to learn which actions failed. EndsToRead returns nil if there is no need: m is not the result of such a build,
+// or the file's digest already shows that all actions succeeded.
 func EndsToRead(m *build.Manifest) *build.Output {
 	if len(m.Outputs) == 0 || m.Outputs[0].Path != EndsSubject || m.Outputs[0].Size > MaxEndsBytes {
 		return nil
@@ -96,8 +99,9 @@ func EndsToRead(m *build.Manifest) *build.Output {
 	return &m.Outputs[0]
 }
 
-// ShiftEnds returns the SHA-256 of the ends file. ok is true only if the files have the layout of a
-// shift's result. A command that is not a shift can produce that layout too.
+// ShiftEnds returns the SHA-256 of the file "ends" among a result's files. A shift, which is a build with many actions,
+// lists their exit statuses in that file. ok is true only if the files are laid out like a shift's result. That does
+// not prove that the build was a shift, because any command can produce that layout.
 func ShiftEnds(files []Subject) (digest [32]byte, ok bool) {
 	outside := func(f Subject) bool { _, ok := RowOf(f.Name); return !ok }
 	if len(files) == 0 || files[0].Name != EndsSubject || slices.ContainsFunc(files[1:], outside) {

@@ -95,7 +95,8 @@ type Summary struct {
 	Result           [32]byte  // the result digest that the workers committed to
 	Manifest         [32]byte  // SHA-256 of the canonical manifest
 	Subjects         []Subject // the delivered files, as each worker's provenance lists them
-	// Ends says how each row of a shift ended. If it is set, Subjects omits failed rows' files. It is empty before version 9 of the rules.
+	// Ends says how each action ended, in a build with many actions. If it is set, Subjects omits the files of the failed
+	// actions. It is empty before version 9 of the farm's rules.
 	Ends Ends
 	// Tests lists the indexes of the build's actions that are tests. In a build with a single action, the index is 0.
 	// Workers compare only a test's exit status.

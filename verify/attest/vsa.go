@@ -172,7 +172,8 @@ func (s *Summary) predicate() summaryPredicate {
 	return p
 }
 
-// ParseSummary reads a summary in exactly the form that Statement writes. Errors wrap ErrSummary.
+// ParseSummary parses a verification summary. The bytes must be exactly those that the method Summary.Statement
+// produces. Errors wrap ErrSummary.
 func ParseSummary(statement []byte) (*Summary, error) {
 	s, err := parseSummary(statement)
 	if err != nil {

@@ -32,8 +32,8 @@ type resumingMemory struct {
 
 	seen    *seenCheckpoint // the checkpoint of an earlier audit; nil if there is none
 	earlier tlog.Checkpoint // the parsed form of m.seen
-	// leaves and stored describe the state that the Resumer now holds. leaves is the number of leaves that the next audit may skip,
-	// and stored is the state's checkpoint.
+	// The fields `leaves` and `stored` describe the saved state that the Resumer now holds. The first is the number of log
+	// leaves that the next audit may skip. The second is the signed checkpoint in that state.
 	leaves uint64
 	stored seenCheckpoint
 

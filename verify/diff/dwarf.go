@@ -126,7 +126,8 @@ func (d *debugPair) info() error {
 	return b.err
 }
 
-// unit reads one unit of entries, after its length.
+// unit compares one DWARF compilation unit in the .debug_info sections of both programs. b must be positioned after the
+// unit's length field. The argument `offset` is the size of a DWARF offset, in bytes.
 func (d *debugPair) unit(b *pairReader, offset int, tables map[uint64]abbreviations) {
 	version := b.number(2)
 	var kind, address uint64
@@ -193,7 +194,8 @@ type unitSizes struct {
 	offset, address int // bytes
 }
 
-// value reads one attribute's value.
+// value reads the value of one DWARF attribute from both programs, and records an error in b unless the two values are
+// equivalent.
 func (d *debugPair) value(b *pairReader, a attribute, v unitSizes) {
 	switch form := a.form; form {
 	case formPresent, formImplicit:
@@ -233,7 +235,8 @@ func (d *debugPair) value(b *pairReader, a attribute, v unitSizes) {
 	}
 }
 
-// plain reads a value of a known length that refers to no string.
+// plain compares the value of a DWARF attribute in both programs. It handles the forms in formBytes, which need no
+// lookup in a string table.
 func (d *debugPair) plain(b *pairReader, a attribute, v unitSizes) {
 	n, ok := formBytes[a.form]
 	if n == offsetBytes {
@@ -261,7 +264,8 @@ func (d *debugPair) address(b *pairReader, n int) {
 	}
 }
 
-// block reads n bytes, which may be an expression that begins with an address.
+// block compares a DWARF block of n bytes in both programs. The bytes must be equal. The exception is an expression
+// that consists of one address, which may differ if the data at that address has moved.
 func (d *debugPair) block(b *pairReader, n uint64, v unitSizes) {
 	if n == uint64(v.address)+1 && b.fits(n, n) && b.x[b.i] == operandIsAddr {
 		b.raw(1)
@@ -271,7 +275,8 @@ func (d *debugPair) block(b *pairReader, n uint64, v unitSizes) {
 	b.raw(n)
 }
 
-// stringAt compares the strings at two offsets.
+// stringAt compares the strings that a DWARF attribute refers to in the two programs. The argument `at` holds their
+// offsets in each program's table of debug strings.
 func (d *debugPair) stringAt(b *pairReader, a attribute, at relocation) {
 	if b.err != nil {
 		return

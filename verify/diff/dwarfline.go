@@ -87,7 +87,7 @@ func (d *debugPair) oldTables(b *pairReader) {
 	}
 }
 
-// entryTable reads the directories or the files of DWARF 5.
+// entryTable compares the list of directories or of files in the header of a DWARF 5 line table of both programs.
 func (d *debugPair) entryTable(b *pairReader, offset int, directories bool) {
 	formats := make([]attribute, b.number(1))
 	for i := range formats {
@@ -104,7 +104,8 @@ func (d *debugPair) entryTable(b *pairReader, offset int, directories bool) {
 	}
 }
 
-// lineValue reads one value of a directory or a file.
+// lineValue compares one field, such as the path, of a directory or file entry in a DWARF 5 line table of both
+// programs.
 func (d *debugPair) lineValue(b *pairReader, a attribute, offset int, directories bool) {
 	kind := attribute{form: a.form}
 	if directories {

@@ -31,8 +31,8 @@ type Files struct {
 	Transcript  []byte   // canonical build.Transcript
 	Manifest    []byte   // canonical build.Manifest of the delivered result
 	Status      []byte   // a status list, as the log serves it
-	// Ends holds candidates for a shift's FileEnds, the file that says how each row ended. Only a candidate with the attested
-	// digest is used.
+	// Ends holds candidates for the file FileEnds, which says how each action ended in a build with many actions. Only a
+	// candidate with the attested digest is used.
 	Ends [][]byte
 }
 

@@ -118,7 +118,9 @@ func StatusMembership(raw []byte, g *raftfsm.Genesis) (Membership, tlog.Trust, e
 	return Founders(g).OfStatus(raw)
 }
 
-// OfStatus is like StatusMembership, but honours the recoveries that m accepts. m must have no rosters yet.
+// OfStatus returns the history of coordinators that a served status list claims, and the signers that the list
+// therefore needs. Unlike StatusMembership, it allows the disaster recoveries that m accepts. m must not yet contain
+// any change of the coordinators.
 func (m Membership) OfStatus(raw []byte) (Membership, tlog.Trust, error) {
 	f, err := statusfile.Split(raw)
 	if err != nil {

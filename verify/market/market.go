@@ -171,7 +171,8 @@ func (c *checker) checkLot(what string, l *build.Clearing, i int) {
 	c.add(what, "", fmt.Sprintf("%v %s for %d as recorded", total, of, lot.Units))
 }
 
-// checkUnits compares the numbers of units in asks and lots with the list of builds.
+// checkUnits checks that the counts in a batch auction agree with its list of assigned builds. Each worker's offer
+// (ask) and each lot records how many builds (units) it got.
 func (c *checker) checkUnits(what string, l *build.Clearing) bool {
 	what += ": what was given"
 	if !l.Coherent() {

@@ -161,8 +161,8 @@ func (l *Log) load(sealed Checkpoint) error {
 	return nil
 }
 
-// lastTile returns the last, incomplete tile of a level in a tree of size entries. Its width is 0
-// if the last tile is full.
+// lastTile returns the last, incomplete tile of a level, when the log has `size` entries. The tile's width is 0 if all
+// tiles of the level are full.
 func lastTile(level int, size uint64) tile {
 	unit := tile{level: level}.unit()
 	return tile{level, size >> unit >> tileHeight, int(size >> unit % tileWidth)}
@@ -301,7 +301,7 @@ func (l *Log) Published() Checkpoint {
 	return l.published
 }
 
-// RootAt returns the root of the first size entries.
+// RootAt returns the root hash that the log had when it had `size` entries.
 func (l *Log) RootAt(size uint64) ([32]byte, error) {
 	e, _ := l.sealed()
 	if size > e.size {
@@ -320,8 +320,8 @@ func (l *Log) Inclusion(index, size uint64) ([][32]byte, error) {
 	return l.nodes(e).inclusion(index, size)
 }
 
-// Consistency proves that the tree of the first size entries extends that of the first old (see
-// VerifyConsistency).
+// Consistency returns a proof that the log only grew between two of its sizes. The arguments `old` and `size` are the
+// earlier and the later number of entries. VerifyConsistency checks the proof.
 func (l *Log) Consistency(old, size uint64) ([][32]byte, error) {
 	e, _ := l.sealed()
 	if size > e.size {

@@ -81,7 +81,7 @@ func (n nodes) inclusion(index, size uint64) ([][32]byte, error) {
 	return n.prove(ids)
 }
 
-// consistency proves that the tree of size leaves extends that of old.
+// consistency returns a proof that the tree with `size` leaves begins with the earlier tree with `old` leaves.
 func (n nodes) consistency(old, size uint64) ([][32]byte, error) {
 	ids, err := proof.Consistency(old, size)
 	if err != nil {
@@ -102,8 +102,8 @@ func (n nodes) prove(ids proof.Nodes) ([][32]byte, error) {
 	return toArrays(p), nil
 }
 
-// VerifyInclusion checks that the leaf with leafHash is at index in the tree with size leaves and
-// this root. path is RFC 6962's audit path, lowest sibling first. The error wraps ErrProof.
+// VerifyInclusion checks that a Merkle tree has the leaf with leafHash at the given index. The tree has `size` leaves
+// and the given root. The argument `path` is RFC 6962's audit path, lowest sibling first. The error wraps ErrProof.
 func VerifyInclusion(index, size uint64, leafHash, root [32]byte, path [][32]byte) error {
 	if len(path) > maxProofHashes {
 		return fmt.Errorf("verifying inclusion of entry %d: %w: too many hashes (%d)", index, ErrProof, len(path))

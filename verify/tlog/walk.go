@@ -44,8 +44,8 @@ type contradiction struct {
 	tiles   [32]byte
 }
 
-// NewWalk starts at the first of size entries. On the way it records the roots of the trees of the
-// sizes in marks (RootAt).
+// NewWalk returns a Walk that starts at the beginning of a log with `size` entries. Each value in `marks` is an earlier
+// size of the log. The walk records the root hash at these sizes, for RootAt.
 func NewWalk(from Source, size uint64, marks ...uint64) *Walk {
 	w := &Walk{from: Grown(from), size: size, marks: map[uint64][32]byte{}}
 	for _, m := range marks {
@@ -70,8 +70,9 @@ func (w *Walk) Position() (p Position, ok bool) {
 	return Position{w.edge.size, slices.Clone(w.edge.hashes)}, true
 }
 
-// ResumeWalk continues from a position, in a log of size entries. The entries before it are not
-// read again; their hashes are compared with the root.
+// ResumeWalk is like NewWalk, but continues from the saved position p. The argument `size` is the log's current number
+// of entries. The entries before p are not read again. The hashes that p has for them are checked against the log's
+// root at the end.
 func ResumeWalk(from Source, size uint64, p Position, marks ...uint64) (*Walk, error) {
 	w := NewWalk(from, size, marks...)
 	if p.Size > size || p.Size%tileWidth != 0 || len(p.Hashes) != levels(p.Size) {
@@ -372,7 +373,7 @@ func (w *Walk) compareSealed(ctx context.Context) error {
 	return nil
 }
 
-// Paths lists the tiles and bundles that a log of size entries has.
+// Paths returns the paths of all tiles and entry bundles in a log with the given number of entries.
 func Paths(size uint64) (paths []string) {
 	for level := entriesLevel; level < max(1, levels(size)); level++ {
 		of := max(level, 0)

@@ -99,7 +99,9 @@ func (j *judge) sortAttempts() {
 	}
 }
 
-// checkAttemptOrder checks that two consecutive attempts are in the order: builders, validators, rechecks, panel.
+// checkAttemptOrder checks that run a may follow the previous run in Build.Attempts. The builders come first, then the
+// validators, then the repeated runs, and then the extra validators of a dispute. The times of assignment must not
+// decrease.
 func (j *judge) checkAttemptOrder(before, a indexedAttempt) {
 	stage := func(a indexedAttempt) int {
 		if a.Round == build.RoundFirst && a.Seat > 0 {

@@ -20,7 +20,9 @@ type award struct {
 	reference escrow.Credits
 }
 
-// dispatched returns the required value of Build.Dispatched. ok is false if the record does not determine that value.
+// dispatched returns the value that Build.Dispatched must have. It must be false for a challenge, in a pool with batch
+// auctions, and if the price was set without an auction. In other builds it must be true once the farm has begun an
+// auction or drawn a builder. ok is false if the record does not determine the value.
 func (j *judge) dispatched() (want, ok bool) {
 	_, auctioneer := j.proofs[build.PurposeAuctioneer]
 	_, builder := j.proofs[build.PurposeBuilder]
@@ -162,9 +164,11 @@ func (j *judge) revealed() (n int) {
 	return n
 }
 
-// checkAuctioneer checks the draw of the auctioneer, which is uniform among the coordinators. A coordinator is passed over for the next one if a worker of
-// its operator has bid. The check uses all bids, even those placed after the draw. That is safe, because the workers of the auctioneer's operator may
-// not bid later either.
+// checkAuctioneer checks the draw of the coordinator that runs the auction. Each coordinator is equally likely. If the
+// drawn coordinator has the same operator as a bidder, the next coordinator takes its place.
+//
+// The check uses all bids, even those placed after the draw. That gives the same answer, because workers with the
+// auctioneer's operator may not bid after the draw either.
 func (j *judge) checkAuctioneer() {
 	b := j.b
 	seed, made := j.seed(build.PurposeAuctioneer)
@@ -261,9 +265,11 @@ func (j *judge) ranking() []scored {
 	return all
 }
 
-// checkClearing recomputes the clearing of the auction, award by award. A bid that ranks above the winning bid must have been skipped. The record marks
-// skipped bids only for the last award. The winner's pay is computed from a reference score: the best score below the winner's from another
-// independent party, but at least 0.
+// checkClearing recomputes who won the auction, and the reference score from which the winner's pay is computed. If a
+// winner failed, the build went to another bidder, and each such award is checked in turn.
+//
+// A bid that ranks above the winning bid must have been skipped. The record marks skipped bids only for the last award.
+// The reference score is the highest score below the winner's from another independent party, but at least 0.
 func (j *judge) checkClearing() {
 	b := j.b
 	left := j.ranking()
@@ -359,7 +365,8 @@ func (j *judge) provenAward(candidates int, reference escrow.Credits) {
 	j.proven("the auction's winner %s, and %s", choice, pay)
 }
 
-// checkEarner checks which coordinator is paid for the auction. It must be the auctioneer of the first auction with an award.
+// checkEarner checks which coordinator is paid for the auction. A build may have had several auctions. The fee must go
+// to the coordinator that ran the first one that had a winner.
 func (j *judge) checkEarner() {
 	b := j.b
 	builders := len(j.attempts.builders)

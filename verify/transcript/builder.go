@@ -107,7 +107,8 @@ func (j *judge) namesMayBeStale() bool {
 	return j.drawLane() && j.b.AuctionNumber > 0 && !builder && !seats
 }
 
-// checkBatchBuild checks a build of a batch pool. The check is partial, because the worker and the price depend on the whole epoch.
+// checkBatchBuild checks a build in a pool that auctions many builds at once. The check is partial, because the worker
+// and the price depend on the other builds and offers of that auction.
 func (j *judge) checkBatchBuild() {
 	b := j.b
 	ask := b.Price

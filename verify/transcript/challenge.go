@@ -38,7 +38,9 @@ func (j *judge) checkChallenge() {
 	j.freshPanel()
 }
 
-// contestTerms checks a challenge's terms. The budget must equal the bond plus the panel's fees, and there must be no price.
+// contestTerms checks the terms of a challenge, which is a new check of an old result. The budget must equal the
+// challenger's deposit (the bond) plus the fees of the workers that repeat the build. A challenge has no builder, so it
+// must offer no price.
 func (j *judge) contestTerms() {
 	b, x, t := j.b, j.b.Contest, &j.b.Terms
 	j.between("Build.Terms.Validators", int64(t.Validators), 1, build.MaxSeats)
@@ -109,8 +111,10 @@ func (j *judge) checkChallengedBuild() {
 	}
 }
 
-// freshPanel checks the draw of a challenge's panel, and computes the verdict. The challenged result is upheld if two thirds of the opened results
-// equal it. It is refuted if two thirds agree on another result that hit no limit. Both verdicts need at least three opened results.
+// freshPanel checks the draw of the workers that repeat a challenged build, and computes the verdict. A challenge is a
+// new check of an old result. That result is upheld if two thirds of the revealed results equal it. It is refuted if
+// two thirds agree on another result that hit no time or memory limit. Both verdicts need at least three revealed
+// results.
 func (j *judge) freshPanel() {
 	b, x := j.b, j.b.Contest
 	j.ending.verdict = build.Undecided
@@ -145,8 +149,9 @@ func (j *judge) freshPanel() {
 	expect(j, "Build.Contest.Found", found, x.Found)
 }
 
-// reimbursed adds to the settlement the transfer by which the treasury repays a successful challenger's panel fees. The amount is read from the
-// record and capped at those fees. It cannot be recomputed, because it depends on the treasury's balance.
+// reimbursed handles a challenge, a new check of an old result, that has refuted the result. The treasury then refunds
+// the fees that the challenger paid for the check, and reimbursed adds that transfer to the settlement. The amount is
+// read from the record and capped at those fees. It cannot be recomputed, because it depends on the treasury's balance.
 func (j *judge) reimbursed(settlement []movement) []movement {
 	b := j.b
 	if b.Contest == nil || b.Verdict != build.Refuted {

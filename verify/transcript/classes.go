@@ -22,10 +22,13 @@ func toolsOf(class string) string {
 	return class
 }
 
-// mixesClasses reports whether the build mixed workers of several classes, because no single class had enough workers.
+// mixesClasses reports whether workers with different installed tools (classes) were eligible for the build together.
+// The farm allows that only if no single class has enough workers.
 func (j *judge) mixesClasses() bool { return len(j.b.Classes.Of) > 1 && j.b.Classes.Domains == 0 }
 
-// readClasses checks Build.Classes and fills j.classes. Each commitment must name the class that the record expects of its worker.
+// readClasses checks Build.Classes, and copies each eligible worker's class into j.classes. A class identifies a
+// worker's installed tools. Each worker that committed to a result must have reported the class that the record expects
+// of it.
 func (j *judge) readClasses() {
 	b, k := j.b, &j.b.Classes
 	if !j.has(build.RuleOneClass) || b.Terms.Platform != "host" || len(b.Eligible) == 0 {
@@ -78,8 +81,9 @@ func domainsOf(workers []build.Candidate) int {
 	return len(domains)
 }
 
-// classSizes returns the distinct sizes of the classes, in ascending order. A class's size is its number of independent
-// parties. If the build mixes classes, all eligible workers count as one class.
+// classSizes groups the eligible workers by their installed tools, and counts the independent parties in each group. It
+// returns the distinct counts in ascending order. If the build may run on workers with different tools, all eligible
+// workers form one group.
 func (j *judge) classSizes() (sizes []int) {
 	groups := map[string][]build.Candidate{}
 	for _, c := range j.b.Eligible {
@@ -125,8 +129,9 @@ func (j *judge) betweenClasses(parties []indexedAttempt) bool {
 	return true
 }
 
-// endIfToolsDiffer sets the verdict to unverified if the build mixes classes of workers, and their different tools may explain
-// why a result differs from found, the winning result. It reports whether it set the verdict.
+// endIfToolsDiffer handles a build that ran on workers with different installed tools. If the tools may explain why
+// some result differs from the winning one (the argument `found`), it sets the verdict to unverified. It reports
+// whether it did.
 func (j *judge) endIfToolsDiffer(found [32]byte) bool {
 	votes := slices.DeleteFunc(j.opened(), func(a indexedAttempt) bool { return a.limited() || j.kindSeat(a) })
 	for _, odd := range votes {

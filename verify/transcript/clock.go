@@ -93,8 +93,9 @@ func (j *judge) awardTimes() {
 	}
 }
 
-// firstAward checks Build.FirstAwardedAt, the time of the first award since the last auction opened. A replacement builder's lateness counts from
-// that time. If the last auction had no award, the field must be 0 or the time of an earlier award.
+// firstAward checks Build.FirstAwardedAt, the time at which the last auction first gave the build to a worker. If that
+// worker fails, the lateness of its replacement is measured from this time. If the last auction had no winner, the
+// field must be 0 or the time at which an earlier builder was chosen.
 func (j *judge) firstAward() {
 	b := j.b
 	earlier := map[int64]bool{}

@@ -6,7 +6,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// namedTerms checks that the terms name a builder only if the rules allow it.
+// namedTerms checks that the requester did not choose the builder (Terms.Builder) unless the rules allow that. They
+// allow it only for a direct answer in a private pool.
 func (j *judge) namedTerms() {
 	if t := &j.b.Terms; t.Builder != ([32]byte{}) && !(j.house && t.Provisional && j.has(build.RuleDirectBuilder)) {
 		j.deviate("Build.Terms.Builder", "no named builder, except for a provisional answer in a private pool (since rules version 9)", show(t.Builder))

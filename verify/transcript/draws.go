@@ -117,7 +117,8 @@ func sampled(seed [32]byte, rate uint32) bool {
 	return stream.Below(ppm) < uint64(rate)
 }
 
-// expectNames compares the recorded permutation with the drawn one.
+// expectNames checks that Build.Names, the recorded random order of workers, equals the recomputed order in the
+// argument `want`.
 func (j *judge) expectNames(want []build.Candidate) {
 	if len(want) != len(j.b.Names) {
 		j.deviatef("Build.Names", fmt.Sprintf("%d drawn workers", len(want)), "%d", len(j.b.Names))

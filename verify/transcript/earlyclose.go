@@ -98,10 +98,12 @@ func (j *judge) checkBiddingEnd() {
 	j.checkAfter("Build.VerdictAt", b.VerdictAt, "the end of bidding", b.ClosedAt)
 }
 
-// checkBarred checks Build.Barred, the invited workers for which the auction did not wait because they may not bid. It can
-// verify only workers that belong to the last auctioneer's operator, and only if the pool's independent parties are
-// operators. It lists all other workers as not checked, because the record shows neither leases nor earlier
-// auctioneers.
+// checkBarred checks Build.Barred, which lists invited workers that were not allowed to bid. The auction did not wait
+// for them.
+//
+// Only one reason can be verified: the worker has the same operator as the coordinator that ran the last auction. Even
+// that works only if the pool counts each operator as one independent party. All other workers are reported as not
+// checked, because the record shows neither rented workers nor who ran earlier auctions.
 func (j *judge) checkBarred() {
 	b, unexplained := j.b, 0
 	at := slices.IndexFunc(j.t.Coordinators, func(m build.Coordinator) bool { return m.ID == b.Auctioneer })

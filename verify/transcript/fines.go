@@ -60,8 +60,9 @@ func (j *judge) requiredFines() []movement {
 	return append(out, j.silenceFines()...)
 }
 
-// silenceFines returns the fines of workers that let an assignment expire. Before rules version 10, an auction's winner gets no such fine: it pays the
-// extra cost of its replacement. A private pool has no fines.
+// silenceFines returns the fines of workers that were given a run and did not finish it in time. A private pool has no
+// fines. Before version 10 of the farm's rules, an auction's winner gets no such fine, and instead pays the extra cost
+// of the worker that replaces it.
 func (j *judge) silenceFines() []movement {
 	if j.house {
 		return nil
@@ -138,7 +139,9 @@ func (j *judge) forfeit() escrow.Credits {
 	return min(j.b.Stake, fine)
 }
 
-// riskCharge returns the surcharge that the requester pays if its value at risk raised a fine or slash. bill is what it pays anyway.
+// riskCharge returns a surcharge for the requester. A requester may declare what a forgery would gain (the value at
+// risk), which raises the workers' fines and stakes. The surcharge is due if a worker lost more because of that value.
+// It is reduced by `bill`, the amount that the requester pays anyway.
 func (j *judge) riskCharge(w indexedAttempt, losses map[int]escrow.Credits, bill escrow.Credits) escrow.Credits {
 	var lost escrow.Credits
 	if !w.limited() {
@@ -156,7 +159,8 @@ func (j *judge) riskCharge(w indexedAttempt, losses map[int]escrow.Credits, bill
 	return max(0, min(lost, added)/8-bill)
 }
 
-// checkSilenceFines checks that got ends with the fines of the silent workers. These fines may be in any order.
+// checkSilenceFines checks the fines of the workers that stopped responding. These fines must be the last transfers in
+// the list `got`, in any order. got[0] is Build.Transfers[first].
 func (j *judge) checkSilenceFines(first int, got []build.Transfer) {
 	want := j.silenceFines()
 	from := len(got) - len(want)

@@ -7,7 +7,8 @@ import (
 
 // This file checks the minimum stake and the lottery's price (PROTOCOL 7.1 and 10.5).
 
-// leastStake returns the minimum stake: k + 1 validator fees plus 2k + 1 panel fees.
+// leastStake returns the minimum stake for a build with k validators, which covers the fees of a dispute. These are k +
+// 1 fees for repeated runs, and 2k + 1 fees for a panel of extra validators.
 func (j *judge) leastStake(k int) escrow.Credits {
 	if !j.priced(build.RuleLeastStake) {
 		return 0
@@ -24,7 +25,8 @@ func (j *judge) lotteryPrice() escrow.Credits {
 	return min(j.t.Params.ValidatorFee, j.t.Params.UploadFee)
 }
 
-// bidPrice returns the builder's bid. A lottery has no bids, so there it returns lotteryPrice.
+// bidPrice returns the price of the whole build according to the builder's bid. A pool with execution tickets has no
+// bids, so there it returns j.lotteryPrice().
 func (j *judge) bidPrice() escrow.Credits { return j.metered(j.b.Price) + j.lotteryPrice() }
 
 // sampledAnyway reports whether validators are drawn regardless of the sampling. That happens if the builder's run hit a

@@ -178,7 +178,8 @@ func (j *judge) repriced(p build.Pool) build.Pool {
 	return p
 }
 
-// checkPrices checks that the transcript's pool has the build's prices, and that the pool's lane lets the admin set prices.
+// checkPrices checks the prices that the admin set for the build (Build.Prices). They must match the pool in the
+// transcript, and that type of pool must allow the admin to set them.
 func (j *judge) checkPrices() {
 	x, lane := j.b.Prices, j.t.Pool.Lane
 	if !x.Set {

@@ -8,8 +8,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// checkInvitation checks which workers were invited to bid (PROTOCOL 7.2). Their order is drawn from the same beacon signature as the auctioneer that was
-// in charge when the invitation was made.
+// checkInvitation checks which workers were invited to bid (PROTOCOL 7.2). They must follow a random order. Its seed is
+// the coordinators' joint signature that also chose who ran the auction at the time of the invitation.
 func (j *judge) checkInvitation() {
 	b, i := j.b, j.b.Invitation
 	many := b.Rules.Has(build.RuleInvitedBidders) && len(b.Eligible) > build.MaxInvited
@@ -57,7 +57,8 @@ func (j *judge) checkInvitation() {
 // drawnToBid is the maximum number of workers that the farm considers for one invitation.
 const drawnToBid = 64
 
-// invitationOrder returns the order in which workers are considered for an invitation. Each pass draws one more worker of each party.
+// invitationOrder returns the random order in which the farm considers workers when it invites bids. The order is drawn
+// in rounds. Each round takes one more worker from each independent party.
 func invitationOrder(signature [48]byte, eligible []build.Candidate) (order [][32]byte) {
 	left := eligible
 	for pass := uint64(0); len(left) > 0 && len(order) < drawnToBid; pass++ {

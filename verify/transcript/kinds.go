@@ -11,7 +11,8 @@ import (
 
 // This file checks the rules for kinds of machines (build.RulesOperated, PROTOCOL 8.3).
 
-// fullPanel returns the size of a full panel: 2k + 1 for k validators.
+// fullPanel returns the full number of extra validators that decide a dispute. It is 2k + 1 for a build with k
+// validators.
 func (j *judge) fullPanel() int { return 2*int(j.seatCount()) + 1 }
 
 // readKinds checks Build.Kinds, and copies each eligible worker's kind into j.kinds. A kind is the admin's name for a
@@ -46,7 +47,8 @@ func (j *judge) readKinds() {
 	}
 }
 
-// panelFee returns the fee of a panel seat: the validator fee f, or twice f if the environment is varied.
+// panelFee returns the fee of an extra validator in a dispute, given the normal validator fee f. It is f, or twice f if
+// the requester asked for an extra run in a varied environment (--vary).
 func (j *judge) panelFee(f escrow.Credits) escrow.Credits {
 	if j.b.Terms.Vary != 0 {
 		return 2 * f
@@ -54,7 +56,9 @@ func (j *judge) panelFee(f escrow.Credits) escrow.Credits {
 	return f
 }
 
-// kindStake returns the extra stake that pays for a second panel. It is 0 unless an eligible worker has a kind.
+// kindStake returns the extra stake that pays for a second panel. That panel repeats a disputed build on machines with
+// a dissenting worker's hardware and kernel. The result is 0 unless the admin has recorded the hardware and kernel of
+// some eligible worker.
 func (j *judge) kindStake() escrow.Credits {
 	if len(j.kinds) == 0 {
 		return 0
@@ -62,8 +66,8 @@ func (j *judge) kindStake() escrow.Credits {
 	return escrow.Credits(j.fullPanel()) * j.panelFee(j.t.Params.ValidatorFee)
 }
 
-// kindSeat reports whether an attempt is on the second panel. That panel asks other workers of a dissenting worker's kind
-// whether they get the same result.
+// kindSeat reports whether run a belongs to the second panel. That panel repeats a disputed build on machines with a
+// dissenting worker's hardware and kernel, to see whether they get the same result.
 func (j *judge) kindSeat(a indexedAttempt) bool {
 	return len(j.kinds) > 0 && j.b.Contest == nil && a.Round == build.RoundPanel && int64(a.Seat) > int64(j.fullPanel())
 }
@@ -74,7 +78,8 @@ type vote struct {
 	result [32]byte
 }
 
-// poll tallies a build's results by kind of machine, one attempt after another.
+// poll tallies a build's results, run by run, separately for each kind of machine. Machines of one kind have the same
+// hardware and kernel.
 type poll struct {
 	counted int // number of attempts counted so far
 	judged  int // number of runs that got the result which the panel chose, whatever their machine's kind
@@ -84,7 +89,8 @@ type poll struct {
 	asked   map[[2]string]bool // the pairs of kind and independent party that have had an attempt
 }
 
-// addToPoll adds the attempts before index end to the poll.
+// addToPoll counts the votes of the runs in Build.Attempts[:end] that p has not counted yet. The argument `judged` is
+// the result that the first panel of extra validators chose.
 func (j *judge) addToPoll(p *poll, end int, judged [32]byte) {
 	for ; p.counted < end; p.counted++ {
 		a := indexedAttempt{&j.b.Attempts[p.counted], p.counted}
@@ -212,7 +218,8 @@ func (j *judge) kindFee() escrow.Credits {
 	return min(seat, max(0, spare)/escrow.Credits(len(j.attempts.kin)))
 }
 
-// kindCosts returns the part of a worker's fine that pays for the second panel.
+// kindCosts returns the part of a worker's fine that pays for the second panel. That panel repeats a disputed build on
+// machines with the dissenting worker's hardware and kernel.
 func (j *judge) kindCosts(a indexedAttempt) escrow.Credits {
 	if j.kinds[a.Worker] == "" {
 		return 0
@@ -220,8 +227,9 @@ func (j *judge) kindCosts(a indexedAttempt) escrow.Credits {
 	return escrow.Credits(min(len(j.attempts.kin), j.fullPanel())) * min(j.ending.kindFee, j.panelFee(j.finedFee(a)))
 }
 
-// excused reports whether a dissenting member of a challenge's panel pays no fine. That is so if the member has a kind, and no member of that kind
-// got the panel's result.
+// excused reports whether a worker pays no fine for dissenting in a challenge, which is a new check of an old result.
+// The worker's machine may explain the dissent. So the worker is excused if the admin has recorded its kind of hardware
+// and kernel, and no worker of that kind got the winning result in the challenge.
 func (j *judge) excused(a indexedAttempt) bool {
 	kind := j.kinds[a.Worker]
 	return j.b.Contest != nil && kind != "" && !slices.ContainsFunc(j.attempts.panel, func(o indexedAttempt) bool {

@@ -128,7 +128,9 @@ func (j *judge) replayReplacements(holders, next []indexedAttempt) (after []inde
 	return holders, given, left
 }
 
-// judgeWithoutPanel sets the verdict to judged, without a panel, if only the builder hit a limit and k + 1 validators agree. It reports whether it did.
+// judgeWithoutPanel decides a build in which only the builder hit a time or memory limit. The farm then adds one
+// validator. If all validators agree, their result is delivered with the verdict "judged", and no panel of further
+// validators is needed. judgeWithoutPanel reports whether it set that verdict.
 func (j *judge) judgeWithoutPanel(parties []indexedAttempt) bool {
 	if !j.has(build.RuleLimitedRunsSetAside) {
 		return false
@@ -148,7 +150,8 @@ func (j *judge) judgeWithoutPanel(parties []indexedAttempt) bool {
 	return true
 }
 
-// noteUnreplacedRuns adds a note to the report if runs that hit a limit were not replaced, although the permutation had workers left.
+// noteUnreplacedRuns adds a note to the report if runs that hit a time or memory limit were not replaced, although the
+// randomly drawn order still had unused workers.
 func (j *judge) noteUnreplacedRuns(limited []indexedAttempt) {
 	last := -1
 	for _, a := range j.attempts.seats {
@@ -159,8 +162,9 @@ func (j *judge) noteUnreplacedRuns(limited []indexedAttempt) {
 	}
 }
 
-// ranOut reports whether the farm used up the drawn workers while it tried to replace a run that hit a limit. If so, it notes in the report that the
-// record cannot show why those workers were skipped. last is the last validator's index in the permutation.
+// ranOut reports whether the farm used up the drawn workers while it tried to replace a run that hit a time or memory
+// limit. If so, it notes in the report that the record cannot show why those workers were skipped. The argument `last`
+// is the last validator's position in the drawn order.
 func (j *judge) ranOut(last int) bool {
 	b := j.b
 	if !j.has(build.RuleLimitedRunsSetAside) || b.Panelled || int(b.NextName) != len(b.Names) || last+4 >= len(b.Names) ||
@@ -176,9 +180,9 @@ func (j *judge) ranOut(last int) bool {
 	return true
 }
 
-// leftBehind reports whether the farm began to replace validators that hit a limit, but stopped before it reached run,
-// which also hit a limit. The evidence for this is a lower seat that was refilled after run was assigned. The builder's
-// seat counts as the highest.
+// leftBehind reports whether the farm began to replace the runs that hit a time or memory limit, but stopped before it
+// reached the given run. The farm replaces such runs in the order of their positions (seats), with the builder last. So
+// the evidence is an earlier seat that got a new worker after the given run was assigned.
 func (j *judge) leftBehind(run indexedAttempt) bool {
 	return slices.ContainsFunc(j.attempts.seats, func(before indexedAttempt) bool {
 		next := slices.IndexFunc(j.attempts.seats, func(a indexedAttempt) bool { return a.Seat == before.Seat && a.index > before.index })

@@ -25,7 +25,8 @@ func (j *judge) wavers(a indexedAttempt) bool {
 	return ok && j.differs(a, r)
 }
 
-// opened returns all opened runs except rechecks, in the order of the attempts.
+// opened returns all runs whose result was revealed, in the order of Build.Attempts. It leaves out the runs that a
+// worker repeated in a dispute.
 func (j *judge) opened() (out []indexedAttempt) {
 	for i := range j.b.Attempts {
 		if a := (indexedAttempt{&j.b.Attempts[i], i}); a.opened() && a.Round != build.RoundRecheck {
@@ -35,8 +36,9 @@ func (j *judge) opened() (out []indexedAttempt) {
 	return out
 }
 
-// contradicted reports whether some other result has at least two runs, and at least as many as the given result. An opposing run does not count if
-// it hit a limit, or if its worker's recheck differed.
+// contradicted reports whether another result rivals the given one. A rival needs at least two runs, and at least as
+// many runs as the given result has. A run does not count for a rival if it hit a time or memory limit, or if its
+// worker got a different result on repeating it.
 func (j *judge) contradicted(result [32]byte) bool {
 	with, against := 0, map[[32]byte]int{}
 	for _, a := range j.opened() {
@@ -54,10 +56,12 @@ func (j *judge) contradicted(result [32]byte) bool {
 	return false
 }
 
-// replaceContradicted prevents a contradicted result (see j.contradicted) from being delivered, and delivers the most common
-// result instead. If the most common result is contradicted too, it is delivered only if some worker's recheck
-// differed, and the verdict becomes non-deterministic. Otherwise the build ends as unverified. A judged build with a
-// contradicted result always ends as unverified, because its result is never replaced.
+// replaceContradicted prevents the delivery of a result that another result rivals in votes (see j.contradicted). It
+// delivers the most common result instead.
+//
+// That result may have a rival too. It is then delivered, as non-deterministic, only if some worker got two different
+// results. Otherwise the build ends as unverified. A result with the verdict "judged" is never replaced, so a rival
+// always makes that build unverified.
 func (j *judge) replaceContradicted() {
 	e := &j.ending
 	if !j.has(build.RuleNeverContradicted) || !e.delivers || !j.contradicted(e.result) {
@@ -89,8 +93,9 @@ func (j *judge) byMajority() bool {
 	return j.has(build.RuleMajorityDecides) && j.house && j.b.Contest == nil
 }
 
-// majority returns the result that has at least two votes, and more votes than half of the runs that hit no limit. The
-// builder and the validators vote only if their recheck repeats their result.
+// majority returns the result that a majority of the runs voted for. That needs at least two votes, and more than half
+// of the runs that hit no time or memory limit. The builder and the first validators have a vote only if they got the
+// same result when they repeated their run.
 func (j *judge) majority(runs []indexedAttempt) (result [32]byte, ok bool) {
 	ended, votes := 0, map[[32]byte]int{}
 	for _, a := range runs {
@@ -110,7 +115,8 @@ func (j *judge) majority(runs []indexedAttempt) (result [32]byte, ok bool) {
 	return result, false
 }
 
-// tied reports whether a majority may decide the build, but the first round has none. A panel of one or two may then break the tie.
+// tied reports whether the build may be decided by a simple majority, but no result of the builder and the validators
+// has one. One or two extra validators may then break the tie.
 func (j *judge) tied() bool {
 	if !j.byMajority() {
 		return false
@@ -134,7 +140,8 @@ func (j *judge) outvote(seated int) {
 	}
 }
 
-// checkSuspended checks the list of suspended workers, and that they were used only when no other worker was available.
+// checkSuspended checks Build.Suspended, the workers that a private pool has suspended for wrong results. It also
+// checks that they were used only when no other worker was available.
 func (j *judge) checkSuspended() {
 	b := j.b
 	if len(b.Suspended) == 0 {
@@ -166,7 +173,8 @@ func (j *judge) checkSuspended() {
 	j.notChecked("that %s suspended: only the records of earlier builds show that", plural.Of(len(b.Suspended), "eligible worker was", "eligible workers were"))
 }
 
-// suspendedLast returns a permutation with the suspended workers at its end.
+// suspendedLast returns the given order of workers with the suspended workers moved to the end. A private pool suspends
+// a worker that gave wrong results.
 func (j *judge) suspendedLast(names []build.Candidate) []build.Candidate {
 	var front, back []build.Candidate
 	for _, c := range names {

@@ -91,7 +91,8 @@ func describe(m movement) string {
 	return fmt.Sprintf("%s of %v from %s to %s", m.purpose, m.amount, show(m.from)[:16], show(m.to)[:16])
 }
 
-// fee returns the fee for an attempt. If the environment is varied, validators and panel members build twice and earn double.
+// fee returns a worker's fee for one run. If the requester asked for an extra run in a varied environment (--vary),
+// validators build twice and earn double. That includes the extra validators of a dispute.
 func (j *judge) fee(a indexedAttempt) escrow.Credits {
 	fee := j.runFee(a)
 	if j.b.Terms.Vary != 0 && a.Round != build.RoundRecheck && a.Seat != 0 {
@@ -103,8 +104,9 @@ func (j *judge) fee(a indexedAttempt) escrow.Credits {
 	return fee
 }
 
-// fees returns the fees that a build owes, and the attempts that earn one. Slashed stake pays the fees in the returned
-// order: auctioneer, validators, rechecks, panel and, before rules version 6, the uploader.
+// fees returns the fees that a build owes, and the runs that earn one. The fees are listed in the order in which lost
+// stake pays them: the auctioneer, the validators, the repeated runs, and the extra validators of a dispute. Before
+// version 6 of the farm's rules, the uploader's fee follows.
 func (j *judge) fees(losses map[int]escrow.Credits) (dues []movement, earners []indexedAttempt) {
 	b := j.b
 	if j.house || j.ending.unpaid {
@@ -311,9 +313,10 @@ func (j *judge) offered(bid *build.Bid) (worth escrow.Credits, promised bool) {
 	return j.value(bid.Finish), true
 }
 
-// metered returns the cost of the build at a rate. A rate pool charges for the time that j.paidTime returns. A metered batch
-// pool charges for the median run time of builder and validators, up to the reserve price. In other pools, `rate` is already
-// the whole price.
+// metered converts the price `rate` into the cost of the whole build. A pool that charges by the core-second uses the
+// time that j.paidTime returns. A pool with batch auctions may charge by the second. It then uses the median run time
+// of builder and validators, and caps the cost at the reserve price. In all other pools, `rate` is already the whole
+// cost.
 func (j *judge) metered(rate escrow.Credits) escrow.Credits {
 	if w := j.attempts.winner; j.rated() && w != nil {
 		return j.cost(rate, j.paidTime(*w))

@@ -83,14 +83,16 @@ func (j *judge) checkOdds() {
 	j.notChecked("that the pool had %d present parties: only an audit of the log can check this", o.Parties)
 }
 
-// shortlisted reports whether the eligible workers may be a shortlist (PROTOCOL 10.2).
+// shortlisted reports whether the record's list of eligible workers may be only a random sample of a large private pool
+// (PROTOCOL 10.2).
 func (j *judge) shortlisted() bool {
 	b := j.b
 	return j.has(build.RuleShortlist) && j.house && len(b.Classes.Of) < 2 && int64(b.Domains) == max(64, 4*(int64(b.Terms.Validators)+1))
 }
 
-// checkSmallClasses checks the classes of eligible workers in a private pool. A class that is too small for a safe draw (see
-// meetsOdds) is allowed only if no class is larger.
+// checkSmallClasses checks the groups (classes) of eligible workers with the same installed tools, in a private pool. A
+// class may be too small for a safe draw of validators; see meetsOdds. Such a class is allowed only if no other class
+// is larger.
 func (j *judge) checkSmallClasses() {
 	if !j.house || j.mixesClasses() {
 		return
@@ -123,7 +125,8 @@ func (j *judge) namesAsked() (n int) {
 	return n
 }
 
-// countOthers checks Build.Odds.Others against the drawn permutation.
+// countOthers checks Build.Odds.Others, the number of independent parties from which validators could be drawn. It must
+// count the workers in `drawn`, except those that are suspended or gave up as the builder, plus Build.Odds.Unlisted.
 func (j *judge) countOthers(drawn []build.Candidate) {
 	j.attempts.drawn = true
 	if j.has(build.RuleOddsKept) {

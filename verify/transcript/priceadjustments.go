@@ -49,7 +49,8 @@ func (j *judge) checkKeptBack() {
 	j.notChecked("that the builder missed its upload deadline, which caused validators to be drawn")
 }
 
-// validatorsFees returns the total fee of all k validators. In a rate pool, each fee is computed for the run time that the builder is paid for.
+// validatorsFees returns the total fee of the validators that the requester ordered. In a pool that charges by the
+// core-second, each fee is computed for the same run time as the builder's pay.
 func (j *judge) validatorsFees() escrow.Credits {
 	fee := j.runFee(*j.attempts.winner)
 	if j.b.Terms.Vary != 0 {
@@ -70,8 +71,9 @@ func (j *judge) guardedPrice(price escrow.Credits) escrow.Credits {
 	return price
 }
 
-// sparedFees returns what a build that was cancelled after its award owes for the validators that never ran: their fees times the sampling rate,
-// rounded down.
+// sparedFees returns the charge for cancelling a build that already had a builder. The requester owes the fees of the
+// validators that never ran, multiplied by the chance that the build would have been validated. The amount is rounded
+// down.
 func (j *judge) sparedFees() escrow.Credits {
 	if !j.priced(build.RuleCancelPaysValidators) || !j.stopped() {
 		return 0

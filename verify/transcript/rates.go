@@ -14,10 +14,13 @@ import (
 
 // This file checks rate pools (build.RuleRates), declared sizes and pool settings.
 
-// rated reports whether the pool pays by rate and time.
+// rated reports whether the build is in a rate pool. Such a pool holds no auction for each build, and charges a price
+// for each core-second.
 func (j *judge) rated() bool { return j.t.Pool.Lane == build.LaneRate }
 
-// ownParams checks the pool's settings and the declared size. It then points j.t at a copy whose Params are those that apply to this build.
+// ownParams works out the parameters, such as fees and the bidding time, that apply to this build. The pool's settings
+// and the build's declared size can override the farm's values, so it checks those too. It then replaces j.t with a
+// copy that has the resulting Params.
 func (j *judge) ownParams() {
 	t := *j.t
 	s, p := &t.Pool.Settings, &t.Params
@@ -68,7 +71,8 @@ func (j *judge) rateRules() {
 	j.between("Pool.Rate.CoreBytes", int64(r.CoreBytes), 1<<24, 1<<44)
 }
 
-// limit returns a run's time limit in milliseconds. In a rate pool, the declared time can lower it below the timeout.
+// limit returns a run's time limit in milliseconds. Normally that is the build's timeout. A pool that charges by the
+// core-second also limits the run to a multiple of the time that the requester declared.
 func (j *judge) limit() int64 {
 	t, r := &j.b.Terms, &j.t.Pool.Rate
 	if !j.rated() {
@@ -77,7 +81,9 @@ func (j *judge) limit() int64 {
 	return min(t.TimeoutMillis, int64(r.Multiple)*max(t.Size.Millis, r.FloorMillis))
 }
 
-// cost returns ⌊rate · cores · (fixed part + time)⌋, with cores in thousandths and times in milliseconds.
+// cost returns the price of a run of the given milliseconds, at the given price for a core-second. The pool adds a
+// fixed time to every run. The number of cores comes from the processors or the memory that the requester declared, and
+// is at least 1. The result is rounded down.
 func (j *judge) cost(rate escrow.Credits, millis int64) escrow.Credits {
 	s, r := j.b.Terms.Size, &j.t.Pool.Rate
 	cores := max(1000, uint64(s.CPUMillis), s.MemoryBytes*1000/max(1, r.CoreBytes))
@@ -241,8 +247,9 @@ func (j *judge) noAuctioneer() {
 	expect(j, "Build.Reference", 0, b.Reference)
 }
 
-// leadingAsks checks the lowest asks, which Build.Bids records. They must come from eligible workers of different operators, and be sorted by rate,
-// then by H("tie" ‖ Build.Sigma ‖ operator).
+// leadingAsks checks the lowest prices that workers asked for a core-second, which Build.Bids records. The offers must
+// come from eligible workers of different operators. They must be sorted by price, and then by H("tie" ‖ Build.Sigma
+// ‖ operator).
 func (j *judge) leadingAsks() {
 	b := j.b
 	expect(j, "Build.Earner", [32]byte{}, b.Earner)

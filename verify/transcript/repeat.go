@@ -9,7 +9,8 @@ import (
 
 // This file checks the verdict rules since build.RulesRepeat (PROTOCOL 8.1).
 
-// same reports whether two first-round results agree. Under RuleLimitsDoNotVote, two runs that hit a limit agree, even if the limits differ.
+// same reports whether two runs revealed results that agree. If RuleLimitsDoNotVote is in force, any two runs that hit
+// a time or memory limit agree, even if they hit different limits.
 func (j *judge) same(a, b indexedAttempt) bool {
 	if !a.opened() || !b.opened() {
 		return false
@@ -17,7 +18,8 @@ func (j *judge) same(a, b indexedAttempt) bool {
 	return a.result() == b.result() || j.has(build.RuleLimitsDoNotVote) && a.limited() && b.limited()
 }
 
-// differs reports whether a worker's recheck (second) has another result than its first run. Under RuleLimitsDoNotVote, neither may have hit a limit.
+// differs reports whether a worker's first run and its repeated run revealed different results. If RuleLimitsDoNotVote
+// is in force, it is false when either run hit a time or memory limit.
 func (j *judge) differs(first, second indexedAttempt) bool {
 	if !first.opened() || !second.opened() || first.result() == second.result() {
 		return false
@@ -118,8 +120,8 @@ func (j *judge) slashGuilty(parties, voters []indexedAttempt, judged [32]byte) {
 	}
 }
 
-// losses returns how much stake each attempt loses, by index. A slashed attempt loses the build's whole stake. Other
-// attempts whose result differs from the panel's pay a fine.
+// losses returns how much stake each run loses, by its index in Build.Attempts. A run that is marked as slashed loses
+// the build's whole stake. Other runs pay a fine if their result differs from the one that won the dispute.
 func (j *judge) losses() map[int]escrow.Credits {
 	out := map[int]escrow.Credits{}
 	if j.house {

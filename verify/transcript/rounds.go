@@ -16,8 +16,9 @@ type ending struct {
 	delivers bool
 	result   [32]byte
 	slashed  map[int]bool // the indices of the slashed attempts
-	// agreed is true if all first-round results are equal. judged is true if a panel, or k + 1 validators, chose a result; found holds it. atLimit is
-	// true if the panel decided that the command hits a limit.
+	// The flag `agreed` is true if the builder and all validators got the same result. The flag `judged` is true if further
+	// validators settled a disagreement by choosing a result, which is then in the field `found`. The flag atLimit is true
+	// if they decided that the command hits a time or memory limit.
 	agreed, judged, atLimit bool
 	found                   [32]byte
 	passed                  int            // number of validator runs that were replaced because they hit a limit
@@ -141,7 +142,8 @@ func (j *judge) checkSampling() {
 	expect(j, "Build.Sampling", want, j.b.Sampling)
 }
 
-// checkSeats checks the validators against the permutation. It reports whether enough seats had a worker at the end of the round.
+// checkSeats checks that the validators were appointed in the randomly drawn order of workers. It reports whether the
+// build had enough validators when the first round of runs ended.
 func (j *judge) checkSeats() bool {
 	b, k := j.b, j.seatCount()
 	seed, made := j.seed(build.PurposeSeats)
@@ -216,7 +218,8 @@ func (j *judge) checkSeats() bool {
 	return full
 }
 
-// inOrder checks that an attempt's worker comes after the index `last` in the permutation, and returns the new last index.
+// inOrder checks that the worker of run a comes after position `last` in the randomly drawn order of workers. It
+// returns the worker's position, or `last` if the check fails.
 func (j *judge) inOrder(a indexedAttempt, last int) int {
 	here := indexInPermutation(j.b.Names, a.Attempt)
 	if here <= last {
@@ -284,7 +287,8 @@ func (j *judge) checkFirstRound() {
 	j.checkPanel(parties)
 }
 
-// checkRechecks checks that each first-round worker that revealed a result ran the build again. It reports whether every worker's result changed.
+// checkRechecks checks the first step in a dispute: the builder and each validator that revealed a result must run the
+// build again. It reports whether all of them got a different result the second time.
 func (j *judge) checkRechecks(parties []indexedAttempt) bool {
 	again := j.attempts.rechecks
 	changed, n := true, 0
@@ -356,8 +360,9 @@ func panelSize(k uint32, left int) int {
 	return size
 }
 
-// seatPanel checks that the panel's workers come after the index `used` in the permutation. It returns the number of seats that may vote. A panel of
-// one or two may vote only to break a tie. In a larger panel of even size, the last seat has no vote.
+// seatPanel checks the members of a panel, the extra validators that decide a dispute. They must come after position
+// `used` in the randomly drawn order of workers. It returns the number of members that may vote. A panel of one or two
+// may vote only to break a tie. In a larger panel of even size, the last member has no vote.
 func (j *judge) seatPanel(used, size int) int {
 	seated, last, replacing := 0, used, false
 	for _, a := range j.attempts.panel {
@@ -422,7 +427,7 @@ func (j *judge) seatBefore(a indexedAttempt) *indexedAttempt {
 	return before
 }
 
-// unfilled reports whether a panel member went silent and was not replaced.
+// unfilled reports whether one of the extra validators of a dispute stopped responding and was not replaced.
 func (j *judge) unfilled() bool {
 	last := map[uint32]build.AttemptState{}
 	for _, a := range j.attempts.panel {

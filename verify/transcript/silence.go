@@ -11,7 +11,9 @@ import (
 // maxTries is the maximum number of assignments that one build gives to a worker that stays silent (PROTOCOL 7.12).
 const maxTries = 3
 
-// mayRetry reports whether the farm may assign the build to a worker again, given the worker's conduct in Build.Attempts[:n].
+// mayRetry reports whether the farm may assign the build to a worker again. It considers the worker's runs in
+// Build.Attempts[:n]. There must be fewer than maxTries, and in each the worker must have gone silent without giving
+// up. A retry also needs RuleSilentTriedAgain.
 func (j *judge) mayRetry(worker [32]byte, n int) bool {
 	had := 0
 	for _, a := range j.b.Attempts[:n] {
@@ -50,7 +52,8 @@ func (j *judge) openedFirst() bool {
 	return j.sampledAnyway() && (j.b.KeptBack || !sampled(seed, j.b.Terms.SamplePPM))
 }
 
-// addedNames returns the drawn permutation plus the workers that Build.Names lists after it. It checks the seat of each added worker.
+// addedNames returns the randomly drawn order of workers, followed by the further workers that Build.Names lists. It
+// checks that each further worker was allowed to become a validator.
 func (j *judge) addedNames(drawn []build.Candidate) []build.Candidate {
 	added, seats := len(j.b.Names)-len(drawn), j.attempts.seats
 	if !j.has(build.RuleSilentTriedAgain) {

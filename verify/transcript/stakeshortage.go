@@ -16,8 +16,9 @@ func (j *judge) colluders(others int) int {
 	return int(min(uint64(others), (uint64(j.t.Params.GammaPPM)*uint64(others)+ppm-1)/ppm))
 }
 
-// checkPresent checks Build.Present of a build with a value at risk. The field counts the independent parties that could have
-// served the build if stake were ignored, so it includes the eligible ones.
+// checkPresent checks Build.Present, the number of independent parties that could have run the build if stake did not
+// matter. That number includes the eligible parties. It is set only if the requester declared what a forgery would gain
+// (the value at risk).
 func (j *judge) checkPresent() {
 	b := j.b
 	domains := max(b.Domains, b.Classes.Domains)

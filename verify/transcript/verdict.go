@@ -19,7 +19,8 @@ func (j *judge) openedPanel() (opened []indexedAttempt, count map[[32]byte]int) 
 	return opened, count
 }
 
-// decide computes the verdict from the panel's opened results (PROTOCOL section 8).
+// decide computes the verdict of a disputed build from the results that the panel of extra validators revealed
+// (PROTOCOL section 8).
 func (j *judge) decide(parties []indexedAttempt) {
 	if j.has(build.RuleLimitsDoNotVote) {
 		j.decideRepeat(parties)

@@ -29,8 +29,8 @@ func (j *judge) warmTerms() {
 	}
 }
 
-// blamesCache reports whether a warm cache may explain an attempt's result: the attempt was warm, and its cold recheck did
-// not repeat the result.
+// blamesCache reports whether a cache from earlier builds may explain the result of run a. That is so if the run used
+// such a cache, and the worker did not get the same result when it repeated the run without the cache.
 func (j *judge) blamesCache(a indexedAttempt) bool {
 	if !a.Opening.Warm || len(j.b.Terms.Warm) == 0 || j.b.Isolated || a.Round != build.RoundFirst {
 		return false

@@ -89,9 +89,12 @@ func cutPathSuffix(own, name string) (dir string, ok bool) {
 	return dir, ok && (dir == "" || dir[len(dir)-1] == '/')
 }
 
-// locate aligns t's inputs with the commit: the directory `top` of the input root is the directory `prefix` of the commit. The proof does
-// not record this, so locate picks the pair under which the most inputs match. In a tie it prefers c.dir. top is usually empty, but a
-// client may put the repository deeper in the input root, at or above a step's working directory.
+// locate works out where in the commit the inputs of t come from, because the proof does not record that. It returns
+// two directories that correspond: `top` in the steps' input root, and `prefix` in the commit. It picks the pair under
+// which the most inputs match, and in a tie prefers c.dir.
+//
+// `top` is usually empty. But a client may put the repository deeper in the input root, at or above a step's working
+// directory.
 func (c *Checkout) locate(t *tree) (top, prefix string) {
 	type choice struct{ top, prefix string }
 	votes := map[choice]int{}

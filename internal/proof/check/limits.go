@@ -23,5 +23,6 @@ const (
 	maxShownBytes = 400
 )
 
-// maxNamedInputs is how many trusted inputs a short report names. A workspace may have a file of arguments for each command.
+// maxNamedInputs limits how many inputs a short report names among those that only the CI job vouches for. There can be
+// many, because Bazel may write a file of arguments for each command.
 const maxNamedInputs = 20

@@ -164,5 +164,6 @@ func (r *Report) noteDissent(place func(*Step) string) {
 	}
 }
 
-// byRecipe reports whether the file is checked as a release against a commit's recipe, and not against a CI workflow.
+// byRecipe reports whether the file is checked as a release that the jobs in the commit's gavel.toml built. The
+// alternative is a release that a CI workflow built.
 func (r *Report) byRecipe() bool { return r.Release != nil && r.Release.Workflow == "" }

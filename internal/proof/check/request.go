@@ -32,7 +32,8 @@ type Request struct {
 	// Source is the path of a clone. Checkout, if set, is used instead.
 	Source   string
 	Checkout *Checkout
-	// These fields have the same meaning as in Options.
+	// AllowUnexplained lets inputs of unknown origin pass. Tag, if set, demands that a CI job built or fetched the file for
+	// that Git tag. Options has the details of both.
 	AllowUnexplained bool
 	Tag              string // Source is read at this tag's commit
 }

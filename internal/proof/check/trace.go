@@ -169,8 +169,9 @@ func FaultOf(a assurance.Assurance) Fault {
 	return FaultDisowned
 }
 
-// Workers returns the names of the workers that got the delivered result, and of those whose different result was rejected. In a shift,
-// only the given row is compared. Pass lineage.Alone as row to compare the whole build.
+// Workers returns the names of the workers that got the delivered result, and of those whose different result was
+// rejected. In a build with many actions, only the action with the index `row` is compared. Pass lineage.Alone to
+// compare the whole build.
 func Workers(t *build.Transcript, row int) (agreed, rejected []string) {
 	rows := t.Build.DeliveredRows()
 	for i := range t.Build.Attempts {

@@ -147,9 +147,10 @@ func commandOf(s *walk.Step) commandID {
 	return commandID{strings.Join(s.Recipe.Outputs, "\x00"), s.Recipe.Test}
 }
 
-// repeatedCommands returns the commands that have at least one answer without a refuted input in this run of Bazel.
-// Bazel may have run such a command twice: first with a forged input left by an earlier run, and again after the
-// repair. The graph walk decides which of the two answers the files come from.
+// repeatedCommands returns the commands for which this run of Bazel got at least one result that is neither refuted nor
+// built from a refuted input. Bazel may have run such a command twice: first with a forged input left by an earlier
+// run, and again after the repair. The check of the shipped files later decides which of the two results they come
+// from.
 func (j *judge) repeatedCommands(findings []Finding, heirs map[*walk.Step]string) map[commandID]bool {
 	if j.Shipment == nil || j.Shipment.run == nil {
 		return nil
@@ -179,9 +180,11 @@ func varyingSteps(findings []Finding) map[lineage.Step]bool {
 	return varying
 }
 
-// worstBelow returns the worst flaw among the steps that made a step's inputs, or nil. The farm's index marks every
-// outvoted answer as refuted, even one that differs only by the time of day. If the flawed step is in varying, the flaw
-// is therefore downgraded to "not reproducible".
+// worstBelow returns the worst flaw among the steps that made the inputs of s, or nil.
+//
+// The farm's index calls every overruled result refuted, even if it differs only in a timestamp. The map `varying` has
+// the steps that are known to be merely not reproducible. For those steps, the flaw is downgraded from "refuted" to
+// "not reproducible".
 func worstBelow(s *walk.Step, varying map[lineage.Step]bool) *walk.Flaw {
 	if s.Below == nil || !s.Below.Refuted || !varying[s.Below.Step] {
 		return s.Below
@@ -336,9 +339,9 @@ func markWrongFiles(wrong map[lineage.Sum]string, f Finding) {
 	}
 }
 
-// taintedSteps returns the steps that were built from a wrong file, directly or through other answers. It maps each step to
-// the path of that wrong file. The farm's index cannot replace this search, because it lacks uploads and the answers of
-// builds without a verdict.
+// taintedSteps returns the steps that were built from a wrong file, directly or through other results that the client
+// got. It maps each step to the path of that wrong file. The farm's index of steps cannot answer this, because it lacks
+// the results that Bazel uploaded and those of builds without a verdict.
 func (j *judge) taintedSteps(findings []Finding, wrong map[lineage.Sum]string) map[*walk.Step]string {
 	heirs := map[*walk.Step]string{}
 	if len(wrong) == 0 {
@@ -368,9 +371,10 @@ func (j *judge) taintedSteps(findings []Finding, wrong map[lineage.Sum]string) m
 	return heirs
 }
 
-// addWithInputs reports an answer that is not refuted itself, taking its inputs into account. It reports the gravest
-// problem: first a refuted input, then the answer's own flaw, then a weakly checked input. wrongInput comes from
-// taintedSteps, and below from worstBelow.
+// addWithInputs adds the finding f to the report, with the most serious problem of its result or of that result's
+// inputs. From most to least serious, the problems are a refuted input, the result's own flaw, and a weakly checked
+// input. It does nothing if the result itself is refuted, or if there is no problem. wrongInput comes from
+// taintedSteps, and the argument `below` from worstBelow.
 func (j *judge) addWithInputs(f Finding, wrongInput string, below *walk.Flaw) {
 	ownFlaw := f.Kind == Weak || f.Kind == NotReproducible
 	switch {

@@ -65,9 +65,9 @@ func (j *judge) countBelow(answered []lineage.Step) {
 	}
 }
 
-// countAnswer checks that enough machines vouch for an answer that is confirmed or belongs to a flaky test. If they are
-// too few, it marks the finding as Weak. A failed command lets nothing through, so it is not counted. witness may be
-// nil.
+// countAnswer checks that as many machines vouch for a result as the user demands, and marks the finding as Weak
+// otherwise. It is called for a result that is confirmed, or that belongs to a flaky test. A failed command is skipped,
+// because a failure cannot get a bad file shipped. `witness` is the step that confirms the result, and may be nil.
 func (j *judge) countAnswer(f *Finding, witness *walk.Step, told lineage.Sum) {
 	if f.Step.Assurance.Failed && !f.Outvoted {
 		return

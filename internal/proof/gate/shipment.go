@@ -297,9 +297,9 @@ func (s *Shipment) excuses(target string, flaw Kind) bool {
 	return s != nil && flaw != Refuted && flaw != Flaky && flaw != Once && slices.Contains(s.accepted, target)
 }
 
-// judgesBytes reports whether an upload needs no finding of its own, because the graph walk checks the files on disk
-// instead. That holds if gavel ran Bazel, since the run may have replaced the upload's files. It also holds for a
-// copying action, which needs no step. s may be nil.
+// judgesBytes reports whether u, a result that Bazel built itself and uploaded to the cache, needs no finding of its
+// own. The check of the files on disk then covers it. That is so if gavel ran Bazel, because that run may have replaced
+// the uploaded files. It is also so for an action that only copies, which needs no run on the farm. s may be nil.
 func (s *Shipment) judgesBytes(u *Upload) bool {
 	a := s.actionOf(u.Outputs)
 	return s != nil && s.run != nil || a != nil && a.copies()

@@ -82,8 +82,8 @@ type index struct {
 	bytes  int64 // of all blocks
 }
 
-// block is a group of files that are compressed together. The files are passed through fold, and then stored as one
-// zstd frame. They are stored unchanged if compression would save nothing.
+// block is a group of files that are compressed together. First fold decodes the hex and base64 text in the files. The
+// result is then stored as one zstd frame. The files are stored unchanged if compression would save nothing.
 type block struct {
 	stored uint32
 	sum    [32]byte // SHA-256 of the stored bytes

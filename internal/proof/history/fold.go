@@ -35,13 +35,15 @@ var (
 	inHex = textEncoding{lettersOf("0123456789abcdef"), 2, 32, hex.AppendDecode, hex.AppendEncode}
 )
 
-// foldSlack is the most bytes by which fold can lengthen a block. It is constant because each decoded run saves more
-// bytes than its two length prefixes add.
+// foldSlack is the maximum number of bytes by which fold, which decodes hex and base64 text before compression, can
+// lengthen a block. The limit does not grow with the input, because decoding a stretch of text always saves more bytes
+// than its two length prefixes add.
 const foldSlack = 4 * binary.MaxVarintLen32
 
 func fold(plain []byte) []byte { return inHex.fold(inBase64.fold(plain)) }
 
-// unfold reverses fold. It returns false for anything that does not unfold to size bytes.
+// unfold restores the hex and base64 text that the function fold has decoded. It returns false unless the restored data
+// has exactly the given size.
 func unfold(folded []byte, size int) ([]byte, bool) {
 	half, ok := inHex.unfold(folded, size+foldSlack)
 	if !ok {

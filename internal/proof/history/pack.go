@@ -16,9 +16,12 @@ import (
 // tempPrefix is the name prefix of files that are still being written. Backups skip such files.
 const tempPrefix = ".packing-"
 
-// Pack writes the bundle for the range that contains leaf end-1, covering that range's leaves before end. It replaces
-// any earlier bundle of the range, and then removes the original files. fill must add all files of these leaves, and
-// may read them from the earlier bundle. If fill fails, nothing is changed.
+// Pack packs the files of one range of log leaves into a bundle, and then removes the original files. The bundle covers
+// the leaves from the start of the range up to, but not including, the index `end`. It replaces any earlier bundle of
+// that range.
+//
+// The callback `fill` must add all files of these leaves, and may read them from the earlier bundle. If it fails,
+// nothing is changed.
 func (d *Dir) Pack(end uint64, fill func(add func(name string, content []byte) error) error) error {
 	n := (end - 1) / RangeLeaves
 	var names []string

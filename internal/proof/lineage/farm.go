@@ -19,9 +19,10 @@ type Producer struct {
 	Own bool
 	// Readable is true if the caller may read the step's command and inputs.
 	Readable bool
-	// Others is true if the caller's account neither ordered the step's action nor received its result. Beside is true if
-	// an account that ordered one of the `beside` steps of Farm.Producers also ordered this action or received its result.
-	// The jobs of one CI rule count as one account.
+	// These flags say which accounts have used the step's action, by ordering it or by receiving its result. Others is true
+	// if the caller's account has not. Beside refers to the steps that were passed to Farm.Producers in the argument
+	// `beside`: it is true if an account that ordered one of them has used this action. All CI jobs that log in under the
+	// same CI rule count as one account.
 	Others, Beside bool
 }
 

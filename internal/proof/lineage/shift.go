@@ -43,7 +43,8 @@ func Results(shift *build.Manifest, ends []byte) ([]*build.Manifest, error) {
 	return rows, nil
 }
 
-// readEnd reads a line such as "0007 exited 1".
+// readEnd parses the line that says how one action of a build ended, such as "0007 exited 1". The line must begin with
+// the given index of the action.
 func readEnd(row int, line string) (*build.Manifest, error) {
 	for s := build.StatusExited; s <= build.StatusMissingOutput; s++ {
 		text, ok := strings.CutPrefix(line, fmt.Sprintf("%04d %s ", row, s))
@@ -59,8 +60,9 @@ func readEnd(row int, line string) (*build.Manifest, error) {
 	return nil, fmt.Errorf("invalid exit status %.80q of row %d", line, row)
 }
 
-// WholeShift lists the actions of a shift whose revealed results have no row digests, as before version 9 of the rules.
-// For such a shift, only the complete list of rows proves which action ran in which row.
+// WholeShift lists all actions of a shift, which is one build that runs many actions. It is needed for builds from
+// before version 9 of the farm's rules, whose workers revealed no separate digest for each action. There, only the
+// complete list proves which action made which outputs.
 type WholeShift struct {
 	Actions []Sum // of the rows
 	Blobs   []Sum // that show this: the shift's action, its command, its input root and its list of rows
@@ -69,8 +71,9 @@ type WholeShift struct {
 // IsShift reports whether the recipe describes a shift, which is one build that runs many short actions.
 func (r *Recipe) IsShift() bool { return len(r.Argv) > 0 && r.Argv[0] == attest.ShiftCommand }
 
-// WholeShift reads the rows of a shift, given the digest of the shift's own action. Any command can have inputs and
-// outputs that look like a shift's, so only the command shows that the rows ran.
+// WholeShift lists the actions that a shift contains. A shift is one build that runs many actions, and the argument is
+// the digest of that build's own action. WholeShift also checks that the build's command is that of a shift. Any other
+// command could imitate a shift's inputs and outputs without running the actions.
 func (b Blobs) WholeShift(action Sum) (*WholeShift, error) {
 	r, err := b.Recipe(action)
 	if err != nil {
@@ -103,7 +106,7 @@ func (b Blobs) WholeShift(action Sum) (*WholeShift, error) {
 
 type listedRow struct{ action, command []byte }
 
-// rowList is the content of a shift's file "rows".
+// rowList lists the actions of a build with many actions. It is the content of that build's input file "rows".
 type rowList []listedRow
 
 func (l *rowList) Code(c *wire.Coder) {

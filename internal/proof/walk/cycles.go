@@ -55,8 +55,8 @@ func (w *walker) filesWithAlternatives(below []*file) (level []*file) {
 	return level
 }
 
-// byNextProducer is a comparison that sorts first the file with the best untried producer. In a tie, the file nearer to
-// the top of the graph comes first.
+// byNextProducer orders files by the next untried step that made each of them. A step with a lower rank comes first,
+// and then a step with more confirmations. In a tie, the file nearer to the top of the graph comes first.
 func byNextProducer(a, b *file) int {
 	if len(a.untried) == 0 || len(b.untried) == 0 {
 		return cmp.Or(len(b.untried)-len(a.untried), a.number-b.number)

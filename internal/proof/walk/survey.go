@@ -24,7 +24,8 @@ type Step struct {
 	Action lineage.Sum
 	Recipe *lineage.Recipe
 
-	// The fields of this group are set only by Survey.Follow.
+	// The fields of this group describe problems of the step or of the steps that it depends on. Only Survey.Follow sets
+	// them.
 	Below *Flaw // the worst flaw among the steps below this one, or nil
 	// Overtaken is true if this result is unconfirmed, and the farm has a confirmed run of the same action that produced
 	// different files.

@@ -108,7 +108,8 @@ func keyOf(p lineage.Producer) stepKey {
 	return stepKey{Step: p.Step}
 }
 
-// File returns the proof of a file, without commit and provenance, and the last step that made it.
+// File gathers the proof of the file with this digest. It also returns the step that made the file. The proof's fields
+// Commit and Provenance are left empty.
 func File(ctx context.Context, farm lineage.Farm, sum lineage.Sum, o Options) (*lineage.Proof, lineage.Producer, error) {
 	w := newWalker(farm, o)
 	last, err := w.walk(ctx, []lineage.Sum{sum})
