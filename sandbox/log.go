@@ -12,7 +12,8 @@ const (
 	// logTailBytes is how much of the log's end is kept, because errors are usually there.
 	// That is enough for tens of thousands of lines.
 	logTailBytes = 4 << 20
-	// The lines before and after the gap are kept whole if they have at most logLineBytes bytes.
+	// logLineBytes is the longest line that is never cut in two when the middle of an overlong log is dropped. It applies
+	// to the last line before the gap and the first line after it.
 	logLineBytes = 64 << 10
 )
 

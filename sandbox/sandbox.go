@@ -234,7 +234,8 @@ type Description struct {
 	CannotVary []string
 	// Warm says that Run supports Spec.Warm.
 	Warm bool
-	// CopiesInputs says that a copy of a command's inputs takes the machine's memory, besides Limits.MemoryBytes.
+	// CopiesInputs says that the runner copies a command's inputs into the machine's memory. That memory is needed in
+	// addition to Limits.MemoryBytes.
 	CopiesInputs bool
 	// Notes describe weaker guarantees on this machine, such as limits enforced
 	// by polling. The caller should show them at startup.

@@ -34,9 +34,9 @@ type Standing struct {
 // pageBytes is the unit in which a tmpfs counts the size of files.
 const pageBytes = 4096
 
-// Standing returns the declared outputs that already exist in InputDir. Without Anew it returns none. If
-// these outputs exceed the memory or disk limit, the error wraps ErrRefused. The result is the same on every
-// machine.
+// Standing returns the declared outputs that already exist among the inputs in s.InputDir. It returns none unless
+// s.Anew is set, which demands that the command produce such outputs again. If these outputs exceed the memory or disk
+// limit, the error wraps ErrRefused. The result is the same on every machine.
 func (s Spec) Standing() (Standing, error) {
 	var found Standing
 	if !s.Anew {

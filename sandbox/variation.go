@@ -130,7 +130,8 @@ func (v Variation) validate() error {
 	return nil
 }
 
-// VariesInputs reports whether the variation of s needs a copy of the inputs, in every runner.
+// VariesInputs reports whether s.Variation forces every kind of runner to copy the input tree. Another user id, a
+// reversed order of directory entries, and Variation.CopiedInputs each force a copy.
 func (s Spec) VariesInputs() bool {
 	v := s.Surroundings()
 	return v.UID != UID || v.ReverseOrder || v.CopiedInputs

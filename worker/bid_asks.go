@@ -32,8 +32,9 @@ func (r *askRecord) Code(c *wire.Coder) {
 	c.I64(&r.WallMillis)
 }
 
-// standingAsks holds the prices and the capacity for the worker's standing asks (offers) in batch and
-// rate pools.
+// standingAsks holds the prices and the capacity that the worker offers to pools without an auction for each build.
+// Such an offer is called an ask. A batch pool holds one auction for all builds of a round (epoch). A rate pool charges
+// by the core-second.
 type standingAsks struct {
 	action   *escrow.Credits // price per action; nil means the worker's flat price
 	second   *escrow.Credits // price per core-second; nil means the worker's price per second, or else its flat price
@@ -42,10 +43,9 @@ type standingAsks struct {
 	slots    int
 }
 
-// capacityOf returns how many units the worker offers for one epoch. The default is the
-// number that it can finish in an epoch, estimated from past builds. The farm fills the
-// cheapest ask first, so a larger offer would make work wait for this worker while others
-// are idle.
+// capacityOf returns how many units of work the worker offers in one round (epoch) of a pool's auction. By default that
+// is as many as the worker can finish in a round, estimated from past builds. The farm uses up the cheapest offer
+// first. So a larger number would make builds wait for this worker while other workers are idle.
 func (b *bidder) capacityOf(d *gavelv1.AskDuty) (uint64, error) {
 	if d.Rate {
 		return 1, nil // a rate applies to all of the worker's slots
@@ -88,9 +88,11 @@ func (b *bidder) minUnitPrice(d *gavelv1.AskDuty) (escrow.Credits, bool, error) 
 	return max(0, price), err == nil, err
 }
 
-// rateIn returns the worker's rate for a rate pool. A rate above the validators' rate wins no work, but rateIn
-// still returns it. If the worker made no ask, the farm would draw it as a validator, at the validators' lower
-// rate.
+// rateIn returns the worker's price for a core-second, for a pool that charges by that unit. It returns false if no
+// such price is configured.
+//
+// A price above the one that the pool pays to validators wins no work, but rateIn still returns it. If the worker named
+// no price at all, the farm would draw it as a validator, and pay it the lower price.
 func (b *bidder) rateIn(d *gavelv1.AskDuty) (escrow.Credits, bool) {
 	rate, why := b.standing.rate, ""
 	switch {

@@ -155,8 +155,9 @@ func (w *workshop) noteOverrun(l assignment, p *Product) {
 	}
 }
 
-// pricedMillis returns the time by which a price per second is multiplied. It is the declared time, or the time
-// limit if no time is declared or the account has recently overrun.
+// pricedMillis returns the build time for which the worker charges, if its price is per second. That is normally the
+// time that the requester declared. It is the build's time limit if no time was declared, or if a recent build of the
+// same account took far longer than declared.
 func (b *bidder) pricedMillis(c call) (int64, error) {
 	var r overrunRecord
 	found, err := b.stateDB.Get(bucketOverruns, accountKey(c.account), &r)

@@ -35,8 +35,8 @@ func (r *finishedRecord) Code(c *wire.Coder) {
 	c.I64(&r.WallMillis)
 }
 
-// finishMillis is how long the winner needs to commit to a finished result. The winner only reads
-// the result, signs it and sends one command.
+// finishMillis is the build time that a worker states in a bid which offers a result that it already has. If the bid
+// wins, the worker only reads the result, signs it and sends its commitment.
 const finishMillis = 200
 
 // awardWithin returns the longest expected delay between placing a bid and winning the build. The delay can be
@@ -48,8 +48,9 @@ func (c *call) awardWithin() time.Duration {
 	return time.Duration(min(promiseMargin.Milliseconds()+promiseStints*stint, longest)) * time.Millisecond
 }
 
-// resoldAs returns the action digest under which later bids may offer this assignment's result. It returns
-// zero for an isolated build, whose result is never offered.
+// resoldAs returns the key under which the worker stores this assignment's result, so that later bids can offer the
+// result. The key is derived from the action and the sandbox profile. It is zero for an isolated build, such as a CI
+// job for an outsider's pull request, whose result is never offered.
 func (l *assignment) resoldAs() build.ID {
 	if l.isolated {
 		return build.ID{}
@@ -57,9 +58,9 @@ func (l *assignment) resoldAs() build.ID {
 	return resultKey(l.action.Sum(), l.profile)
 }
 
-// offer adds a finished result to a bid, if the worker has such a result and sells finished results. It first
-// deletes the finishedRecords of earlier bids for the same build, because those bids were not sent or did not
-// win.
+// offer prepares a bid that sells a result which the worker already has, and reports whether it did. The worker must
+// have a stored result for the action, and a configured price for such results that is within the auction's limit.
+// offer first forgets the offers in earlier bids for the same build, because those bids were not sent or did not win.
 func (b *bidder) offer(c call) (sells bool, err error) {
 	if err := b.withdraw(c.build); err != nil {
 		return false, err
@@ -82,7 +83,8 @@ func (b *bidder) offer(c call) (sells bool, err error) {
 	})
 }
 
-// withdraw deletes the finishedRecords of this worker's bids for a build. The results themselves stay on disk.
+// withdraw forgets that this worker's bids for the given build offered a stored result. It deletes only the records of
+// those offers. The results themselves stay on disk.
 func (b *bidder) withdraw(id build.ID) error {
 	var stale []build.ID
 	err := eachPromise(b.stateDB, func(auction build.ID, f *finishedRecord) {
@@ -96,7 +98,7 @@ func (b *bidder) withdraw(id build.ID) error {
 	return b.stateDB.Delete(bucketFinished, stale...)
 }
 
-// eachPromise calls fn for every finishedRecord in the state database.
+// eachPromise calls fn for every stored record of a bid in which the worker offered a result that it already had.
 func eachPromise(rs records, fn func(auction build.ID, f *finishedRecord)) error {
 	return rs.Each(bucketFinished, func(key build.ID, raw []byte) error {
 		var f finishedRecord

@@ -62,8 +62,8 @@ const (
 	// deletes the log.
 	logPatience = 24 * time.Hour
 
-	// maxExtraSlots is the maximum number of extra slots. A build in an extra slot may need as much
-	// memory and processor time as a build in a normal slot.
+	// maxExtraSlots limits how many validations a worker may run in addition, while all its normal slots are taken. Each
+	// may need as much memory and processor time as a build in a normal slot.
 	maxExtraSlots = 8
 	// defaultExtraSlots is large enough that a quick validation need not wait for
 	// a few long ones in extra slots.
@@ -71,17 +71,24 @@ const (
 	// extraPatience is how long a validation waits for a normal slot before it
 	// takes an extra slot on a busy machine.
 	extraPatience = 3 * time.Second
-	// extraMost is how long a build may run in an extra slot under older rules. The worker starts no such
-	// build if the running builds can afford less than extraLeast of further delay. A waiting build checks for
-	// a free extra slot after extraLook, and doubles that pause each time, up to extraLookMost.
+	// These constants govern extra slots, in which a worker runs validations while all its normal slots are taken.
+	//
+	// extraMost is how long a build may run in an extra slot, under protocol rules older than build.RuleSeatsBeside. Under
+	// those rules an extra slot is granted only if every running build can be delayed by a further extraLeast.
+	//
+	// extraLook is the first pause before a waiting build checks again for a free extra slot. The pause doubles each time,
+	// up to extraLookMost.
 	extraMost     = 10 * time.Second
 	extraLeast    = 2 * time.Second
 	extraLook     = 50 * time.Millisecond
 	extraLookMost = time.Second
-	// lostMost is the longest delay that builds in extra slots may cause to another build under older rules.
-	// The worker extends that build's time limit by the delay, but the farm waits only for the original limit
-	// plus a grace period (one minute by default). Both the delay and the commitment must fit into that
-	// period. For the same reason it bounds how far waiting for a processor lengthens a run in a rate pool.
+	// lostMost limits how long a build may be delayed by extra validations, which run while all slots are taken. The limit
+	// applies under protocol rules older than build.RuleSeatsBeside. The worker adds the delay to the build's time limit,
+	// but the farm waits only for the original limit plus a grace period (one minute by default). The delay and the sending
+	// of the commitment must both fit into that period.
+	//
+	// For the same reason, lostMost limits how much longer a run may take because it waits for a processor, in a pool that
+	// charges by the core-second.
 	lostMost = 30 * time.Second
 	// Extra slots are granted at once only if every running build has a time limit of at least
 	// sharedLeast. A build with a shorter limit ends soon anyway.
@@ -96,9 +103,9 @@ const (
 	// processors must be idle.
 	idleProcessors = 1.5
 	idleShare      = 0.75
-	// A rebuild that has waited for idlePatience needs only idleLeast idle processors. So a machine that is never
-	// fully idle still clears its backlog early. Otherwise the backlog would reach the farm's limit and delay
-	// first runs.
+	// idlePatience is how long a deferred validation waits for a fully idle machine. After that, the validation starts as
+	// soon as the idle processors number idleLeast. So a machine that is never fully idle still works off its deferred
+	// validations. Otherwise their number would reach the farm's limit, which would delay new builds.
 	idlePatience = 15 * time.Second
 	idleLeast    = 0.5
 	// idleLookHolds is how long an idle measurement stays valid. After that, first runs may have started on
@@ -147,9 +154,10 @@ const (
 	// promiseMargin is the minimum time for which the worker keeps a finished result after offering it in a
 	// bid. The auction, the reveals, auctioneer failures and grace periods take only a minute or two.
 	promiseMargin = time.Hour
-	// promiseStints is how many full build durations may pass between a bid and its award. A winner may wait for one build
-	// duration and run for another before it fails, and only then does the next bidder get the award. Several such failures
-	// in a row are not covered.
+	// promiseStints is used to compute how long the worker keeps a stored result that it has offered in a bid. It is how
+	// many full build durations may pass before that bid wins. Another bidder may win first, wait for one duration, run for
+	// a second one and then fail. Only then does the next bidder get the build. The number does not allow for several such
+	// failures in a row.
 	promiseStints = 2
 	// promiseMillisPerMB is how much each MB of input adds to a build's time. The value matches a
 	// farm's default.

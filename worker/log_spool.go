@@ -110,7 +110,8 @@ func (s *logSpool) writeHead() error {
 	return err
 }
 
-// setSecond records the farm's sequence number for the second chunk. It must be called before that chunk is
+// setSecond records the sequence number under which the farm stores the second chunk of this log file. The number is
+// normally 1, and higher if the farm has chunks from an earlier file that was lost. Call setSecond before that chunk is
 // encrypted.
 func (s *logSpool) setSecond(n uint64) error {
 	s.mu.Lock()

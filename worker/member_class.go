@@ -116,9 +116,9 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	return fmt.Errorf("registering in pool %q as worker %q (operator %q, stake %s credits): %w", c.Pool, c.Name, c.Operator, escrow.Credits(c.Stake), err)
 }
 
-// declarePresent declares the current class. If the pool does not admit that class, the farm keeps
-// the outdated one. The worker then offers no platform, and so gets no work. The caller holds
-// w.declaring.
+// declarePresent tells the farm the worker's current class, the string that identifies its installed tools. If the pool
+// does not admit the new class, the farm keeps the outdated one. The worker then withdraws all platforms that it has
+// offered, so that it gets no work. The caller holds w.declaring.
 func (w *worker) declarePresent(ctx context.Context) error {
 	err := w.declare(ctx, w.class())
 	if a := w.latest.Load(); refused(err) && a.Registered && !w.withdrawn {
@@ -130,8 +130,9 @@ func (w *worker) declarePresent(ctx context.Context) error {
 	return err
 }
 
-// redeclare registers the worker again if its class has changed, or if the farm needs its current sandbox profiles and
-// size limits.
+// redeclare registers the worker again if the farm's record of it is outdated. That is so if the worker's class, the
+// string that identifies its installed tools, has changed. It is also so if the farm needs the worker's current sandbox
+// profiles and size limits.
 func (w *worker) redeclare(ctx context.Context) error {
 	w.declaring.Lock()
 	defer w.declaring.Unlock()

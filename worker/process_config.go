@@ -30,7 +30,8 @@ const (
 	SandboxOCI    = engine.OCI
 )
 
-// Sandboxes lists the full sandboxes.
+// Sandboxes lists the kinds of sandbox that fully isolate a build: "native", "docker" and "oci". It omits the weak
+// sandbox "process".
 var Sandboxes = engine.Kinds
 
 // The values of Config.Misbehave.

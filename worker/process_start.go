@@ -253,7 +253,8 @@ func (w *worker) assemble(ctx context.Context, signer *keys.Signer, from blobs, 
 	return nil
 }
 
-// connect calls replace, which may swap parts, and then wires the parts together.
+// connect creates the worker's components, such as the bidder and the uploader, and links them to each other. If the
+// callback `replace` is not nil, it may first swap the connection to the farm and the Executor.
 func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge lodger, a *attester, replace func(*Parts) error) error {
 	c := &w.config
 	w.farm, w.account = farm, a.self.ID

@@ -63,8 +63,11 @@ func (a allowance) limits(of *action.Action) sandbox.Limits {
 	return a.narrow(engine.Spec(of, "", "").Limits)
 }
 
-// sizedRunner is the sandbox runner of one job. It keeps each command within the job's allowance, and records each
-// command's run time. In a rate pool, the recorded time and the time in the Result exclude waiting for a processor.
+// sizedRunner is the sandbox runner of one job. It keeps each command within the resources allowed to the job, and
+// records each command's run time.
+//
+// In a pool that charges by the core-second (a rate pool), time spent waiting for a processor does not count as run
+// time. That holds for both the recorded time and the time in the Result.
 type sizedRunner struct {
 	sandbox.Runner
 	allowance allowance
@@ -109,7 +112,8 @@ func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, 
 	return res, err
 }
 
-// delays returns r.heldUp(), or 0 if the job is not a shift.
+// delays returns how long other load has delayed the job's commands so far. It returns 0 unless the job is a shift,
+// which is one build that contains many short actions.
 func (r *sizedRunner) delays() time.Duration {
 	if r.heldUp == nil {
 		return 0
@@ -142,12 +146,13 @@ func (r *sizedRunner) runTime(outputs string) time.Duration {
 	return r.ran[outputs]
 }
 
-// rowTimes holds the run time of each row in a shift. The times are kept with the shift's result, because a
-// recheck may not run all rows again.
+// rowTimes holds the run time of each action in a build of many short actions, by the action's number. The times are
+// stored with the build's result. If the worker must repeat the build, it may skip some actions, and then needs their
+// earlier times.
 type rowTimes map[int]time.Duration
 
-// ofRows returns the run times of a job's rows. A row that did not run in this job keeps the run time of its
-// direct answer or its first run.
+// ofRows returns the run time of each action (row) in a job that contains many short actions. An action that did not
+// run in this job keeps its earlier time, from a direct answer or from this worker's first run of the build.
 func (r *sizedRunner) ofRows(j *Job, rows int, given rowTimes) rowTimes {
 	out := rowTimes{}
 	maps.Copy(out, given)

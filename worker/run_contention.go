@@ -46,7 +46,8 @@ func newNeighbours(slots, extraSlots int) *neighbourTracker {
 	return &neighbourTracker{slots: slots, extraSlots: extraSlots, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
 }
 
-// A turn is the neighbourTracker's record of one running command.
+// A turn is the record of one running command. It tracks how long the command has been delayed by builds that run
+// beyond the worker's normal number of slots.
 type turn struct {
 	n     *neighbourTracker
 	spare time.Duration // the longest delay that extra slots are allowed to cause to this command
@@ -64,7 +65,8 @@ func (n *neighbourTracker) begin(l sandbox.Limits, spare time.Duration) *turn {
 	return t
 }
 
-// lost returns how much time the command may have lost so far.
+// lost returns an upper bound on how long the command has been delayed so far by builds in extra slots. Those are
+// validations that run although all the worker's normal slots are taken.
 func (t *turn) lost() time.Duration {
 	t.n.mu.Lock()
 	defer t.n.mu.Unlock()
@@ -148,7 +150,8 @@ func (n *neighbourTracker) refuseExtraSlots(closed bool) {
 	n.closed = closed
 }
 
-// share records whether the farm extends the deadlines of all assignments that run at the same time.
+// share sets n.shares. The argument says whether the farm extends the deadlines of all this worker's assignments when
+// extra validations slow them down. The worker can then admit more such validations beyond its normal slots.
 func (n *neighbourTracker) share(shares bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -156,14 +159,19 @@ func (n *neighbourTracker) share(shares bool) {
 	n.shares = shares
 }
 
-// extraSlot grants an extra slot to a build with the limits l. `most` is the longest time that the build may stay, or 0
-// for no limit. `leave` is nil if no extra slot is free, or if the machine lacks the memory for the limits of all
-// running builds.
+// extraSlot lets a build with the limits l run although all normal slots are taken. The caller gives the extra slot
+// back by calling `leave`, which is nil if the request is refused. The result `most` is how long the build may keep the
+// slot, or 0 for no limit.
 //
-// extraSlot also refuses if the build needs several runs, or if the added load could make a running build hit
-// its time limit. If n.shares is set, these two refusals end once the build has waited for extraPatience. A
-// build must also wait for extraPatience if an extra slot is already in use, because short builds finish
-// sooner when they run one after another.
+// The request is refused if no extra slot is free, or if the machine lacks the memory for the limits of all running
+// builds.
+//
+// It is also refused if the build needs several runs, or if the added load could make a running build hit its time
+// limit. If the farm extends deadlines for such load (n.shares), these two reasons lapse once the build has waited for
+// extraPatience.
+//
+// If another extra slot is in use, the build must always wait for extraPatience first. Short builds finish sooner when
+// they run one after another.
 func (n *neighbourTracker) extraSlot(l sandbox.Limits, waited time.Duration, oneRun bool) (leave func(), most time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -199,11 +207,14 @@ func (n *neighbourTracker) extraSlot(l sandbox.Limits, waited time.Duration, one
 	}), most
 }
 
-// timeExtendingRunner is a runner that extends a command's time limit by the time lost to builds in extra
-// slots, so that those builds never cause a timeout. The farm allows for this with a grace period after the
-// limit. A command at the lowest priority loses time to every other process, and all that time is added too.
-// This is safe because the farm's deadline for a rebuild starts only when the rebuild is due, and restarts
-// when the rebuild gets a slot.
+// timeExtendingRunner is a runner that extends a command's time limit by the time that other work has cost the command.
+//
+// One such cost comes from extra validations, which run while all slots are taken. They must never cause a timeout. The
+// farm allows for the extension with a grace period after the limit.
+//
+// A deferred validation runs at the lowest priority and loses time to every other process. All that time is added too.
+// This is safe because the farm's deadline starts only when the farm stops deferring the validation, and restarts when
+// the validation gets a slot.
 type timeExtendingRunner struct {
 	sandbox.Runner
 	neighbours *neighbourTracker

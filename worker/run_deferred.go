@@ -18,10 +18,12 @@ type deferral struct {
 	end context.CancelFunc
 }
 
-// follow takes the farm's newest list of assignments and returns the deferred ones. An assignment that was
-// deferred before, but is not deferred in this list, becomes due. A build that also runs in varied
-// environments is never treated as deferred. Its runs share one fixed time limit, which they could exceed at
-// low priority.
+// follow takes the farm's newest list of assignments, and returns those that are deferred. A deferred assignment may
+// wait until the machine is idle. If an assignment of the previous list is no longer deferred, follow cancels its
+// context `due`, which tells it to run now.
+//
+// A build that also runs in varied environments is never treated as deferred. All runs of such a build share one fixed
+// time limit, and could exceed it at low priority.
 func (before deferrals) follow(leases []*gavelv1.Lease) deferrals {
 	now := deferrals{}
 	for _, l := range leases {
@@ -74,10 +76,11 @@ func (w *workshop) renew(ctx context.Context, l assignment) (stop func()) {
 	}
 }
 
-// inIdleTime runs a job in idle time, if j.idle is set. If the assignment becomes due meanwhile, the build
-// continues and moves to its slot, like a build in an extra slot. If the job did not run in idle time, or must
-// run again, inIdleTime waits until the assignment is due and returns nil, nil. The caller must then run the
-// build.
+// inIdleTime runs a job at low priority while the machine is idle, if j.idle is set. Such a build holds none of the
+// worker's slots. If the farm asks for the build to run now, the build continues, and moves to a slot when it gets one.
+//
+// The result nil, nil means that the caller must run the build: the job did not run here, or must run again. inIdleTime
+// returns that result only after the build has joined the queue for a slot.
 func (w *workshop) inIdleTime(ctx context.Context, l assignment, j *Job, place *slotRequest) (p *Product, err error) {
 	if j.idle != nil {
 		w.log.Info("builds in idle time", "build", full(l.build), "lease", short(l.id))

@@ -30,8 +30,9 @@ const (
 	// as memoryWeight bytes on disk.
 	maxAnswerBytes = 512 << 20
 	memoryWeight   = 16
-	// answerAge is how long an answer is kept. That is long enough for a coordinator to restart and
-	// submit the shift.
+	// answerAge is how long the worker keeps the result of a direct answer. The coordinator later submits the answered
+	// action as part of a build, which reuses that result. The time is long enough for the coordinator to restart before it
+	// submits the build.
 	answerAge = time.Hour
 )
 
@@ -138,7 +139,8 @@ func (k *answers) coverAll(account, class string, rows []*action.Action) bool {
 	return true
 }
 
-// answeredRows are the rows of a shift that already have a direct answer, and so need not run again.
+// answeredRows holds the results that a build of many short actions (rows) can reuse. The worker has already run these
+// actions to give direct answers, so they need not run again.
 type answeredRows struct {
 	ended             map[int]engine.EndedRow
 	times             rowTimes
@@ -183,8 +185,9 @@ func (r answeredRows) widen(p *Product, rows int) {
 	}
 }
 
-// useAnswers returns a function that moves the kept answers into an
-// assignment's shift. It returns nil if the shift has no direct answers.
+// useAnswers returns a function that reuses stored direct answers for an assignment of many short actions. The function
+// moves the outputs of the answered actions into the job's directory. useAnswers returns nil if the assignment has no
+// direct answers.
 func (w *workshop) useAnswers(l assignment) func([]*action.Action, string) (answeredRows, error) {
 	if !l.answered {
 		return nil
@@ -194,8 +197,9 @@ func (w *workshop) useAnswers(l assignment) func([]*action.Action, string) (answ
 	}
 }
 
-// slotsFor returns the set of slots in which an assignment must wait for its turn. This is normally w.slots.
-// If all rows of a shift have direct answers, no command will run, so slotsFor returns a new, free slot.
+// slotsFor returns the slots for which an assignment must queue, which are normally w.slots. The exception is a build
+// of many short actions that this worker has all run already for direct answers. No command will run then, so slotsFor
+// returns a new, free slot.
 func (w *workshop) slotsFor(ctx context.Context, l assignment) *slots {
 	if !l.answered {
 		return w.slots

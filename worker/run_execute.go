@@ -56,8 +56,9 @@ type Job struct {
 	// Log receives the text that the command prints.
 	Log      io.Writer
 	logBytes int64 // how many bytes of the log are kept; 0 for the default
-	// Begin tells the farm, in the background, that the command is starting. The returned function wait does not block either, because the worker
-	// itself makes sure that the farm learns of the start before the commitment.
+	// Begin tells the farm, in the background, that the command is starting. The returned function `wait` returns at once.
+	// Nobody needs to wait, because the worker makes sure that the farm has learned of the start before it accepts the
+	// commitment.
 	Begin func(ctx context.Context) (wait func() error)
 
 	// Direct is true if the job computes a direct answer, a provisional result for Bazel. The farm has no build for such a
@@ -68,7 +69,8 @@ type Job struct {
 	beside bool      // the job begins in an extra slot, beyond the worker's regular slots
 	idle   *idleTurn // nil unless the job begins in idle time
 	from   blobs     // the source of the job's inputs; nil for the usual source
-	// answered finds the shift's rows that this worker has already run for direct answers, and moves their outputs into dir. It may be nil.
+	// answered is for a job that contains many short actions, passed as `rows`. It finds the actions that this worker has
+	// already run to give a direct answer, and moves their outputs into dir. It may be nil.
 	answered  func(rows []*action.Action, dir string) (answeredRows, error)
 	rows      rowSelection // set only for a shift
 	allowance allowance

@@ -146,8 +146,8 @@ func (t *idleTurn) pause() {
 	}
 }
 
-// end releases the turn. A rebuild that is still running gets normal priority. Calling end again is
-// safe.
+// end gives up a deferred validation's permission to run while the machine is idle, so that the next one may start. If
+// the validation is still running, it gets normal priority. Calling end again is safe.
 func (t *idleTurn) end() {
 	t.ended.Do(func() {
 		next := t.time.handover

@@ -163,9 +163,11 @@ type rowSelection struct {
 	firstTimes  rowTimes          // the run times of those first results
 }
 
-// rowsToSkip returns the rows of a shift that need not run. These are the rows in `given`, the rows that
-// the plan leaves out, and the rows for which a recheck reuses this worker's first result. Rows of the last
-// kind have no output files, because a recheck's outputs are never requested.
+// rowsToSkip returns the actions (rows) that need not run in a build of many short actions, with their results.
+//
+// It returns the actions in the argument `given`, and those that o.plan leaves out. If the worker repeats the build
+// because results differed, it also returns the actions whose first result is reused. Those have no output files,
+// because the farm never asks for the outputs of a repeated build.
 func (o *rowSelection) rowsToSkip(rows int, given map[int]engine.EndedRow) map[int]engine.EndedRow {
 	out := map[int]engine.EndedRow{}
 	maps.Copy(out, given)
@@ -185,7 +187,8 @@ type shiftRows struct {
 	times   rowTimes
 }
 
-// split returns the result of each row of a shift.
+// split divides the result of a build that contains many short actions into one result for each action. rows is the
+// number of actions.
 func (p localResult) split(rows int) ([]*build.Manifest, error) {
 	return action.Split(p.manifest, rows, func(d cas.Digest) ([]byte, error) { return p.read(resultBlob{action.EndsFile, d}) })
 }

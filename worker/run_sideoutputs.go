@@ -16,8 +16,9 @@ func (j *Job) Spool() annex.Spool { return spoolIn(j.Dir) }
 
 func spoolIn(dir string) annex.Spool { return annex.Spool(filepath.Join(dir, spoolName)) }
 
-// emptySpool deletes the files that an earlier try left in the job's spool, and returns the spool.
-// It returns "" if the job produces no annex.
+// emptySpool empties and returns the directory for the job's side outputs. Side outputs are printed text and reports,
+// which workers do not compare. An earlier try may have left files there. emptySpool returns "" if the job produces no
+// side outputs.
 func (j *Job) emptySpool(a *action.Action) (annex.Spool, error) {
 	if !a.Annexed || !j.Direct && !j.Rules.Has(build.RuleAnnex) {
 		return "", nil
@@ -25,10 +26,12 @@ func (j *Job) emptySpool(a *action.Action) (annex.Spool, error) {
 	return j.Spool(), os.RemoveAll(string(j.Spool()))
 }
 
-// closeAnnex returns the summary of a product's annex, which
-// goes into the build.Opening. If the assignment has an encryption key, closeAnnex first encrypts the
-// command's console output in the annex. For a shift, the argument `results` holds the result of each row, or
-// is nil if the shift ended without row results.
+// closeAnnex returns the summary of a job's side outputs (the annex), which goes into the build.Opening. Side outputs
+// are printed text and reports, which workers do not compare. If the assignment has an encryption key, closeAnnex first
+// encrypts the printed text.
+//
+// For a build of many short actions, the argument `results` holds the result of each action. It is nil if the build
+// ended without such results.
 func closeAnnex(l assignment, j *Job, p *Product, results []*build.Manifest) (build.Annexed, error) {
 	if p.Annex == nil {
 		return build.Annexed{}, nil

@@ -79,7 +79,8 @@ func (e environments) variableDimensions(dims build.Dimensions, cannot []string)
 	return able
 }
 
-// otherCPUs returns a number of CPUs other than the fixed one, or 0 if there is none.
+// otherCPUs returns a CPU count that differs from the one that builds normally see, for a run in a varied environment.
+// It returns 0 if the machine offers no other count.
 func (e environments) otherCPUs() int {
 	switch {
 	case e.fixedCPU > 1:
@@ -217,7 +218,8 @@ func (s *sandboxExecutor) rebuild(ctx context.Context, j *Job, a *action.Action,
 	return summary.Digest(), nil
 }
 
-// search finds the dimensions that a result depends on.
+// search finds out which aspects of the environment, such as the clock or the host name, change a build's result. The
+// code calls these aspects dimensions.
 type search struct {
 	environments
 	tried, able build.Dimensions
@@ -303,9 +305,11 @@ func (s *search) find(f *build.Findings) error {
 	return nil
 }
 
-// dependsOnDate reports whether the date changes the result. It applies only if the clock is the only dimension that is varied.
-// The answer is true if a build with a simulated clock at today's time gives the standard result, and a build with the
-// clock ahead does not. It never stops the clock, because some programs, such as Bazel, wait until the clock has moved.
+// dependsOnDate reports whether the date changes a build's result. It runs the build with a simulated clock twice: set
+// to today, and set ahead. The answer is true if only the first run gives the usual result.
+//
+// It returns false at once unless the clock is the only part of the environment that is varied. The simulated clock is
+// never stopped, because some programs, such as Bazel, wait until the clock has moved.
 func (s *search) dependsOnDate() (bool, error) {
 	if s.tried != build.VaryClock {
 		return false, nil

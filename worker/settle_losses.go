@@ -150,8 +150,9 @@ func (w *worker) command(words ...string) string {
 	return "gavel " + shellquote.Join(append(words, "--farm", w.config.Dir)...)
 }
 
-// askedRefill adds the duty to put earnings back into the stake. The request id is derived from the lossRecord, which
-// changes with the stake. So the farm applies each refill only once, even if the worker restarts or a coordinator lags.
+// askedRefill appends to ds the task of putting earnings back into the worker's stake, if a refill is due. The farm
+// applies each refill only once, even if the worker restarts or a coordinator lags. That works because the request id
+// is derived from the worker's record of losses, which changes only when the stake does.
 func (w *worker) askedRefill(ds []duty) []duty {
 	w.mu.Lock()
 	s := w.stakeState

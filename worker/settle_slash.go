@@ -59,11 +59,13 @@ func (w *workshop) stoppedFor(l assignment) error {
 	return nil
 }
 
-// mustDrain reports whether the worker has stopped after a slash, and the farm does not list it as draining yet.
+// mustDrain reports whether the worker must still tell the farm that it takes no new builds. That is so if it has
+// stopped after losing stake for a forgery (a slash), and the farm has not recorded the stop yet.
 func (r slashRecord) mustDrain() bool { return r.Stopped && r.DrainedAt == 0 }
 
-// handleSlashes stops the worker after a new slash, and resumes it when its owner ends the drain. It must be called for
-// every message of the stream, because each has only the new losses.
+// handleSlashes stops the worker from taking builds after a new slash, the loss of stake that punishes a forgery. It
+// lets the worker continue once its owner has run `gavel worker drain --undo`. Call it for every message from the farm,
+// because each message lists only the losses since the previous one.
 func (w *worker) handleSlashes(a *gavelv1.Assignments) {
 	s := a.Standing
 	if s == nil || !*w.config.DrainAfterSlash {

@@ -282,7 +282,9 @@ func forget[R dated](rs records, s bucket, blank func() R, now time.Time, age ti
 	return rs.Delete(s, old...)
 }
 
-// forgetPromises deletes old bids, asks, overruns and finishedRecords.
+// forgetPromises deletes the expired records about bidding from the worker's database. These records hold bids for
+// single builds, price offers to pools (asks), and offers to sell a stored result. Others name the accounts whose
+// builds took far longer than declared.
 func forgetPromises(rs records, now time.Time) error {
 	return errors.Join(
 		forget(rs, bucketBids, func() *bidRecord { return new(bidRecord) }, now, bidAge),

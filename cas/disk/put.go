@@ -106,8 +106,9 @@ func (s *Store) commitSmall(ctx context.Context, b cas.Content, note func() erro
 	return nil
 }
 
-// commit calls fill to write a temporary file, and then renames it to the blob's path. It calls note
-// after fill, if there is one.
+// commit stores the blob d as a file. It calls `fill` to write a temporary file, and then renames that file to the
+// blob's path. The callback `note` may be nil. It starts once `fill` has succeeded, and runs in parallel with the
+// remaining steps; commit waits for it.
 func (s *Store) commit(ctx context.Context, d cas.Digest, fill func(file) error, note func() error) (err error) {
 	temp := s.staging.newPath()
 	f, err := s.files.Create(temp)

@@ -76,7 +76,8 @@ type smallBlobs interface {
 
 var _ cas.Batcher = (*Store)(nil)
 
-// Open opens a store without an engine in dir, and creates the directory if necessary. Processes may share it.
+// Open opens a store in dir that keeps its blobs in files and uses no database. It creates the directory if necessary.
+// Several processes may share the store.
 func Open(dir string, o Options) (*Store, error) { return open(dir, o, nil, osFiles{}) }
 
 // OpenIn opens a store that keeps its small blobs in a table of an engine, and the others in dir. The directory
@@ -144,7 +145,8 @@ func (s *Store) path(d cas.Digest) string { return pathIn(s.dir, d.Hash) }
 
 func pathIn(dir, hash string) string { return dir + "/blobs/" + hash[:2] + "/" + hash }
 
-// isRow reports whether a blob can only be in the engine.
+// isRow reports whether the blob can be stored only in the store's database, and not in a file. That holds for small
+// blobs, if the store has a database.
 func (s *Store) isRow(d cas.Digest) bool { return s.rows != nil && smallblobs.Takes(d.Size) }
 
 // Has reports whether the store has a blob. Unlike Missing it does not record a use.

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// probeEvery is the pause between probes, and probeLimit how long one may take. Together they
-	// are far below the minute that a worker has to spare for its transfers.
+	// probeEvery is the pause between two test requests (probes) to the store. probeLimit is how long one probe may take.
+	// Their sum is far below one minute, the time that a worker can afford to lose in its transfers.
 	probeEvery = 2 * time.Second
 	probeLimit = 10 * time.Second
 	// idleProbeEvery is the pause between probes while nobody needs the store.

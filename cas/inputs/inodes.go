@@ -45,7 +45,8 @@ func (c *Cache) freeInodes(ctx context.Context) error {
 	return nil
 }
 
-// takeOutOldest is takeOut for the least recently used tree. It returns "" if all trees are in use.
+// takeOutOldest removes the least recently used tree from the cache by renaming it. It returns the new path, which the
+// caller must delete. It skips trees that are in use, and returns "" if all are.
 func (c *Cache) takeOutOldest() (away string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -56,7 +57,8 @@ func (c *Cache) takeOutOldest() (away string, err error) {
 	return c.takeOut(oldest)
 }
 
-// blobInodes returns how many of the blobs are too large for a pack.
+// blobInodes returns how many inodes the blobs need in the cache. Each large blob needs one. Small blobs share files
+// (packs), and are not counted.
 func blobInodes(blobs []cas.Digest) (n int64) {
 	for _, d := range blobs {
 		if d.Size > pack.MaxBlobBytes {

@@ -22,8 +22,8 @@ const (
 	// 40 MB. A shift (a build of many short actions) uses up to a dozen trees at a time.
 	maxDonors    = 16
 	donorEntries = 20_000
-	// 1/trimFraction of the blob limit may be fetched between two trims, because a trim reads all
-	// directories of the store.
+	// trimFraction sets how often the cache removes old blobs: each time it has fetched 1/trimFraction of Config.BlobBytes.
+	// It does not do so more often, because each removal reads all directories of the store.
 	trimFraction = 16
 	// packsFraction divides the blob limit: small blobs may use 1/packsFraction of it, and large blobs the rest.
 	packsFraction = 2

@@ -309,7 +309,8 @@ func (w writer) symlink(e tree.Entry) error {
 	return w.stamp(e.Path, 0)
 }
 
-// stamp sets owner and time of an entry, for a symlink those of the link itself.
+// stamp sets the owner and the modification time of the entry at p. The time is offsetSeconds after Options.Epoch. If
+// the entry is a symlink, stamp changes the link and not its target.
 func (w writer) stamp(p string, offsetSeconds int64) error {
 	if w.options.UID >= 0 || w.options.GID >= 0 {
 		if err := os.Lchown(w.path(p), w.options.UID, w.options.GID); err != nil {

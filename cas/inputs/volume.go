@@ -29,7 +29,8 @@ type VolumeUser interface {
 	NoVolumes(why error)
 }
 
-// suitsVolume reports whether a tree is materialised faster as a volume.
+// suitsVolume reports whether an input tree is faster to write as one mountable file system image (a volume) than as
+// separate files. That is so for a tree of many small files.
 func suitsVolume(t tree.Totals) bool {
 	return t.Entries >= volumeEntries && t.Bytes <= t.Entries*volumeEntryBytes
 }

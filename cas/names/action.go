@@ -16,7 +16,8 @@ import (
 	"gavel/cas/tree"
 )
 
-// ErrMalformed says that a blob is not the kind of message that an action refers to it as.
+// ErrMalformed says that a blob does not hold the expected kind of message. For example, an action's input root is not
+// a Directory.
 var ErrMalformed = cas.ErrMalformed
 
 // MissingError lists the BLAKE3 digests of blobs that an action needs and the store does not have.

@@ -22,7 +22,8 @@ type View struct {
 
 var _ cas.Store = View{}
 
-// View returns a store that serves the blobs of own by their BLAKE3 digests, using this table.
+// View wraps the store `own`, which names blobs by SHA-256, so that callers can name the same blobs by BLAKE3. This
+// table translates between the two digests.
 func (t *Table) View(own cas.Store) View { return View{t, own} }
 
 // Missing implements cas.Store. A blob whose BLAKE3 digest is not in the table counts as missing.

@@ -38,16 +38,17 @@ type StoreOptions struct {
 	Log *slog.Logger
 }
 
-// OpenStore opens the store in a directory. It moves the packs of an earlier release into the engine, so the
-// processes of that release must have ended.
+// OpenStore opens the store in a directory. If an earlier release left blobs in pack files there, OpenStore moves them
+// into the store's database. So all processes of that release must have ended.
 func OpenStore(dir string, o StoreOptions) (*Store, error) {
 	o.Log = cmp.Or(o.Log, slog.Default())
 	s := &Store{dir: dir, options: o}
 	return s, s.withLock(syscall.LOCK_SH, func(*smallblobs.Store) error { return nil })
 }
 
-// withLock locks the store's directory and calls use. It does nothing if the directory does not exist. Without the lock,
-// another process could take over the engine between reading a blob's last use and removing the blob.
+// withLock locks the store's directory, and calls `use` with the store's database. It does nothing if the directory
+// does not exist. The lock keeps other processes from taking over the database meanwhile. Otherwise one could use a
+// blob after this process has found the blob unused, and before it removes the blob.
 func (s *Store) withLock(lock int, use func(*smallblobs.Store) error) error {
 	held, err := small.Lock(s.dir, os.O_RDONLY, lock)
 	if err != nil {

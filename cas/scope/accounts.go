@@ -30,8 +30,8 @@ var _ ManyAccess = (*Accounts)(nil)
 // NewAccounts returns an Accounts that is stored in a blob store's database engine.
 func NewAccounts(db *kv.DB) *Accounts { return &Accounts{grants: rows.New(db, kv.Grants)} }
 
-// openAlone opens an Accounts with its own database engine in dir. It first imports the grant files and grant lists of
-// an earlier release.
+// openAlone opens an Accounts that has its own database in dir. It first imports the read permissions that an earlier
+// release stored in files. Those files are in dir, and in the directory `listed` unless that is empty.
 func openAlone(dir, listed string) (*Accounts, error) {
 	_, err := oldrows.Grants.Into(dir, dir)
 	if err == nil && listed != "" {
@@ -77,8 +77,9 @@ func (a *Accounts) Unreadable(ctx context.Context, account [32]byte, ds []cas.Di
 // MayWrite implements Access.
 func (a *Accounts) MayWrite(context.Context, [32]byte, cas.Digest) error { return nil }
 
-// Grant implements Access. When it returns nil, the grants are durable. In an upload through a View they are durable
-// when the upload returns.
+// Grant implements Access: it allows the account to read the blobs ds. When it returns nil, these permissions are on
+// disk. The exception is a call during an upload through a View. The permissions are then on disk only when the upload
+// returns.
 func (a *Accounts) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
 	if err := errors.Join(ctx.Err(), validate(ds)); err != nil {
 		return granting(err)

@@ -6,10 +6,14 @@ import (
 	"gavel/cas"
 )
 
-// WithLeases extends access with the rights that workers get from their assignments (called leases in the wire
-// protocol). An account may also read a blob if reads returns true. A coordinator uses this for the inputs of a
-// worker's assignments, and answers from memory. If writes is not nil, it may refuse an upload that no assignment
-// needs, with an error that wraps ErrDenied.
+// WithLeases returns an Access that adds the rights which workers get from their assignments. The wire protocol calls
+// an assignment a lease.
+//
+// An account may read a blob if `access` allows it, or if the callback `reads` returns true. A coordinator uses that
+// callback for the inputs of a worker's assignments, and answers it from memory.
+//
+// The callback `writes` may be nil. It can refuse an upload that no assignment needs, with an error that wraps
+// ErrDenied.
 func WithLeases(access Access, reads func(context.Context, [32]byte, cas.Digest) (bool, error),
 	writes func(context.Context, [32]byte, cas.Digest) error) Access {
 	return assigned{access, reads, writes}

@@ -6,10 +6,12 @@ import (
 	"gavel/cas"
 )
 
-// Beyond returns up to three groups of blobs: the action with its command, the directories that no set in others has,
-// and the files that no set in others has. A group is returned only if it fits completely into *room, which is then
-// reduced by the group's size. A single file that is larger than *room is left out of its group. Each blob counts
-// blobOverheadBytes in addition to its content.
+// Beyond returns blobs of s that the sets in `others` lack, as far as they fit into a budget of *room bytes. It
+// subtracts their size from *room. Each blob counts with its size plus blobOverheadBytes.
+//
+// The blobs form three groups, and each group is returned whole or not at all. The first is the action with its
+// command, even if another set has them. The second is the directories, and the third is the files. A file that alone
+// exceeds *room is left out of its group.
 func (s *Set) Beyond(others []*Set, room *int64) (out []cas.Digest) {
 	var group []key
 	var bytes int64

@@ -4,5 +4,6 @@ package scope
 // limit is 144 MiB.
 const maxCachedDigests = 2 << 20
 
-// blobOverheadBytes is added to each blob's size in Set.Beyond, which limits the number of blobs to read.
+// blobOverheadBytes is what each blob costs in the byte budget of Set.Beyond, in addition to its size. So the budget
+// also limits the number of blobs, however small they are.
 const blobOverheadBytes = 256

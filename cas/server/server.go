@@ -28,7 +28,8 @@ type Config struct {
 	// Stream, if set, serves ByteStream reads of resources that are not blobs. It returns taken == false for a blob, which
 	// the server then serves itself.
 	Stream func(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer) (taken bool, err error)
-	// Uploads reports whether the action cache at this address takes results that the caller has made. It may be nil.
+	// Uploads reports whether the calling client may put results that it built itself into this server's action cache. The
+	// server announces the answer in GetCapabilities. The field may be nil.
 	Uploads func(context.Context) bool
 	// Names maps between BLAKE3 and SHA-256 digests. If it is nil, BLAKE3 is not supported.
 	Names *names.Table

@@ -140,7 +140,7 @@ func (s hashSizes) add(d cas.Digest) error {
 	return nil
 }
 
-// addCapped adds two non-negative numbers. If the sum overflows, it returns the largest one.
+// addCapped adds two non-negative numbers. If the sum overflows, it returns math.MaxInt64.
 func addCapped(a, b int64) int64 {
 	if a > math.MaxInt64-b {
 		return math.MaxInt64

@@ -17,9 +17,10 @@ const (
 	// EpochSeconds is the default modification time of files, in seconds since 1970: 1980-01-01
 	// UTC, the earliest time in a zip archive.
 	EpochSeconds = 315_532_800
-	// MinOffsetSeconds and MaxOffsetSeconds limit the distance of a file's modification time from EpochSeconds. An outdated
-	// output is made one second older than its sources. Each alternation of editing and building needs another second,
-	// which adds up to a few hundred after years.
+	// MinOffsetSeconds and MaxOffsetSeconds limit how much later than EpochSeconds a file's modification time may be. The
+	// minimum is -1, because an outdated output is made one second older than its sources. The maximum leaves room for
+	// files of many different ages: each cycle of editing and building needs one more second, which adds up to a few
+	// hundred after years.
 	MinOffsetSeconds = -1
 	MaxOffsetSeconds = 3600
 )

@@ -17,7 +17,8 @@ type Options struct {
 	// LeaveOutFile, if set, reports whether to leave out a file because of its content. head is
 	// its beginning, up to HeadBytes. It is called from several goroutines.
 	LeaveOutFile func(path string, info fs.FileInfo, head []byte) bool
-	// Instead has replacements for files and links, by path. LeaveOut may add to it.
+	// Instead maps the paths of local files and symlinks to replacements, which are used in their place. The callback
+	// Options.LeaveOut may add entries to the map.
 	Instead map[string]Instead
 	// OffsetSeconds, if set, returns how much later than EpochSeconds a file was modified. It is
 	// called after every file was read.

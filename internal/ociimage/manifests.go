@@ -34,8 +34,11 @@ func Naming(config digest.Digest, architecture string, documents [][]byte) (nami
 	return naming
 }
 
-// Follow returns the digest of the config to which the digest of a manifest or an index leads on linux/architecture, or
-// "". get returns a document. Follow checks its digest, so it parses only the documents that the first digest names.
+// Follow returns the digest of an image's config. It starts at the manifest or index with the digest `from`, and
+// follows the entries for Linux on the given architecture. It returns "" if they lead to no config.
+//
+// The callback `get` fetches a manifest or an index by its digest. Follow verifies each fetched document against that
+// digest before it parses the document.
 func Follow(from digest.Digest, architecture string, get func(digest.Digest) ([]byte, error)) (digest.Digest, error) {
 	for range MaxManifests {
 		raw, err := get(from)

@@ -61,7 +61,8 @@ func Main() {
 	unix.Exit(1)
 }
 
-// launch returns only if it fails.
+// launch receives a command from PID 1, installs the seccomp filters, and replaces this process with the command. It
+// returns only if it fails, with the step that failed and the error.
 func launch() (stage, unix.Errno) {
 	// The command must not inherit any other descriptor that PID 1 left open.
 	if unix.CloseRange(launcherFD, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) != nil { // before Linux 5.11

@@ -42,8 +42,8 @@ func (f *simulatedClock) now() (seconds, nanos int64) {
 	return f.setting.after(time.Since(f.made) - time.Duration(f.start.Load()))
 }
 
-// tick is how far the times that the kernel gives to files can lag behind its clock. They
-// are the times of the last tick, and the slowest kernels have a hundred ticks a second.
+// tick is how far a file's timestamp can lag behind the kernel's clock. The kernel stamps a file with the time of its
+// last timer interrupt. The slowest kernels have a hundred such interrupts a second.
 const tick = 10 * time.Millisecond
 
 // ofFile converts a file's timestamp from the machine's clock to the simulated clock. now is the machine's current

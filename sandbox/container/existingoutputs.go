@@ -13,7 +13,8 @@ import (
 	"gavel/sandbox"
 )
 
-// TreeAnew is like TreeOf, but also sets Tree.Standing if s.Anew is set and declared outputs exist among the inputs.
+// TreeAnew describes the build directory that s needs, as TreeOf does. If s.Anew is set, it also lists in Tree.Standing
+// the declared outputs that already exist among the inputs. The command must produce those outputs again.
 func TreeAnew(s sandbox.Spec, base int) (Tree, error) {
 	t := TreeOf(s, base)
 	standing, err := s.Standing()
@@ -77,7 +78,8 @@ func (s Scratch) copyStanding(t Tree) error {
 	return nil
 }
 
-// grow enlarges a tmpfs that was mounted in advance, to make room for the copies of t.Standing.
+// grow enlarges a tmpfs that was mounted before its command was known. The added space is for copies of the declared
+// outputs that already exist among the inputs (t.Standing).
 func (s Scratch) grow(t Tree) error {
 	if t.Standing == nil {
 		return nil

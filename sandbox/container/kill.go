@@ -37,8 +37,9 @@ func killAmong(pids func() []int, id string, patience time.Duration) {
 	}
 }
 
-// pids lists the machine's processes, the oldest first. So a container's first process is
-// killed before its command, and cannot report the command's death as the command's own.
+// pids lists the machine's processes in ascending order of PID, which normally puts the oldest first. A caller that
+// kills in this order kills a container's first process before the command. The first process then cannot report the
+// kill as if the command had died by itself.
 func pids() []int {
 	names, err := filepath.Glob("/proc/[0-9]*")
 	if err != nil {

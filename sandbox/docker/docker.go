@@ -64,8 +64,8 @@ type Config struct {
 	// ImageBytes limits how much of the engine's disk the images that this owner took may
 	// use. Layers that several images share count for each of them. 0 means no limit.
 	ImageBytes int64
-	// DropImages removes the images that this owner took when the runner is closed. An image
-	// stays if somebody else's container uses it.
+	// DropImages makes Close remove the images that were added with TakeImage under this Config's Owner. An image stays if
+	// somebody else's container uses it.
 	DropImages bool
 	// NoSpare turns spares off: no container is started before its Run.
 	NoSpare bool

@@ -49,9 +49,9 @@ type spare struct {
 	process *process
 }
 
-// makeSpare starts a container for the next Run of this kind, in the background, unless
-// there is a spare already. A spare of another kind is only replaced after two Runs of the
-// new kind in a row.
+// makeSpare starts a container in the background, so that the next Run with the settings k need not wait for one. At
+// most one such spare container exists. A spare with other settings is replaced only after two Runs in a row have had
+// the settings k.
 func (r *Runner) makeSpare(k kind, facts imageFacts) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -208,7 +208,7 @@ func (p *process) streamIdle() bool {
 	return err == nil && n == 0
 }
 
-// fill mounts the inputs of s in the spare, and checks that the container sees them.
+// fill mounts the inputs of s in a container that was started in advance, and checks that the container sees them.
 func (p *process) fill(s sandbox.Spec) error {
 	tree, err := container.TreeAnew(s, 0)
 	if err == nil {

@@ -57,9 +57,16 @@ func (r *Runner) request(s sandbox.Spec, p *box.Plan) box.Request {
 	return q
 }
 
-// mayKeepBox reports whether the box that runs s may be kept for another command. The sandbox needs a separate root user, or
-// the command could change the first process's limits. It needs cgroups to measure each command's memory. It must have
-// no volumes, which are unmounted only when the box ends.
+// mayKeepBox reports whether the sandbox that runs s may be reused for another command. Reuse has these conditions:
+//
+// The sandbox has a root user other than the command's user. Otherwise the command could change the limits of the
+// sandbox's first process.
+//
+// The runner has cgroups, with which it measures each command's memory.
+//
+// The command has no file system on disk and no warm cache, because those are unmounted only when the sandbox ends.
+//
+// s names an account, and asks for neither the network nor a variation.
 func (r *Runner) mayKeepBox(s sandbox.Spec) bool {
 	return s.Account != "" && !s.OnDisk && s.Warm == nil && !s.Network && s.Variation == (sandbox.Variation{}) && r.rooted(s) && r.cgroups != nil
 }

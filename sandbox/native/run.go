@@ -30,7 +30,7 @@ const (
 	pendingSignals = 2048
 )
 
-// errStale means that a kept box died before the command started.
+// errStale means that a sandbox which was kept for reuse died before its next command started.
 var errStale = fmt.Errorf("%w: a sandbox died while it waited for its next command", sandbox.ErrUnavailable)
 
 // errSpawnerLost means that the spawner died before the command started.
@@ -318,8 +318,9 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 	return s, nil
 }
 
-// finishInputs fills in the copied input files, if the inputs are copied, and records the existing outputs if s.Anew is
-// set. It then tells the waiting box to start the command.
+// finishInputs completes a command's inputs, and then tells the waiting sandbox to start the command. If the inputs are
+// copied, the sandbox has created only empty files, so finishInputs writes their content. If s.Anew is set, the
+// returned Spec records which declared outputs exist already. If neither applies, finishInputs does nothing.
 func (c *command) finishInputs(ctx context.Context, s sandbox.Spec) (sandbox.Spec, error) {
 	if !s.Anew && !c.inputs.copied {
 		return s, nil

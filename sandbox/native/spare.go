@@ -32,8 +32,8 @@ func (r *Runner) makeSpare() {
 	}()
 }
 
-// defaultBoxRequest returns the request for the box that nearly every command needs. Spares are always
-// such boxes.
+// defaultBoxRequest returns the request to start the kind of sandbox process (box) that nearly every command needs.
+// Boxes that are started in advance are always of this kind.
 func (r *Runner) defaultBoxRequest() box.Request {
 	if r.ranged {
 		return box.Request{Ranged: true}

@@ -18,8 +18,9 @@ import (
 // them, so a varied name must be in all.
 var namedFiles = []string{"hostname", "hosts"}
 
-// writtenName returns the step that writes one of namedFiles, or resolvConf, with the given host name. The file is
-// written to the tmpfs that the inputs later hide.
+// writtenName returns the step that writes one file of the sandbox's /etc, such as hosts or resolv.conf. The given host
+// name replaces the default one in the file's text. The file is written to a tmpfs, which the mount of the inputs later
+// hides.
 func writtenName(name, hostname string) box.Step {
 	content := strings.ReplaceAll(etcWritten[name], sandbox.Hostname, hostname)
 	return box.Step{Op: box.Content, Target: etcTree + "/" + name, Options: content}

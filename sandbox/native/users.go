@@ -28,7 +28,8 @@ func chooseUsers(uid int, idMaps ...string) (ranged bool, err error) {
 	return ranged, nil
 }
 
-// profiles returns the profiles that the runner gives, the preferred one first.
+// profiles returns the sandbox profiles that the runner supports, the preferred one first. A profile is a version of
+// the sandbox's behaviour as a command sees it.
 func (r *Runner) profiles() []sandbox.Profile {
 	all := []sandbox.Profile{{Number: 1}, {Number: 1, OneUser: true}}
 	return slices.DeleteFunc(all, func(p sandbox.Profile) bool { return !r.ranged && !p.OneUser })

@@ -14,7 +14,8 @@ import (
 	"gavel/sandbox/native/box"
 )
 
-// warmTree is where the warm file system is mounted. The inputs cover it.
+// warmTree is the mount point of the file system with the tool caches that are kept between builds. The inputs are
+// later mounted over workRoot, which hides this path.
 const warmTree = workRoot + "/warm"
 
 // writable are the flags of mounts that a command writes to.

@@ -11,8 +11,9 @@ func (r *Runner) sharesByGroup() bool {
 	return r.cgroups != nil && !slices.Contains(r.cgroups.unbound, "cpu")
 }
 
-// yieldsByPolicy reports whether s must get its low priority through SCHED_IDLE, because there is no cgroup with the
-// cpu controller. Such a command cannot return to normal priority, and its box is not reused.
+// yieldsByPolicy reports whether the command of s must get its low priority through the scheduling policy SCHED_IDLE.
+// That is the case if s asks for low priority and no cgroup has the cpu controller. Such a command cannot return to
+// normal priority, and its sandbox is not reused.
 func (r *Runner) yieldsByPolicy(s sandbox.Spec) bool { return s.Yields() && !r.sharesByGroup() }
 
 // yield lowers the priority of a command's cgroup just before the command starts, if s asks for that. The box is built

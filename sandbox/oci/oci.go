@@ -70,9 +70,9 @@ type Runner struct {
 // owner can enter.
 const mountsDir = "/run"
 
-// New finds the runtime, takes the directories, removes what an earlier process of the same
-// owner left, and runs one container to try it. Its errors wrap sandbox.ErrUnavailable and
-// say what to do.
+// New returns a Runner. It finds the OCI runtime, locks the runner's directories, and removes what an earlier process
+// with the same Config.Owner left. It then runs one container as a test. Its errors wrap sandbox.ErrUnavailable and say
+// what to do.
 func New(ctx context.Context, c Config) (*Runner, error) {
 	if err := c.check(); err != nil {
 		return nil, container.Unavailable(err)

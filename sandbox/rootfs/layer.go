@@ -174,7 +174,8 @@ func (u *unpacker) make(h *tar.Header, elements []string, parent openedDir, base
 	return false, refuseEntry(h.Name, "has the unknown type %q", h.Typeflag)
 }
 
-// leaveOut removes what the entry would replace, and puts nothing in its place.
+// leaveOut skips a tar entry that is not to be unpacked. It still removes any existing file at the entry's path,
+// because the entry would have replaced that file.
 func (u *unpacker) leaveOut(name string, elements []string, parent openedDir, base string) error {
 	if u.leftOut == nil {
 		u.leftOut = map[string]bool{}

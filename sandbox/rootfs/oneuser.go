@@ -18,7 +18,8 @@ import (
 // oneUserSuffix ends the name of an image's copy in which all files belong to the command's user.
 const oneUserSuffix = "-one-user"
 
-// With one user, files and directories get these permissions too, so that the user may read them all.
+// These permission bits are added to every file and directory of an image whose files all belong to one user. That user
+// can then read the whole image.
 const (
 	oneUserFileMode = 0o400
 	oneUserDirMode  = 0o700

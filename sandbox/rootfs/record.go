@@ -31,7 +31,8 @@ type record struct {
 	used time.Time
 }
 
-// ownersOf returns a text that identifies the owners of files that are unpacked with opts.
+// ownersOf returns a text that says who will own the files of an image that is unpacked with opts. Without root it is
+// "user N", where N is this process's user. With root it is "from N", where N is added to each id in the image.
 func ownersOf(opts Options) string {
 	if os.Geteuid() != 0 {
 		return fmt.Sprintf("user %d", os.Geteuid())

@@ -135,8 +135,8 @@ func (u *unpacker) openPlace(elements []string, resolve uint64) (openedDir, erro
 	return openedDir{fd, ino}, nil
 }
 
-// parent opens the directory of elements, and makes the parts that do not exist. name is
-// the name of the entry, for errors.
+// parent opens the directory whose path has the given elements, such as ["usr", "bin"]. It creates the directories that
+// are missing on that path. name is the tar entry's name, for errors.
 func (u *unpacker) parent(name string, elements []string) (openedDir, error) {
 	if _, err := u.uncover(name, elements, true); err != nil {
 		return openedDir{}, err
@@ -144,7 +144,9 @@ func (u *unpacker) parent(name string, elements []string) (openedDir, error) {
 	return u.makeParent(name, elements)
 }
 
-// makeParent implements parent. It expects that conflicting files of lower layers have already been removed.
+// makeParent opens the directory whose path has the given elements, and creates the directories that are missing on
+// that path. Files of lower layers that are in the way must have been removed already. name is the tar entry's name,
+// for errors.
 func (u *unpacker) makeParent(name string, elements []string) (openedDir, error) {
 	p, err := u.openPlace(elements, insideRoot)
 	if !errors.Is(err, unix.ENOENT) {

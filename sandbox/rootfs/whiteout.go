@@ -78,9 +78,9 @@ func (u *unpacker) hideName(p openedDir, base string) (stays bool, err error) {
 	return true, u.setDirectory(fd, implied, ino, true)
 }
 
-// hideContent applies hideName to everything in p. stays is true if anything is left. For
-// each directory, it does that only once a layer, because files of lower layers cannot come
-// back.
+// hideContent removes everything in the directory p that comes from lower layers of the image. The result `stays` is
+// true if p is not empty afterwards. Each directory is cleared only once per layer, because removed files of lower
+// layers cannot come back.
 func (u *unpacker) hideContent(p openedDir) (stays bool, err error) {
 	if u.cleared[p.ino] {
 		names, err := namesIn(p.fd, 1)

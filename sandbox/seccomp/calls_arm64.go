@@ -4,8 +4,8 @@ import "golang.org/x/sys/unix"
 
 const nativeArch = unix.AUDIT_ARCH_AARCH64
 
-// foreignCalls is the first number of another architecture's calls. It is 0 because there
-// are none here.
+// foreignCalls is the system call number from which on the calls belong to another ABI, as the x32 calls do on amd64.
+// It is 0 on arm64, which has no such numbers.
 const foreignCalls = 0
 
 // nativeAllowedCalls is empty, because this architecture has no older variants of the allowed system calls.

@@ -81,8 +81,9 @@ const whole = ^uint32(0)
 // newNamespaces are the flags with which clone makes a new namespace.
 const newNamespaces = unix.CLONE_NEWNS | unix.CLONE_NEWCGROUP | unix.CLONE_NEWUTS | unix.CLONE_NEWIPC | unix.CLONE_NEWUSER | unix.CLONE_NEWPID | unix.CLONE_NEWNET
 
-// The personalities that are allowed: those of setarch and uname26, and fixed addresses.
-// ask returns the current one. Others, such as making all data executable, are denied.
+// These are the arguments of personality(2) that the filter allows. linux32 and uname26 are the values that setarch
+// uses. The value `fixed` turns address randomisation off, and `ask` only queries the current personality. All other
+// values are denied, such as the one that makes all data executable.
 const (
 	linux32 = 0x8
 	uname26 = 0x20000

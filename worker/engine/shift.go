@@ -19,7 +19,7 @@ import (
 	"gavel/sandbox"
 )
 
-// rowLogBytes is how much of a row's output is kept.
+// rowLogBytes is how much printed text is kept for each action (row) in a build of many short actions.
 const rowLogBytes = 1 << 20
 
 // Shift runs a shift: one build that contains many short actions, called rows. The rows start in order. Neither the
@@ -125,8 +125,9 @@ func (r *shiftRun) join(x *annex.Annex) (*build.Manifest, error) {
 	return m, os.WriteFile(filepath.Join(r.OutputDir, action.EndsFile), ends, 0o644)
 }
 
-// failed returns the result of a shift that fails as a whole. It removes the files from the side outputs x, because
-// such a result has no outputs.
+// failed returns the result of a shift that fails as a whole. A shift is one build that contains many short actions.
+// Such a result has no outputs, so failed also removes all files from x, the list of outputs that workers do not
+// compare.
 func failed(x *annex.Annex, status build.Status) *build.Manifest {
 	for i := range x.Runs {
 		x.Runs[i].Files = nil
@@ -157,7 +158,7 @@ type shiftRun struct {
 	spent, useful time.Duration
 }
 
-// work runs rows until none is left.
+// work runs the build's actions (rows) one after another, until none is left or one has ended the whole build.
 func (r *shiftRun) work(ctx context.Context) {
 	var unused string // see Shift.runRow
 	for {
@@ -251,9 +252,11 @@ func (r *shiftRun) end(i int, e *rowEnd) {
 	}
 }
 
-// runRow runs one row with the inputs in dir, for at most the given time, and stores its result in e. If all the row's
-// outputs are inline, it puts the path of the empty output directory into *unused. The next row reuses that directory,
-// because renaming is cheaper than creating one.
+// runRow runs action number i of this build, with the inputs in dir, and stores its result in e. The argument `most`
+// limits the run time.
+//
+// If all outputs are returned in memory, the action's output directory stays empty, and runRow puts its path into
+// *unused. The next action reuses that directory, because renaming a directory is cheaper than creating one.
 func (s *Shift) runRow(ctx context.Context, i int, dir string, most time.Duration, e *rowEnd, unused *string) error {
 	out := filepath.Join(s.OutputDir, action.RowOutputs(i))
 	if *unused == "" || os.Rename(*unused, out) != nil {

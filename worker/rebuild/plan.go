@@ -149,8 +149,8 @@ func contradiction(r *attest.Recipe, a *action.Action) string {
 	return ""
 }
 
-// withheldAlike reports whether a statement and the action both withhold the command, with
-// the same commitment, or both show it.
+// withheldAlike reports whether the provenance statement r and the action agree on whether the command is secret. It is
+// true if both show the command. It is also true if both hide the command behind the same hash.
 func withheldAlike(r *attest.Recipe, a *action.Action) bool {
 	w := a.Withheld()
 	if w == nil || r.Withheld == nil {

@@ -12,12 +12,12 @@ import (
 	"gavel/cas"
 )
 
-// Sweep removes the blobs that no coordinator has used since before, except those for whose hash
-// keep returns true, which counts as a use. It leaves objects alone that are no blobs.
+// Sweep removes the blobs that no coordinator has used since the time `before`. A blob stays if the callback `keep`
+// returns true for its hash, and that counts as a use. Objects that are not blobs stay too.
 //
-// BUG(sweep): S3 cannot remove an object on the condition that another is unchanged. A blob whose
-// first use after the whole time of retention falls between the last look and the removal is lost.
-// The next read or listing then finds it missing.
+// BUG(sweep): A blob is lost if it is used between Sweep's last check and the removal, after being unused for the whole
+// retention time. The last use is recorded in a second object, and S3 cannot remove one object on the condition that
+// another is unchanged. The next read or listing finds the blob missing.
 func (b *bucket) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	if b.recordUse == 0 {
 		return 0, 0, errors.New("sweeping the bucket: the store does not track blob use, so it cannot find unused blobs")

@@ -1,7 +1,11 @@
-// Package age decides which modification times of a local directory matter to a build, and
-// expresses them in as few seconds as possible. It never reads files: the caller passes names,
-// times and the first bytes. A product that is older than a source stays older, so make builds it
-// again. If no product is older than any source, all files have the same time.
+// Package age decides which modification times in a local directory matter to a build. It replaces the real times with
+// offsets of as few seconds as possible.
+//
+// A product is a file that a build made, such as an object file. A product that is older than a source file stays
+// older, so that make builds the product again. If no product is older than any source file, all files get the same
+// time.
+//
+// The package never reads files. The caller passes their names, times and first bytes.
 package age
 
 import (

@@ -20,7 +20,8 @@ func ParseMeant(content []byte) Patterns {
 	return patterns
 }
 
-// ParseDoubting is like ParseMeant, and also returns the lines whose meaning is uncertain.
+// ParseDoubting parses an ignore file and corrects common mistakes in its patterns, as ParseMeant does. It also returns
+// the lines whose intended meaning is uncertain.
 func ParseDoubting(content []byte) (Patterns, []Doubt) {
 	var doubts []Doubt
 	number := 0

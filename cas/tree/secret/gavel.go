@@ -142,8 +142,9 @@ func (c Certificates) For(head []byte) bool {
 	return false
 }
 
-// opening matches the beginning of a file that contains the secret opening of a withheld command. It is for files that
-// are longer than HeadBytes, where only a part of the command is visible.
+// opening matches the beginning of a file that holds a build's command which was withheld from the public. Such a file
+// is a secret. The pattern is for files longer than HeadBytes, of which only the beginning is examined, so that the
+// command is cut off.
 var opening = regexp.MustCompile(`^\s*\{\s*"command":\s*"[A-Za-z0-9+/=]{1000,}$`)
 
 // secretInJSON returns the kind of gavel secret that head contains as a JSON object, or None.

@@ -233,8 +233,9 @@ func startPlainly(o Order, file string, files [3]uintptr) (func() (syscall.WaitS
 	return func() (syscall.WaitStatus, error) { return reap(pid) }, err
 }
 
-// startWithClock also installs the strict filter for the command, because the container has
-// that of a supervisor.
+// startWithClock starts the command with a simulated clock, and returns a function that waits for its end. It also
+// installs the usual seccomp filter for the command. The container's own filter is looser, because PID 1 must trace the
+// command.
 func startWithClock(o Order, file string, files [3]uintptr) (func() (syscall.WaitStatus, error), error) {
 	tree, err := clock.Start(o.Time, clock.Command{
 		Program: file, Argv: o.Argv, Env: o.Env, Files: files, Filter: seccomp.Program(),

@@ -58,8 +58,9 @@ func (g *Groups) count(usual, lowered int, parent string) {
 	}
 }
 
-// controls are the files that set a group's share, the best first (the kernel's cgroup-v2.rst and
-// sched-design-CFS.rst).
+// controls lists the cgroup files that set a group's CPU share, with the values for low and for usual priority. The
+// files are in order of preference. cpu.idle comes first, because it lowers the priority furthest. See the kernel's
+// cgroup-v2.rst and sched-design-CFS.rst.
 var controls = []struct{ file, low, usual string }{
 	{"cpu.idle", "1", "0"},      // either version, since Linux 5.15: any other process takes the processor at once
 	{"cpu.weight", "1", "100"},  // version 2

@@ -23,8 +23,8 @@ func (s Step) showInputs(p *Plan) error {
 	return s.mountNested(p, upper)
 }
 
-// makeUpper creates the directory to which the command writes. It copies the inputs there for a Copy step, and otherwise
-// only the paths in p.Standing.
+// makeUpper creates the directory `upper`, to which the command writes. If the step's Op is Copy, it copies the input
+// tree there. Otherwise it copies only p.Standing, the declared outputs that already exist among the inputs.
 func (s Step) makeUpper(upper string, p *Plan) error {
 	if err := unix.Mkdir(upper, 0o755); err != nil {
 		return err
@@ -79,10 +79,11 @@ func (s Step) mountNested(p *Plan, upper string) error {
 	return unix.MountSetattr(unix.AT_FDCWD, s.Options, 0, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY})
 }
 
-// copyInputs copies Source to upper, an empty directory in a tmpfs. A copy is needed instead of an overlay before Linux
-// 6.6, whose tmpfs cannot store an overlay's attributes. It is also needed if the command's user or the order of
-// directory entries is varied. Only the files in the standing paths get their content here; the runner fills in the
-// others.
+// copyInputs copies the input tree s.Source to `upper`, an empty directory in a tmpfs. Most files are created empty,
+// and the runner writes their content later. Only the files at or below the paths in `standing` get their content here.
+//
+// A copy replaces the usual overlay before Linux 6.6, whose tmpfs cannot store an overlay's attributes. A copy is also
+// needed if the command's user or the order of directory entries is varied.
 func (s Step) copyInputs(upper string, standing []string) error {
 	newestFirst, err := listsNewestFirst(s.Options + "/order")
 	if err != nil {
@@ -92,8 +93,8 @@ func (s Step) copyInputs(upper string, standing []string) error {
 	return treecopy.Hollow(s.Source, upper, newestFirst != (s.Flags&Reversed != 0), standing)
 }
 
-// copyStanding copies the given paths of Source to upper, where the copies hide the
-// originals.
+// copyStanding copies files and directories from the input tree s.Source to upper, the writable layer of an overlay.
+// The copies hide the originals. The paths are those of the declared outputs that already exist among the inputs.
 func (s Step) copyStanding(upper string, paths []string) error {
 	if len(paths) == 0 {
 		return nil

@@ -10,9 +10,9 @@ import (
 // devices. After a change, the box is not reused.
 var touchable = []string{"/dev/mqueue", "/dev/pts", "/dev/pts/ptmx", "/dev"}
 
-// counters lists files with statistics of the network namespace. Each packet, and each attempt to send one, changes one
-// of them. They also reveal local sockets that were sent to each other, which outlive their processes for a while and
-// keep their memory.
+// counters lists the files with statistics of the sandbox's network namespace. Each packet, and each attempt to send
+// one, changes one of these files. The files also reveal Unix sockets whose descriptors were sent through each other.
+// Such sockets outlive their processes for a while, and keep their memory.
 var counters = []string{"/proc/self/net/unix", "/proc/self/net/dev", "/proc/self/net/snmp", "/proc/self/net/snmp6"}
 
 // ownThreads is a directory whose link count grows with the number of this process's threads. A new thread uses up a

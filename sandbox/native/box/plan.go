@@ -79,7 +79,8 @@ type Plan struct {
 	FixedAddresses bool
 	// NoGroups hides the supplementary groups, which a worker without root cannot drop. The box must not be Kept.
 	NoGroups bool
-	// Idle runs the command under SCHED_IDLE. The box must not be Kept.
+	// Idle runs the command at the lowest priority, under the scheduling policy SCHED_IDLE. The sandbox cannot be reused
+	// afterwards, so Plan.Kept must be false.
 	Idle bool
 	// Clock gives the command a simulated time of day, which Time configures.
 	Clock bool
@@ -110,7 +111,9 @@ type Plan struct {
 // ErrEncoding is wrapped by errors about malformed messages.
 var ErrEncoding = errors.New("malformed message between the worker and its sandbox process")
 
-// These values encode Plan.Kept and Plan.Idle in one number, because a box is never both.
+// These values say what the sandbox process does after its command, and encode Plan.Kept and Plan.Idle in one number.
+// Kept means that the process waits for another command. Idle means that the command runs under SCHED_IDLE, which rules
+// out reuse. So a Plan never sets both.
 const (
 	endsKept = 1
 	endsIdle = 2
@@ -141,7 +144,8 @@ func (p Plan) InRoom() Plan {
 	return p
 }
 
-// inheritRoom copies Epoch and Rooted from the plan that built the box's room, because later plans omit them.
+// inheritRoom copies the fields Epoch and Rooted from `room`, the first Plan that this sandbox received. That Plan
+// built the part of the sandbox that all commands share. Later Plans omit both fields.
 func (p *Plan) inheritRoom(room *Plan) { p.Epoch, p.Rooted = room.Epoch, room.Rooted }
 
 func (e *encoder) room(p *Plan) {
@@ -185,7 +189,8 @@ func (d *decoder) steps() []Step {
 	return steps
 }
 
-// Encode returns the encoded plan, in the form of Room.
+// Encode returns the whole plan as bytes. Integers take 8 bytes, little-endian. Lists and strings are preceded by their
+// length.
 func (p *Plan) Encode() []byte {
 	e := encoder{}
 	e.room(p)

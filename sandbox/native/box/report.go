@@ -66,7 +66,7 @@ func DecodeReport(b []byte) (Report, error) {
 // the one or two log pipes, and then the trees of the steps in order.
 const PlanMessage = "plan"
 
-// InlineBytes is the longest Plan that fits its message.
+// InlineBytes is the largest encoded Plan that is sent in the body of a message. A larger Plan is passed in a file.
 const InlineBytes = 32 << 10
 
 // GoMessage is the body of the second message, if Plan.Waits is set. It means that the
@@ -94,8 +94,9 @@ type Request struct {
 	Clock bool
 }
 
-// maxFDs is how many descriptors a message may carry: those of the socket and three cgroup
-// hierarchies, or of the plan, logs, inputs, root, etc and GOROOT.
+// maxFDs is how many file descriptors one message may carry. A request to start a sandbox carries a socket and the
+// files of up to three cgroup hierarchies. A message that starts a command carries its Plan, its log pipes, its inputs,
+// the root directory, /etc and GOROOT.
 const maxFDs = 16
 
 // Encode returns the encoded request.

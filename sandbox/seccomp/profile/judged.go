@@ -64,8 +64,11 @@ func complement(cases [][]seccomp.Condition) (rest [][]seccomp.Condition) {
 	return rest
 }
 
-// undecided returns the first unknown argument bit on which a case's conditions depend. bit is 0 if the known bits
-// already satisfy the case. open is false if they contradict it.
+// undecided finds the next bit of a system call's arguments that must be known to evaluate `conditions`, all of which
+// must hold. The list `known` gives the bits whose values are fixed already.
+//
+// The result `open` is false if the known bits contradict a condition. Otherwise arg is the argument's number and `bit`
+// is the bit's mask. The mask is 0 if the known bits already satisfy all conditions.
 func undecided(conditions, known []seccomp.Condition) (arg, bit uint32, open bool) {
 	for _, c := range conditions {
 		var k seccomp.Condition

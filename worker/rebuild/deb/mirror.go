@@ -66,9 +66,9 @@ func (a *Apt) mirrorlist(ctx context.Context, at string) (string, error) {
 	return string(text), err
 }
 
-// pickMirror returns the mirror of a list that apt would try first, of those that
-// debootstrap can read and that have the whole archive for an architecture. It returns ""
-// if there is none.
+// pickMirror chooses one mirror from an apt mirror list. It considers only mirrors that debootstrap can read, and that
+// have the whole archive for the architecture. Of those it returns the one that apt would try first, or "" if there is
+// none.
 func pickMirror(list, architecture string) string {
 	best, first := "", math.MaxInt
 	for line := range strings.Lines(list) {
