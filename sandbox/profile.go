@@ -24,8 +24,9 @@ func (p Profile) String() string {
 	return fmt.Sprint(max(p.Number, 1))
 }
 
-// ProfileAmong returns the profile for s among those that a runner provides. If s uses HostRoot or the zero Profile,
-// the runner's first profile with the same number is acceptable too. If no profile fits, the error wraps ErrRefused.
+// ProfileAmong chooses the sandbox profile for s from the list that a runner supports. It prefers the exact profile
+// that s asks for. If s uses no image (HostRoot) or has the zero Profile, the first profile with the same Number is
+// accepted too. If no profile fits, the error wraps ErrRefused.
 func (s Spec) ProfileAmong(given []Profile) (Profile, error) {
 	want := Profile{Number: max(s.Profile.Number, 1), OneUser: s.Profile.OneUser}
 	i := slices.Index(given, want)

@@ -100,10 +100,12 @@ func markOf(st *unix.Stat_t) mark {
 	return mark{inode: st.Ino, changed: st.Ctim.Nano(), dir: st.Mode&unix.S_IFMT == unix.S_IFDIR}
 }
 
-// Observed returns a copy of s that records which outputs already exist in the directory `work`, with their
-// inodes and change times. Collect later uses this record to find untouched outputs. `work` is WorkRoot, or a
-// directory that has at least the paths from Standing. The command must start after this call, and must use
-// the same files.
+// Observed returns a copy of s that records which declared outputs exist already, with their inodes and change times.
+// Collect later uses the record to find the outputs that the command did not touch. Nothing is recorded unless s.Anew
+// is set.
+//
+// The argument `work` is the open build directory (WorkRoot), or a directory that has at least the paths which
+// Spec.Standing returns. The command must start after this call, and must use the same files.
 func (s Spec) Observed(work *os.File) (Spec, error) {
 	if !s.Anew {
 		return s, nil

@@ -22,8 +22,8 @@ import (
 	"gavel/sandbox"
 )
 
-// assignment is the farm's request that this worker run one build, decoded and checked. It does not tell a validator whether it was drawn for the
-// first round or for a panel.
+// assignment is the farm's request that this worker run one build, decoded and checked. It does not reveal whether a
+// validator belongs to the first group that was drawn, or to a further group that decides a dispute.
 type assignment struct {
 	id, build     build.ID
 	action        cas.Digest

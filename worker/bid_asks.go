@@ -17,7 +17,8 @@ import (
 // built nothing yet. Most actions there are small.
 const defaultUnitMillis = 250
 
-// askRecord is a sealed ask with the data needed to open it later.
+// askRecord stores the sealed price that the worker has offered to a pool (an ask), with the nonce that is needed to
+// reveal the offer later.
 type askRecord struct {
 	Price      escrow.Credits
 	Capacity   uint64
@@ -120,10 +121,12 @@ func (b *bidder) outdated(d *gavelv1.AskDuty) bool {
 	return known && rate != escrow.Credits(*d.Standing)
 }
 
-// seal writes a standing ask for the next epoch of a pool to the state database and then
-// sends its commitment. After a crash, seal sends the same ask again, because the worker loses its
-// bond if it cannot open an ask. If the free stake does not cover the bond at the moment, the error
-// wraps errWaits. After any other refusal the worker makes no ask for this epoch.
+// seal offers the worker's price to a pool for the next round (epoch), as a sealed offer called an ask. It writes the
+// ask to the state database, and then sends the ask's hash to the farm. After a crash it sends the same ask again,
+// because the worker loses a deposit if it cannot reveal an ask later.
+//
+// If the worker's free stake does not cover the deposit at the moment, the error wraps errWaits. After any other
+// refusal, the worker makes no ask for this round.
 func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Credits) error {
 	log := b.log.With("pool", d.Pool, "epoch", d.Epoch)
 	price, known, err := b.minUnitPrice(d)
@@ -172,7 +175,8 @@ func (b *bidder) seal(ctx context.Context, d *gavelv1.AskDuty, stake escrow.Cred
 	return nil
 }
 
-// open reads an epoch's ask from the state database and reveals it to the farm.
+// open reveals the worker's sealed price for one round (epoch) of a pool's auction. It reads the price from the state
+// database, and sends it to the farm.
 func (b *bidder) open(ctx context.Context, pool string, epoch uint64) error {
 	log := b.log.With("pool", pool, "epoch", epoch)
 	var r askRecord

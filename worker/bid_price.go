@@ -126,8 +126,8 @@ func (c *Config) validateRate() error {
 // low bid for a long build. The worker remembers each account that did so, and for a while computes its bids
 // for that account from the build's time limit instead of the declared time.
 const (
-	// A build has overrun if it took at least overrunMultiple times its declared time and at least
-	// overrunLeast. A rate pool with the default rules stops a build at that point.
+	// A build counts as having overrun its declared time if it took at least overrunMultiple times as long, and also at
+	// least the duration overrunLeast. By default, a pool that charges by the core-second stops a build at that same point.
 	overrunMultiple = 4
 	overrunLeast    = 10 * time.Second
 	overrunAge      = 24 * time.Hour

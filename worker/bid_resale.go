@@ -206,9 +206,9 @@ func (k *keptResults) reserveForBid(auction, action build.ID, class string, r *f
 	return true, k.stateDB.Put(bucketFinished, auction, r)
 }
 
-// newestResult finds an action's most recent stored result in the given class. Results of other classes were
-// made with other tools than the validators have now. It skips commands that hit a limit, because they may end
-// differently on another machine.
+// newestResult finds an action's most recent stored result that was built with the tools which `class` identifies.
+// Results from other tools are useless, because the validators no longer have those tools. It also skips commands that
+// hit a limit, because they may end differently on another machine.
 func (k *keptResults) newestResult(action build.ID, class string) (assignment build.ID, r attemptRecord, found bool, err error) {
 	err = k.stateDB.Each(bucketAttempts, func(key build.ID, raw []byte) error {
 		var a attemptRecord

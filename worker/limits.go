@@ -65,8 +65,8 @@ const (
 	// maxExtraSlots limits how many validations a worker may run in addition, while all its normal slots are taken. Each
 	// may need as much memory and processor time as a build in a normal slot.
 	maxExtraSlots = 8
-	// defaultExtraSlots is large enough that a quick validation need not wait for
-	// a few long ones in extra slots.
+	// defaultExtraSlots is the default number of validations that a worker may run in addition, while all its normal slots
+	// are taken. There are several, so that a quick validation need not wait behind a few long ones.
 	defaultExtraSlots = 4
 	// extraPatience is how long a validation waits for a normal slot before it
 	// takes an extra slot on a busy machine.
@@ -108,8 +108,8 @@ const (
 	// validations. Otherwise their number would reach the farm's limit, which would delay new builds.
 	idlePatience = 15 * time.Second
 	idleLeast    = 0.5
-	// idleLookHolds is how long an idle measurement stays valid. After that, first runs may have started on
-	// this worker or on another worker of the machine.
+	// idleLookHolds is how long the worker trusts a measurement that found the machine idle. After that time, builds of
+	// normal priority may have started, on this worker or on another worker of the machine.
 	idleLookHolds = 800 * time.Millisecond
 
 	// runTries is how many times the worker tries an assignment if the sandbox or a download fails. Then the
@@ -151,8 +151,9 @@ const (
 	// even with a week of outages.
 	bidAge = 8 * 24 * time.Hour
 
-	// promiseMargin is the minimum time for which the worker keeps a finished result after offering it in a
-	// bid. The auction, the reveals, auctioneer failures and grace periods take only a minute or two.
+	// promiseMargin is the minimum time for which the worker keeps a stored result after offering it in a bid. The time
+	// must cover the auction until the worker wins. That takes only a minute or two, even with grace periods and with
+	// failures of the coordinator that runs the auction.
 	promiseMargin = time.Hour
 	// promiseStints is used to compute how long the worker keeps a stored result that it has offered in a bid. It is how
 	// many full build durations may pass before that bid wins. Another bidder may win first, wait for one duration, run for
@@ -163,8 +164,8 @@ const (
 	// farm's default.
 	promiseMillisPerMB = 1000
 
-	// askAge is how long the nonce of a sealed ask is kept. An ask stays valid until its pool has work, and a
-	// pool may be idle for a long time.
+	// askAge is how long the worker keeps the nonce of a sealed price that it has offered to a pool (an ask). The offer
+	// stays valid until the pool has work, and a pool may be idle for a long time.
 	askAge = 366 * 24 * time.Hour
 
 	// estimateSamples is how many past durations go into a median. estimateActions is how many actions

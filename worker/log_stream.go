@@ -182,8 +182,9 @@ func (l *logStream) gather(ctx context.Context, sent int64) {
 	l.writeChunk(len(l.pending))
 }
 
-// read returns the next chunks, unencrypted, and the position after them. If `known`
-// is false, it returns only the spool's first chunk.
+// read returns the next chunks of the log file, unencrypted, and the position after them. The argument `known` says
+// whether the worker knows how many chunks the farm has. If it is false, read returns only the file's first chunk,
+// whose sending finds that out.
 func (l *logStream) read(from position, known bool) (batch [][]byte, after position, err error) {
 	most := logChunksAtOnce
 	if !known {

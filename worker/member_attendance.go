@@ -44,8 +44,9 @@ type attendance struct {
 	ends    chan error // receives the reason why the process must end
 }
 
-// askedAttendance adds the duties that announce this process's arrival and
-// departure. It also detects when the process must end.
+// askedAttendance appends to ds the task of telling the farm that this process has started, or that it is leaving, if
+// either is due. It also signals that the process must end if the worker's registration has expired, or if another
+// process has started as the same worker.
 func (w *worker) askedAttendance(ds []duty, a *gavelv1.Assignments) []duty {
 	at, before, now := &w.attendance, w.attendance.arrival.Load(), a.Attendance
 	end := func(why error) {

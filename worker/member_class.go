@@ -20,8 +20,8 @@ import (
 
 // classes provides the class (the fingerprint of the machine and its tools) that is recorded with each build.
 type classes interface {
-	// beginBuild is called before a build. Call the returned function after the
-	// build to get the result's class.
+	// beginBuild is called before a build. Call the returned function after the build. It returns the result's class, the
+	// string that identifies the tools with which the result was built.
 	beginBuild() (class func() string)
 	// asClass calls commit while the farm has the given class on record for this worker. The error
 	// wraps errUnfit if the farm refuses the class.
@@ -34,9 +34,12 @@ func (w *worker) rules() build.Rules { return build.Rules(w.latest.Load().GetRul
 // class returns the class for the tools that the worker saw most recently.
 func (w *worker) class() string { return w.toolbox.last.Load().class(w.rules()) }
 
-// beginBuild implements classes. If the tools change during a build, the build may have used both old and new ones. The
-// result's class then gets a random stamp that no machine has, so that no cache serves the result. The class has the
-// new tools' fingerprint, so that the farm does not judge the result as one of the old tools.
+// beginBuild is called before a build, and the returned function after it. That function returns the result's class,
+// the string that identifies the tools with which it was built.
+//
+// If the tools changed during the build, the build may have used both old and new ones. The class then gets a random
+// suffix that no machine has, so that no cache serves the result. The rest of the class describes the new tools, so
+// that the farm does not judge the result as a product of the old ones.
 func (w *worker) beginBuild() func() string {
 	t := w.toolbox.current()
 	return func() string {
@@ -50,7 +53,9 @@ func (w *worker) beginBuild() func() string {
 	}
 }
 
-// asClass implements classes.
+// asClass calls `commit` while the farm has the given class on record for this worker. A class is the string that
+// identifies a worker's installed tools. If the farm has another class on record, asClass first registers the worker
+// again. The error wraps errUnfit if the farm refuses the class.
 func (w *worker) asClass(ctx context.Context, class string, commit func() error) error {
 	if class == "" { // an earlier release stored this result; in that release, the class was just the tools' fingerprint
 		class = w.toolbox.last.Load().fingerprint
@@ -82,8 +87,9 @@ func (w *worker) declaredClass() (class string, times uint64) {
 	return w.declared, w.declarations
 }
 
-// declare registers the worker with a class. If the worker is already registered, its stake,
-// assignments and draining state do not change. The caller holds w.declaring.
+// declare registers the worker with the given class, the string that identifies its installed tools. If the worker is
+// registered already, its stake and assignments stay, and so does its choice to take no new builds. The caller holds
+// w.declaring.
 func (w *worker) declare(ctx context.Context, class string) error {
 	platforms, _ := w.offered()
 	c := &w.config

@@ -86,7 +86,8 @@ func refused(err error) bool {
 	return true
 }
 
-// acceptPause is how often a worker checks whether the farm's recovery has been accepted.
+// acceptPause is how often a worker checks whether it may continue after the farm was restored, for example from a
+// backup. It waits until that recovery has been accepted.
 const acceptPause = 2 * time.Second
 
 // redialFirst and redialMost bound the pause between tries to reach the farm. A try that a proxy refuses takes no time.

@@ -103,8 +103,8 @@ func (w *worker) readRoots(ctx context.Context) error {
 	return nil
 }
 
-// updateOffer updates the list of platforms that the worker offers. If the farm's rules have no health reports, a sick
-// worker offers no platform.
+// updateOffer updates the list of platforms for which the worker accepts builds. Under old protocol rules, a worker
+// cannot report that its disk or sandbox has failed. A worker with such a failure then offers no platform instead.
 func (w *worker) updateOffer() {
 	withdraws := !w.rules().Has(build.RuleHealth) && w.health().sickness != build.Healthy
 	w.mu.Lock()

@@ -36,7 +36,8 @@ func shortOfFunds(err error) bool {
 	return errors.As(err, &r) && r.Code == build.CodeFunds
 }
 
-// owedKey returns the key of the owedRecord. It differs for each farm and account.
+// owedKey returns the database key of the record which says that the worker must still deposit its stake. The key
+// differs for each farm and account.
 func (w *worker) owedKey() build.ID {
 	return wire.NewHasher("owed stake").Fixed(w.farm).Fixed(w.account).Sum()
 }

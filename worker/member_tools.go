@@ -25,7 +25,8 @@ type tools struct {
 	stamp       string // from toolstamp; empty if builds cannot see the machine's tools
 }
 
-// class returns the class that a worker with these tools declares under the given rules.
+// class returns the string with which a worker identifies these tools to the farm. That is the tools' fingerprint,
+// followed by their stamp if they have one and the farm's protocol rules support stamps.
 func (t tools) class(rules build.Rules) string {
 	if t.stamp == "" || !rules.Has(build.RuleToolsStamped) {
 		return t.fingerprint

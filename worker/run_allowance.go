@@ -44,8 +44,8 @@ func lower(a, b int64) int64 {
 	return min(a, b)
 }
 
-// narrow reduces l to fit the allowance. The command still sees the same number of processors, so its result
-// does not change unless it hits a limit.
+// narrow lowers the limits l to the time, processor share and memory that the pool pays for. The command still sees the
+// same number of processors, so its result does not change unless it hits a limit.
 func (a allowance) narrow(l sandbox.Limits) sandbox.Limits {
 	l = l.WithDefaults()
 	l.TimeMillis = lower(l.TimeMillis, a.millis)
@@ -72,8 +72,8 @@ type sizedRunner struct {
 	sandbox.Runner
 	allowance allowance
 	profile   sandbox.Profile
-	// heldUp returns how long commands were delayed so far. heldUp is set only for a shift, whose rows
-	// share the allowed time.
+	// heldUp returns how long other load has delayed the job's commands so far. It is set only for a build of many short
+	// actions, which share one time limit.
 	heldUp func() time.Duration
 
 	mu    sync.Mutex
@@ -121,8 +121,9 @@ func (r *sizedRunner) delays() time.Duration {
 	return r.heldUp()
 }
 
-// discountWaiting adjusts the time limit of a command in a rate pool, so that waiting for a processor does not count.
-// The farm's deadline is not extended for waiting, so the job must still end at most lostMost after its allowed time.
+// discountWaiting adjusts a command's time limit so that waiting for a processor does not count. It is for pools that
+// charge by the core-second. The farm does not extend its own deadline for such waiting. So the job may exceed its
+// allowed time only by the duration lostMost.
 func (r *sizedRunner) discountWaiting(s *sandbox.Spec) *load.Stopwatch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -202,9 +203,8 @@ func decodeRowTimes(raw []byte) rowTimes {
 	return out
 }
 
-// workMillis returns a command's run time for an opening: rounded to
-// milliseconds, and at least 1. It returns 0 under rules that do not record the
-// time.
+// workMillis converts a command's run time to the value that the worker reveals with its result: rounded to
+// milliseconds, and at least 1. It returns 0 if the farm's protocol rules are too old to record that time.
 func workMillis(rules build.Rules, ran time.Duration) uint32 {
 	if !rules.Has(build.RuleDeclaredSize) {
 		return 0
@@ -212,8 +212,8 @@ func workMillis(rules build.Rules, ran time.Duration) uint32 {
 	return uint32(min(max(1, ran.Round(time.Millisecond).Milliseconds()), build.MaxTimeoutMillis))
 }
 
-// ranFor returns the run time that an opening states. Under older rules an
-// opening has only wall clock times.
+// ranFor returns a command's run time according to o, the data that a worker reveals after its commitment. Under older
+// protocol rules o has no run time, so ranFor subtracts the start time from the finish time.
 func ranFor(o *build.Opening) time.Duration {
 	if o.Work.Millis > 0 {
 		return time.Duration(o.Work.Millis) * time.Millisecond

@@ -54,8 +54,8 @@ type turn struct {
 	from  time.Duration // n.lost when the command began
 }
 
-// begin registers a running command and how much time it may lose to extra slots. The limits must
-// have their defaults filled in.
+// begin registers a running command. The argument `spare` is how long the command may be delayed by builds that run
+// beyond the worker's normal slots. The limits l must have their defaults filled in.
 func (n *neighbourTracker) begin(l sandbox.Limits, spare time.Duration) *turn {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -112,9 +112,11 @@ func maxAllBusyTime(d, idle time.Duration) time.Duration {
 	return max(0, d-max(0, idle/time.Duration(runtime.NumCPU())))
 }
 
-// withWait measures the delay of a command that runs at the lowest priority. Such a command may have to wait
-// whenever no processor is idle. The returned function `both` returns lost() plus that waiting time, counted
-// from now until the context ends. The caller must call `stop` when it is done.
+// withWait measures the delay of a command that runs at the lowest priority. Such a command may have to wait whenever
+// no processor is idle. This waiting is counted from now until the context `until` ends.
+//
+// The returned function `both` gives the waiting time so far, plus the result of the callback `lost`. The caller must
+// call `stop` when it is done.
 func (n *neighbourTracker) withWait(lost func() time.Duration, until context.Context) (both func() time.Duration, stop func() bool) {
 	begun := time.Now()
 	before, unknown := n.machine.Idle()

@@ -57,8 +57,8 @@ func await(ctx, due context.Context) error {
 	return ctx.Err()
 }
 
-// renew sends the heartbeats of an assignment until `stop` is called. A deferred assignment needs
-// no heartbeats until it is due.
+// renew sends the heartbeats of an assignment until `stop` is called. If the farm lets the assignment wait for idle
+// time, the heartbeats begin only when the farm asks for it to run.
 func (w *workshop) renew(ctx context.Context, l assignment) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var beating sync.WaitGroup

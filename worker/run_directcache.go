@@ -148,7 +148,9 @@ type answeredRows struct {
 	started, finished time.Time // start of the first row and end of the last
 }
 
-// use moves the outputs of answered rows into the job's directory, and forgets those answers.
+// use reuses stored direct answers for a build of many short actions, which are passed as `rows`. It moves the outputs
+// of the answered actions into the directory `job`, and removes those answers from k. An answer is reused only if it
+// was made for the same account, and with the same tools (class).
 func (k *answers) use(account, class string, rows []*action.Action, job string) (answeredRows, error) {
 	dir := filepath.Join(job, outputsName)
 	out := answeredRows{ended: map[int]engine.EndedRow{}, times: rowTimes{}, small: contents{}}

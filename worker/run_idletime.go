@@ -28,7 +28,8 @@ type idleTime struct {
 	handover  chan *idleTurn // passes the turn of a finished rebuild to the rebuild that holds checkLock
 }
 
-// newIdleTime returns an idleTime that runs at most one rebuild per slot.
+// newIdleTime returns the scheduler for validations that wait until the machine is idle. It runs at most `size` of them
+// at once, which is one for each of the worker's slots.
 func newIdleTime(m machine, s *slots, size int) *idleTime {
 	return &idleTime{
 		machine: m, processors: runtime.NumCPU(), slots: s,
@@ -39,8 +40,8 @@ func newIdleTime(m machine, s *slots, size int) *idleTime {
 // idleTurn is the permission for one rebuild to run in idle time.
 type idleTurn struct {
 	time *idleTime
-	// The context `low` ends when the rebuild needs normal priority. The context `patient` ends when the
-	// rebuild may no longer pause.
+	// These contexts control a validation that runs while the machine is idle. The context `low` ends when the validation
+	// needs normal priority. The context `patient` ends when the validation may no longer pause between its actions.
 	low, patient context.Context
 	raise        context.CancelFunc
 	ended        sync.Once
@@ -98,8 +99,9 @@ func untilLook() time.Duration {
 	return time.Until(time.Now().Add(idleLook / 2).Truncate(idleLook).Add(idleLook))
 }
 
-// measureIdle starts an idle measurement for a rebuild that has waited since the given time. The returned function ends the
-// measurement and reports whether the machine had enough idle processors.
+// measureIdle starts to measure whether the machine is idle enough for a deferred validation. The returned function
+// ends the measurement and gives the answer. The argument `since` is when the validation began to wait. Normally
+// idleProcessors must be idle, but idleLeast suffices after a wait of idlePatience.
 func (i *idleTime) measureIdle(since time.Time) func() bool {
 	begun, taken := time.Now(), i.slots.taken.Load()
 	before, unknown := i.machine.Idle()
@@ -134,7 +136,9 @@ func (t *idleTurn) undisturbed() bool {
 	return time.Since(t.seen) < idleLookHolds
 }
 
-// pause waits until the rebuild may start its next row. A nil turn never pauses.
+// pause is called between two actions of a validation that may run only while the machine is idle. It waits until the
+// machine is found idle, or until the validation may wait no longer. It returns at once if t is nil, or if the machine
+// was found idle recently.
 func (t *idleTurn) pause() {
 	if t == nil || t.undisturbed() {
 		return

@@ -13,9 +13,12 @@ import (
 	"gavel/worker/load"
 )
 
-// memory is the memory budget that all commands of this worker share. Each command reserves as much
-// as its memory limit, and a copy of its inputs if it gets one. Commands that do not fit wait in order of arrival, so that small ones cannot
-// starve a large one. A command that exceeds the whole budget runs alone, unless its copy exceeds mostCopy.
+// memory is the memory budget that all commands of this worker share. Each command reserves its memory limit. If its
+// inputs are copied into memory, it reserves their size too.
+//
+// Commands that do not fit wait in order of arrival, so that small ones cannot starve a large one. A command that needs
+// more than the whole budget runs alone. But a command whose copied inputs exceed the field mostCopy does not run at
+// all.
 type memory struct {
 	sem   *semaphore.Weighted
 	total int64
@@ -101,8 +104,9 @@ func (m *memory) takeFor(ctx context.Context, t *idleTurn, limit int64) (release
 	return m.take(ctx, limit)
 }
 
-// lend reserves n bytes for a rebuild in idle time. If other rebuilds hold memory, lend leaves enough free
-// for each slot to run a build with the default memory limit.
+// lend reserves n bytes of memory for a deferred validation, which runs while the machine is idle. It never waits, and
+// reports whether it succeeded. If another such validation holds memory already, lend also demands that enough stays
+// free for a build with the default memory limit in every slot.
 func (m *memory) lend(t *idleTurn, n int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

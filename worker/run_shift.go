@@ -14,7 +14,8 @@ import (
 	"gavel/worker/engine"
 )
 
-// rowsAhead is how many rows of a shift get their inputs in advance.
+// rowsAhead is for a build that contains many short actions (rows). It is how many of the actions get their inputs
+// prepared before their turn.
 const rowsAhead = 3
 
 // rowsAtOnce returns how many rows of a shift run at the same time: one for each processor that a slot has.
@@ -127,7 +128,8 @@ func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, r
 	return p, nil
 }
 
-// rowInputs are the inputs of a row.
+// rowInputs is the input directory of one action (row) in a build of many short actions, or the error from preparing
+// it.
 type rowInputs struct {
 	dir     string
 	release func()
@@ -181,7 +183,8 @@ func (o *rowSelection) rowsToSkip(rows int, given map[int]engine.EndedRow) map[i
 	return out
 }
 
-// shiftRows are the actions of a shift that was run, and their run times.
+// shiftRows holds the actions of a finished shift, and their run times. A shift is one build that contains many short
+// actions, called rows.
 type shiftRows struct {
 	actions []*action.Action
 	times   rowTimes

@@ -25,8 +25,9 @@ var variationFields = map[build.Dimensions]string{
 	build.VaryTimeZone: "TimeZone", build.VaryClock: "Clock", build.VaryCPUs: "CPUs", build.VaryOrder: "ReverseOrder", build.VaryAddresses: "FixedAddresses",
 }
 
-// A validator chooses from these values. All differ from the fixed environment. The
-// choice depends on the assignment, so validators usually differ from each other too.
+// A validator chooses from these values when it runs a build in a varied environment, to find out what the result
+// depends on. All values differ from those that builds normally get. The choice depends on the assignment, so
+// validators usually differ from each other too.
 var (
 	variedUmasks = []uint32{0o077, 0o027, 0o002}
 	// variedLocales need not be installed. If a locale is missing, programs use the plain C locale,
@@ -101,8 +102,9 @@ func (e environments) variedEnvironment(dims build.Dimensions) sandbox.Variation
 	return v
 }
 
-// controlledEnvironment returns a controlled environment with the dimensions in dims changed. To remove randomness,
-// it stops the clock and turns off address randomisation, if the machine can do that.
+// controlledEnvironment returns an environment with as little randomness as possible, in which the aspects that dims
+// selects are varied. It stops the clock, and turns off address randomisation unless dims selects that. It does each
+// only if the argument `able` says that the machine can.
 func (e environments) controlledEnvironment(dims, able build.Dimensions) sandbox.Variation {
 	v := e.vary(sandbox.Variation{}, dims)
 	if able&build.VaryClock != 0 {
@@ -117,7 +119,8 @@ func (e environments) controlledEnvironment(dims, able build.Dimensions) sandbox
 	return v
 }
 
-// vary changes the dimensions in dims, except for the clock and address randomisation, which the callers set.
+// vary returns v with the aspects of the environment that dims selects, such as the host name or the umask, set to
+// unusual values. It leaves the clock and address randomisation to the callers.
 func (e environments) vary(v sandbox.Variation, dims build.Dimensions) sandbox.Variation {
 	name := hex.EncodeToString(e.seed[:4])
 	pick := func(at, n int) int { return int(e.seed[at]) % n }
@@ -227,10 +230,13 @@ type search struct {
 	build       func(sandbox.Variation) (build.ID, error)
 }
 
-// run searches for the dimensions that change a build's result. It needs one build if the result depends on nothing,
-// and at most build.VariedBuilds − 1 otherwise. It names a dimension only if changing that dimension alone changed the
-// result. It compares builds in the environment that controlledEnvironment returns. Before and after the comparison, a
-// build with no dimension changed confirms that the result is stable in that environment.
+// run finds out which aspects of the environment (dimensions), such as the clock or the host name, change a build's
+// result. It needs one build if none does, and otherwise at most build.VariedBuilds − 1. It names a dimension only if
+// changing that dimension alone changed the result.
+//
+// The compared builds run with a stopped clock and without address randomisation, where the machine allows that (see
+// controlledEnvironment). Before and after the comparison, a build with no dimension changed confirms that the result
+// is stable under these conditions.
 func (s *search) run() (build.Findings, error) {
 	f := build.Findings{Tried: s.tried}
 	if s.tried == 0 {

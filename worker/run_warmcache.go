@@ -27,9 +27,12 @@ func (w *worker) openWarm() (*warm.Store, error) {
 	return warm.Open(filepath.Join(c.Dir, "warm"), *c.WarmBytes, d.InputUID)
 }
 
-// warmUp adds the job's warm directories to spec. If that fails, the command runs cold, which is always
-// correct. A recheck runs cold and deletes the cache, because the cache may be the reason why the workers'
-// results differed. Call `done` after the command, and pass whether the command ran to completion.
+// warmUp adds to spec the cache directories that the job may reuse from earlier builds. If that fails, the command runs
+// without a cache, which is always correct. Call `done` after the command, and pass whether the command ran to
+// completion.
+//
+// If the job repeats a build because the workers' results differed, the cache may have been the cause. warmUp then
+// deletes the cache, and the command runs without one.
 func (s *sandboxExecutor) warmUp(ctx context.Context, j *Job, spec *sandbox.Spec) (done func(ran bool)) {
 	nothing := func(bool) {}
 	if len(j.warm.dirs) == 0 {

@@ -44,9 +44,10 @@ type stakeState struct {
 	refill      escrow.Credits // what the worker may add to its stake now
 }
 
-// updateStake logs the new losses in the farm's report on the worker's stake, and computes how much to refill. It must
-// be called for every message of the stream, because each has only the new losses. A crash between logging a loss and
-// saving the record logs that loss again.
+// updateStake handles the farm's report on the worker's stake. It logs each new loss, and computes how much of the
+// worker's earnings to put back into the stake. Call it for every message from the farm, because each lists only the
+// losses since the previous one. If the worker crashes after logging a loss but before recording that on disk, it logs
+// the loss again.
 func (w *worker) updateStake(s *gavelv1.Standing, draining bool) {
 	if s == nil {
 		return

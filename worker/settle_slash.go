@@ -21,7 +21,8 @@ var errSlashed = fmt.Errorf("%w: this worker was slashed, and commits to no resu
 // so that the worker drains once for each slash, even for one that happened while it was stopped.
 type slashRecord struct {
 	Index uint64 // slashes up to this entry are handled
-	// Stopped says that the worker stopped after a slash, and that its owner has not resumed it yet.
+	// Stopped says that the worker has stopped taking builds because it lost stake for a forgery (a slash). It stays true
+	// until the worker's owner lets the worker continue.
 	Stopped bool
 	// DrainedAt is the index of a log entry at which the farm listed the worker as draining. It is 0 until the worker has
 	// seen that.

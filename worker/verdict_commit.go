@@ -116,8 +116,9 @@ func (p localResult) salted(ctx context.Context, salt build.ID) (build.ID, error
 	return sums[0], nil
 }
 
-// salt sets the salted digest of a product, if the assignment needs that digest and the executor has not
-// set it.
+// salt sets p.Salted, a digest of the outputs that is salted for this build and worker. The digest proves that the
+// worker has the outputs. salt does nothing if the assignment needs no such digest, or if the Executor has set it
+// already.
 func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (err error) {
 	if l.salts && p.Salted == (build.ID{}) {
 		p.Salted, err = p.localResult(j).salted(ctx, build.Salt(w.farm, l.build, w.id))

@@ -22,9 +22,9 @@ import (
 
 // Options are the settings of a store.
 type Options struct {
-	// Cache says that every blob can be fetched again from elsewhere. Then nothing is fsynced,
-	// because verification finds blobs that a power cut has damaged, and uses are recorded for
-	// Trim.
+	// Cache says that every blob can be fetched again from elsewhere. The store then syncs nothing to disk; if a power cut
+	// damages a blob, verification finds that when the blob is read. The store also records when each blob was last used,
+	// which Trim needs.
 	Cache bool
 	// RecordUse is the minimum time between two updates of a blob's last-use time, which Sweep needs. A blob is used when
 	// Missing finds it or when it is opened. Zero means that uses are not recorded.

@@ -12,13 +12,13 @@ import (
 	"gavel/cas"
 )
 
-// Sweep removes blobs without a recorded use since before, except those for whose hash keep
-// returns true, which counts as a use. It returns the number and total size of the removed blobs.
-// The store must record uses, more often than the time since before.
+// Sweep removes the blobs that have no recorded use since the time `before`. A blob stays if the callback `keep`
+// returns true for its hash, and that counts as a use. Sweep returns the number and total size of the removed blobs.
 //
-// A blob that is used during the sweep is not lost. Sweep first moves the blob away, and moves it
-// back if it was used in the meantime. Whoever asks for the blob while it is away is told that it
-// is missing, and uploads it again.
+// The store must record uses (see Options.RecordUse), at an interval shorter than the time from `before` until now.
+//
+// A blob that is used during the sweep is not lost. Sweep first moves the blob away, and moves it back if it was used
+// in the meantime. A client that asks for the blob while it is away is told that it is missing, and uploads it again.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	if s.options.RecordUse == 0 {
 		return 0, 0, errors.New("sweeping blob store: the store does not track blob use, so it cannot find unused blobs")

@@ -195,7 +195,8 @@ func (w *Writer) inode(b []byte, format, mode uint16, begin, size, seconds int64
 	binary.LittleEndian.PutUint32(b[44:], links)
 }
 
-// Close leaves the root and ends the image.
+// Close completes the root directory and the image. The argument `seconds` is the root's modification time, counted
+// from 1970. All subdirectories must have been ended with Leave.
 func (w *Writer) Close(seconds int64) error {
 	if len(w.open) != 1 {
 		w.fail(errors.New("a subdirectory is still open at the end of the image"))

@@ -33,8 +33,10 @@ const (
 	// freshEntryBytes in addition to its content.
 	freshBytes      = 32 << 20
 	freshEntryBytes = 128
-	// A tree is materialised as a volume if it has at least volumeEntries entries, of at most volumeEntryBytes on
-	// average. A volume saves most of the time for each entry, and each byte that a command reads is copied once more.
+	// These constants decide when an input tree is written as a volume, which is one mountable file system image. The tree
+	// must have at least volumeEntries entries, with an average size of at most volumeEntryBytes. A volume saves most of
+	// the time that creating each file takes. In return, each byte that a command reads is copied once more. So it pays
+	// only for many small files.
 	volumeEntries    = 500
 	volumeEntryBytes = 16 << 10
 	// writers is how many files are written at once.

@@ -14,5 +14,5 @@ func lutimes(path string, seconds int64) error {
 	return unix.UtimesNanoAt(unix.AT_FDCWD, path, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
 }
 
-// futimes sets both times of an open file to seconds since 1970.
+// futimes sets the access and modification times of an open file. The argument `seconds` counts from 1970.
 func futimes(fd int, seconds int64) error { return hostos.SetTimes(fd, time.Unix(seconds, 0)) }

@@ -17,7 +17,8 @@ type Copies interface {
 // WithCopies returns the same table, whose views also use the tables of other machines.
 func (t *Table) WithCopies(c Copies) *Table { return &Table{t.names, t.dir, c} }
 
-// fetch asks other machines for the names that this one does not know.
+// fetch asks the other machines for the SHA-256 digests that belong to the given BLAKE3 digests. It skips the digests
+// that this machine's table has already.
 func (t *Table) fetch(ctx context.Context, others ...cas.Digest) error {
 	if t.copies == nil {
 		return nil

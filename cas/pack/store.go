@@ -129,8 +129,9 @@ func (s *Store) Each(visit func(d cas.Digest, used time.Time) error) error {
 	return all.Each(visit)
 }
 
-// Sweep removes the blobs without a recorded use since before, except those for whose hash keep returns
-// true, which counts as a use. It returns their number and total size. Their content leaves the disk too.
+// Sweep removes the blobs that have no recorded use since the time `before`, and frees their disk space. A blob stays
+// if the callback `keep` returns true for its hash, and that counts as a use. Sweep returns the number and total size
+// of the removed blobs.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	mayGo := map[string]bool{} // keep is asked without the lock, because it may use the store
 	if err := s.Each(func(d cas.Digest, _ time.Time) error { mayGo[d.Hash] = !keep(d.Hash); return ctx.Err() }); err != nil {

@@ -17,8 +17,8 @@ import (
 	"gavel/internal/store/rows"
 )
 
-// Accounts durably records which blobs each account has uploaded or was granted. It stores one row per grant, with the
-// time at which the grant was last made. Any account may upload.
+// Accounts durably records which blobs each account may read, because it uploaded them or was given access. Each such
+// permission is called a grant, and is stored with the time at which it was last given. Any account may upload.
 type Accounts struct {
 	grants *rows.Table
 	expiry atomic.Pointer[Expiry]                // of the last sweep

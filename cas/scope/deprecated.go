@@ -4,8 +4,8 @@ package scope
 
 import "gavel/cas/disk"
 
-// OpenAccounts opens the record of grants in dir, and creates the directory if necessary. Several processes can share
-// it.
+// OpenAccounts opens the record in dir of which account may read which blobs. It creates the directory if necessary.
+// Several processes can share the record.
 func OpenAccounts(dir string) (*Accounts, error) { return openAlone(dir, "") }
 
 // OpenJournaled is OpenAccounts.

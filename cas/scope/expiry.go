@@ -13,11 +13,14 @@ import (
 // Expiry says which grants are no longer needed. Each CI job is an account, so grants would otherwise
 // grow by a whole input tree for each job.
 type Expiry struct {
-	// Unneeded reports whether a grant may be removed once it is old enough.
+	// Unneeded reports whether the account's permission to read the blob d may be removed once it is old enough.
 	Unneeded func(account [32]byte, d cas.Digest) bool
-	// An unneeded grant is removed if it was made before Remove. Accounts.Each omits it if it was made before Hide, which
-	// is a later time. Without Hide, coordinators that sweep at different times would keep copying removed grants from each
-	// other.
+	// Remove and Hide are cut-off times for read permissions that Expiry.Unneeded reports. Such a permission is deleted if
+	// it was given earlier than Remove. Accounts.Each omits it if it was given earlier than Hide, which is the later of the
+	// two times.
+	//
+	// Without Hide, a coordinator that has deleted a permission would copy it back from a coordinator that has not swept
+	// yet.
 	Remove, Hide time.Time
 }
 
@@ -41,7 +44,9 @@ func (a *Accounts) SweepLost(ctx context.Context, before time.Time, has func(cas
 	})
 }
 
-// Each calls visit for every grant that is not about to expire, until visit fails.
+// Each calls `visit` for every recorded permission of an account to read a blob, until `visit` fails. It skips the
+// permissions that are about to expire (see Expiry.Hide). After a call of SweepLost, it also skips those whose blobs
+// are gone.
 func (a *Accounts) Each(ctx context.Context, visit func(account [32]byte, d cas.Digest) error) error {
 	e, has := a.expiry.Load(), a.has.Load()
 	return a.grants.Scan(ctx, nil, func(r rows.Row) error {

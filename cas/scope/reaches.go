@@ -56,8 +56,8 @@ func (r *Reaches) findOrCompute(ctx context.Context, account [32]byte, action ca
 	return s, true, nil
 }
 
-// Has reports whether account's action needs the blob d, and the account may read it. Unlike Of, it does not check the
-// action's other files, because a worker has most of them in its cache.
+// Has reports whether the account's action needs the blob d, and the account may read that blob. Unlike Reaches.Of, it
+// does not check the action's other files. A worker has most of those in its cache, and never asks for them.
 func (r *Reaches) Has(ctx context.Context, account [32]byte, action, d cas.Digest) (bool, error) {
 	if s := r.cached(reachKey{account: account, action: action}); s != nil {
 		return s.Has(d), nil
@@ -69,7 +69,8 @@ func (r *Reaches) Has(ctx context.Context, account [32]byte, action, d cas.Diges
 	return r.access.MayRead(ctx, account, d)
 }
 
-// Named returns the blobs that account's action names. The account may have no right to read the files among them.
+// Named returns the set of blobs that the account's action refers to. It does not check that the account may read the
+// input files in that set.
 func (r *Reaches) Named(ctx context.Context, account [32]byte, action cas.Digest) (s *Set, err error) {
 	if s = r.Remembered(account, action); s == nil {
 		if s, _, err = named(ctx, NewView(r.store, r.access, account), action, r.limits); err == nil {
@@ -79,7 +80,8 @@ func (r *Reaches) Named(ctx context.Context, account [32]byte, action cas.Digest
 	return s, err
 }
 
-// Remembered is like Named, but reads nothing from the store. It returns nil if the set is not in memory.
+// Remembered returns the cached set of blobs that the account's action refers to, or nil if the set is not in memory.
+// It reads nothing from the store. The account may lack the right to read the input files in the set.
 func (r *Reaches) Remembered(account [32]byte, action cas.Digest) *Set {
 	return cmp.Or(r.cached(reachKey{account, action, false}), r.cached(reachKey{account, action, true}))
 }

@@ -44,8 +44,9 @@ func (u *Users) AccountOf(id [32]byte) [32]byte {
 	return id
 }
 
-// Grant implements Access. A user's grants and the account's are written at the same time, so they share a sync.
-// A crash may leave only the user's, which do not count without the account's.
+// Grant implements Access. If id is a user, both the user and the user's account get permission to read the blobs. The
+// two permissions are written at the same time, so that they share one disk sync. A crash may leave only the user's
+// permission, which has no effect without the account's.
 func (u *Users) Grant(ctx context.Context, id [32]byte, ds []cas.Digest) error {
 	account := u.AccountOf(id)
 	if account == id {

@@ -66,8 +66,9 @@ func (v View) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return v.store.Open(ctx, d)
 }
 
-// ReadMany implements bulk.Reader for the blobs that the account may read. It stops checking blobs after the first
-// refusal. Each refusal costs a query to the other coordinators, which the caller's Open would repeat.
+// ReadMany implements bulk.Reader. It returns only blobs that the account may read. After the first blob that the
+// account may not read, it checks no further ones. Each such refusal costs a query to the other coordinators, and the
+// caller repeats that query when it opens the blob singly.
 func (v View) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
 	if _, ok := v.store.(bulk.Reader); !ok {
 		return nil

@@ -115,7 +115,7 @@ func (us *uploads) drop(u *upload) {
 	us.remove(u)
 }
 
-// remove implements drop. It may be called more than once for u. mu must be held.
+// remove cancels the upload u and forgets it. It may be called more than once for u. mu must be held.
 func (us *uploads) remove(u *upload) {
 	u.stop()
 	u.content.CloseWithError(context.Canceled)

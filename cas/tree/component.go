@@ -49,11 +49,12 @@ func checkPath(p string) (depth int, err error) {
 	return depth, nil
 }
 
-// climb returns how many directories a symlink's target leads upwards from the link's directory.
-// It counts only the ".." at the beginning, which lead exactly to the parents of a real directory.
-// If the target has no others, the rest leads downwards, perhaps through other links that follow the
-// same rule. So such a link cannot lead out of the tree unless it climbs above the root.
-// An absolute target climbs above the root of every tree.
+// climb returns the number of ".." elements at the beginning of a symlink's target. That is how many directories the
+// link leads upwards from its own directory. For an absolute target it returns MaxDepth+1, which is above the root of
+// every tree.
+//
+// A ".." after a name is not counted. If a target has no such "..", the rest of it leads only downwards, perhaps
+// through other links that obey the same rule. Such a link stays inside the tree unless it climbs above the root.
 func climb(target string) (int, error) {
 	switch {
 	case target == "":

@@ -94,8 +94,9 @@ func (w *download) run(ctx context.Context, from cas.Fetcher, es []Entry) error 
 	return ctx.Err()
 }
 
-// directories creates the directory at names and its parents. If something else is in the way, it
-// returns an error, and neither follows nor removes it.
+// directories creates the directory whose path has the elements in `names`, and its parents. If a file or symlink is in
+// the way, it returns an error, and neither follows nor removes the obstacle. The set `made` has the paths that are
+// done already.
 func (w *download) directories(names []string, made map[string]struct{}) error {
 	for i := range names {
 		path := strings.Join(names[:i+1], "/")

@@ -31,10 +31,12 @@ type Entry struct {
 	OffsetSeconds int64
 }
 
-// CheckEntries returns an error unless es is a valid flat list of a tree: sorted by path, bytewise
-// and without repeats, with valid entries, none of them below a file or symlink, and with one size
-// for each hash. Only empty directories must be listed. Links must pass CheckLink, so they stay inside whatever else
-// lies in a directory to which they are written.
+// CheckEntries returns an error unless es is a valid flat list of a tree. The entries must be valid, sorted bytewise by
+// path, and without repeats. No entry may lie below a file or symlink. Files with the same hash must have the same
+// size. A directory need not be listed unless it is empty.
+//
+// Symlinks must pass CheckLink. They then stay inside the directory to which the tree is written, whatever else that
+// directory contains.
 func CheckEntries(es []Entry, l Limits) error { return checkEntries(es, l, CheckLink) }
 
 // CheckCollected is CheckEntries for outputs that a sandbox has collected. It allows links with ".." after a name,

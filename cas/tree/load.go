@@ -128,7 +128,9 @@ func (t *Tree) fetchLevel(ctx context.Context, from cas.Fetcher, level []cas.Dig
 	})
 }
 
-// pathOf returns the first path of a directory whose parent is in t.order, with a slash at its end. The root has "".
+// pathOf returns the path of the directory with the digest d, with a slash at its end. For the root it returns "". If
+// the directory occurs several times in the tree, pathOf returns the first path. The directory's parent must be in
+// t.order.
 func (t *Tree) pathOf(d cas.Digest) string {
 	if d == t.Root {
 		return ""

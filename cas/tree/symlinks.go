@@ -37,8 +37,8 @@ func CheckAlone(es []Entry, l Limits) error {
 	return nil
 }
 
-// Unusual describes a feature of the tree that Gavel releases up to c4bcb39 refuse, such as an absolute symlink. It
-// returns "" if the tree has no such feature.
+// Unusual describes a feature of the tree that old releases of Gavel refuse, such as an absolute symlink. Old means up
+// to git commit c4bcb39. It returns "" if the tree has no such feature.
 func (t *Tree) Unusual() string {
 	if t.outward != "" {
 		return fmt.Sprintf("the link %q, which is absolute or leads out of the tree", t.outward)

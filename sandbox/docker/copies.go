@@ -44,8 +44,11 @@ type copyKind struct {
 	provide func(ctx context.Context, id string, load func(sandbox.Image) error) error
 }
 
-// PrepareImage makes the copy of an image that a profile needs, if it needs one. Run does that too, but copying takes about
-// as long as taking the image, and a caller may not want to count that as the command's time.
+// PrepareImage makes a modified copy of the image named root, if the sandbox profile p needs one. For example, a
+// profile may need all files to belong to one user.
+//
+// Run would make the copy too, but that takes about as long as loading the image. Calling PrepareImage first keeps this
+// time out of the command's time.
 func (r *Runner) PrepareImage(ctx context.Context, root string, p sandbox.Profile) error {
 	if err := r.enter(); err != nil {
 		return err

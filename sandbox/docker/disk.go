@@ -14,8 +14,8 @@ func (r *Runner) ImageRoom() (bytes int64, known bool) {
 	return max(0, free-r.spareBytes), total > 0
 }
 
-// checkDisk returns an error that wraps syscall.ENOSPC if the engine's disk is nearly full. The trial's
-// image is tiny, so loading it does not show that.
+// checkDisk returns an error that wraps syscall.ENOSPC if the Docker engine's disk is nearly full. The runner's
+// self-test would not notice that otherwise, because the image that it loads is tiny.
 func (r *Runner) checkDisk() error {
 	if inodes := hostos.InodesOf(r.dataDir); inodes.Full() {
 		return container.Unavailable(fmt.Errorf("the Docker engine has fewer than %d inodes free in %s; delete images or files there: %w", inodes.Spare(), r.dataDir, syscall.ENOSPC))

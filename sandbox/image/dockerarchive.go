@@ -91,8 +91,8 @@ func explainMissing(err error, what, name string) error {
 	return err
 }
 
-// memberLayer returns the layer in an archive's member. If the member is compressed, it is
-// decompressed to a temporary file. Otherwise the layer's DiffID is empty.
+// memberLayer returns the image layer that is stored in the archive under the given name. A compressed layer is
+// decompressed to a temporary file, and hashed on the way. An uncompressed layer is not hashed, so its DiffID is empty.
 func (r *reader) memberLayer(ctx context.Context, m members, name string) (sandbox.Layer, error) {
 	in, size, err := m.member(name)
 	if err != nil {

@@ -19,8 +19,8 @@ type room struct {
 	made    time.Time
 }
 
-// roomKey is the cache key of a room. It contains everything that the room depends on, except the runner and the
-// machine's files.
+// roomKey is the cache key of a room, the part of a sandbox's setup that many commands share. The key contains
+// everything that the room depends on, except the runner and the machine's files.
 type roomKey struct {
 	imageDir string // "" for HostRoot
 	image    imageID

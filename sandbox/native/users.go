@@ -10,10 +10,11 @@ import (
 	"gavel/sandbox/native/box"
 )
 
-// chooseUsers returns whether this process can give sandboxes the machine's users from
-// IDBase on. For that, it must be root in a user namespace that has these users. Otherwise
-// commands run as the worker's own user. That must not be the machine's root, because the
-// kernel gives root access to files in /proc that belong to the machine.
+// chooseUsers reports whether sandboxes can get their own range of the machine's user ids, which begins at IDBase. For
+// that, this process must be root in a user namespace that contains these ids.
+//
+// Otherwise commands run as the worker's own user. chooseUsers returns an error if that user is the machine's root,
+// because the kernel lets root access machine-wide files in /proc.
 func chooseUsers(uid int, idMaps ...string) (ranged bool, err error) {
 	if uid != 0 {
 		return false, nil

@@ -32,7 +32,9 @@ type linked struct {
 	path   string // temporary file with the content, outside of the root
 }
 
-// keepLinked keeps a file of aufsLinks until the end of the layer.
+// keepLinked saves the content of a tar entry in a temporary file, if the entry is a regular file in the directory
+// ".wh..wh.plnk" (aufsLinks). The aufs file system stored files with several names there. Hard links later in the same
+// layer may refer to the file, so it is kept until the layer ends.
 func (u *unpacker) keepLinked(h *tar.Header, elements []string, content io.Reader) (err error) {
 	if len(elements) != 2 || elements[0] != aufsLinks || h.Typeflag != tar.TypeReg {
 		return nil

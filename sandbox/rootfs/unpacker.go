@@ -29,8 +29,7 @@ type unpacker struct {
 	// makes all directories and never renames one.
 	dirs map[uint64]dirFacts
 
-	// lower is true if there is a layer below the current one. made and cleared are only
-	// used then.
+	// lower is true if the image has a layer below the current one. The fields `made` and `cleared` are used only then.
 	lower   bool
 	made    map[entryKey]bool // what the current layer has made
 	cleared map[uint64]bool   // directories in which nothing of lower layers is left

@@ -116,7 +116,8 @@ func compile(k kind) []unix.SockFilter {
 	return p
 }
 
-// nearSteps is a number of steps whose instructions are always few enough for a conditional jump to skip.
+// nearSteps is how many ranges of system call numbers (steps) a conditional BPF jump can always skip. Such a jump skips
+// at most 255 instructions, and the code for this many ranges is never longer.
 const nearSteps = 8
 
 // search appends a binary search that finds the step for the loaded system call number.

@@ -27,16 +27,17 @@ const rowLogBytes = 1 << 20
 type Shift struct {
 	Runner sandbox.Runner
 	Rows   []*action.Action
-	// Ended maps row numbers to the results of rows that need not run. Their outputs are already in OutputDir.
+	// Ended holds the results of the build's actions that need not run, by their index in Rows. Their outputs are already
+	// in OutputDir.
 	Ended map[int]EndedRow
-	// Inputs returns a directory with a row's inputs, which stays valid until release is called. It is called for one row
-	// after the other, except for the rows in Ended.
+	// Inputs returns a directory with the inputs of the action Rows[row]. The directory stays valid until `release` is
+	// called. Inputs is called for one action after the other, except for those in Ended.
 	Inputs func(ctx context.Context, row int) (dir string, release func(), err error)
 	// OutputDir is an existing directory. It contains nothing but the outputs of the rows in Ended.
 	OutputDir string
 	// Account identifies the shift's requester. Rows of one account may share a sandbox.
 	Account string
-	// Log receives the output of the rows. If it is nil, the output is discarded.
+	// Log receives the text that the build's actions print. If it is nil, the text is discarded.
 	Log io.Writer
 	// AtOnce is how many rows may run at the same time. 0 means 1.
 	AtOnce int
@@ -97,8 +98,8 @@ func (s *Shift) RunAnnexed(ctx context.Context) (*build.Manifest, *annex.Annex, 
 	return m, x, nil
 }
 
-// join combines the results of all rows into the shift's result, and stores the rows' side outputs in x. The rows must
-// have ended.
+// join combines the results of the build's actions (rows) into one result. It stores in x the outputs that workers do
+// not compare, such as printed text and reports. The actions must have ended.
 func (r *shiftRun) join(x *annex.Annex) (*build.Manifest, error) {
 	results := make([]*build.Manifest, len(r.Rows))
 	for i, e := range r.ends { // all have ended, up to the first that ends the shift
@@ -199,7 +200,8 @@ func (r *shiftRun) work(ctx context.Context) {
 	}
 }
 
-// nextRowLimit returns the time limit for the next row. Once it is 0, it stays 0 and no more rows start.
+// nextRowLimit returns the time limit for the build's next action (row). It returns 0 when the build's time is used up.
+// It then keeps returning 0, and no more actions start.
 func (r *shiftRun) nextRowLimit() time.Duration {
 	const most = action.RowMillis * time.Millisecond
 	r.mu.Lock()
@@ -213,7 +215,8 @@ func (r *shiftRun) nextRowLimit() time.Duration {
 	return min(most, max(0, r.Limit-r.spent).Truncate(time.Millisecond))
 }
 
-// spend counts the time that a row took.
+// spend adds the run time of one action to the build's totals, r.spent and r.useful. The latter counts only actions
+// that ended without an error and without hitting a limit.
 func (r *shiftRun) spend(e *rowEnd, took time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,8 +7,9 @@ import (
 	"gavel/sandbox"
 )
 
-// Volumes returns the value of inputs.Config.Volumes for a runner. It returns nil if this kind of runner never supports
-// inputs on a volume. If volumes fail only on this machine, say is called with the reason.
+// Volumes returns the value of inputs.Config.Volumes for a runner. A volume is an input tree that is stored as one
+// mountable file system image. The result is nil if this kind of runner never supports volumes. If they fail only on
+// this machine, the callback `say` gets the reason.
 func Volumes(ctx context.Context, r sandbox.Runner, say func(string)) inputs.VolumeUser {
 	trier, ok := r.(sandbox.InputsTrier)
 	if !ok {

@@ -39,8 +39,8 @@ type Options struct {
 // Built is the result of a plan.
 type Built struct {
 	Manifest *build.Manifest
-	// InputRoot and Root are the inputs and the image that were used. They differ from the
-	// statement's if AllowChanged was set.
+	// InputRoot is the digest of the input tree that was used, and Root is the name of the image. They can differ from
+	// those in the provenance statement only if Options.AllowChanged was set.
 	InputRoot cas.Digest
 	Root      string
 	// Notes are sentences about how the build ended, for the user.

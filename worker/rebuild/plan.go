@@ -66,8 +66,9 @@ func Open(ctx context.Context, r *attest.Recipe, in *layout.Dir) (*Plan, error) 
 	return p, err
 }
 
-// New reads and checks all inputs of an action for which there is no statement. Its errors
-// are like those of Open.
+// New returns a Plan for an action that has no provenance statement to compare with. It reads and checks all the
+// action's inputs. Files that are missing or differ are listed in Plan.Changed. Any other problem is an error, which
+// wraps ErrInputs if the inputs are at fault.
 func New(ctx context.Context, a *action.Action, in *layout.Dir) (*Plan, error) {
 	p := &Plan{Action: a, inputs: in, bad: make(map[cas.Digest]layout.Finding)}
 	var err error

@@ -30,8 +30,8 @@ var magics = []string{
 	"\xcf\xfa\xed\xfe", "\xce\xfa\xed\xfe", "\x00asm", "BC\xc0\xde",
 }
 
-// Product reports whether a file was made by a build, by its name or its first HeadBytes, head.
-// Other products are recognised by git's ignore rules.
+// Product reports whether a file was made by a build. It judges by the file's path and by `head`, the file's first
+// HeadBytes bytes. It misses some such files, which callers recognise by git's ignore rules.
 func Product(name string, head []byte) bool {
 	for part := range strings.SplitSeq(path.Dir(name), "/") {
 		if slices.Contains(directories, part) {

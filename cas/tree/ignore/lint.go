@@ -110,9 +110,9 @@ func unquoted(line string) (inner string, ok bool) {
 	return inner, true
 }
 
-// backslashesToSlashes replaces each backslash that may separate directories with a slash. certain reports a backslash that is
-// useless as an escape, such as one before a letter. doubtful reports a backslash before a wildcard, which git treats
-// as an escape.
+// backslashesToSlashes replaces each backslash that may be meant to separate directories with a slash. The result
+// `certain` is true if a backslash was useless as an escape, such as one before a letter. The result `doubtful` is true
+// if a backslash stood before a wildcard, where git treats it as an escape.
 func backslashesToSlashes(line string) (slashed string, certain, doubtful bool) {
 	var b strings.Builder
 	for i := 0; i < len(line); i++ {

@@ -132,7 +132,7 @@ func (c Certificates) Add(text []byte) {
 	}
 }
 
-// For reports whether there is a certificate for a private key in head.
+// For reports whether the PEM text in `head` contains a private key whose certificate is in c.
 func (c Certificates) For(head []byte) bool {
 	for block, rest := pem.Decode(head); block != nil; block, rest = pem.Decode(rest) {
 		if key, err := x509.MarshalPKIXPublicKey(public(block.Bytes)); err == nil && c[string(key)] {
@@ -176,8 +176,9 @@ const journalAt = 16
 // coordinator's database of unpublished entries.
 var journals = [][]string{{"attempts", "bids", "durations", "finished"}, {"entries", "items", "transcripts"}}
 
-// isJournal reports whether a file's first pages contain one of the sets of bucket names in journals. In a small
-// database, the names are on these pages.
+// isJournal reports whether `head` is the beginning of the bbolt database of a worker or a coordinator. It looks for
+// one of the sets of bucket names that the variable `journals` lists. In a small database, these names are in the first
+// pages.
 func isJournal(head []byte) bool {
 	if len(head) < journalAt || !bytes.HasPrefix(head[journalAt:], journalMagic) {
 		return false

@@ -18,7 +18,8 @@ const (
 	// one processor.
 	restFactor = 4
 	maxRest    = time.Second
-	// maxWalks limits the page walks in one poll, so that processes that keep ending cannot delay the result forever.
+	// maxWalks limits how often one poll adds up the memory pages of all processes. The sum is repeated if a process ends
+	// meanwhile. Without the limit, processes that keep ending could delay the result forever.
 	maxWalks = 6
 )
 
@@ -93,8 +94,10 @@ func statm(dir string) (own, shared int64, ok bool) {
 	return max(all-shared, 0) * page, shared * page, true
 }
 
-// walk adds up each process's share of its own pages and of shared memory. A process can refuse to be
-// examined, without privileges. All its pages then count, as if it shared none.
+// walk adds up the memory of the processes, and counts those that are still alive. The result `own` is their anonymous
+// memory, and `mapped` is the shared memory that they map. A page that several processes share is divided among them.
+//
+// Any process, even an unprivileged one, can forbid this examination. All its pages then count in full.
 func (m *Meter) walk(pids []int) (own, mapped int64, alive int) {
 	for _, pid := range pids {
 		dir, _, _ := resident(pid)

@@ -52,8 +52,9 @@ func (s Step) mountInputs(upper, at string) error {
 	return unix.Mount("overlay", at, "overlay", unix.MS_NOSUID|unix.MS_NODEV, options)
 }
 
-// mountNested mounts the inputs at a Target below the work root. A second, read-only tmpfs covers the first, so that the
-// directories above Target are read-only like the root.
+// mountNested mounts the inputs at s.Target, if that is deeper than the usual /build, as in /build/v3/tree. It first
+// covers the writable tmpfs at /build with a second, read-only one. So the directories above s.Target are read-only,
+// like the root.
 func (s Step) mountNested(p *Plan, upper string) error {
 	made := s.Options + "/shown"
 	if err := unix.Mkdir(made, 0o755); err != nil {

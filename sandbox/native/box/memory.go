@@ -89,7 +89,8 @@ func messageBytes() uint64 {
 	return sumColumns("/proc/sysvipc/msg", func(f []string) uint64 { return number(f[3]) + number(f[4])*headBytes })
 }
 
-// sumColumns returns the sum of what of returns for each line of a table.
+// sumColumns reads the text table at path, and calls the function `of` with the fields of each line. It returns the sum
+// of the results, or 0 if the file cannot be read. Lines with fewer than six fields are skipped.
 func sumColumns(path string, of func(fields []string) uint64) uint64 {
 	b, err := os.ReadFile(path)
 	if err != nil { // this kernel does not have the table

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// beforeCommand is the last used PID that is set before each command, so that the command gets the next PID. It is
-// higher than the ids of this process's threads.
+// beforeCommand is written to the kernel's counter of the last used PID before each command. So every command gets the
+// same PID, beforeCommand+1. The value is higher than the ids of this process's threads.
 const beforeCommand = 99
 
 // numbers controls the next PID, so that a command gets the same PIDs in every box, whatever ran there before.

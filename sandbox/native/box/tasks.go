@@ -24,8 +24,11 @@ func tasks(pids []int) int64 {
 	return n
 }
 
-// peakTasks returns the most processes and threads that were there at once. Call it when the command has just been
-// reaped. A shell ends as soon as it cannot fork, so the command itself and what it has left count too.
+// peakTasks returns the largest number of processes and threads that the sandbox had at once. Call it when the command
+// has just been reaped.
+//
+// Polling can miss the peak, because a shell exits as soon as it cannot fork. So peakTasks also counts the tasks that
+// exist now, plus one for the command, and returns the larger number.
 func peakTasks() int64 {
 	left, _ := processes() // without the list, the polls decide
 	return max(mostTasks.Load(), tasks(left)+1)

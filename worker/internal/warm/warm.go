@@ -205,7 +205,7 @@ func (s *Store) Empty() error {
 	return s.evict(0)
 }
 
-// remove removes a file that Take may have renamed.
+// remove removes a file. A missing file is no error, because Take may have renamed it.
 func remove(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err

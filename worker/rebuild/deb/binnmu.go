@@ -69,8 +69,8 @@ func (a *Apt) fetchEntry(ctx context.Context, p *Package, dir string) error {
 	return os.WriteFile(filepath.Join(dir, entryFile), entry, 0o644)
 }
 
-// findEntry finds the changelog entry of a rebuild, which begins with head, in a package's
-// files. files is a tar.
+// findEntry finds the changelog entry that Debian added for a binary-only rebuild of a package. The argument `files` is
+// the tar archive of the package's files. The entry must begin with the text in `head`.
 func findEntry(files io.Reader, head string) ([]byte, error) {
 	r := tar.NewReader(files)
 	for {
