@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// SearchPath is the PATH of every command. A runner whose root has tools in another
-// directory appends that directory. Only a Go that the machine's user has chosen may come first.
+// SearchPath is the PATH of every command. If a runner has tools in another directory, it appends that directory. The
+// exception is a Go installation that the machine's user has chosen, whose directory may come first.
 const SearchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // The fixed environment's values of LC_ALL and TZ.

@@ -183,8 +183,9 @@ func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) e
 	return w.produce(ctx, l, r)
 }
 
-// produce runs the build in idle time, in an extra slot or in a regular slot. It saves the data for the commitment in r and in the state database. An
-// error that wraps errUnfit means that another worker should try.
+// produce runs an assignment's build, and saves the data for the commitment in r and in the state database. A deferred
+// validation may run while the machine is idle. A validation may also run in an extra slot while the normal ones are
+// taken. Any other build waits for a normal slot. An error that wraps errUnfit means that another worker should try.
 func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) error {
 	place := w.slotsFor(ctx, l).queueWhen(ctx, l.due)
 	defer place.leave()
@@ -313,8 +314,9 @@ func (w *workshop) executeWithRetries(ctx context.Context, j *Job) (*Product, er
 	}
 }
 
-// openLog opens the assignment's log, and appends to any earlier part that the farm or this machine has. After the last write, the caller must call
-// end, with built true if the build has a result. end does not block: the rest of the log is sent in the background.
+// openLog opens the assignment's log. New text is appended to any earlier part that the farm or this machine has. After
+// the last write, the caller must call the returned function `end`, and pass whether the build has a result. That
+// function does not block: the rest of the log is sent in the background.
 func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Context, built bool)) {
 	s, again, err := w.logs.open(l)
 	if err != nil {

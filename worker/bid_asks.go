@@ -62,8 +62,8 @@ func (b *bidder) capacityOf(d *gavelv1.AskDuty) (uint64, error) {
 	return uint64(min(max(1, fits), build.MaxCapacity)), nil
 }
 
-// askKey returns the key of an ask in the state database. There is one ask for
-// each pool and epoch.
+// askKey returns the database key of the worker's sealed price offer (ask) to a pool. There is one such offer for each
+// pool and each round (epoch) of the pool's auction.
 func (b *bidder) askKey(pool string, epoch uint64) build.ID {
 	return wire.NewHasher("ask-key").Fixed(b.farm).Text(pool).U64(epoch).Sum()
 }
@@ -111,8 +111,8 @@ func (b *bidder) rateIn(d *gavelv1.AskDuty) (escrow.Credits, bool) {
 	return *rate, true
 }
 
-// outdated reports whether the rate that the farm has on record for this worker in a rate pool differs from
-// the configured rate.
+// outdated reports whether the farm has another price for a core-second on record for this worker than the configured
+// one.
 func (b *bidder) outdated(d *gavelv1.AskDuty) bool {
 	if d.Standing == nil {
 		return false
@@ -200,7 +200,8 @@ func (b *bidder) open(ctx context.Context, pool string, epoch uint64) error {
 	return nil
 }
 
-// askedAsks adds a duty for each ask that the worker must seal or open.
+// askedAsks appends to ds a task for each price offer to a pool (an ask) that the worker must send in sealed form, or
+// must reveal.
 func (w *worker) askedAsks(ds []duty, a *gavelv1.Assignments) []duty {
 	// A metered pool pays by a build's duration, and a build in an extra slot would slow the other builds
 	// down. So the worker grants no extra slots in such a pool. This has an effect only under rules older than

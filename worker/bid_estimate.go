@@ -10,10 +10,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// estimator predicts the duration of a build that declares no size. The finish time of a bid and the capacity
-// of an ask are based on it. The estimate is the median of the action's past durations, or else the platform's
-// median, or else defaultEstimateMillis. It never exceeds the build's timeout. The estimator knows an action
-// only by its digest, because a worker may not read an action before it is assigned.
+// estimator predicts the duration of a build from past builds. The worker uses it for the finish time in a bid, and for
+// the number of builds that it offers to take from a pool.
+//
+// The estimate is the median of the action's past durations. Without those it is the median of all builds on the
+// platform, or else defaultEstimateMillis. It never exceeds the build's timeout. The estimator knows an action only by
+// its digest, because a worker may not read an action before it is assigned.
 type estimator struct {
 	rs records
 

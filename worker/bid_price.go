@@ -12,9 +12,11 @@ import (
 	"gavel/verify/typed"
 )
 
-// priceAndTime returns a bid's price, and the time that the worker expects to need from winning to committing. sells means that the bid offers a
-// result that the worker already has. The time may be estimated from earlier builds, but the price never uses that estimate, because this build may
-// take far longer.
+// priceAndTime returns a bid's price, and the milliseconds that the worker expects to need from winning to committing.
+// The argument `sells` says that the bid offers a result that the worker already has.
+//
+// The time may be estimated from earlier builds. The price never uses that estimate, because this build may take far
+// longer.
 func (b *bidder) priceAndTime(c call, sells bool) (price escrow.Credits, millis int64, err error) {
 	if sells {
 		return *b.finished, finishMillis, nil
@@ -122,9 +124,10 @@ func (c *Config) validateRate() error {
 	return nil
 }
 
-// A flat pool does not stop a build at its declared size. So a requester could declare a small size and get a
-// low bid for a long build. The worker remembers each account that did so, and for a while computes its bids
-// for that account from the build's time limit instead of the declared time.
+// These constants protect the worker from requesters who declare too short a build time. A pool that pays a flat price
+// per build does not stop a build at its declared time. So a requester could declare a short time and get a low bid for
+// a long build. The worker remembers each account that did so. For the duration overrunAge, it computes its bids for
+// that account from the build's time limit instead.
 const (
 	// A build counts as having overrun its declared time if it took at least overrunMultiple times as long, and also at
 	// least the duration overrunLeast. By default, a pool that charges by the core-second stops a build at that same point.

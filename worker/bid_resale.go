@@ -258,10 +258,12 @@ func (k *keptResults) reservedAssignments(now time.Time) (map[build.ID]bool, err
 	return out, err
 }
 
-// release deletes the finishedRecords of builds that are over, so that tidy may delete the results that they
-// reserved. A build counts as over if it was assigned to this worker and the farm has not listed it for
-// keptAfterSettled. The farm does not list builds that other workers won, so the results offered for those
-// builds stay reserved until UntilMillis. The caller holds k.mu.
+// release forgets the bids that offered a stored result for builds that are over. The method tidy may then delete those
+// results. The caller holds k.mu.
+//
+// A build counts as over if this worker won it, and the farm has not listed it for the duration keptAfterSettled. The
+// farm never lists builds that other workers won. A result that was offered for such a build stays reserved until
+// finishedRecord.UntilMillis.
 func (k *keptResults) release(now time.Time, busy map[build.ID]bool) error {
 	awarded := make(map[build.ID]time.Time)
 	var over []build.ID

@@ -90,17 +90,17 @@ const (
 	// For the same reason, lostMost limits how much longer a run may take because it waits for a processor, in a pool that
 	// charges by the core-second.
 	lostMost = 30 * time.Second
-	// Extra slots are granted at once only if every running build has a time limit of at least
-	// sharedLeast. A build with a shorter limit ends soon anyway.
+	// sharedLeast protects builds with short time limits from added load. While a build with a limit below sharedLeast is
+	// running, a validation cannot start at once beyond the worker's normal slots. Such a build ends soon anyway.
 	sharedLeast = time.Minute
 
-	// idleLook is the length of one idle measurement before a deferred rebuild. It is far longer than the gap
-	// between two actions that run one after the other, and twenty times the unit in which the kernel counts
-	// idle time.
+	// idleLook is how long the worker measures the machine's idle time before it starts a deferred validation. It is far
+	// longer than the gap between two consecutive actions, so such a gap does not look like an idle machine. It is also
+	// twenty times the unit in which the kernel counts idle time.
 	idleLook = 200 * time.Millisecond
-	// idleProcessors is how many processors must be idle during a measurement: one for the rebuild's command, and
-	// half a processor for the rebuild's work at normal priority. On a smaller machine, idleShare of the
-	// processors must be idle.
+	// idleProcessors is how many processors must be idle before a deferred validation may run. One is for its command, and
+	// half a processor is for its work at normal priority, such as downloads. On a machine with few processors, it suffices
+	// that the fraction idleShare of them is idle.
 	idleProcessors = 1.5
 	idleShare      = 0.75
 	// idlePatience is how long a deferred validation waits for a fully idle machine. After that, the validation starts as

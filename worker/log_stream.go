@@ -36,8 +36,9 @@ type logStream struct {
 	refused bool   // the farm accepts no more of this log; the rest is dropped
 }
 
-// startLog returns a stream that sends the spool's chunks first, and then all
-// text written to the stream. kept is assignment.logBytes.
+// startLog starts sending a build's log to the farm. The returned stream first sends the chunks that are already in the
+// file `spool`, and then all text written to the stream. The argument `kept` is how many bytes of the log the farm
+// keeps, or 0 for the default.
 func startLog(ctx context.Context, spool *logSpool, kept int64, seal func(uint64, []byte) ([]byte, error),
 	send func(context.Context, uint64, [][]byte) (uint64, error)) *logStream {
 	ctx, stop := context.WithCancel(ctx)
@@ -51,7 +52,8 @@ func startLog(ctx context.Context, spool *logSpool, kept int64, seal func(uint64
 	return l
 }
 
-// logTaker is the writer behind a stream's CappedLog.
+// logTaker is the io.Writer that adds text to a logStream. The stream's CappedLog writes to it after applying the size
+// limit.
 type logTaker struct{ *logStream }
 
 // Write writes full chunks to disk and keeps the rest in memory. It never fails.
@@ -201,9 +203,12 @@ func (l *logStream) read(from position, known bool) (batch [][]byte, after posit
 	return batch, from, nil
 }
 
-// sendChunks encrypts a batch of chunks and tries once to send it. The farm ignores chunks that it already has, and answers
-// with the number of chunks that it stores. `known` is false until the worker knows that number. The batch is then only
-// the empty first chunk, which is sent to find it out.
+// sendChunks encrypts a batch of log chunks and tries once to send it. The farm ignores chunks that it already has, and
+// answers with the number of chunks that it stores.
+//
+// The argument `known` says whether the worker knows that number. If not, the batch holds only the log's empty first
+// chunk, which is sent to learn the number. sendChunks returns the position from which to continue, and the new value
+// for `known`.
 func (l *logStream) sendChunks(ctx context.Context, next, after position, known bool, batch [][]byte) (position, bool, error) {
 	first := uint64(0)
 	if known {
@@ -231,8 +236,8 @@ func (l *logStream) sendChunks(ctx context.Context, next, after position, known 
 	return after, true, nil
 }
 
-// resumePosition returns the position of the first chunk that the farm does not have. `second` is the position of the spool's
-// second chunk.
+// resumePosition returns the position in the log file of the first chunk that the farm does not have. The argument
+// `held` is how many chunks the farm has. The argument `second` is the position of the file's second chunk.
 func (l *logStream) resumePosition(held uint64, second position) (position, error) {
 	if l.spool.head.Second == 0 {
 		if err := l.spool.setSecond(max(held, 1)); err != nil {

@@ -51,9 +51,11 @@ func (w *worker) measureRoom() {
 // first measurement.
 func (w *worker) room() build.Room { return *cmp.Or(w.measured.Load(), &build.Room{}) }
 
-// roomWithin returns the size to announce for a cache. That is the cache's limit, or the available disk space rounded
-// down to a power of two if that is less. The result exceeds `last` only if a fifth of the space is left over, because
-// each change adds an entry to the farm's log.
+// roomWithin returns the cache size that the worker announces to the farm. That is the cache's limit, if the available
+// disk space is at least as large. Otherwise it is that space, rounded down to a power of two.
+//
+// The argument `last` is the size that was announced before. The size grows beyond that only if it would also grow with
+// a fifth less disk space. This avoids frequent changes, each of which adds an entry to the farm's log.
 func roomWithin(limit, disk int64, last uint64) uint64 {
 	within := func(disk int64) uint64 {
 		if disk >= limit {

@@ -23,8 +23,8 @@ type classes interface {
 	// beginBuild is called before a build. Call the returned function after the build. It returns the result's class, the
 	// string that identifies the tools with which the result was built.
 	beginBuild() (class func() string)
-	// asClass calls commit while the farm has the given class on record for this worker. The error
-	// wraps errUnfit if the farm refuses the class.
+	// asClass calls `commit` while the farm has the given class on record for this worker. A class is the string that
+	// identifies a worker's installed tools. The error wraps errUnfit if the farm refuses the class.
 	asClass(ctx context.Context, class string, commit func() error) error
 }
 
@@ -79,8 +79,9 @@ func (w *worker) asClass(ctx context.Context, class string, commit func() error)
 	return commit()
 }
 
-// declaredClass returns the class that the farm has on record, or "" if that is unknown. It also returns how many times
-// this process has declared a class.
+// declaredClass returns the worker's class as the farm has it on record, or "" if that is unknown. The class is the
+// string that identifies the worker's installed tools. The result `times` is how often this process has registered a
+// class.
 func (w *worker) declaredClass() (class string, times uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -65,8 +65,8 @@ type worker struct {
 	unlimited atomic.Bool // the farm's rules did not support max_stake
 	hostNamed atomic.Bool // this process has told the farm which machine it runs on
 
-	// declaring is write-locked while the worker declares a class, and
-	// read-locked while it commits to a result.
+	// declaring keeps the farm's record of the worker's tools (its class) from changing during a commitment. It is
+	// write-locked while the worker registers a class, and read-locked while the worker commits to a result.
 	declaring sync.RWMutex
 	withdrawn bool // the farm refused the class, so the worker withdrew its platforms; guarded by declaring
 

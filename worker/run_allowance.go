@@ -25,7 +25,7 @@ const (
 	leastMemoryBytes = 16 << 20
 )
 
-// allowance is the share of the machine that a rate pool pays for in one run. A
+// allowance is the time, processor share and memory that one run may use in a pool that charges by the core-second. A
 // zero field means no limit.
 type allowance struct{ millis, cpuMillis, memoryBytes int64 }
 
@@ -189,8 +189,9 @@ func (t rowTimes) encode() []byte {
 	return wire.Encode(&r)
 }
 
-// decodeRowTimes decodes the stored run times of a shift's rows. It returns nil if they cannot be decoded. A recheck
-// then reports the run time only of the rows that it runs again.
+// decodeRowTimes decodes the stored run times of the actions (rows) in a build of many short actions. It returns nil if
+// they cannot be decoded. If the worker then has to repeat the build, it reports times only for the actions that it
+// runs again.
 func decodeRowTimes(raw []byte) rowTimes {
 	var r rowTimesRecord
 	if wire.Decode(raw, &r) != nil {

@@ -81,15 +81,17 @@ func (t *turn) end() {
 	delete(t.n.running, t)
 }
 
-// settle adds to n.lost the delay that extra slots may have caused since the last measurement. If no extra
-// slot is in use, no time is lost, so settle does not query the kernel. The caller holds n.mu.
+// settle brings n.lost up to date. It adds the delay that builds beyond the worker's normal slots may have caused since
+// the last measurement. If no such build is running, no time is lost, so settle does not query the kernel. The caller
+// holds n.mu.
 func (n *neighbourTracker) settle() {
 	if n.extra > 0 {
 		n.measure()
 	}
 }
 
-// measure is like settle, but always starts a new measuring interval.
+// measure ends the current measuring interval and starts a new one. If builds are running beyond the worker's normal
+// slots, it adds to n.lost the delay that they may have caused in the interval.
 func (n *neighbourTracker) measure() {
 	now := time.Now()
 	idle, err := n.machine.Idle()

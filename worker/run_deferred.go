@@ -9,8 +9,8 @@ import (
 	"gavel/sandbox"
 )
 
-// deferrals are the assignments that the farm has deferred. Each has a context that ends when the farm makes the
-// assignment due. Only the worker's loop uses this map.
+// deferrals holds the assignments that may wait until the machine is idle. Each has a context that ends when the farm
+// wants the assignment to run at once. Only the worker's loop uses this map.
 type deferrals map[build.ID]deferral
 
 type deferral struct {

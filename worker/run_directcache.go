@@ -23,8 +23,8 @@ import (
 // stay in their work directory, and the rest of the answer is in memory. A restart therefore loses the
 // answers, and the worker runs those rows again.
 const (
-	// maxAnswers is the maximum number of kept answers. An answer is kept only until its shift is assigned,
-	// and a client gets far fewer answers than this in that time.
+	// maxAnswers is how many results of direct answers the worker stores at most. A result is needed only until the farm
+	// assigns the build that contains its action. A client gets far fewer answers in that time.
 	maxAnswers = 4096
 	// maxAnswerBytes limits the size of the kept answers. A byte in memory counts
 	// as memoryWeight bytes on disk.
@@ -60,7 +60,8 @@ type answers struct {
 	bytes, limit int64
 }
 
-// answerBytes returns the part of the budget for outputs that kept answers may take.
+// answerBytes returns how many bytes the stored results of direct answers may take. That is an eighth of CacheBytes,
+// but at most maxAnswerBytes.
 func (c *Config) answerBytes() int64 { return min(maxAnswerBytes, c.CacheBytes/8) }
 
 func newAnswers(limit int64) *answers {
@@ -124,8 +125,8 @@ func (k *answers) tidy(now time.Time) {
 	}
 }
 
-// coverAll reports whether every row of a shift has its own stored direct answer for this account, built while the worker
-// had the given class.
+// coverAll reports whether each action in `rows` has its own stored direct answer. An answer counts only if it was made
+// for this account, and with the tools that `class` identifies.
 func (k *answers) coverAll(account, class string, rows []*action.Action) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -177,7 +178,9 @@ func (k *answers) use(account, class string, rows []*action.Action, job string) 
 	return out, nil
 }
 
-// widen extends p's start and finish times to include the rows that were answered earlier.
+// widen corrects the start and finish times in p for actions that ran earlier, as direct answers. If there are any, the
+// start becomes that of the first. The argument `rows` is the number of actions in the build. If all of them ran
+// earlier, the finish becomes that of the last.
 func (r answeredRows) widen(p *Product, rows int) {
 	if len(r.ended) > 0 {
 		p.Started = r.started

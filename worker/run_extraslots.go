@@ -56,9 +56,12 @@ func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 	}
 }
 
-// runWithoutSlot runs a build without a normal slot: in an extra slot with the time limit `most`, or in idle
-// time if `most` is 0. If a normal slot becomes free meanwhile, the build moves there and loses the time limit,
-// and `leave` is called to free the extra slot or idle turn.
+// runWithoutSlot runs a build that holds none of the worker's normal slots. The build either has an extra slot, or runs
+// while the machine is idle. The argument `most` limits how long it may run that way; 0 means no limit.
+//
+// If a normal slot becomes free meanwhile, the build moves there and the limit no longer applies. runWithoutSlot then
+// calls `leave`, which gives up the extra slot or the permission to use idle time. The result nil, nil means that the
+// caller must run the build again in a normal slot.
 func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *slotRequest, start, leave func(), most time.Duration) (*Product, error) {
 	run, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

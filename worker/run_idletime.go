@@ -9,15 +9,17 @@ import (
 	"gavel/internal/base/retry"
 )
 
-// idleTime decides when deferred rebuilds may run. Their commands have the lowest priority, but their
-// downloads, sandbox setup and the farm's own work have normal priority. So a rebuild starts only after the
-// machine has had idle processors for a while. The short gaps between first runs (builds that are not
-// deferred) are not enough. A rebuild in idle time holds no slot.
+// idleTime decides when deferred validations may run. The farm lets these validations, also called rebuilds, wait until
+// the machine is idle. They hold none of the worker's slots.
 //
-// The kernel counts a processor that runs a rebuild as busy, so rebuilds must pause while idle time is
-// measured. A rebuild may start its next row, or hand its turn to the next rebuild, only while its last
-// measurement is recent. When that measurement expires, the rebuilds of all workers on the machine pause
-// together. The next measurement then sees only the other load.
+// Their commands have the lowest priority. But their downloads, their sandbox setup and the farm's own work have normal
+// priority. So a validation starts only after the machine has had idle processors for a while. The short gaps between
+// other builds are not enough.
+//
+// The kernel counts a processor that runs such a validation as busy, so the validations must pause while idle time is
+// measured. A validation may start its next action, or let the next validation start, only while its last measurement
+// is recent. When that measurement expires, the deferred validations of all workers on the machine pause together. The
+// next measurement then sees only the other load.
 type idleTime struct {
 	machine    machine
 	processors int
@@ -37,7 +39,7 @@ func newIdleTime(m machine, s *slots, size int) *idleTime {
 	}
 }
 
-// idleTurn is the permission for one rebuild to run in idle time.
+// idleTurn is the permission for one deferred validation to run while the machine is idle.
 type idleTurn struct {
 	time *idleTime
 	// These contexts control a validation that runs while the machine is idle. The context `low` ends when the validation
@@ -93,8 +95,9 @@ func (i *idleTime) takeTurn() bool {
 	}
 }
 
-// untilLook returns the time until the current idle measurement ends. All workers on a machine end their
-// measurements together, so that no worker mistakes another worker's rebuilds for first runs.
+// untilLook returns the time until the current measurement of the machine's idle time ends. All workers on a machine
+// end their measurements at the same moments. Otherwise one worker would resume its deferred validations while another
+// still measures, and the machine would look busy to the second.
 func untilLook() time.Duration {
 	return time.Until(time.Now().Add(idleLook / 2).Truncate(idleLook).Add(idleLook))
 }
@@ -118,7 +121,8 @@ func (i *idleTime) measureIdle(since time.Time) func() bool {
 	}
 }
 
-// recordIfIdle ends an idle measurement. If there were idle processors, it records the time and returns true.
+// recordIfIdle calls `look`, which ends a measurement and reports whether the machine was idle. If it was, recordIfIdle
+// records the current time and returns true.
 func (t *idleTurn) recordIfIdle(look func() bool) bool {
 	if !look() {
 		return false
@@ -129,7 +133,8 @@ func (t *idleTurn) recordIfIdle(look func() bool) bool {
 	return true
 }
 
-// undisturbed reports whether the last idle measurement is still recent enough.
+// undisturbed reports whether the machine was found idle within the last idleLookHolds, so that no new measurement is
+// needed.
 func (t *idleTurn) undisturbed() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -52,7 +52,9 @@ func newMemory(total int64, slots int) (*memory, error) {
 // usualCopyBytes is the memory that the default budget adds per slot for a copy of the inputs.
 const usualCopyBytes = 512 << 20
 
-// allowCopies raises a default budget, so that builds with the default limit and usual inputs never wait. Call it before the first use.
+// allowCopies enlarges the default memory budget for a sandbox that copies each command's inputs into memory. Every
+// slot can then hold a build with the default memory limit and with inputs of up to usualCopyBytes. Call it before the
+// budget is first used.
 func (m *memory) allowCopies() {
 	m.total = max(m.total, m.slots*(sandbox.DefaultLimits.MemoryBytes+usualCopyBytes))
 	m.sem = semaphore.NewWeighted(m.total)

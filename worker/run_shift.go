@@ -18,9 +18,9 @@ import (
 // prepared before their turn.
 const rowsAhead = 3
 
-// rowsAtOnce returns how many rows of a shift run at the same time: one for each processor that a slot has.
-// With several processors it adds one more row, to use the time that the other rows spend waiting for their
-// sandboxes.
+// rowsAtOnce returns how many actions run at the same time in a build of many short actions. That is the number of
+// processors for each of the worker's slots. If a slot has several processors, one more action is added, to use the
+// time that the others spend waiting for their sandboxes.
 func rowsAtOnce(slots int) int {
 	processors := runtime.GOMAXPROCS(0) / slots
 	if processors < 2 {
@@ -136,7 +136,8 @@ type rowInputs struct {
 	err     error
 }
 
-// materialiseAhead materialises the inputs of the rows in order, a few rows before they are needed.
+// materialiseAhead writes the input trees of the actions in `rows` to disk, in the background and in order. It sends
+// each directory on the returned channel, and stays a few actions ahead of the receiver.
 func (s *sandboxExecutor) materialiseAhead(ctx context.Context, rows []*action.Action, p build.Profile) <-chan rowInputs {
 	out := make(chan rowInputs, rowsAhead)
 	go func() {
@@ -157,7 +158,7 @@ func (s *sandboxExecutor) materialiseAhead(ctx context.Context, rows []*action.A
 	return out
 }
 
-// rowSelection tells a job which rows of a shift to run.
+// rowSelection tells a job which actions (rows) to run in a build of many short actions.
 type rowSelection struct {
 	plan        build.RowPlan
 	mayLeaveOut bool
@@ -196,8 +197,12 @@ func (p localResult) split(rows int) ([]*build.Manifest, error) {
 	return action.Split(p.manifest, rows, func(d cas.Digest) ([]byte, error) { return p.read(resultBlob{action.EndsFile, d}) })
 }
 
-// addRowsAndAnnex adds a product's row digests and the summary of its side outputs to its opening. It returns the rows that
-// this worker chose to leave out. A shift that ended without row results has no digests and leaves nothing out.
+// addRowsAndAnnex completes o, the data that the worker reveals after its commitment. It adds the summary of the
+// outputs that workers do not compare (the annex).
+//
+// For a build of many short actions (rows), it also adds a digest of each action's result, and returns the actions that
+// this worker chose to leave out. If such a build ended without results for its actions, there are no digests and
+// nothing is left out.
 func addRowsAndAnnex(l assignment, j *Job, p *Product, o *build.Opening) (leftOut build.RowPlan, err error) {
 	var results []*build.Manifest
 	if p.shift != nil && j.Rules.Has(build.RuleRowsCompared) && p.Manifest.Status == build.StatusExited && p.Manifest.ExitCode == 0 {
@@ -213,8 +218,9 @@ func addRowsAndAnnex(l assignment, j *Job, p *Product, o *build.Opening) (leftOu
 	return leftOut, err
 }
 
-// firstRows reads the stored result of an earlier assignment of a shift, for reuse in a recheck. For each row
-// it returns the result, the annex.Run and the run time. It returns nil if the stored result cannot be read.
+// firstRows reads this worker's earlier result for a build of many short actions (rows). The worker reuses parts of
+// that result when it must repeat the build after a disagreement. For each action, firstRows returns the result, the
+// outputs that workers do not compare, and the run time. It returns nil if the stored result cannot be read.
 func (k *keptResults) firstRows(assignment build.ID, rows int) (out []engine.EndedRow, _ rowTimes) {
 	p, err := k.readResult(assignment)
 	var results []*build.Manifest

@@ -11,7 +11,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Spool returns the directory for the blobs of the job's annex.
+// Spool returns the directory for those outputs of the job that workers do not compare, such as printed text and
+// reports.
 func (j *Job) Spool() annex.Spool { return spoolIn(j.Dir) }
 
 func spoolIn(dir string) annex.Spool { return annex.Spool(filepath.Join(dir, spoolName)) }

@@ -19,7 +19,8 @@ import (
 	"gavel/worker/engine"
 )
 
-// variationFields maps each dimension to the name of its sandbox.Variation field.
+// variationFields maps each aspect of the environment that can be varied to the name of the sandbox.Variation field
+// that sets it.
 var variationFields = map[build.Dimensions]string{
 	build.VaryPath: "WorkRoot", build.VaryHostname: "Hostname", build.VaryUID: "UID", build.VaryUmask: "Umask", build.VaryLocale: "Locale",
 	build.VaryTimeZone: "TimeZone", build.VaryClock: "Clock", build.VaryCPUs: "CPUs", build.VaryOrder: "ReverseOrder", build.VaryAddresses: "FixedAddresses",
@@ -45,9 +46,9 @@ var (
 const (
 	day        = 24 * 60 * 60
 	clockAhead = 397*day + 5*3600 + 17*60 + 43
-	// A stopped clock shows noon (UTC) of the next day. Most things that are valid today,
-	// such as certificates, are still valid then. All varied zones have the same date at
-	// that time, so a different date comes from the clock and not from the zone.
+	// These constants set the time at which a build's simulated clock is stopped: noon (UTC) of the next day. Most things
+	// that are valid today, such as certificates, are still valid then. All time zones in variedZones have the same date at
+	// that time. So if a build sees another date, the cause is the clock and not the time zone.
 	clockHeldAhead  = day
 	clockHeldOffset = 12 * 3600
 	clockHeldStep   = 60 * 60 // seconds for which the clock stands still
@@ -67,8 +68,8 @@ type environments struct {
 	now      int64
 }
 
-// variableDimensions returns the dimensions in dims that this machine and its sandbox can vary. `cannot` lists
-// the fields that the sandbox cannot vary.
+// variableDimensions returns those aspects of the environment in dims, such as the clock or the host name, that this
+// machine can vary. The argument `cannot` names the fields of sandbox.Variation that the sandbox does not support.
 func (e environments) variableDimensions(dims build.Dimensions, cannot []string) build.Dimensions {
 	var able build.Dimensions
 	dims.Each(func(one build.Dimensions) {
@@ -153,8 +154,8 @@ func (e environments) vary(v sandbox.Variation, dims build.Dimensions) sandbox.V
 // build's outcome is then unknown.
 var errLimit = errors.New("a rebuild with a changed environment hit a time or resource limit")
 
-// explore builds once more in another environment. If the result differs, explore finds out
-// which dimensions the result depends on.
+// explore runs a build once more in a varied environment. If the result differs from `fixed`, the result in the usual
+// environment, explore finds out which aspects of the environment are the cause.
 func (s *sandboxExecutor) explore(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, fixed *build.Manifest) (build.Findings, error) {
 	if fixed.Status != build.StatusExited || fixed.ExitCode != 0 {
 		return build.Findings{}, nil // a failed build has no outputs to compare

@@ -22,7 +22,8 @@ type lossRecord struct {
 	// Lacks is the part of the stake that was lost to fines and has not been refilled. It is 0 after a slash or a
 	// withdrawal.
 	Lacks escrow.Credits
-	// Slashed says that the owner has added no stake since a slash. Fines then add nothing to Lacks.
+	// Slashed says that the worker has lost stake for a forgery (a slash), and that its owner has added no stake since.
+	// Until the owner does, the worker does not make up for fines from its earnings, so the field Lacks stays 0.
 	Slashed     bool
 	SuspendedBy build.ID
 }
@@ -90,7 +91,8 @@ func (w *worker) updateStake(s *gavelv1.Standing, draining bool) {
 	w.mu.Unlock()
 }
 
-// logLosses logs the losses that are newer than the record, and counts them in it.
+// logLosses logs the losses of stake in the farm's report s that r does not cover yet. It then updates r with the
+// current stake, and with the amount that the worker should refill.
 func (w *worker) logLosses(r *lossRecord, s *gavelv1.Standing, first bool) {
 	expected, slashed := r.Stake, false
 	for _, l := range s.Losses {

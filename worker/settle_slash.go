@@ -36,7 +36,8 @@ func (r *slashRecord) Code(c *wire.Coder) {
 	c.U64(&r.DrainedAt)
 }
 
-// slashStop guards the worker's slashRecord. Only worker.follow writes the record.
+// slashStop holds, behind a mutex, the record of whether the worker has stopped after losing stake for a forgery (a
+// slash). Only worker.follow writes the record.
 type slashStop struct {
 	updating sync.Mutex // held while an offer is sent
 
@@ -51,8 +52,9 @@ func (s *slashStop) now() slashRecord {
 	return s.record
 }
 
-// stoppedFor returns errSlashed if the worker must abandon an assignment because it stopped after a slash. A recheck is
-// still run, because it can only exonerate the worker.
+// stoppedFor returns errSlashed if the worker must give up an assignment, because it has stopped after losing stake for
+// a forgery. It returns nil for a request to repeat an earlier build after a disagreement, because that repetition can
+// only clear the worker.
 func (w *workshop) stoppedFor(l assignment) error {
 	if w.slash.now().Stopped && !l.again {
 		return errSlashed

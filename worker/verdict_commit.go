@@ -71,7 +71,7 @@ func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) e
 // coordinators that the farm had when the build began. See seal.Lodgement.
 type lodger func(l assignment, commitment build.ID, o *build.Opening) ([]byte, error)
 
-// rosterSource provides a farm's rosters. Calling Info fetches new ones.
+// rosterSource provides the history of a farm's lists of coordinators (rosters). Calling Info fetches the newest lists.
 type rosterSource interface {
 	Rosters() build.Rosters
 	Info(context.Context) (*gavelv1.InfoResponse, error)
@@ -89,8 +89,9 @@ func foundersOf(info *gavelv1.InfoResponse) ([]build.Coordinator, error) {
 	return g.Coordinators, nil
 }
 
-// lodgerFor returns the lodger of a farm. The lodger fetches unknown rosters,
-// and works until ctx ends.
+// lodgerFor returns a function that encrypts, for the farm's coordinators, the data behind a commitment. The recipients
+// are the coordinators that the farm had when the build began. If the worker does not know that list (roster) yet, the
+// function fetches it. The function works until ctx ends.
 func lodgerFor(ctx context.Context, cluster build.ID, founders []build.Coordinator, farm rosterSource) lodger {
 	return func(l assignment, commitment build.ID, o *build.Opening) ([]byte, error) {
 		if l.roster > uint64(len(farm.Rosters())) {
@@ -106,8 +107,8 @@ func lodgerFor(ctx context.Context, cluster build.ID, founders []build.Coordinat
 	}
 }
 
-// salted returns the salted digest of a result. It fails if a file does not match the manifest,
-// because the farm fines a wrong digest.
+// salted returns a digest of the result's output files and the given salt, which proves that the worker has the files.
+// It fails if a file does not match the manifest, because the farm fines a worker for a wrong digest.
 func (p localResult) salted(ctx context.Context, salt build.ID) (build.ID, error) {
 	sums, err := salted.Sums(ctx, p.manifest, p.open, salt)
 	if err != nil {

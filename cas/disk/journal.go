@@ -37,7 +37,8 @@ func OpenJournal(root string, log *slog.Logger) (*Journal, error) {
 	return &Journal{root: root, log: log}, nil
 }
 
-// Of returns the journal, which serves every directory below its root. j may be nil.
+// Of returns j itself and ignores its argument, because one Journal serves every directory below its root. j may be
+// nil.
 func (j *Journal) Of(string) *Journal { return j }
 
 // Close does nothing, because each Write is complete.

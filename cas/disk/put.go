@@ -21,8 +21,9 @@ func (s *Store) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 	return s.PutNoting(ctx, d, r, nil)
 }
 
-// PutNoting implements cas.Noter. For a small blob, note runs before the row is written, so that note's own writes to
-// the engine share one sync with it. For a file, note runs while the file is flushed to the disk.
+// PutNoting implements cas.Noter. For a blob that goes into the store's database, the callback `note` runs before the
+// blob is written. If the callback writes to that database too, both writes then share one sync. For a blob that goes
+// into a file, the callback runs while the file is flushed to disk.
 func (s *Store) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
 	if err := errors.Join(ctx.Err(), d.Validate()); err != nil {
 		return err
@@ -89,8 +90,8 @@ func (s *Store) putContent(ctx context.Context, b cas.Content, note func() error
 	}, note)
 }
 
-// commitSmall stores a small blob that the caller has verified, as a row or as a file. It also calls note, unless note
-// is nil.
+// commitSmall stores a small blob that the caller has verified, in the store's database or as a file. It also calls the
+// callback `note`, unless that is nil.
 func (s *Store) commitSmall(ctx context.Context, b cas.Content, note func() error) error {
 	if !s.isRow(b.Digest) {
 		return s.commit(ctx, b.Digest, func(f file) error { _, err := f.Write(b.Data); return err }, note)

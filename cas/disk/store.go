@@ -33,8 +33,8 @@ type Options struct {
 	Gate Gate
 	// Journal has no effect: a store without an engine syncs each file.
 	Journal *Journal
-	// Packs, if set, stores the small blobs of large batches, in a store without an engine. Its RecordUse must equal this
-	// store's. Trim, Collect, Scrub and SizeOf ignore the blobs in it.
+	// Packs, if set, is a second store that takes the small blobs of large batches. It is for a Store that has no database
+	// of its own. Both stores must have the same RecordUse. Trim, Collect, Scrub and SizeOf ignore the blobs in Packs.
 	Packs *pack.Store
 }
 

@@ -8,7 +8,8 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// lutimes sets both times of path itself, a symlink too, to seconds since 1970.
+// lutimes sets the access and modification times of path, without following a symlink. The argument `seconds` counts
+// from 1970.
 func lutimes(path string, seconds int64) error {
 	at := unix.Timespec{Sec: seconds}
 	return unix.UtimesNanoAt(unix.AT_FDCWD, path, []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)

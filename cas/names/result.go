@@ -61,7 +61,8 @@ func (w *renaming) rename(ctx context.Context, p **repb.Digest) error {
 	return nil
 }
 
-// otherName returns the BLAKE3 name of a blob of the view.
+// otherName returns the BLAKE3 digest of the blob with the SHA-256 digest `own`. If the table lacks the answer,
+// otherName reads and hashes the blob.
 func (v View) otherName(ctx context.Context, own cas.Digest) (cas.Digest, error) {
 	gone, err := v.own.Missing(ctx, []cas.Digest{own}) // the table also knows the blobs of other accounts
 	if err != nil || len(gone) > 0 {

@@ -13,7 +13,8 @@ func OpenAccounts(dir string) (*Accounts, error) { return openAlone(dir, "") }
 // Deprecated: grants share their syncs without a journal.
 func OpenJournaled(dir string, _ *disk.Journal) (*Accounts, error) { return openAlone(dir, "") }
 
-// OpenListed is OpenAccounts, and takes over the lists of grants that a release has left in a second directory.
+// OpenListed is like OpenAccounts. It also imports the read permissions that an earlier release stored in the directory
+// `listed`.
 //
 // Deprecated: grants need no lists.
 func OpenListed(dir, listed string, _ *disk.Journal) (*Accounts, error) {

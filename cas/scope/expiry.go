@@ -10,8 +10,8 @@ import (
 	"gavel/internal/store/rows"
 )
 
-// Expiry says which grants are no longer needed. Each CI job is an account, so grants would otherwise
-// grow by a whole input tree for each job.
+// Expiry says which grants are no longer needed. A grant is an account's permission to read one blob. Each CI job has
+// its own account, so without expiry every job would leave one grant for each file of its inputs.
 type Expiry struct {
 	// Unneeded reports whether the account's permission to read the blob d may be removed once it is old enough.
 	Unneeded func(account [32]byte, d cas.Digest) bool
@@ -33,9 +33,9 @@ func (a *Accounts) Sweep(ctx context.Context, e Expiry) error {
 	})
 }
 
-// SweepLost removes the grants that are older than `before` and whose blobs are gone. Afterwards, Accounts.Each omits
-// the grants of missing blobs, so that coordinators do not copy them from each other. has reports whether a blob
-// exists, and must not count as a use of it.
+// SweepLost removes the read permissions for blobs that are gone, if they were given earlier than the time `before`.
+// From then on, Accounts.Each omits all permissions for missing blobs, so that coordinators do not copy them from each
+// other. The callback `has` reports whether a blob exists, and must not count as a use of the blob.
 func (a *Accounts) SweepLost(ctx context.Context, before time.Time, has func(cas.Digest) bool) error {
 	a.has.Store(&has)
 	return a.grants.Sweep(ctx, before, func(r rows.Row) bool {

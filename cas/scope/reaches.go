@@ -36,8 +36,8 @@ func NewReaches(store cas.Store, access Access, l tree.Limits) *Reaches {
 	return r
 }
 
-// Of returns the set of account's action (see Reach). Two concurrent calls for an unknown set both
-// compute it.
+// Of returns the set of blobs that the account's action needs, and checks that the account may read them all. The set
+// is cached. Two concurrent calls for a set that is not cached both compute it.
 func (r *Reaches) Of(ctx context.Context, account [32]byte, action cas.Digest) (*Set, error) {
 	s, _, err := r.findOrCompute(ctx, account, action)
 	return s, err

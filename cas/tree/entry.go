@@ -39,8 +39,9 @@ type Entry struct {
 // directory contains.
 func CheckEntries(es []Entry, l Limits) error { return checkEntries(es, l, CheckLink) }
 
-// CheckCollected is CheckEntries for outputs that a sandbox has collected. It allows links with ".." after a name,
-// which the sandbox has followed through files that the list does not have.
+// CheckCollected is like CheckEntries, for outputs that a sandbox has collected. It also allows a symlink target with
+// ".." after a name, such as "a/../b". The sandbox has followed such links already. That check cannot be repeated here,
+// because the path may lead through files that are not in es.
 func CheckCollected(es []Entry, l Limits) error { return checkEntries(es, l, checkTarget) }
 
 func checkEntries(es []Entry, l Limits, link func(path, target string) error) error {

@@ -14,9 +14,12 @@ const (
 	MaxManifestBytes = 256 << 10
 )
 
-// Naming returns the documents whose digests identify the image with the given config. These are the manifests of the
-// config, and the indexes that lead to such a manifest on linux/architecture. Each document leads to one config, which
-// only its own bytes determine. So the supplier of the documents cannot make a digest identify another image.
+// Naming picks from `documents` the manifests and indexes whose digests can name the image with the given config. These
+// are the manifests that refer to the config. They are also the indexes whose entry for Linux on this architecture
+// leads to such a manifest.
+//
+// A document's own bytes determine which config it leads to. So whoever supplies the documents cannot make a digest
+// name another image.
 func Naming(config digest.Digest, architecture string, documents [][]byte) (naming [][]byte) {
 	next := map[digest.Digest]digest.Digest{}
 	for _, raw := range documents {

@@ -2,8 +2,8 @@ package clock
 
 import "golang.org/x/sys/unix"
 
-// abis are the architectures whose programs an arm64 kernel runs. The numbers of 32-bit arm
-// are in arch/arm/tools/syscall.tbl of Linux. Neither has the call time.
+// abis lists the architectures whose programs an arm64 kernel runs. The system call numbers of 32-bit arm are in
+// arch/arm/tools/syscall.tbl of Linux. Neither architecture has the system call time(2).
 var abis = []abi{
 	{arch: unix.AUDIT_ARCH_AARCH64, wide: true, clockGettime: unix.SYS_CLOCK_GETTIME, gettimeofday: unix.SYS_GETTIMEOFDAY,
 		futex: unix.SYS_FUTEX, clockNanosleep: unix.SYS_CLOCK_NANOSLEEP,

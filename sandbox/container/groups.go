@@ -13,10 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// RemoveGroups removes the cgroups of a dead container that its engine has forgotten. An
-// engine forgets them if it is killed while it starts a container. The kernel only removes
-// empty cgroups. If the last process was just killed, that may take a moment, so
-// RemoveGroups retries for as long as patience.
+// RemoveGroups removes the cgroups that a container engine has left behind for a dead container. That happens if the
+// engine is killed while it starts the container. The kernel removes only empty cgroups, and a killed process may need
+// a moment to leave. So RemoveGroups retries for up to the duration `patience`.
 func RemoveGroups(id string, patience time.Duration) error {
 	if id == "" {
 		return nil // the empty string is a part of every name

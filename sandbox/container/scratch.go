@@ -167,8 +167,9 @@ func (s Scratch) OverlayOptions() string {
 	return "lowerdir=" + s.path("lower") + ",upperdir=" + s.path("upper") + ",workdir=" + s.path("work")
 }
 
-// Show mounts the build directory's overlay and returns its path, to be bound into a container. Nobody else may then
-// mount the overlay. For a copied tree, it returns the copy. Call Open only after Show.
+// Show mounts the overlay for the build directory and returns its path, which the caller binds into a container. Nobody
+// else may then mount the overlay. If the inputs were copied instead, Show returns the path of the copy. Call
+// Scratch.Open only after Show.
 func (s Scratch) Show() (string, error) {
 	if dir, ok := s.Copy(); ok {
 		return dir, nil
@@ -179,9 +180,12 @@ func (s Scratch) Show() (string, error) {
 	return s.path("merged"), nil
 }
 
-// MountRoot mounts a container's root as an overlay of read-only trees, in which earlier trees hide later ones. The top
-// layer contains the directories in points with the given modes, as mount points for runtimes that cannot write to the
-// root. It also contains NameFiles in /etc, unless the last tree's /etc is not a directory.
+// MountRoot mounts a container's root file system and returns its path. The root is a read-only overlay of the
+// directories in `trees`, of which earlier ones hide later ones.
+//
+// An extra top layer holds an empty directory for each key of `points`, with the given mode. These are mount points,
+// which the OCI runtime cannot create in a read-only root. The top layer also holds /etc/hosts and the other NameFiles,
+// unless /etc is not a directory in the last tree.
 func (s Scratch) MountRoot(t Tree, points map[string]os.FileMode, trees ...string) (string, error) {
 	for p := range points {
 		if err := os.MkdirAll(filepath.Join(s.path("points"), p), 0o755); err != nil {

@@ -54,7 +54,8 @@ func (r *Runner) image(ctx context.Context, id string) (imageFacts, error) {
 	return facts, nil
 }
 
-// inspect finds an image by this owner's tag, or by its id if the configuration lists that.
+// inspect asks the Docker engine about the named image. It looks for the tag that this runner gives to such an image.
+// If there is none, and Config.Images lists the name, it looks for an image with that id.
 func (r *Runner) inspect(ctx context.Context, name string) (image.InspectResponse, error) {
 	found, err := r.engine.ImageInspect(ctx, r.tag(name))
 	if cerrdefs.IsNotFound(err) && r.config.lists(name) {

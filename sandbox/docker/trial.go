@@ -101,7 +101,7 @@ func (r *Runner) tryIn(ctx context.Context, facts imageFacts) error {
 	return errors.Join(err, r.remove(removing, p.container), p.end())
 }
 
-// trialTag returns the tag of the trial's image.
+// trialTag returns the tag of the tiny image that the runner loads to test the Docker engine.
 func (r *Runner) trialTag() string { return repository(r.config.Owner) + ":trial" }
 
 // dropTrial removes the test image that Try loads, if the engine has it. If that fails, the next Try or the next Runner

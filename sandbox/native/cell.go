@@ -112,8 +112,8 @@ func (c *cell) setPidfd(pidfd int) {
 	}
 }
 
-// kill kills the box, and with it everything in its namespace. If the pidfd is not known
-// yet, adopt does it later.
+// kill kills the sandbox's first process, and with it everything in its PID namespace. If that process's pidfd is not
+// known yet, setPidfd kills the process as soon as it is.
 func (c *cell) kill() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

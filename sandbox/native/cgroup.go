@@ -17,8 +17,8 @@ import (
 	"gavel/sandbox/oom"
 )
 
-// boxProcesses is how much a cgroup's limit of processes is raised for the box itself: a Go
-// program with its main thread and a few threads of the runtime.
+// boxProcesses is added to a cgroup's limit of processes, to leave room for the sandbox's own first process. That is a
+// Go program with its main thread and a few threads of the runtime.
 const boxProcesses = 8
 
 // cpuPeriodMicros is the kernel's default period of CPU quotas.

@@ -14,7 +14,8 @@ const sparePatience = 2 * time.Second
 // have to wait for namespaces, which take half the time of a start. There is at most one,
 // because each uses a process and a cgroup, and a busy machine has no time to prepare more.
 
-// makeSpare starts to prepare the box for the next Run, unless there is one.
+// makeSpare starts a sandbox process in the background, so that the next Run need not wait for one. It does nothing if
+// such a spare exists already.
 func (r *Runner) makeSpare() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,8 +26,8 @@ func writtenName(name, hostname string) box.Step {
 	return box.Step{Op: box.Content, Target: etcTree + "/" + name, Options: content}
 }
 
-// variedNames returns the steps that replace namedFiles in the machine's /etc, if the host
-// name is not the usual one.
+// variedNames returns the steps that cover /etc/hostname and /etc/hosts in the sandbox with files that contain the
+// given host name. It returns no steps for the default host name.
 func variedNames(hostname string) []box.Step {
 	if hostname == sandbox.Hostname {
 		return nil

@@ -9,7 +9,8 @@ import (
 	"gavel/sandbox/container"
 )
 
-// ScratchDir contains the skeleton, the runtime's own state, and one bundle for each run.
+// statePath returns the directory in which the OCI runtime keeps its own state. It is in ScratchDir, which also holds
+// one bundle for each run, and the tree with PID 1's program that is laid over every image.
 func (r *Runner) statePath() string { return filepath.Join(r.config.ScratchDir, "state") }
 
 func (r *Runner) bundlePath(run string) string {

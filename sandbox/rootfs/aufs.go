@@ -56,8 +56,8 @@ func (u *unpacker) keepLinked(h *tar.Header, elements []string, content io.Reade
 	return u.copy(int(f.Fd()), h, content)
 }
 
-// linkedFile makes the file for a hard link to a file of aufsLinks. Like engines, it makes
-// a copy.
+// linkedFile handles a hard link whose target is in ".wh..wh.plnk" (aufsLinks), where the aufs file system stored files
+// with several names. It creates a copy of the target in place of the link, as container engines do.
 func (u *unpacker) linkedFile(h *tar.Header, base string, parent openedDir, name string) error {
 	from, there := u.linked[base]
 	if !there {

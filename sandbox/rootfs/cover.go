@@ -57,7 +57,8 @@ func (u *unpacker) uncover(name string, elements []string, files bool) (changed 
 	return changed, nil
 }
 
-// replace removes the lower layers' entry at base, and creates a directory there.
+// replace removes what lower layers have put at the name `base` in the directory `at`, and creates a directory there.
+// name is the tar entry's name, for errors.
 func (u *unpacker) replace(name string, at openedDir, base string) (openedDir, error) {
 	if err := u.countEntry(name); err != nil {
 		return openedDir{}, err

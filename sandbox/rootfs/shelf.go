@@ -46,9 +46,11 @@ type storedImage struct {
 	foreign bool // a person put it there
 }
 
-// OpenShelf opens the store of unpacked images in dir, and creates it if necessary. It removes images that are
-// incomplete, or that were unpacked by other rules or for other owners than those in opts. maxBytes limits the disk
-// space of the images; 0 means no limit. Other users cannot enter the directory.
+// OpenShelf opens the store of unpacked images in dir, and creates it if necessary. maxBytes limits the disk space of
+// the images; 0 means no limit. Other users cannot enter the directory.
+//
+// OpenShelf removes incomplete images. It also removes images whose files have other owners than opts asks for, and
+// images that a release with other rules for reading layers has unpacked.
 func OpenShelf(dir string, maxBytes int64, opts Options) (*Shelf, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the image directory: %w", err)
@@ -215,9 +217,9 @@ func (s *Shelf) createOnce(ctx context.Context, name string, create func() error
 	}
 }
 
-// claim decides, without blocking, who unpacks an image. here is true if the image is already unpacked. Otherwise, done
-// is closed when another caller has finished unpacking it. If done is nil, this caller must unpack the image and then
-// call end.
+// claim decides, without blocking, who unpacks an image. If the result `here` is true, the image is unpacked already.
+// If the channel `done` is not nil, another caller is unpacking the image, and closes the channel when it has finished.
+// Otherwise this caller must unpack the image and then call Shelf.end.
 func (s *Shelf) claim(name string) (done <-chan struct{}, here bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -176,8 +176,8 @@ func (u *unpacker) makeParent(name string, elements []string) (openedDir, error)
 	return p, nil
 }
 
-// checkPathLimits returns an error if the entry base in p would be nested too deeply or have too long a path. It checks the real
-// path, which can be longer than the entry's name because of symlinks.
+// checkPathLimits returns an error if an entry named `base` in the directory p would be nested too deeply or have too
+// long a path. It checks the real path, which can be longer than the name in the tar archive because of symlinks.
 func (u *unpacker) checkPathLimits(name string, p openedDir, base string) error {
 	at := u.dirs[p.ino]
 	if at.depth+1 > maxDepth {
@@ -197,7 +197,8 @@ func (u *unpacker) countEntry(name string) error {
 	return nil
 }
 
-// mark records that this layer made base in p.
+// mark records that the current layer has created the entry named `base` in the directory p. A whiteout in the same
+// layer then leaves the entry alone.
 func (u *unpacker) mark(p openedDir, base string) {
 	if u.lower {
 		u.made[entryKey{p.ino, base}] = true

@@ -45,8 +45,8 @@ func (u *unpacker) hide(name string, dir []string, what hiding, hidden string) e
 	return nil
 }
 
-// hideName removes the parts of base in p that come from lower layers. stays is true if
-// base still exists afterwards.
+// hideName removes what lower layers of the image have put at the name `base` in the directory p. Whatever the current
+// layer has put there is kept. The result `stays` is true if the name still exists afterwards.
 func (u *unpacker) hideName(p openedDir, base string) (stays bool, err error) {
 	key := entryKey{p.ino, base}
 	fd, err := unix.Openat(p.fd, base, unix.O_PATH|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)

@@ -33,35 +33,39 @@ type Shift struct {
 	// Inputs returns a directory with the inputs of the action Rows[row]. The directory stays valid until `release` is
 	// called. Inputs is called for one action after the other, except for those in Ended.
 	Inputs func(ctx context.Context, row int) (dir string, release func(), err error)
-	// OutputDir is an existing directory. It contains nothing but the outputs of the rows in Ended.
+	// OutputDir is an existing directory for the outputs of all actions. At the start it must contain only the outputs of
+	// the actions that Shift.Ended lists.
 	OutputDir string
 	// Account identifies the shift's requester. Rows of one account may share a sandbox.
 	Account string
 	// Log receives the text that the build's actions print. If it is nil, the text is discarded.
 	Log io.Writer
-	// AtOnce is how many rows may run at the same time. 0 means 1.
+	// AtOnce is how many of the build's actions may run at the same time. 0 means 1.
 	AtOnce int
-	// Limit is the limit on the sum of all rows' run times, so it does not depend on AtOnce. 0 means no limit.
+	// Limit is the most that the run times of all actions may add up to. Because it limits the sum, it does not matter how
+	// many actions run at once. 0 means no limit.
 	Limit time.Duration
 	// Lost, unless nil, returns how long other load has delayed the commands so far. That time does not count towards
 	// Limit.
 	Lost func() time.Duration
-	// LeaveOut lets the shift continue without a row that hits a limit. It also stops starting rows once the rows with
-	// results have used half of Limit. A machine of half the speed can then still repeat them in time.
+	// LeaveOut lets the build continue without an action that hits a limit. It also makes the build start no more actions
+	// once those with results have used half of Shift.Limit. A validator of half the speed can then still repeat them in
+	// time.
 	LeaveOut bool
-	// Spool, unless empty, is the directory for the blobs of the shift's side outputs. It already contains those of the
-	// rows in Ended.
+	// Spool, unless empty, is the directory for the outputs that workers do not compare, such as printed text and reports.
+	// It must already contain these outputs for the actions that Shift.Ended lists.
 	Spool annex.Spool
 }
 
-// EndedRow is the result of a row that ran before its shift, or that is left out.
+// EndedRow is the result of an action (row) that need not run in a build of many short actions. Either the action has
+// run earlier, or it is left out.
 type EndedRow struct {
 	Result *build.Manifest
 	Log    action.RowLog
 	Run    annex.Run
 }
 
-// rowEnd is how a row ended.
+// rowEnd says how one action (row) ended in a build of many short actions.
 type rowEnd struct {
 	result *build.Manifest
 	log    action.RowLog
@@ -71,8 +75,9 @@ type rowEnd struct {
 	unrun  bool // it is left out because the shift's time was over, and so it is not in the log
 }
 
-// Run runs the rows, and returns the shift's result. If a row hits a time or memory limit and is not left out, the
-// whole shift ends with that status and has no outputs. The cause may be this machine.
+// Run runs the build's actions, and returns their combined result. If an action hits a time or memory limit, the whole
+// build ends with that status and has no outputs, unless s.LeaveOut is set. Such a failure may be caused by this
+// machine, and not by the action.
 func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
 	m, _, err := s.RunAnnexed(ctx)
 	return m, err
@@ -155,7 +160,8 @@ type shiftRun struct {
 	mu     sync.Mutex // guards what follows
 	ends   []*rowEnd  // nil until a row has ended
 	logged int        // rows that are in the log
-	// spent is the total run time of all rows so far. useful counts only the rows that produced a result.
+	// spent is the total run time of the build's actions so far. The field `useful` counts only the actions that produced a
+	// result.
 	spent, useful time.Duration
 }
 
@@ -233,8 +239,8 @@ func (s *Shift) lost() time.Duration {
 	return s.Lost()
 }
 
-// end records that a row has ended, and writes the logs of finished rows in row order. A row that ends the whole shift
-// is the last one in the log, because clients identify it that way.
+// end records that action i has ended, and logs the text of finished actions in the order of Shift.Rows. If an action
+// ends the whole build, nothing is logged after it, because clients take the last action in the log as the cause.
 func (r *shiftRun) end(i int, e *rowEnd) {
 	if e.last {
 		r.over.Store(true)

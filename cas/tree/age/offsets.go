@@ -23,10 +23,12 @@ type File struct {
 	Product  bool // made by a build; see Product
 }
 
-// Offsets returns the time offsets of files, by path, as in tree.Entry; missing files have none.
-// From the oldest file to the newest, the time increases by one second whenever a source follows a
-// product. Files with the same local time get the same time, because for make a source that is as
-// old as a product does not make the product outdated.
+// Offsets returns each file's new modification time by path, in seconds as in tree.Entry.OffsetSeconds. Files with the
+// offset 0 are not in the map.
+//
+// Offsets goes through the files from oldest to newest. It adds one second whenever a source file follows a product,
+// which is a file that a build made. Files with the same local time get the same offset, because make does not rebuild
+// a product that is as old as its source.
 func Offsets(files []File) map[string]int64 {
 	files = slices.Clone(files)
 	slices.SortFunc(files, func(a, b File) int {

@@ -8,8 +8,9 @@ import (
 // makefiles are the names of files in which make looks for its rules.
 var makefiles = map[string]bool{"GNUmakefile": true, "makefile": true, "Makefile": true}
 
-// Targets returns the files that a makefile has rules for, if it names them without variables or
-// patterns. head is the file's beginning. For other files it returns none.
+// Targets returns the paths of the files that a makefile has rules for. It skips targets that contain variables or
+// patterns. The argument `name` is the makefile's path, and `head` is the beginning of its content. If the name is not
+// that of a makefile, Targets returns nil.
 func Targets(name string, head []byte) []string {
 	if !makefiles[path.Base(name)] {
 		return nil

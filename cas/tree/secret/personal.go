@@ -54,9 +54,9 @@ var (
 	packages = []string{"node_modules", "site-packages", "vendor"} // published by others
 )
 
-// Personal reports whether a file contains a secret of a kind that people often have among their
-// sources, by its path and its first HeadBytes: a private key, or a password or token where
-// programs store them. Certificates and examples are not secrets.
+// Personal reports whether a file contains a secret of a kind that people often have among their sources. That is a
+// private key, or a password or token in a file such as .env or .npmrc. It judges by the file's path and by `head`, the
+// file's first HeadBytes bytes. Certificates and examples are not secrets.
 func Personal(name string, head []byte) bool {
 	head = bytes.TrimPrefix(head, []byte("\xef\xbb\xbf"))
 	lower := strings.ToLower(name)

@@ -252,8 +252,9 @@ func startWithClock(o Order, file string, files [3]uintptr) (func() (syscall.Wai
 	}, nil
 }
 
-// reap waits for every child that ends, until pid ends. A child that calls PTRACE_TRACEME has its stops
-// reported here, too. It stays stopped, as below any parent that is no debugger.
+// reap collects every child that ends, until the process pid ends, and returns that process's status. If a child has
+// called PTRACE_TRACEME, wait4 also reports when it stops. reap ignores such reports, so the child stays stopped, as it
+// would under any parent that is not a debugger.
 func reap(pid int) (syscall.WaitStatus, error) {
 	for {
 		var status syscall.WaitStatus

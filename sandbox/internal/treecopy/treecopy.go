@@ -49,7 +49,8 @@ func (c copier) directory(src, dst string) error {
 	return nil
 }
 
-// Entry copies one entry, with everything in it.
+// Entry copies a file, a symlink or a whole directory, with modes and times. If lastFirst is set, it creates the
+// entries of each directory in the reverse of the order in which the source lists them.
 func Entry(from, to string, lastFirst bool) error {
 	return copier{lastFirst: lastFirst}.entry(from, to)
 }

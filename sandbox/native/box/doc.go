@@ -54,7 +54,9 @@ func init() {
 	}
 }
 
-// Main carries out the role and exits. Call it from the main goroutine, and only if IsRole returns true.
+// Main runs this process as the helper that its argv[0] names, and then exits. The helpers are the spawner, which
+// starts sandboxes, a sandbox's first process, and the launcher of package clock. Call Main from the main goroutine,
+// and only if IsRole returns true.
 func Main() {
 	if clock.IsRole() {
 		clock.Main() // this process is the launcher of a command with its own clock

@@ -195,8 +195,9 @@ func inGrace() bool {
 	return err == nil && string(body[:n]) == GraceMessage
 }
 
-// reap collects every process that ends, as a first process must, until the command ends. A child that
-// calls PTRACE_TRACEME has its stops reported here, too. It stays stopped, as below any parent that is no debugger.
+// reap collects every process that ends, as the first process of a PID namespace must, until the command ends. If a
+// child has called PTRACE_TRACEME, wait4 also reports when it stops. reap ignores such reports, so the child stays
+// stopped, as it would under any parent that is not a debugger.
 func reap(command int) (st syscall.WaitStatus, err error) {
 	for {
 		pid, err := syscall.Wait4(-1, &st, 0, nil)

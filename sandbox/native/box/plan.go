@@ -77,7 +77,8 @@ type Plan struct {
 	CPUs []int
 	// FixedAddresses turns address space randomisation off.
 	FixedAddresses bool
-	// NoGroups hides the supplementary groups, which a worker without root cannot drop. The box must not be Kept.
+	// NoGroups hides the supplementary groups from the command, because a worker without root cannot drop them. Such a
+	// sandbox cannot be reused, so Plan.Kept must be false.
 	NoGroups bool
 	// Idle runs the command at the lowest priority, under the scheduling policy SCHED_IDLE. The sandbox cannot be reused
 	// afterwards, so Plan.Kept must be false.
@@ -95,8 +96,8 @@ type Plan struct {
 	// PollBytes is the memory limit of all processes together. If they exceed it, the box
 	// ends itself. 0 means no limit.
 	PollBytes uint64
-	// Kept says that the box waits for another plan after the command, unless the command left state that cannot be
-	// cleared. User must be set.
+	// Kept says that the sandbox is reused: after the command, its first process waits for another Plan. It still ends if
+	// the command left state that cannot be cleared. Kept requires that Plan.User is set.
 	Kept bool
 
 	size    int    // of its encoding

@@ -37,8 +37,9 @@ func dropPrivileges(kept uint32) error {
 	return nil
 }
 
-// filter blocks the system calls that package seccomp does not allow, for every thread of
-// this process. If memory is polled, only this thread and its command get the filter, because the poll calls kcmp.
+// filter blocks the system calls that package seccomp does not allow, normally for every thread of this process. The
+// argument `polled` says that another thread enforces the memory limit by polling. That thread needs kcmp, which the
+// filter blocks. So only the calling thread and its command then get the filter.
 func filter(polled bool) error {
 	flags := uintptr(unix.SECCOMP_FILTER_FLAG_TSYNC)
 	if polled {
@@ -50,7 +51,9 @@ func filter(polled bool) error {
 	return nil
 }
 
-// hideGroups makes getgroups return 0 in this thread and its commands. The usual filter kills calls of other architectures.
+// hideGroups installs a seccomp filter that makes getgroups return 0, for this thread and the commands that it starts.
+// The filter need not check a call's architecture, because the sandbox's main filter kills calls of other
+// architectures.
 func hideGroups() error {
 	_, errno := install([]unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the call's number

@@ -41,8 +41,8 @@ func OCI(supervisor bool) *specs.LinuxSeccomp {
 	return p
 }
 
-// DockerProfile returns the same filter as JSON, for the security option seccomp= of Docker
-// 20.10 and newer.
+// DockerProfile returns the seccomp filter that the function OCI describes, as JSON. It is for the security option
+// seccomp= of Docker 20.10 and newer.
 func DockerProfile(supervisor bool) ([]byte, error) {
 	return json.Marshal(OCI(supervisor))
 }

@@ -123,7 +123,8 @@ func (w *Watcher) Wait(ctx context.Context) bool {
 
 func (w *Watcher) signal() { retry.Wake(w.wake) }
 
-// untilScan returns when a quick scan is due without an event. w.mu is held.
+// untilScan returns how long it is until the next periodic scan of the tool directories. That scan runs even if inotify
+// has reported no change. w.mu is held.
 func (w *Watcher) untilScan() time.Duration {
 	if w.blind {
 		return scanBlindEvery - time.Since(w.scanned)

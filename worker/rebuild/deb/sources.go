@@ -78,7 +78,8 @@ func oneLine(text string) string {
 	return out.String()
 }
 
-// stanzas sets the Types of each stanza (sources.list(5), deb822 style).
+// stanzas rewrites an apt sources file in deb822 style (sources.list(5)) so that it also provides source packages. It
+// sets the Types field of each entry to "deb deb-src".
 func stanzas(text string) string {
 	var out strings.Builder
 	lines := bufio.NewScanner(strings.NewReader(text))

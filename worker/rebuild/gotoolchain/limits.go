@@ -7,7 +7,7 @@ const (
 	maxBytes = 2 << 30
 	// maxAnswerBytes bounds the output of the go command.
 	maxAnswerBytes = 1 << 20
-	// shownErrorLines is how many lines of that output an error repeats.
+	// shownErrorLines is how many lines of the go command's output an error message includes.
 	shownErrorLines = 6
 
 	// The limits of a build. The compiler is built three times, and the files that this
