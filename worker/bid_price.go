@@ -46,7 +46,7 @@ type flatPrice escrow.Credits
 // Price implements pricer.
 func (p flatPrice) Price(int64) (escrow.Credits, error) { return escrow.Credits(p), nil }
 
-// secondPrice is a price per second.
+// secondPrice is a price for each second of build time. It has nothing to do with the second price of an auction.
 type secondPrice escrow.Credits
 
 // Price implements pricer; it rounds up, so that a bid covers its cost.

@@ -129,9 +129,9 @@ func (w *workshop) offeredResult(id build.ID) (r finishedRecord, found bool, err
 	return r, found, err
 }
 
-// handOver prepares the commitment for an assignment that was won with a finished result.
-// It builds nothing. If the result is gone, the error wraps errUnfit, because the worker
-// may not commit to any other result.
+// handOver prepares the commitment for an assignment that the worker won by offering a result which it already had. It
+// builds nothing. If that result is gone, the error wraps errUnfit, because the worker may not commit to any other
+// result.
 func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord, r *attemptRecord) error {
 	var from attemptRecord
 	found, err := w.stateDB.Get(bucketAttempts, f.From, &from)

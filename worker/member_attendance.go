@@ -150,8 +150,8 @@ func (w *worker) drain(ctx context.Context) (heard bool) {
 	}
 }
 
-// isStillNeeded reports whether a build still depends on this worker, or the worker has a sealed bid or
-// ask to open.
+// isStillNeeded reports whether a build still depends on this worker, or the worker must still reveal a sealed bid or a
+// sealed price offer to a pool.
 func isStillNeeded(a *gavelv1.Assignments) bool {
 	return a.Attendance.GetNeeding() > 0 || len(a.Leases)+len(a.Reveals) > 0 ||
 		slices.ContainsFunc(a.Auctions, (*gavelv1.Auction).GetCommitted) ||

@@ -31,7 +31,7 @@ type classes interface {
 // rules returns the farm's rules as the worker last received them.
 func (w *worker) rules() build.Rules { return build.Rules(w.latest.Load().GetRules()) }
 
-// class returns the class for the tools that the worker saw most recently.
+// class returns the string that identifies the machine's tools to the farm, as the worker last saw them.
 func (w *worker) class() string { return w.toolbox.last.Load().class(w.rules()) }
 
 // beginBuild is called before a build, and the returned function after it. That function returns the result's class,

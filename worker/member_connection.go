@@ -65,8 +65,8 @@ func (f farmClient) Rules(ctx context.Context) (build.Rules, error) {
 	return build.Rules(info.Rules), nil
 }
 
-// stakeShort reports whether a command was refused because the free stake is too small. The farm
-// may accept the command once other bonds are returned.
+// stakeShort reports whether the farm refused a command because too little of the worker's stake is free. The farm may
+// accept the command once stake that is locked for other work is released.
 func stakeShort(err error) bool {
 	var r *api.RefusedError
 	return errors.As(err, &r) && r.Code == build.CodeStakeShort

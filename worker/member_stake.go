@@ -152,7 +152,7 @@ func (w *worker) limitLater(ctx context.Context) error {
 	return w.limitRisk(ctx)
 }
 
-// awaitRule waits until the farm's rules include rule.
+// awaitRule waits until the farm has switched to a version of the protocol that includes the given rule.
 func (w *worker) awaitRule(ctx context.Context, rule build.Rule) error {
 	for {
 		if rules, err := w.cluster.Rules(ctx); err == nil && rules.Has(rule) {

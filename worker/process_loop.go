@@ -83,7 +83,7 @@ type worker struct {
 	declarations uint64 // how many times this process has declared a class
 }
 
-// nudge makes loop check for work.
+// nudge wakes the worker's main loop, so that it checks for work.
 func (w *worker) nudge() { retry.Wake(w.wake) }
 
 // loop carries out the farm's requests until ctx ends. It then waits for all running

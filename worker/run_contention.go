@@ -138,7 +138,7 @@ func (n *neighbourTracker) withWait(lost func() time.Duration, until context.Con
 	}, context.AfterFunc(until, func() { inAll() })
 }
 
-// total returns a running total of the delay that extra slots may have caused since the worker started. To get
+// total returns the delay that builds beyond the worker's normal slots may have caused since the worker started. To get
 // the delay of one command, call total before and after the command and subtract.
 func (n *neighbourTracker) total() time.Duration {
 	n.mu.Lock()
@@ -147,7 +147,8 @@ func (n *neighbourTracker) total() time.Duration {
 	return n.lost
 }
 
-// refuseExtraSlots sets whether new extra slots are refused.
+// refuseExtraSlots sets whether the worker refuses to start validations beyond its normal slots. It has no effect while
+// the farm extends deadlines for such load (n.shares).
 func (n *neighbourTracker) refuseExtraSlots(closed bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

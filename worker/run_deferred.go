@@ -45,8 +45,8 @@ func (before deferrals) follow(leases []*gavelv1.Lease) deferrals {
 	return now
 }
 
-// await waits until a deferred assignment is due. It returns at once if `due`
-// is nil, and fails only when ctx ends.
+// await waits until the context `due` ends, which means that the farm wants a deferred assignment to run now. It
+// returns at once if `due` is nil, and fails only when ctx ends.
 func await(ctx, due context.Context) error {
 	if due != nil {
 		select {

@@ -31,9 +31,9 @@ const (
 	directManifestBytes = 256 << 10
 )
 
-// answerer gives direct answers: it runs a short action at once when a coordinator asks and a slot is free.
-// The farm state has no record of the action yet, so the worker can read the inputs only from the coordinator
-// that asked. The worker keeps the result until the farm assigns the action as part of a shift; see
+// answerer gives direct answers: it runs a short action at once when a coordinator asks and a slot is free. The farm
+// has no record of the action yet, so the worker can read the inputs only from the coordinator that asked. The farm
+// later assigns the action as part of a build of many short actions. The worker keeps the result until then; see
 // run_directcache.go.
 type answerer struct {
 	farm     *api.Client

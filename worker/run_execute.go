@@ -93,7 +93,8 @@ func (j *Job) Outputs() string { return filepath.Join(j.Dir, outputsName) }
 type Product struct {
 	Action   *action.Action
 	Manifest *build.Manifest
-	// Annex lists the side outputs, if the action asks for them. Its blobs are in the job's Spool, and are not encrypted yet.
+	// Annex lists the outputs that workers do not compare, such as printed text and reports, if the action asks for them.
+	// Their content is in the directory Job.Spool, and is not encrypted yet.
 	Annex *annex.Annex
 	// Started and Finished are the wall-clock times before and after the command.
 	Started, Finished time.Time

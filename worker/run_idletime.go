@@ -53,8 +53,9 @@ type idleTurn struct {
 	seen time.Time // when the machine last had idle processors; guarded by mu
 }
 
-// enter waits until a rebuild may run in idle time, and returns its turn. It returns nil if the rebuild
-// becomes due first, or ctx ends.
+// enter waits until the machine is idle enough for a deferred validation, and returns the permission to run it. It
+// returns nil if ctx or the context `due` ends first. The latter ends when the farm wants the validation to run at
+// once.
 func (i *idleTime) enter(ctx, due context.Context) *idleTurn {
 	t := &idleTurn{time: i}
 	t.low, t.raise = context.WithCancel(ctx)

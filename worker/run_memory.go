@@ -74,9 +74,9 @@ func (m *memory) take(ctx context.Context, limit int64) (release func(), err err
 	return func() { m.sem.Release(n) }, nil
 }
 
-// tryOrRaise reserves n bytes if they are free. Otherwise the caller will have to wait for the idle-time
-// rebuilds that hold memory. So tryOrRaise speeds those rebuilds up: it gives them normal priority and ends
-// their pauses.
+// tryOrRaise reserves n bytes of memory if they are free, and reports whether it did. Otherwise the caller will have to
+// wait for memory, which deferred validations at low priority may be holding. So tryOrRaise speeds those validations
+// up: it gives them normal priority and ends their pauses.
 func (m *memory) tryOrRaise(n int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -89,8 +89,9 @@ func (m *memory) tryOrRaise(n int64) bool {
 	return false
 }
 
-// takeFor is like take, for a build that may run in idle time. t is nil for other builds. A build in idle time
-// polls for free memory and does not join the queue, where it would hold up more urgent builds.
+// takeFor waits until a command with the given memory limit fits into the budget, and reserves the memory until
+// `release` is called. t is nil unless the build is a deferred validation that runs while the machine is idle. Such a
+// build polls for free memory instead of joining the queue, where it would hold up more urgent builds.
 func (m *memory) takeFor(ctx context.Context, t *idleTurn, limit int64) (release func(), err error) {
 	n := min(limit, m.total)
 	for patient := t != nil; patient; patient = retry.Pause(t.patient, idleLook) {

@@ -19,8 +19,8 @@ import (
 type lossRecord struct {
 	Index uint64         // losses up to this entry are logged
 	Stake escrow.Credits // after that entry
-	// Lacks is the part of the stake that was lost to fines and has not been refilled. It is 0 after a slash or a
-	// withdrawal.
+	// Lacks is the part of the stake that was lost to fines and has not been refilled. It is reset to 0 when the owner
+	// withdraws stake, or when the worker loses stake for a forgery.
 	Lacks escrow.Credits
 	// Slashed says that the worker has lost stake for a forgery (a slash), and that its owner has added no stake since.
 	// Until the owner does, the worker does not make up for fines from its earnings, so the field Lacks stays 0.

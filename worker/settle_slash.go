@@ -110,7 +110,8 @@ func (w *worker) handleSlashes(a *gavelv1.Assignments) {
 	w.slash.mu.Unlock()
 }
 
-// askedDrain adds the duty to tell the farm that the worker drains.
+// askedDrain appends to ds the task of telling the farm that the worker takes no new builds. The task is needed if the
+// worker has stopped after losing stake for a forgery, and the farm does not know that yet.
 func (w *worker) askedDrain(ds []duty, a *gavelv1.Assignments) []duty {
 	if !a.Registered || !w.slash.now().mustDrain() {
 		return ds

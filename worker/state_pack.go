@@ -84,7 +84,8 @@ func (k *keptResults) readResult(assignment build.ID) (localResult, error) {
 	return r.localResult(dir)
 }
 
-// readParts reads a result of data format 11 or older, which has a file for each part.
+// readParts reads a stored result in the layout of data format 11 or older. That layout has the separate files
+// "manifest", "annex" and "times" in dir.
 func (r *pack) readParts(dir string) (err error) {
 	r.Times, _ = os.ReadFile(filepath.Join(dir, "times")) // see decodeRowTimes
 	if r.Annex, err = os.ReadFile(filepath.Join(dir, "annex")); err == nil || errors.Is(err, fs.ErrNotExist) {

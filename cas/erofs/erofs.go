@@ -103,7 +103,8 @@ func (w *Writer) Enter(name string) {
 	w.open = append(w.open, d)
 }
 
-// Leave ends the directory that was entered last. It has the mode 0755.
+// Leave completes the directory that was entered last, and returns to its parent. The completed directory gets the mode
+// 0755 and the modification time `seconds`, counted from 1970.
 func (w *Writer) Leave(seconds int64) {
 	d := w.open[len(w.open)-1]
 	w.open = w.open[:len(w.open)-1]

@@ -168,7 +168,8 @@ func findGoroot() goroot {
 	return goroot{outside: dir, inside: shownGoroot, first: hostgo.First(sandbox.SearchPath)}
 }
 
-// environment returns the environment of a command in HostRoot.
+// environment returns the environment variables of a command that uses the machine's own root instead of an image. Its
+// PATH includes this Go installation.
 func (g goroot) environment(s sandbox.Spec) []string {
 	if g.first {
 		s.Env = append([]string{"PATH=" + g.inside + "/bin:" + sandbox.SearchPath}, s.Env...)

@@ -204,7 +204,7 @@ func (c *command) stop() {
 	}
 }
 
-// begin sends the box its plan and starts to read the log.
+// begin sends the command's Plan to the sandbox's first process, and starts to read the command's output.
 func (c *command) begin(r *Runner, plan *box.Plan, s sandbox.Spec, log *sandbox.CappedLog) error {
 	turn := *plan
 	if c.again {
@@ -259,8 +259,9 @@ func memoryFile(b []byte) (int, error) {
 	return fd, nil
 }
 
-// follow reads the box's reports until the command and all its descendants are dead. It calls ready when the command is
-// about to start. It returns s with a record of the outputs that existed at that time; see sandbox.Spec.Observed.
+// follow reads the sandbox's reports until the command and all its descendants are dead. It calls the callback `ready`
+// when the command is about to start. The returned Spec also records which declared outputs existed at that time; see
+// sandbox.Spec.Observed.
 func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (sandbox.Spec, error) {
 	cancel := context.AfterFunc(ctx, c.stop)
 	defer cancel()

@@ -68,7 +68,8 @@ func (r *Runner) takeSpare() *cell {
 	return <-spare
 }
 
-// dropSpare ends the spare. It is called when no Run can make another.
+// dropSpare ends the sandbox process that was started in advance for the next Run, if there is one. Call it only when
+// no Run can start another.
 func (r *Runner) dropSpare() error {
 	c := r.takeSpare()
 	if c == nil {

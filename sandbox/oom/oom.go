@@ -65,7 +65,8 @@ type Group struct {
 // The files that count kills, in version 2 and in version 1.
 const events, control = "memory.events", "memory.oom_control"
 
-// Kills is like the function In, for this group.
+// Kills reports whether the kernel has killed processes of this cgroup for lack of memory, and whose memory limit
+// caused that.
 func (g *Group) Kills() (Kills, error) {
 	text, err := g.readCounts()
 	if err != nil {
@@ -91,7 +92,8 @@ func (g *Group) Kills() (Kills, error) {
 	return Own, nil
 }
 
-// Forget is like the function Forget, for this group.
+// Forget resets this cgroup so that Kills ignores its history. It returns false if that is impossible, for example
+// because a process was already killed or memory was refused.
 func (g *Group) Forget() bool {
 	text, err := g.readCounts()
 	if killed, known := field(text, "oom_kill"); err != nil || !known || killed > 0 {

@@ -185,7 +185,8 @@ func (u *unpacker) leaveOut(name string, elements []string, parent openedDir, ba
 	return u.clear(name, parent, base)
 }
 
-// clear removes base from parent, whatever it is.
+// clear removes the entry named `base` from the directory `parent`, whether it is a file, a symlink or a directory with
+// content. A missing entry is no error. name is the tar entry's name, for errors.
 func (u *unpacker) clear(name string, parent openedDir, base string) error {
 	if err := removeAt(parent.fd, base); err != nil && !errors.Is(err, unix.ENOENT) {
 		return fmt.Errorf("entry %q: removing the file that it replaces: %w", name, err)

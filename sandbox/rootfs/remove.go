@@ -28,7 +28,8 @@ func Remove(dir string) error {
 	return nil
 }
 
-// removeAt removes base from the directory parent.
+// removeAt removes the entry named `base` from the directory with the descriptor `parent`. A directory is removed with
+// its content.
 func removeAt(parent int, base string) error {
 	err := unix.Unlinkat(parent, base, 0)
 	if !errors.Is(err, unix.EISDIR) && !errors.Is(err, unix.EPERM) { // POSIX allows EPERM for a directory

@@ -294,7 +294,7 @@ func (s *Shift) runRow(ctx context.Context, i int, dir string, most time.Duratio
 	return nil
 }
 
-// writeLog writes to the shift's log. A write error does not end the shift.
+// writeLog writes text to s.Log, if that is set. A write error does not end the build.
 func (s *Shift) writeLog(text []byte) {
 	if s.Log != nil {
 		_, _ = s.Log.Write(text)

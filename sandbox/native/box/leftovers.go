@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// touchable lists the shared paths whose metadata a command can change, even by reading: message queues, terminals and
-// devices. After a change, the box is not reused.
+// touchable lists the paths that successive commands in one sandbox share, and whose metadata a command can change even
+// by reading. These are message queues, terminals and devices. After such a change, the sandbox is not reused.
 var touchable = []string{"/dev/mqueue", "/dev/pts", "/dev/pts/ptmx", "/dev"}
 
 // counters lists the files with statistics of the sandbox's network namespace. Each packet, and each attempt to send
