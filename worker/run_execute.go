@@ -57,8 +57,8 @@ type Job struct {
 	Log      io.Writer
 	logBytes int64 // how many bytes of the log are kept; 0 for the default
 	// Begin tells the farm, in the background, that the command is starting. The returned function `wait` returns at once.
-	// Nobody needs to wait, because the worker makes sure that the farm has learned of the start before it accepts the
-	// commitment.
+	// Nobody needs to wait: if the farm refuses a commitment because it has not heard of the start, the worker reports
+	// the start and commits again.
 	Begin func(ctx context.Context) (wait func() error)
 
 	// Direct is true if the job computes a direct answer, a provisional result for Bazel. The farm has no build for such a
