@@ -110,9 +110,11 @@ func (r *gatedRun) check(ctx context.Context) (*client.Confirmed, error) {
 	}
 }
 
-// nextRepair chooses the outputs that Bazel must make again. An output that Bazel got elsewhere is first requested from
-// the farm's cache. The cache may answer with an unverified upload, so the output is then built once more without the
-// cache. Steps with too few validators are also built without the cache.
+// nextRepair chooses the outputs that Bazel must make again, because the check could not confirm them.
+//
+// An output that Bazel did not get from this farm is first requested from the farm's cache. If it is still unconfirmed,
+// it is built once without the cache, which may have answered with an unverified upload. An output whose build had too
+// few validators is built without the cache, up to maxRebuilds times.
 func (r *gatedRun) nextRepair(s *client.Shipped) bazelcall.Again {
 	if ask := triedFewerThan(s.Ask, r.asked, 1); len(ask) > 0 {
 		r.term.Say("Bazel runs again, to ask the farm for %s that it has kept from elsewhere, such as %s", words.Count(len(ask), "output"), cli.Visible(ask[0]))

@@ -76,8 +76,8 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	f.adviseToAccept(term, acceptable)
 }
 
-// adviseOnFlags prints the Bazel flags that make locally run actions run on the farm. Flags are needed because a
-// library's rule may keep an action local without any tag.
+// adviseOnFlags prints the Bazel flags that move locally run actions to the farm. Removing tags from a target is not
+// always enough, because a library's rule can keep an action local without any tag.
 func adviseOnFlags(term *cli.Terminal, shipped *client.Shipped) {
 	if shipped != nil && len(shipped.Flags) > 0 {
 		term.Say("let the farm run these actions: give Bazel %s, and turn off --remote_local_fallback and dynamic execution", cli.Visible(shellquote.Join(shipped.Flags...)))
@@ -110,7 +110,8 @@ func adviseOnWorkers(term *cli.Terminal, fallen []client.Fallen) {
 	}
 }
 
-// onlyNewAnswers returns advice on how to keep the results of this build out of the next check.
+// onlyNewAnswers returns advice on how to make the next gavel confirm check only the results of a new Bazel run.
+// Otherwise that check would report the same old results again.
 func (f *confirmFlags) onlyNewAnswers() string {
 	if len(f.invocations) > 0 {
 		return "build with a new id, or this list comes again"

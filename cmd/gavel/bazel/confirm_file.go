@@ -106,11 +106,12 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 	return err
 }
 
-// withLast adds the file's last build step to weak, the steps to repeat, if the caller is the CI job that received the
-// file.
+// withLast appends the build step that produced the file to `weak`, the list of steps that will be built again. It does
+// so only if the caller is the CI job that received the file.
 //
-// The transparency log names a CI job only for builds that the job submitted, and gavel verify --release accepts only
-// the log as evidence. The new run gets at least as many validators as the old one, so that proofs use it.
+// gavel verify --release needs the transparency log to name that CI job. The log does so only for builds that the job
+// itself has submitted, so the job submits the step again. The new run gets at least as many validators as the old one,
+// because proofs use the best confirmed run.
 func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]check.Step, error) {
 	account, err := farm.Account(ctx)
 	if err != nil {

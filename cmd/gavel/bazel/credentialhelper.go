@@ -87,8 +87,8 @@ expires or gavel keys token revoke ends it.
 	return c
 }
 
-// changeStored sets up c as a command that stores the token returned by the function token for each address of the
-// selected farm. An empty token removes the stored one.
+// changeStored sets up c as a command that saves or removes the token that gavel credential-helper gives to Bazel. The
+// function `token` supplies the token, or "" to remove it. The change applies to every address of the selected farm.
 func changeStored(c *cobra.Command, token func(*cobra.Command) (string, error)) *cobra.Command {
 	var farm string
 	cli.FarmFlag(c, &farm)

@@ -166,7 +166,8 @@ func meaningOf(r *build.PlatformRow) string {
 	return text
 }
 
-// listedRow is a row as gavel platform list --json prints it.
+// listedRow is one entry in the output of gavel platform list --json. It says what one of Bazel's platform properties
+// means on this farm.
 type listedRow struct {
 	Name    string `json:"name"`
 	Value   string `json:"value"`

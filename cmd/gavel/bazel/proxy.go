@@ -218,7 +218,8 @@ func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client
 	return nil
 }
 
-// announce prints that the proxy is ready, after any warning, its expiry time and the Bazel flags for links to each
+// announce prints the lines with which a proxy starts, and ends with "ready ADDRESS". Before that come a warning if
+// other machines can use the proxy, the time at which it expires, and the flags that make Bazel print a link to each
 // run.
 func (f *proxyFlags) announce(term *cli.Terminal, address, pages string, until time.Time) {
 	f.warnIfOpen(term, address)

@@ -14,8 +14,8 @@ import (
 
 // userOf returns an id for the local user who made a call. Root and the user of this process get the zero id.
 //
-// The id keeps the operations of different users apart, because an operation contains the digests with which its
-// sources can be read.
+// The proxy uses the id to hide one user's running actions (operations, in the Remote Execution API) from other users.
+// An operation contains the digests of its source files, and a digest is enough to read the file.
 func userOf(ctx context.Context) build.ID {
 	if who, owner := localuser.Describe(ctx); !owner {
 		return sha256.Sum256([]byte(who))

@@ -24,8 +24,8 @@ type DiffFlags struct {
 	farm, key, html string
 	json            bool
 	diffoscope      bool
-	// rest says whether diffoscope gets the files that gavel cannot read. This is the default
-	// for the user's own files, unless --diffoscope=false was given.
+	// rest is true if the external program diffoscope should compare the files whose format gavel cannot read. It is true
+	// by default for the user's own files, and --diffoscope=false turns it off.
 	rest bool
 }
 

@@ -170,8 +170,8 @@ func (d *occupiedDir) download(ctx context.Context, f *client.Farm, id [32]byte)
 	return unwritten, err
 }
 
-// declaredBy returns the output and report paths of an order, in the clean form that a build's result uses. Only the
-// report paths need cleaning.
+// declaredBy returns the paths of an order's outputs and reports, spelled as in the build's result. It cleans the
+// reports' paths and gives them forward slashes. The outputs' paths have that form already.
 func declaredBy(order *client.Order) placing.Declared {
 	var reports []string
 	for _, p := range order.Reports {

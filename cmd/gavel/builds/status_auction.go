@@ -137,7 +137,8 @@ func promise(b *client.Bid) string {
 	return fmt.Sprintf(" to finish in %s, a score of %s", console.Took(b.FinishMillis), escrow.Credits(*b.Score))
 }
 
-// writeWorth explains a payment that depends on the builder's speed, equals the auction's ceiling, or is negative.
+// writeWorth prints a line that explains an unusual payment to the builder. A payment is unusual if it depends on the
+// builder's speed, if the auction's price limit has capped it, or if it is negative.
 func (r reportPrinter) writeWorth(term *cli.Terminal) {
 	if f := r.Finish; f != nil && r.Reference != nil {
 		term.Print("  it finished in %s, and is paid for a worth of %s; less the next score, %s, that is %s",

@@ -304,8 +304,9 @@ func (r reportPrinter) outvoted() bool {
 	return slices.ContainsFunc(r.Fined, func(f client.Fine) bool { return f.Worker == r.Winner && !f.LackedBytes })
 }
 
-// wages returns a clause with the builder's asking price and its payment, or with its lottery slot or lease. It returns
-// "" if the build is not settled, has no payment, or has an itemised bill.
+// wages returns a clause to follow the builder's name in a report, such as ", which asked for 3 and was paid 4". For a
+// build that ran by a lottery ticket or on a leased worker, the clause says that instead. It returns "" if the build is
+// not settled, has no payment, or has an itemised bill.
 func (r reportPrinter) wages() string {
 	switch {
 	case r.Payment == nil || r.State != build.Settled.String() || r.Bill != nil:

@@ -182,7 +182,8 @@ func (n *narrator) rounds(b *gavelv1.Build) {
 	}
 }
 
-// appendIfNew appends a worker's name to list, unless the worker was already reported as drawn.
+// appendIfNew appends a worker's name to list, unless the narrator has already announced that this worker was drawn for
+// the build. It records the name as announced.
 func (n *narrator) appendIfNew(list []string, name string) []string {
 	if key := "drawn " + name; !n.told[key] {
 		n.told[key] = true

@@ -101,8 +101,8 @@ func Interrupted(err error) bool {
 	return errors.Is(err, context.Canceled) || status.Code(err) == codes.Canceled
 }
 
-// NotDone returns the error for a failed request to the farm, with the prefix what, such as "nothing was changed". If
-// it is unknown whether the farm accepted the request, the error reports that instead.
+// NotDone returns the error for a failed request to the farm. The argument `what` begins the message, and is a phrase
+// such as "nothing was changed". If it is unknown whether the farm accepted the request, the message says that instead.
 func NotDone(what string, err error) error {
 	if errors.Is(err, api.ErrOutcomeUnknown) {
 		return &Exit{Code: client.ExitNoFarm, Err: errors.New("less than a majority of the farm's coordinators is running, so it is unknown whether the farm accepted the request. When the coordinators are back, check the result before you try again")}

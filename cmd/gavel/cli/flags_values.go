@@ -21,7 +21,8 @@ func ParseThousandths(text string) (int64, error) { return ordering.ParseThousan
 // 1024.
 func ParseBytes(text string) (int64, error) { return quantity.Bytes(text, 1) }
 
-// tests is the flag --tests.
+// tests is the value of the flag --tests. It is true for "once", which runs tests without validators, and false for
+// "verify".
 type tests bool
 
 // Tests returns the flag --tests, which sets *once.

@@ -14,9 +14,11 @@ import (
 	"gavel/worker"
 )
 
-// readyVariable is the environment variable that identifies the pipe through which a node tells gavel up that it is
-// ready. The node must check it, because a node restarted by an older release inherits no such pipe, and the descriptor
-// may then belong to something else.
+// readyVariable is the name of an environment variable that gavel up sets for each node. It identifies the inherited
+// pipe on which the node reports that it is ready.
+//
+// The node must check the variable before it writes to the pipe's descriptor. An older gavel up passes no such pipe
+// when it restarts a node, and the descriptor may then belong to another file.
 const readyVariable = "GAVEL_READY_PIPE"
 
 // AnnouncePipe returns the environment entry (NAME=VALUE) by which a child node recognises the pipe that it inherits.

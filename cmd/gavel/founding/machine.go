@@ -114,8 +114,10 @@ func storeDir(path string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// Keys loads the coordinator's keys, and creates them if there are none. Raft's log is created only before the signing
-// key, never after it. So a key that has already voted cannot start with an empty log and vote again.
+// Keys loads the coordinator's keys, and creates them if there are none.
+//
+// Raft's log is created together with new keys. If the keys exist but the log is gone, Keys returns an error. With an
+// empty log the coordinator would have forgotten its votes, and could vote twice.
 func (m *Machine) Keys(ctx context.Context) (*keys.Signer, *seal.PrivateKey, error) {
 	signing, sealing := m.Dir.Key(MachineNode), m.Dir.Key(sealName(MachineNode))
 	if !there(signing) {

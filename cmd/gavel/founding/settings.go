@@ -48,7 +48,8 @@ type Settings struct {
 	KeepSpare *bool `json:"spare_container,omitempty"`
 	// Treasury says what happens to the treasury's income: "keep" (the default), "burn" or "smooth".
 	Treasury string `json:"treasury,omitempty"`
-	// Treasurer is --treasurer until the farm is made.
+	// Treasurer is the value of --treasurer: the path of a public key, or "new". It is needed only while the farm is
+	// created, and is not saved. A treasurer exchanges credits for real money.
 	Treasurer string `json:"-"`
 	// HasTreasurer says that the farm was made with a treasurer.
 	HasTreasurer bool `json:"treasurer,omitempty"`
@@ -73,15 +74,15 @@ type Settings struct {
 	Early bool `json:"early,omitempty"`
 	// Direct gives clients of the Remote Execution API the results of short actions straight from an idle worker. It includes Early.
 	Direct bool `json:"direct,omitempty"`
-	// Keyless says when programs of this machine may build without a key: "always", "never", or "loopback" while no
-	// other machine reaches the farm. A farm of an earlier release lacks it, and serves them.
+	// Keyless says when programs on this machine may build without a key. It is "always", "never" or "loopback". The last
+	// allows it only while no other machine can reach the farm. A farm from an earlier release has no value, and allows it.
 	Keyless string `json:"keyless,omitempty"`
 	// LogFormat and LogLevel are those of all nodes.
 	LogFormat string `json:"log_format,omitempty"`
 	LogLevel  string `json:"log_level,omitempty"`
-	// MetricsListen is HOST:PORT at which the first coordinator is watched. The other nodes have
-	// the ports after it, first the coordinators, then the workers. Empty means none.
-	// MetricsRemote allows an address that other machines reach.
+	// MetricsListen is the HOST:PORT at which the first coordinator serves its metrics, or empty for no metrics. The other
+	// coordinators use the next ports, and the workers the ports after those. MetricsRemote allows an address that other
+	// machines can reach.
 	MetricsListen string `json:"metrics_listen,omitempty"`
 	MetricsRemote bool   `json:"metrics_remote,omitempty"`
 	// Secure requires TLS of other machines. Without it, the coordinators also accept unencrypted connections.
@@ -89,18 +90,18 @@ type Settings struct {
 	// TLSCertificate and TLSKey are the files of the operator's certificate for Bazel on other machines.
 	TLSCertificate string `json:"tls_certificate,omitempty"`
 	TLSKey         string `json:"tls_key,omitempty"`
-	// Mirror says that --mirror was given.
-	//
-	// See storeOf.
+	// Mirror is true if the farm was created with --mirror. Each coordinator then has a blob store of its own, instead of
+	// sharing one directory. storeOf chooses the directories.
 	Mirror bool `json:"mirror,omitempty"`
-	// Listen is HOST:PORT as given by --listen. Host and each coordinator's GRPCPorts, RaftPorts and
-	// LogPorts were chosen from it.
+	// Listen is the value of --listen, as HOST:PORT. The fields Host, GRPCPorts, RaftPorts and LogPorts are derived from
+	// it.
 	Listen    string `json:"listen"`
 	Host      string `json:"host"`
 	GRPCPorts []int  `json:"grpc_ports"`
 	RaftPorts []int  `json:"raft_ports"`
 	LogPorts  []int  `json:"log_ports"`
-	// Misbehave is how a worker cheats, and Stake its stake. The keys are the workers' numbers, from 1.
+	// Misbehave says in which way a worker cheats, and Stake how much stake a worker has. Both maps are keyed by the
+	// worker's number, counted from 1.
 	Misbehave map[int]string        `json:"misbehave,omitempty"`
 	Stake     map[int]worker.Amount `json:"stake,omitempty"`
 }
@@ -190,8 +191,8 @@ func (s *Settings) sandbox(i int) (kind, runtime string) {
 	return kind, runtime
 }
 
-// mostColluding is the highest share of colluding operators, in percent, at which a build with two validators keeps the
-// chance of an undetected forgery within the limit p_max.
+// mostColluding is the highest share of colluding operators, in percent, that two validators can cope with. Above that
+// share, the chance that a forged result passes as verified would exceed the farm's limit, which is called p_max.
 const mostColluding = 30
 
 const ppmPerPercent = 10_000

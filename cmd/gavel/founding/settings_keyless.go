@@ -38,8 +38,10 @@ func (s *Settings) checkKeyless() error {
 	return nil
 }
 
-// resumeKeyless updates Keyless for another start of the farm. It must run before Listen is updated. A farm created
-// without this setting gets the default "loopback", unless it already listens for other machines.
+// resumeKeyless sets s.Keyless when an existing farm starts again. If --keyless was given, the value comes from want.
+//
+// A farm from an earlier release has no value yet. It gets "loopback", unless it already listens for other machines.
+// That test needs the old address, so call resumeKeyless before s.Listen is updated.
 func (s *Settings) resumeKeyless(want *Settings, given bool) {
 	if given {
 		s.Keyless = want.Keyless

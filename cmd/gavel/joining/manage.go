@@ -13,9 +13,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Manage drains, undrains or removes a worker with the admin's key. It is the fallback for a caller that lacks the
-// worker's own key. It returns notOwner, the error of that first attempt, if it cannot connect as the admin or find the
-// worker.
+// Manage drains, undrains or removes a worker with the admin's key. Call it after an attempt with the worker's own key
+// has failed, and pass that attempt's error as notOwner.
+//
+// If Manage cannot connect as the admin, or cannot find the worker, it returns notOwner.
 func Manage(ctx context.Context, term *cli.Terminal, farm, key, name string, act build.ManageAct, wait bool, notOwner error) error {
 	if errors.Is(notOwner, api.ErrNoCluster) {
 		return notOwner

@@ -384,9 +384,10 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 	return f.awaitFarm(ctx, c.Farm())
 }
 
-// awaitFarm waits until the farm accepts builds and its workers have registered. It reads the pool's counts last,
-// because a restarted farm still has the workers' old states. A worker that was stopping at that time takes no work
-// until it has registered again.
+// awaitFarm waits until the farm accepts builds and its workers have registered.
+//
+// It reads the pool's number of workers once more at the end. Just after a restart that number is outdated: a worker
+// that was stopping before the restart takes no work until it has registered again.
 func (f *upFarm) awaitFarm(ctx context.Context, farm gavelv1.FarmClient) error {
 	if err := poll(ctx, func() bool { return f.isReady(ctx, farm) }); err != nil {
 		return err

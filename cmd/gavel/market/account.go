@@ -220,8 +220,8 @@ func moneyCommand(name, short string, kind build.Type) *cobra.Command {
 	})
 }
 
-// findAccount returns the id of the named account. If there is none, the error includes undone, a phrase such as
-// "nothing was moved".
+// findAccount returns the id of the named account. If there is no such account, the error includes the argument
+// `undone`, which is a phrase such as "nothing was moved".
 func findAccount(ctx context.Context, f *client.Farm, name, undone string) ([32]byte, error) {
 	_, answer, err := ReadLedger(ctx, f)
 	if err != nil {

@@ -125,8 +125,8 @@ func writePayouts(term *cli.Terminal, own *gavelv1.BooksResponse, asJSON bool) e
 // leastReference is the minimum number of characters that must be given of a payout's reference.
 const leastReference = 6
 
-// stepPayout moves a payout to the given state. Among the open payouts in the books own, it selects the one whose
-// reference begins with name.
+// stepPayout sets the state of one payout, such as to "sent". The argument `own` lists the open payouts. stepPayout
+// selects the one whose reference begins with `name`, and returns an error unless there is exactly one.
 func stepPayout(ctx context.Context, term *cli.Terminal, f *client.Farm, own *gavelv1.BooksResponse, name string, to build.PayoutState, asJSON bool) error {
 	found := slices.DeleteFunc(own.Payouts, func(p *gavelv1.Payout) bool { return !strings.HasPrefix(p.Reference, strings.ToLower(name)) })
 	switch {

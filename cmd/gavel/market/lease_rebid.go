@@ -23,11 +23,12 @@ import (
 // errWorthless reports that every bid that could win costs at least as much as the lease is worth to the bidder.
 var errWorthless = errors.New("every bid that could win costs more than the lease is worth to you")
 
-// worthwhile returns the bid for a lease period in a candle auction: best + α·value. value is the period's worth to
-// the bidder, best is the best bid so far, and samples is the number of times at which the auction may close.
+// worthwhile returns how much to bid for one period of a worker's lease, in a candle auction. The argument `value` is
+// the period's worth to the bidder, and `best` is the highest bid so far. The auction closes at one of `samples`
+// moments, chosen at random.
 //
-// In the model that gives α, a higher bid takes the lead earlier, and so is more likely to lead at the random closing
-// time.
+// The bid is best + α·value, with the α for which lab.Candle expects the highest gain. In that model a higher bid
+// takes the lead earlier, and so is more likely to lead when the auction closes.
 func worthwhile(value, best escrow.Credits, samples uint32) (escrow.Credits, error) {
 	c := lab.Candle{Bidders: int(samples), Value: credits(value), Rival: credits(best)}
 	if samples < 2 { // the last bid wins, so the lowest that is taken is best
@@ -89,8 +90,8 @@ func (v *PoolView) leastBid(first, last uint8) escrow.Credits {
 }
 
 const (
-	// rebidPause is the interval at which the auction is polled. It is short compared with the usual time between two
-	// possible closing times.
+	// rebidPause is the interval at which a bidder polls a candle auction. Such an auction can close only at certain
+	// moments, and the pause is short compared with the usual time between two of them.
 	rebidPause = 200 * time.Millisecond
 	// rebidPatience is how long to keep polling a farm that does not answer. A leader election takes only seconds.
 	rebidPatience = 2 * time.Minute
@@ -262,9 +263,12 @@ func (r *rebidder) covered(winners []auction.CandleBid) bool {
 	return true
 }
 
-// leastWinning returns the lowest amount, at least that of want, that the auction accepts and that would win now. It
-// returns an error if that amount exceeds limit. The bid may have to beat bids for other ranges of periods, which
-// together pay more.
+// leastWinning returns the lowest bid per period with which the account `me` would now win the periods that `want`
+// names. The result is at least want.PerPeriod, and at least the auction's minimum bid. It returns an error if the
+// result exceeds limit.
+//
+// Beating the best bid for the same periods may not be enough. Several bids for other ranges of periods can together
+// pay more.
 func (v *PoolView) leastWinning(me build.ID, want build.LeaseBid, limit escrow.Credits) (escrow.Credits, error) {
 	a := &v.Market.Candle
 	if !a.MayBid(me) {

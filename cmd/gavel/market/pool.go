@@ -89,8 +89,8 @@ func ReadPools(ctx context.Context, f *client.Farm, name string) ([]*PoolView, e
 	return readPools(ctx, f, name, false)
 }
 
-// readPools implements ReadPools. With slotsWanted it also asks how many slots each pool could use, for which the
-// coordinator must wait for all other coordinators.
+// readPools implements ReadPools. If slotsWanted is true, it also asks how many builds each pool could run at once if
+// it had enough workers. That is slower, because the coordinator must wait for answers from all other coordinators.
 func readPools(ctx context.Context, f *client.Farm, name string, slotsWanted bool) ([]*PoolView, error) {
 	answer, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: name, ReadsRules: uint32(build.NewestRules), SlotsWanted: slotsWanted})
 	if err != nil {

@@ -98,7 +98,8 @@ func (v *PoolView) Reminder(me build.ID) string {
 	return ""
 }
 
-// hasTicket reports whether an account has a ticket or a slot that it can still use.
+// hasTicket reports whether an account can still get a build run in this lottery pool. That is so if it holds a ticket,
+// or if one of its tickets was drawn for a turn that is still to come.
 func (v *PoolView) hasTicket(owner build.ID) bool {
 	l := &v.Market.Lottery
 	return slices.ContainsFunc(l.Holders, func(h build.TicketHolder) bool { return h.Owner == owner }) ||

@@ -87,7 +87,8 @@ type lotReport struct {
 	Builds   []string          `json:"builds"`
 }
 
-// unit returns the unit to which a batch or rate pool's prices apply: "a core-second" or "an action".
+// unit returns the unit that the pool's prices are for: "a core-second" or "an action". It applies to rate pools, which
+// charge by time, and to batch pools, which hold one auction for many builds.
 func (v *PoolView) unit() string {
 	if v.rules.Batch.Metered || v.rules.Lane == build.LaneRate {
 		return "a core-second"

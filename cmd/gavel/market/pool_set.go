@@ -71,7 +71,7 @@ func (f *rateFlags) set(r *build.RateRules, epoch time.Duration) error {
 		lasts("fixed", f.fixed, 0, maxFixed), lasts("floor", f.floor, 0, maxFloor))
 }
 
-// feeLanes are the lanes whose builds pay the three fees.
+// feeLanes are the kinds of pool (lanes) in which a build pays fees to its auctioneer, its validators and its uploader.
 var feeLanes = []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery}
 
 // settingFlags are the flags with which a pool overrides the farm's defaults, such as fees and bidding time.

@@ -321,7 +321,8 @@ folder, and incoming shows how its files are read.
 	}
 }
 
-// maxPaidBytes limits the size of the list of paid payouts. It is enough for build.MaxLostPayouts lines.
+// maxPaidBytes limits the size of the file that lists the payouts that the bank has already paid. It is enough for
+// build.MaxLostPayouts lines.
 const maxPaidBytes = 1 << 20
 
 func treasurerReconcileCommand() *cobra.Command {

@@ -21,8 +21,8 @@ func hostNode(ctx context.Context, tethered bool, run func(context.Context, daem
 	return hostNodeUntil(ctx, ctx, tethered, run)
 }
 
-// hostNodeUntil is like hostNode, but with two ways to stop. The node shuts down gracefully when the second context,
-// told, ends. It stops at once when ctx ends, or when the gavel up that started it exits.
+// hostNodeUntil is like hostNode, but with two ways to stop the node. When the context `told` ends, the node shuts down
+// gracefully. When ctx ends, or the gavel up that started the node exits, it stops at once.
 func hostNodeUntil(ctx, told context.Context, tethered bool, run func(context.Context, daemon.Host) error) error {
 	manager := systemd.Take()
 	var up *os.File

@@ -238,9 +238,10 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 	return nil
 }
 
-// sayWhyItWaits wraps the condition callback tell so that it also calls say if the worker has to wait again before it
-// is first ready. Every worker waits once at its start. A further wait has a cause that the user should see, such as a
-// proxy that refuses the connection.
+// sayWhyItWaits returns a callback for a starting worker's status changes, which passes each change on to `tell`.
+//
+// Every worker reports once at its start that it is waiting. If it reports that again before it is ready, the callback
+// also passes the reason to `say`. The user should see such a reason, for example a proxy that refuses the connection.
 func sayWhyItWaits(tell func(daemon.Condition, string), say func(why string)) func(daemon.Condition, string) {
 	waited, ready := false, false
 	return func(c daemon.Condition, sentence string) {

@@ -14,7 +14,8 @@ import (
 	"gavel/cmd/gavel/internal/connect"
 )
 
-// noKind is the value of the KIND argument that removes a worker's kind.
+// noKind is the argument with which gavel worker kind removes a worker's kind. A kind is the admin's name for a
+// worker's hardware and kernel.
 const noKind = "none"
 
 func workerKindCommand() *cobra.Command {

@@ -207,8 +207,9 @@ func drainItself(ctx context.Context, f *client.Farm, term *cli.Terminal, w *cli
 	return nil
 }
 
-// undrainAndStake lets a drained worker take work again, and then adds the stake if one is given. In this order, a refused
-// first step has moved no credits, so the command can be repeated.
+// undrainAndStake lets a drained worker take work again, and then adds the stake if one is given. The stake comes
+// second so that no credits have moved if the farm refuses to undrain the worker. The user can then safely repeat the
+// command.
 func undrainAndStake(ctx context.Context, f interface {
 	Drain(ctx context.Context, w *client.Worker, drain bool) error
 	Do(ctx context.Context, kind build.Type, payload wire.Record) (*gavelv1.Receipt, error)

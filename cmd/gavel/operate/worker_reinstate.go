@@ -36,8 +36,9 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 	}))
 }
 
-// saySuspended prints why each suspended worker gets no work, and the command that reinstates it. It also names the
-// workers whose direct answers were outvoted.
+// saySuspended prints why each suspended worker gets no work, and the command that reinstates it. It also names each
+// worker that gave Bazel a result before verification (a direct answer), and whose result the validators then
+// contradicted.
 func saySuspended(term *cli.Terminal, workers []*client.Worker) {
 	for _, w := range workers {
 		if w.OutvotedShifts > 0 && w.State != client.WorkerRemoved {

@@ -66,8 +66,8 @@ This needs the worker's key, as gavel worker drain does.`,
 	return c
 }
 
-// restake raises or lowers a worker's stake just enough to bring it between least and most. Repeating the command
-// therefore moves no further credits.
+// restake moves a worker's stake into the range from `least` to `most`, by the smallest possible change. So repeating
+// the command moves no further credits.
 func restake(ctx context.Context, call *connect.Call, least, most escrow.Credits) error {
 	term, name := call.Term, call.Args[0]
 	f, _, err := connectWorker(ctx, call)

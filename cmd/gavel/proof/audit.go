@@ -233,7 +233,8 @@ func servedLog(ctx context.Context, r *audit.Request, farm, key string) error {
 	return logOf(ctx, f, r)
 }
 
-// connectAccepting connects to a farm, with the recoveries that an audit accepts.
+// connectAccepting connects to a farm for the audit r. A farm that was recovered, for example from a backup, is trusted
+// only if the user accepts that recovery. The connection also accepts the recoveries in r.Recoveries.
 func connectAccepting(ctx context.Context, farm, key string, r *audit.Request) (*client.Farm, error) {
 	at, err := access.Locate(farm)
 	if err != nil {

@@ -228,8 +228,9 @@ func (f *challengeFlags) show(call *connect.Call, r *ChallengeReport) error {
 // summary.
 const maxStatementBytes = 16 << 20
 
-// readStatement reads the statement in a bundle or envelope. It does not check the signature,
-// because the farm itself checks the group's certificate in the statement.
+// readStatement returns the statement inside an attestation file, which is a Sigstore bundle or a DSSE envelope. It
+// does not check the file's signature. The statement is sent to the farm, which checks the coordinators' joint
+// signature inside it.
 func readStatement(path string) ([]byte, error) {
 	raw, err := farmdir.ReadFile(path, maxStatementBytes)
 	if err != nil {
@@ -293,7 +294,9 @@ func (f *challengeFlags) challenge(ctx context.Context, log tlog.Source, path st
 	return &build.Challenge{Claim: claim, Rest: rest, Certificate: summary.Certificate, Reason: f.reason}, nil
 }
 
-// summaryFor fetches the verification summary of the build to which a provenance belongs.
+// summaryFor fetches the farm's signed verdict on a build (its verification summary) from the transparency log. The
+// build is the one that `statement`, a worker's provenance statement, describes. The error `why` says why the statement
+// is not a summary itself, and is reported if it is no provenance either.
 func summaryFor(ctx context.Context, log tlog.Source, statement []byte, why error) (*attest.Summary, error) {
 	envelope, err := json.Marshal(map[string]any{
 		"payloadType": "application/vnd.in-toto+json", "payload": statement, "signatures": []map[string]any{{"sig": []byte{0}}},

@@ -117,9 +117,11 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 	return proving.Show(t, s.File, g.Report, s.verbose, s.asJSON)
 }
 
-// checkReplaceable returns an error unless path may be overwritten. The file must be absent, empty, or a regular file
-// whose first bytes pass the given test. kind names such files in the error. The check protects other files, such as
-// the FILE that is being proved.
+// checkReplaceable returns an error unless the file at path may be overwritten. That is so if the file is absent or
+// empty, or if the function `is` recognises its first bytes. kind is the name of the recognised format in the error
+// message.
+//
+// The check keeps a mistyped flag from destroying another file, such as the one for which the user wants a proof.
 func checkReplaceable(path, kind string, is func(start []byte) bool) error {
 	info, err := os.Stat(path)
 	switch {

@@ -383,8 +383,10 @@ func rebuildBundle(ctx context.Context, term *cli.Terminal, f *rebuildFlags, bun
 	return nil
 }
 
-// profileBeside returns the sandbox profile in the transcript beside a build's bundle. The transcript is not checked,
-// because a wrong profile can only make the results differ.
+// profileBeside returns the sandbox profile of a build, which identifies how its sandbox behaved. It reads the profile
+// from the build's full record (its transcript), a file in the same directory as the attestation `bundle`.
+//
+// It does not verify that record. A wrong profile can at worst make the rebuilt result differ.
 func profileBeside(bundle string, id build.ID) (_ sandbox.Profile, known bool) {
 	var t build.Transcript
 	raw, err := farmdir.ReadFile(filepath.Join(filepath.Dir(bundle), dossier.FileTranscript), build.MaxTranscriptBytes)

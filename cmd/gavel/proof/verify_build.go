@@ -97,7 +97,8 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 	return weakest, nil
 }
 
-// weaker reports whether the first of two verified files has the worse result.
+// weaker reports whether file a is less well verified than file b. An unconfirmed file is weaker than a confirmed one.
+// Otherwise the file for which fewer machines vouch is weaker.
 func weaker(a, b *proving.Bundle) bool {
 	if a.Confirmed() != b.Confirmed() {
 		return b.Confirmed()

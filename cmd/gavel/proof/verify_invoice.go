@@ -129,8 +129,8 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	return err
 }
 
-// namesFarmOf reports whether the user has explicitly chosen the farm that the audited log belongs to. The genesis
-// inside the log does not count as such a choice.
+// namesFarmOf reports whether the user has explicitly chosen the farm that the audited log belongs to. The log itself
+// names a farm, in its founding record (genesis), but that does not count as the user's choice.
 func (s *verifySettings) namesFarmOf(audited *audit.Report) bool {
 	byFarm := s.invoice.log.Dir == "" && s.invoice.log.URL == "" && !proving.FoundHere(s.invoice.farm)
 	trust := dossier.Trust{Pinned: s.request.Cluster != "" || s.request.Genesis != "" || byFarm, Known: s.request.Known}

@@ -21,7 +21,8 @@ import (
 	"gavel/verify/dossier"
 )
 
-// proofsFlag is the value of the repeatable flag --proof. It reports the same flag type as in earlier releases.
+// proofsFlag is the value of the flag --proof, which may be repeated. Its method Type returns the same name as in
+// earlier releases, so that the flag stays compatible.
 type proofsFlag struct{ paths *[]string }
 
 func (f proofsFlag) Type() string   { return "string" }

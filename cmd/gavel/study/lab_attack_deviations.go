@@ -14,8 +14,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// rolePlays is the number of simulated plays, for each cell of the table, in which the deviating operator has the role
-// under test.
+// rolePlays is how many simulated runs count for each cell in the table of gavel lab attack --deviations. A run counts
+// only if the cheating operator gets the role that the cell tests, builder or validator.
 const rolePlays = 8
 
 // deviationsReport is the JSON output of gavel lab attack --deviations.

@@ -13,8 +13,8 @@ import (
 	"gavel/lab/chart"
 )
 
-// candleReport holds a bidder's problem in a candle auction, and its solutions. The JSON names alpha, pr and eu match
-// the test vectors.
+// candleReport is the output of gavel lab candle: how much to bid in a candle auction, and what each choice is expected
+// to gain. The JSON names alpha, pr (chance to win) and eu (expected utility) are those of the test vectors.
 type candleReport struct {
 	lab.Candle
 	Blocks        int     `json:"blocks"` // n
@@ -106,8 +106,11 @@ bid.`,
 	return c
 }
 
-// solve computes the bidder's chance to win and expected utility, for the documented α and for the best α. own is
-// true if the user gave --alpha.
+// solve computes the bidder's chance to win and its expected gain. The bid is the best rival's bid plus α times the
+// bidder's own value. solve also computes the gain for the α that lab.Candle.Document recommends, and for the α with
+// the highest gain.
+//
+// own is true if the user gave --alpha. Otherwise r.Alpha is set to the recommended α.
 func (r *candleReport) solve(own bool) error {
 	if err := r.Validate(); err != nil {
 		return err
@@ -138,11 +141,13 @@ func (r *candleReport) notes() (notes []string) {
 	return notes
 }
 
-// least returns the smallest α with a chance to win.
+// least returns the value of α up to which a bid has no chance to win. The bid is the best rival's bid plus α times
+// the bidder's own value.
 func (r *candleReport) least() float64 { return 1 / float64(r.Bidders+1) }
 
-// figure returns the chart of the expected utility over α, from the smallest α that can win to the α at which
-// winning earns nothing.
+// figure returns a chart of the bidder's expected gain against α. The bid is the best rival's bid plus α times the
+// bidder's own value. The chart covers at least the range from the smallest α that can win to the α at which winning
+// earns nothing. own is true if the user gave --alpha.
 func (r *candleReport) figure(own bool) *chart.Figure {
 	const points = 400
 	least := r.least()

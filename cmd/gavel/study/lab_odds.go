@@ -31,8 +31,9 @@ func (f *oddsFlags) define(c *cobra.Command) {
 	c.Flags().StringVar(&f.sample, "sample", "", "the share of builds that is validated, such as 5%, or several: 100%,10%,1%")
 }
 
-// read sets the defaults of flags that were not given, and reads the sampling rates. It
-// returns the exact chances, and the part of the JSON that odds and stake have in common.
+// read validates the flags, sets the defaults of those that were not given, and parses --sample. It returns the exact
+// probability of each outcome of a forgery. It also returns the JSON fields that gavel lab odds and gavel lab stake
+// both print.
 func (f *oddsFlags) read(c *cobra.Command) (o auction.Odds, r cases.Result, err error) {
 	if !c.Flags().Changed("workers") || !c.Flags().Changed("colluders") {
 		return o, nil, cli.Usage("give --workers N and --colluders C, such as --workers 20 --colluders 6")
@@ -50,7 +51,7 @@ func (f *oddsFlags) read(c *cobra.Command) (o auction.Odds, r cases.Result, err 
 	return o, r, err
 }
 
-// at returns the exact chances for a number of colluders.
+// at returns the exact probability of each outcome of a forged build, if the given number of workers collude.
 func (f *oddsFlags) at(colluders int) (auction.Odds, error) {
 	o, err := cases.OddsOf(f.workers, colluders, f.validators, f.panel)
 	if err != nil {
@@ -270,7 +271,8 @@ func (f *oddsFlags) colluderPanel() (chart.Panel, error) {
 	}, nil
 }
 
-// figure draws the chances over the number of colluders and of validators.
+// figure returns two charts of the probability of each outcome of a forgery. The first varies the number of colluders,
+// and the second the number of validators.
 func (f *oddsFlags) figure() (*chart.Figure, error) {
 	over, err := f.colluderPanel()
 	if err != nil {

@@ -128,8 +128,9 @@ func (f *stakeFlags) write(w *tabwriter.Writer) {
 	}
 }
 
-// figure draws the stake by the sampling rate, and the stake and the chances by the number of
-// colluders.
+// figure returns three charts. The first shows the required stake against the share of builds that are validated. The
+// second shows that stake against the number of colluders. The third shows the probability of each outcome of a forgery
+// against the number of colluders.
 func (f *stakeFlags) figure() (*chart.Figure, error) {
 	byRate := chart.Panel{
 		Title: fmt.Sprintf("%d of %d parties collude", f.colluders, f.workers),

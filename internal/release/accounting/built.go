@@ -68,9 +68,11 @@ func (l *Ledger) Offer(ctx context.Context, o Output) error {
 
 func (c *counterpart) rank() []int { return []int{c.fit, c.cleared, c.shared} }
 
-// newCounterpart compares a built file with the published file, and returns it as a candidate counterpart. It returns nil unless
-// both are archives or both are plain files. The built file must also have the same name, or be the same kind of
-// package and share many paths.
+// newCounterpart compares a job's output with the published file. It returns the comparison if the output could be the
+// built version of that file, and otherwise nil.
+//
+// Both must be archives, or both must be plain files. They must also have the same name, or else be the same kind of
+// package and share at least half of the smaller one's paths.
 func (a *Account) newCounterpart(o Output, built *listing) *counterpart {
 	theirs := a.listing
 	c := &counterpart{listing: built, job: o.Job, fit: a.File.Fit(o.Path, o.Placed)}
@@ -126,8 +128,9 @@ func (c *counterpart) hasSameMembers(published *listing) bool {
 	return c != nil && slices.Equal(c.paths, published.paths)
 }
 
-// generates reports whether the built file has members, other than metadata, that the commit lacks. With other versions
-// of its tools, such a build may generate different files.
+// generates reports whether the locally built archive has generated files, that is, files that the commit lacks and
+// that are not metadata. The publisher's build may then have generated different files, if it used other versions of
+// the tools.
 func (c *counterpart) generates() bool {
 	for _, r := range c.made {
 		if r.reason == absent {

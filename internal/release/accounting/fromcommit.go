@@ -202,8 +202,12 @@ func (c *commit) matchExports(l *listing, left map[string]*remainder) error {
 // byClone matches the placeholders of export-subst whose values depend on the clone.
 var byClone = regexp.MustCompile(`\$Format:[^$]*%[-+ ]?([dDhtp]|\(describe|\(decorate)[^$]*\$`)
 
-// differsOnlyInRefs reports whether published differs from exported only in lines where blob has an export-subst
-// placeholder whose value depends on the clone.
+// differsOnlyInRefs reports whether two versions of a file differ only in lines that git fills in differently in each
+// clone.
+//
+// blob is the file in the commit, and may have placeholders of export-subst, such as $Format:%d$ for the names of
+// branches and tags. The argument `exported` is the file as git archive writes it here, and `published` is the file in
+// the published archive.
 func differsOnlyInRefs(blob, exported, published []byte) bool {
 	newline := []byte("\n")
 	raw, ours, theirs := bytes.Split(blob, newline), bytes.Split(exported, newline), bytes.Split(published, newline)
@@ -250,8 +254,9 @@ func (c *commit) containerFindings(l *listing) (found []ecosystem.Verdict) {
 	return found
 }
 
-// leftOut returns the commit's files below the package's root that the archive lacks. beside is the subset that lies in
-// folders from which the archive has other files.
+// leftOut returns the files that the commit has in the package's directory, but that the archive l lacks. The result
+// `all` lists every such file. The result `beside` lists only those that lie in the same folder as a file that the
+// archive does have.
 func (c *commit) leftOut(l *listing) (all, beside []string) {
 	shipped, folders := make(map[string]bool, len(l.paths)), map[string]bool{}
 	for _, p := range l.paths {

@@ -114,7 +114,8 @@ type judgement struct {
 	generates bool
 }
 
-// rewrittenByDist matches the committed files that make dist writes anew: gettext merges the translations, and a hook often writes the log.
+// rewrittenByDist matches the committed files that the command `make dist` usually rewrites. These are the translations
+// (.po and .pot), which gettext merges, and ChangeLog, which a hook often generates.
 var rewrittenByDist = regexp.MustCompile(`(\.pot?|^ChangeLog)$`)
 
 // member returns the status of the unexplained member p, and the file against which its diff is shown. It implements

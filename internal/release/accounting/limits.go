@@ -8,7 +8,7 @@ const (
 	keptBytes = 16 << 20
 	// diffBytes limits the content that one pass keeps for diffs.
 	diffBytes = 48 << 20
-	// maxPasses limits how often an archive is read again for single files of metadata.
+	// maxPasses limits how many times an archive is read again to fetch a metadata file whose content is not in memory.
 	maxPasses = 8
 	// maxLinks is how many links Linux follows in one path.
 	maxLinks = 40

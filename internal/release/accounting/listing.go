@@ -86,7 +86,8 @@ func (l *listing) listPlain() error {
 	return err
 }
 
-// topFolder returns the one folder that holds all members, or "". The paths of a wheel or a jar are installed whole.
+// topFolder returns the one folder that holds all files of an archive, or "" if there is none. It always returns "" for
+// a wheel or a jar, because their first folder is part of the installed paths.
 func topFolder(name string, a *archive.Archive) (top string) {
 	if a.Zip && slices.Contains([]string{".whl", ".jar"}, path.Ext(name)) {
 		return ""
@@ -228,7 +229,8 @@ func (l *listing) reread(wanted map[string]*archive.Member) ([]archive.Member, e
 	return a.Members, nil
 }
 
-// forget frees the content of the members that need no diff.
+// forget frees the memory that holds the content of the archive's files. It keeps the content of metadata files, and of
+// the paths in the map `needed`, for which the report may show a diff.
 func (l *listing) forget(needed map[string]*remainder) {
 	for p, m := range l.members {
 		if needed[p] == nil && !isMetadata(m.Path) {

@@ -60,7 +60,8 @@ type File struct {
 	Counterpart string    `json:"counterpart,omitempty"`
 	Findings    []Finding `json:"findings,omitempty"`
 	Remaining   []*Member `json:"remaining"` // the gravest first
-	// LeftOut are the commit's files below Root that the archive lacks. BuiltOnly are the generated files that it lacks.
+	// LeftOut lists the files that the commit has below the directory Root, but that the published archive lacks. BuiltOnly
+	// lists the files that the local build generated, but that the published archive lacks.
 	LeftOut   []string `json:"left_out,omitempty"`
 	BuiltOnly []string `json:"built_only,omitempty"`
 	Notes     []string `json:"notes,omitempty"`

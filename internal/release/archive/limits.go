@@ -11,7 +11,8 @@ const (
 	maxRatio, freeBytes = 500, 256 << 20
 	// maxPathBytes is the longest path or link target that Linux takes.
 	maxPathBytes = 4096
-	// maxDepth limits the number of directories in a path, because each parent directory is looked up.
+	// maxDepth limits the number of directories in the path of an archive's entry. The check of an entry looks up each of
+	// its parent directories, so deeper paths would make that check slow.
 	maxDepth = 128
 	// maxTextBytes limits the sum of all paths, link targets and faults, and the index of a zip. They stay in memory.
 	maxTextBytes = 64 << 20
@@ -20,7 +21,7 @@ const (
 	maxHeaderBytes = 64 << 10
 	// maxWindowBytes limits the decompression window of a zstd stream. It is the window of zstd --ultra -22.
 	maxWindowBytes = 128 << 20
-	// maxCompressions limits nested compression. It is 1 because npm and bsdtar undo a second compression, but GNU tar and
-	// pip do not.
+	// maxCompressions is how many layers of compression an archive may have. Programs disagree about a second layer: npm
+	// and bsdtar decompress it, but GNU tar and pip do not.
 	maxCompressions = 1
 )

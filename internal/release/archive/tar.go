@@ -161,8 +161,10 @@ func (r *reader) tarName(h *header) string {
 	return name
 }
 
-// resolve returns long, the name or link target from an extended header, or short, the one from the plain header, if
-// long is empty. It records a fault if long would have fitted into the plain header but differs from short.
+// resolve chooses between the two forms of a tar entry's name or link target. The argument `short` comes from the plain
+// header, and `long` from an extended header. It returns `long` unless that is empty.
+//
+// It records a fault if the two differ although `long` would have fitted into the plain header.
 func (r *reader) resolve(short, long string) string {
 	if long == "" {
 		return short

@@ -202,8 +202,11 @@ func (z *zipReader) readData(m *Member, e zipEntry, at int64) error {
 	return nil
 }
 
-// checkedData is a reader that computes the CRC of a zip entry's data. If only a data descriptor marks the entry's end,
-// it also searches the data for a false descriptor.
+// checkedData is a reader that computes the CRC of a zip entry's data.
+//
+// Some entries state no size in advance, and their end is marked only by a trailing record (a data descriptor). For
+// such an entry, checkedData also searches the data for a fake descriptor, at which another program could end the entry
+// early.
 type checkedData struct {
 	in                      io.Reader
 	crc                     uint32

@@ -24,7 +24,8 @@ const (
 func u16(b []byte) int64 { return int64(binary.LittleEndian.Uint16(b)) }
 func u32(b []byte) int64 { return int64(binary.LittleEndian.Uint32(b)) }
 
-// u64 caps a number far above all limits, so that sums do not overflow.
+// u64 decodes a little-endian 64-bit number. It caps the result at 2^60, so that sums of such numbers do not overflow.
+// The cap is far above all size limits of this package.
 func u64(b []byte) int64 { return int64(min(binary.LittleEndian.Uint64(b), 1<<60)) }
 
 // zipEntry has the fields that both the index and a local header have, and the two that only the index has.
@@ -181,9 +182,11 @@ func (r *reader) readExtra(e *zipEntry, extra []byte) (zip64 bool) {
 	return zip64
 }
 
-// checkHiddenZip records a fault if a tar file ends with a zip, which pip and unzip would read instead of the tar. If
-// that zip is a regular member of the tar, it is a fault only if pip could install it, because the caller checks the
-// member's bytes anyway.
+// checkHiddenZip records a fault if a tar file ends with a zip, because pip and unzip would read the zip instead of the
+// tar.
+//
+// The zip may simply be the last file in the tar, whose bytes the caller checks anyway. That is a fault only if pip
+// could install the zip as a Python package.
 func (r *reader) checkHiddenZip() error {
 	at, record, err := r.lastEndRecord()
 	if record == nil {
@@ -207,7 +210,8 @@ func (r *reader) checkHiddenZip() error {
 	return nil
 }
 
-// isPythonPackage reports whether the index of a zip names a file that pip needs. An index that is too large to search counts as one.
+// isPythonPackage reports whether pip could install a zip, because its index mentions setup.py, pyproject.toml or a
+// .dist-info folder. To be safe, it also returns true if the index is too large to search or cannot be read.
 func (r *reader) isPythonPackage(indexAt, endAt int64) bool {
 	if endAt-indexAt > maxTextBytes {
 		return true

@@ -45,7 +45,8 @@ type Commit struct {
 	ID string // in hex
 }
 
-// Rules returns the layout of a package, or nil if the package is of another kind.
+// Rules is a function that knows one packaging system, such as npm. It returns how the files of a package map to the
+// commit, or nil if the package belongs to another system.
 type Rules func(Package, Commit) *Layout
 
 // Layout describes how the members of a package map to a commit, and the verdicts on its metadata.
@@ -55,13 +56,15 @@ type Layout struct {
 	Root string
 	// Source, unless nil, returns the path that a member must have in the commit. Otherwise that is the member's path below Root.
 	Source func(member string) string
-	// Metadata has the verdict on each member that the packaging tool generates. These members are not compared byte for
-	// byte with the commit.
+	// Metadata has a verdict for each file in the package that the packaging tool generates, such as PKG-INFO. The key is
+	// the file's path. These files are not compared byte for byte with the commit.
 	Metadata map[string]Verdict
 	// Findings are problems of the package as a whole, such as a name that two manifests have.
 	Findings []Verdict
-	// Hazards are files that run automatically, and omitted files that change the result of an import. They are cleared if
-	// a build from the commit has the same members.
+	// Hazards has a verdict for each risk that a file-by-file comparison would miss. A file in the package is such a risk
+	// if it runs automatically. A file of the commit is one if the package omits it, and an import then loads other code.
+	//
+	// The hazards are dropped if a package built from the commit has the same files.
 	Hazards []Verdict
 	// Notes are remarks for the user that do not affect the result, such as that a library's lock file was generated.
 	Notes []string

@@ -18,8 +18,7 @@ import (
 	"gavel/verify/typed"
 )
 
-// Name is the name of the job file. The file lies at the top of a project, or in the subdirectory that the constant
-// aside names.
+// Name is the name of the job file. The file lies at the top of a project, or in the subdirectory .ci.
 const (
 	Name  = "gavel.toml"
 	aside = ".ci"
@@ -225,7 +224,9 @@ func Named(jobs []*Job, names []string) (all []*Job, _ error) {
 	return all, nil
 }
 
-// named returns the job with a name, or all combinations of a matrix that begin with it.
+// named returns the jobs that a name selects. That is the job with exactly this name, and all jobs whose names continue
+// with a slash. For example, cross/linux selects the matrix job cross/linux/arm64. It returns an error if there is
+// none.
 func named(jobs []*Job, name string) (found []*Job, err error) {
 	for _, j := range jobs {
 		if rest, ok := strings.CutPrefix(j.Name, name); ok && (rest == "" || rest[0] == '/') {

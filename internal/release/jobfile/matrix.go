@@ -12,7 +12,8 @@ type combination []setting
 
 type setting struct{ variable, value string }
 
-// maxVariables limits the variables of a matrix. Eight with two values each make MaxJobs.
+// maxVariables limits the number of variables in a job's matrix. Few files can come near it: eight variables with two
+// values each already make MaxJobs jobs.
 const maxVariables = 16
 
 // combinations returns the combinations of a job's matrix. A job without one has a single, empty combination.

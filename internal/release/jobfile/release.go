@@ -23,7 +23,8 @@ type Release struct {
 	Repository, Workflow string
 	// Images are addresses in registries. A rebuild looks there for the images that the jobs pin.
 	Images []string
-	// Recipe is the only version of the recipe that the commit accepts. Zero accepts all.
+	// Recipe is the only version of the recipe that the commit accepts, or 0 if it accepts all versions. The recipe is
+	// gavel's rule for turning a tagged commit into the builds of a release.
 	Recipe uint8
 	// Flat is true if the release's folder has no subdirectories. Names is the pattern for the file names in such a folder,
 	// or empty.
@@ -139,9 +140,11 @@ func logHost(text string) string {
 	return u.Hostname()
 }
 
-// Describe sets Log and Recoveries from a farm's log address and the id of its newest recovery. That recovery covers
-// all earlier ones, and is zero if there was none. A loopback address is left out, because other people could not use
-// it.
+// Describe stores in r the address of a farm's transparency log, and the id of the farm's newest recovery. It leaves
+// out a loopback address, because other people could not use it.
+//
+// A recovery continues a farm from a backup or a single coordinator. The newest id covers all earlier recoveries, and
+// is zero if there was none.
 func (r *Release) Describe(log string, recovery [32]byte) {
 	host := strings.ToLower(logHost(log))
 	if ip, _ := netip.ParseAddr(host); host != "" && !strings.HasSuffix("."+host, ".localhost") && !ip.IsLoopback() && !ip.IsUnspecified() {

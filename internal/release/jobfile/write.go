@@ -15,8 +15,10 @@ type Draft struct {
 	Options []Option
 	Needs   []string
 	Manual  bool
-	// Variables are the names of the matrix's variables, and Values has the list of values for each. Each entry of Exclude
-	// gives values for the first variables, in the same order.
+	// Variables are the names of the variables in the job's matrix. Values[i] lists the values of Variables[i].
+	//
+	// Each entry of Exclude describes combinations that are left out. It has one value for each of the first few variables,
+	// in the order of Variables.
 	Variables       []string
 	Values, Exclude [][]string
 }

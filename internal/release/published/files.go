@@ -108,8 +108,9 @@ func Sort(files []*File) {
 	slices.SortStableFunc(files, func(a, b *File) int { return cmp.Compare(rank(a.Result), rank(b.Result)) })
 }
 
-// Open reports whether running any of the jobs could still change the file's result. unique is true if no two outputs
-// have the same name.
+// Open reports whether the check of this file is still undecided, because one of the given jobs could change its
+// result. The argument `unique` says that no two outputs have the same name. In that case the first output with the
+// file's name decides.
 func (f *File) Open(jobs []*jobfile.Job, unique bool) bool {
 	mayMake := func(j *jobfile.Job) bool {
 		if f.Likeness(j.Name) < f.Likeness(f.Job) { // the name tells the file's platform

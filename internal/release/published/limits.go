@@ -10,7 +10,8 @@ const (
 	maxExplained = 20
 	// maxNamed is how many functions a sentence names, and maxQuotedLines how many lines it quotes.
 	maxNamed, maxQuotedLines = 8, 3
-	// maxRewritten limits how many functions of unchanged size are listed as different. If more differ, the cause is that
-	// data has moved, and the list would be meaningless.
+	// maxRewritten limits how many functions are listed whose code differs between two programs although its size is equal.
+	// If there are more, the likely cause is that data has moved, which changes addresses in many functions. A list would
+	// then be meaningless.
 	maxRewritten = 20
 )

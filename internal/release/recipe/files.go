@@ -131,8 +131,11 @@ func (f *directory) addRepository(ctx context.Context, w *walk, dir string, rule
 	return f.addGit(w)
 }
 
-// addGit adds a minimal .git directory to the inputs. Since recipe 2, .git also holds the input files' blobs, so that `git
-// archive` works. The blobs are loose objects, not a pack, so the farm already has most of them from the previous release.
+// addGit adds a minimal .git directory to the build's inputs.
+//
+// From version 2 of the release recipe on, .git also holds a git blob for each input file, so that `git archive` works.
+// Each blob is a file of its own (a loose object), and not part of a pack. So the farm already has most of these files
+// from the previous release.
 func (f *directory) addGit(w *walk) error {
 	all := map[string]opener{}
 	for name, content := range w.git.GitFiles() {

@@ -127,7 +127,9 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	return nil
 }
 
-// FileIn returns the gavel.toml path that an encoded action's salt records. It returns "" if the action is not for this job and commit.
+// FileIn returns the path of the gavel.toml from which an encoded action of a release was computed. The action records
+// that path in its salt, a free text that is part of its digest. FileIn returns "" if the action is not for this job
+// and commit.
 func FileIn(action []byte, job, commit string) string {
 	before, _, isAction := bytes.Cut(action, []byte(", commit "+commit+", tag "))
 	if _, file, found := bytes.Cut(before, []byte(": job "+job+" of ")); isAction && found && len(file) <= maxPathBytes {

@@ -141,7 +141,7 @@ func ConfigOf(p *lineage.Proof, image string) []byte {
 	return nil
 }
 
-// Made converts the outputs of a result to inputs for other jobs.
+// Made lists the output files of a build's result, in the form in which another job takes them as inputs.
 func Made(m *build.Manifest) (all []upload.Made) {
 	for _, e := range annex.Entries(m.Outputs) {
 		all = append(all, upload.Made{Entry: e})

@@ -49,9 +49,13 @@ func checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
 	return err
 }
 
-// blameInputs handles `cause`, an error that stopped the check, such as a missing package. If the inputs in the release's folder are
-// intact, it returns cause. If they are missing or modified, a check of the whole folder fails: blameInputs sets c.Report and returns
-// nil. A check of a single file does not require intact inputs, so it gets an error that names both problems.
+// blameInputs finds out whether damaged inputs explain why a check has stopped. The inputs are the copies of packages
+// and other downloads in the release's folder. The argument `cause` is the error that stopped the check, such as a
+// missing package.
+//
+// If the inputs are intact, it returns cause. If they are missing or changed and the whole folder is being checked, it
+// stores a failed report in c.Report and returns nil. If only one file is being checked, it returns an error that names
+// both problems.
 func (c *Checked) blameInputs(w Wanted, cause error) error {
 	p, err := c.first()
 	if err != nil || p.Release == nil {

@@ -12,8 +12,11 @@ import (
 	"gavel/internal/release/recipe"
 )
 
-// openProject opens the project that contains the directory `source`. If that project has no release, it falls back to the project that the
-// proof names. The user's directory comes first, because a vendored project in the same commit trusts its own farm and account.
+// openProject opens, at the given tag, the project that contains the directory `source`. If that project defines no
+// release, it opens the project whose gavel.toml the proof names.
+//
+// The user's directory has priority over the proof. The commit may contain a copy of somebody else's project, whose
+// gavel.toml trusts that person's farm and account.
 func openProject(ctx context.Context, source, tag string, proof proofFile) (*recipe.Commit, error) {
 	c, none := recipe.Open(ctx, source, tag)
 	if !errors.Is(none, recipe.ErrNoRelease) {

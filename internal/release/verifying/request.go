@@ -70,7 +70,8 @@ type Checked struct {
 	lists *statusLists
 }
 
-// proofFile returns a proof. It reads the file only once, because a proof may be large or come from a pipe.
+// proofFile is a function that returns the proof in one file. It reads that file only at its first call, because a
+// proof may be large or come from a pipe.
 type proofFile func() (*lineage.Proof, error)
 
 func proofAt(path string) proofFile {

@@ -85,9 +85,11 @@ type operatorList struct {
 	write func(*build.Admit) error
 }
 
-// apply sends the edited key list until the farm's list matches it, in case another admin overwrites it. It returns
-// that list and the last snapshot of the farm. A list that replaces the whole old list is sent only once, because the
-// last such list is meant to win.
+// apply sends an operator's edited key list to the farm. It returns that list, and the farm's state as last read.
+//
+// Another admin may overwrite the list at the same time. So apply reads the list back, and repeats the edit until the
+// farm has it, at most maxSends times. A change that replaces the whole list is sent only once, because the last
+// replacement should win.
 func (o operatorList) apply(c *change, e *edit, r *snapshot) (*build.Admit, *snapshot, error) {
 	for sends := 0; ; sends++ {
 		list, err := r.edited(c, e)

@@ -68,8 +68,10 @@ func newcomerLines(self *gavelv1.SelfResponse, hasPrices bool, key build.ID, fil
 	}
 }
 
-// OpenedToCustomers prints a warning if the pool that the admin has just created or opened is a private farm's first
-// open pool with prices, because anybody can then open an account. before is the farm's state before the change.
+// OpenedToCustomers warns the admin if a private farm has just got its first open pool with prices. From then on,
+// anybody who reaches the farm can open an account.
+//
+// pool is the pool that the admin has created or opened. The argument `before` is the farm's state before that change.
 func OpenedToCustomers(term *cli.Terminal, before *gavelv1.InfoResponse, pool *build.Pool) {
 	if pool.Lane != build.LaneHouse && hasPrivatePool(before) && !slices.ContainsFunc(before.Pools, sells) {
 		term.Say("warning: a pool with prices opens this private farm to customers. Everybody who reaches its port can now open an account, store files, read all images, and pull images with the farm's registry passwords. A dropped user is a customer too")

@@ -58,8 +58,8 @@ func (r *snapshot) plan(c *change) (*edit, error) {
 	return e, nil
 }
 
-// warnOfOwnWorkers warns if an edit puts users under an operator that has workers. On a farm whose workers all have
-// that operator, these users cannot build.
+// warnOfOwnWorkers adds a warning to e if it adds users to an operator that also has workers. A worker never builds for
+// the users of its own operator. So these users cannot build at all if the farm has no other workers.
 func (r *snapshot) warnOfOwnWorkers(e *edit, operator string) {
 	isUser := func(m build.Member) bool { return m.Machine == "" && !r.isWorker(m.Account) }
 	isWorker := func(m build.Member) bool { return r.isWorker(m.Account) }

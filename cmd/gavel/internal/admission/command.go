@@ -15,7 +15,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// MaxKeys is how many keys fit into one command of the farm (a test compares).
+// MaxKeys is the most keys that one operator's list can have, because the whole list must fit into one command to the
+// farm. A test checks that it matches the farm's limit.
 const MaxKeys = 512
 
 // AdmitCommand returns the command gavel account admit, which changes which keys may act for an operator.
@@ -119,8 +120,9 @@ func (f *admitFlags) change(args []string) (*change, error) {
 	return c, nil
 }
 
-// drops reports whether the argument at index belongs to --drop rather than --add. If only one of these flags is given,
-// it covers all arguments, even from the end of the line.
+// drops reports whether the argument at the given index belongs to --drop rather than --add. An argument belongs to the
+// last of these flags before it. If the command line has only one such flag, all arguments belong to it, wherever it
+// stands.
 func (f *admitFlags) drops(index int, arg string) (drop bool, err error) {
 	if len(f.sections) > 1 && index < f.sections[0].start {
 		return false, cli.Usage("write --add or --drop before %q", arg)

@@ -129,7 +129,8 @@ func (t ties) lines(f fates) (lines []string) {
 	return lines
 }
 
-// remains is the farm state, read after a drop, that determines which access a dropped account keeps as a customer.
+// remains holds facts about the farm, read after the admin has taken accounts off an operator's key list. They
+// determine what these accounts may still do as outside customers.
 type remains struct {
 	teams      []client.Team
 	hasPrivate bool // the farm has a private pool

@@ -1,5 +1,7 @@
-// Package admission edits the operators' lists of keys, and tells admins and newcomers what an admission means for them.
-// It never decides who is a member: it reads that from a coordinator. It never takes a registered worker off a list,
+// Package admission edits the key list of each operator, which names the keys that may act for that operator. It also
+// tells admins and new users what it means for them to be on such a list.
+//
+// It never decides who is a member of the farm, but asks a coordinator. It never takes a registered worker off a list,
 // because that worker would go on building and then fail to restart.
 package admission
 
@@ -102,8 +104,10 @@ func (r *snapshot) list(operator string) *build.Admit {
 // was changed.
 func (r *snapshot) accountOf(key build.ID) build.ID { return cmp.Or(r.owners[key], key) }
 
-// entry finds an account's entry in a key list. It also finds an entry under the hash of a later key of the account,
-// which exists if the admin listed that key before it became the account's key. Such an entry admits nobody.
+// entry returns the account's entry in an operator's key list, and reports whether there is one.
+//
+// An entry normally has the account's id. But the admin may have listed a key that only later became this account's
+// key. That entry has the key's hash instead, and admits nobody. entry finds it too.
 func (r *snapshot) entry(list *build.Admit, account build.ID) (build.Member, bool) {
 	if m, listed := list.Member(account); listed {
 		return m, true

@@ -136,8 +136,8 @@ const ExitNoTests = 4
 // maxRegexBytes keeps a flag below the system's limit for one argument.
 const maxRegexBytes = 100_000
 
-// downloadFlags returns the flags that make Bazel download the given outputs. Without them Bazel would trust its cached
-// record of a remote file, and run nothing.
+// downloadFlags returns the flags that make Bazel download the given outputs. Without the flags, Bazel would run
+// nothing for these outputs, because it would trust its cached record that the farm has them.
 func (b *Bazel) downloadFlags(outputs []string, downloaded bool) []string {
 	var each []string
 	for _, name := range outputs {

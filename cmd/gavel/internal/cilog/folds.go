@@ -28,7 +28,8 @@ func serviceHere() service {
 // ShowsColours reports whether the CI service is known to show colours.
 func ShowsColours() bool { return serviceHere() != unknown }
 
-// begin returns the line that begins a block. GitLab wants a name that no other block of the log has.
+// begin returns the line that begins a foldable block in the CI service's log. The argument `name` must be unique
+// within the log, because GitLab identifies a block by it.
 func (s service) begin(name, title string) string {
 	switch s {
 	case gitHub:

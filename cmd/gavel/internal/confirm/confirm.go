@@ -64,16 +64,18 @@ func (d Demand) shortfall(s check.Step) error {
 	return s.Assurance.Meets(o)
 }
 
-// Weak returns the steps that do not meet the demand. Such a step was confirmed by too few machines, was built only
-// with warm caches, or had its validators drawn from too few workers.
+// Weak returns the steps that are not verified as well as d demands. A step is weak if too few machines confirmed it,
+// or if its validators were drawn from too few workers. It is also weak if all its runs reused a cache from earlier
+// builds (warm runs).
 func (d Demand) Weak(steps []check.Step) []check.Step {
 	return slices.DeleteFunc(slices.Clone(steps), func(s check.Step) bool { return d.shortfall(s) == nil })
 }
 
-// Ordered returns how many validators to request when the weak steps are rebuilt.
+// Ordered returns how many validators to request when the insufficiently verified steps are built again.
 //
-// That can be more than d.Validators. A proof uses the run with the most confirmations, and the newest among equals. So
-// a new run needs as many confirmations as an old run that has many warm or revoked ones.
+// That can be more than d.Validators. A proof uses the run that the most workers have confirmed, and the newest run
+// among equals. An old run may have many confirmations that d does not count, because the workers reused caches or
+// their keys were revoked. The new run needs at least as many, or the proof would still use the old run.
 func (d Demand) Ordered(weak []check.Step) int {
 	ordered := d.Validators
 	for _, s := range weak {

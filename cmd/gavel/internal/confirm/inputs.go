@@ -80,9 +80,12 @@ func Supply(ctx context.Context, to Store, blobs lineage.Blobs, steps []check.St
 
 func digestOf(d lineage.Digest) cas.Digest { return cas.OfSum(d.SHA256, d.SizeBytes) }
 
-// withBazels returns the directories in which to look for input files: dir and, if dir is a Bazel workspace, its output
-// base. The output base contains the files below external/, which nobody uploads for a cache hit. It is found through
-// the link bazel-out, which leads to BASE/execroot/WORKSPACE/bazel-out.
+// withBazels returns the directories in which to look for a build's input files. These are dir and, if dir is a Bazel
+// workspace, Bazel's output base.
+//
+// The output base has the files of external repositories, below external/. The farm may lack them, because Bazel
+// uploads no inputs for a cached action. The output base is found through the link bazel-out, which leads to
+// BASE/execroot/WORKSPACE/bazel-out.
 func withBazels(dir string) []string {
 	out, err := filepath.EvalSymlinks(filepath.Join(dir, "bazel-out"))
 	if err != nil || filepath.Base(filepath.Join(out, "..", "..")) != "execroot" {
@@ -91,8 +94,10 @@ func withBazels(dir string) []string {
 	return []string{dir, filepath.Join(out, "..", "..", "..")}
 }
 
-// find returns a file below dirs that has one of the paths and the digest d, or "". It also tries each path without the
-// source directory prefix that builds with packages use.
+// find returns the path of a local file with the digest d, or "". It looks for each of `paths` in each of `dirs`.
+//
+// A build that has downloaded packages keeps its sources in the subdirectory attest.SourceDir. So find also tries each
+// path without that prefix.
 func find(dirs, paths []string, d cas.Digest) string {
 	for _, dir := range dirs {
 		for _, path := range paths {

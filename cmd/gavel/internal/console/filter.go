@@ -12,7 +12,8 @@ import (
 const (
 	// maxLineBytes bounds the memory for a line. A longer line is broken.
 	maxLineBytes = 64 << 10
-	// maxParameterBytes is enough for a style with three colours in RGB. A longer sequence is dropped.
+	// maxParameterBytes limits the parameters of a terminal's control sequence. A longer sequence is dropped. The limit
+	// leaves room for a style that sets three RGB colours.
 	maxParameterBytes = 80
 	// maxPenBytes limits the colour sequences that are repeated at the start of each line to restore the current colours.
 	// The oldest are dropped.
@@ -73,7 +74,8 @@ func (f *filter) flush() string {
 	return f.collect()
 }
 
-// end returns the unfinished line with a line end, and makes the filter ready for another output.
+// end finishes the filtering of one command's output. It returns the last, incomplete line with a newline added, if
+// there is one. The filter can then be used for another command.
 func (f *filter) end() string {
 	if f.begun || len(f.line) > 0 {
 		f.endLine()

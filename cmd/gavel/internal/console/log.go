@@ -20,8 +20,8 @@ import (
 	"gavel/internal/protocol/logend"
 )
 
-// If a build's log has not begun yet, it is requested up to lateLogTries times, lateLogPause apart. A worker resends a
-// refused chunk of its log after 200 ms.
+// If a build's log has not begun yet, it is requested up to lateLogTries times, with lateLogPause between the tries.
+// The pause is longer than the 200 ms after which a worker resends a chunk of its log that was refused.
 const (
 	lateLogTries = 5
 	lateLogPause = 300 * time.Millisecond

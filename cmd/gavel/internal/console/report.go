@@ -61,8 +61,9 @@ func Took(millis int64) string {
 	return words.Lasting(time.Duration(min(millis/1000, 1<<32)) * time.Second)
 }
 
-// Trust returns the trust row of a summary. It names the workers whose results were rejected, and then the builds'
-// trust badges. The badge of the reproduced builds comes last.
+// Trust returns the line of a summary that says how well the builds were verified. It first names the workers whose
+// results were rejected. Then it lists each level of verification (badge) that occurs among the builds. The level of
+// the builds that other machines reproduced comes last.
 func Trust(reports ...*client.Report) string {
 	var parts, caught, outvoted []string
 	count := map[string]int{} // by badge

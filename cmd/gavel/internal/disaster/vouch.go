@@ -153,8 +153,11 @@ func (p *petition) vouch(ctx context.Context, call *connect.Call) error {
 	return nil
 }
 
-// bindToFarm sets the petition's cluster, account and old key at the first step, and verifies them at later steps. This keeps
-// a forged line from making a coordinator sign for another account.
+// bindToFarm ties a request to replace the admin's key (a petition) to the connected farm.
+//
+// In a new petition, it fills in the cluster's id, the admin's account and the admin's current key. A petition that
+// another signer has passed on, as a pasted line of text, must already have these values. So a forged line cannot make
+// a coordinator sign for another account.
 func (p *petition) bindToFarm(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse) error {
 	g, err := dossier.ReadGenesis(info.Genesis)
 	if err != nil {

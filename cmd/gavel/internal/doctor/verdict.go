@@ -23,7 +23,8 @@ type Verdict struct {
 	Lines []string
 	// Runs are the machine's tools that run in a build.
 	Runs []string
-	// Profiles are the sandbox profiles that the sandbox gives.
+	// Profiles lists the sandbox profiles that this machine can provide. A profile identifies how a sandbox behaves, as far
+	// as a build can observe it.
 	Profiles []string
 }
 

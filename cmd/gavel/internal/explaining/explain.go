@@ -255,8 +255,11 @@ func askAbout(ctx context.Context, f *client.Farm, found jobnames.Found) (*gavel
 	return e, refused(err)
 }
 
-// errNoAction reports that the invocation exists but has no such action. askAll prefers it to the error for another
-// key, which cannot see the invocation at all.
+// errNoAction reports that the farm knows the requested run of Bazel (invocation), but that this run has no such
+// action.
+//
+// askAll asks with several keys, and some of them may not see the run at all. It then returns this error, because it is
+// the more informative one.
 var errNoAction = errors.New("there is no such action")
 
 // refused converts the gRPC error of an Explain call into an error for the user. A refusal by the farm gets exit status

@@ -20,9 +20,9 @@ const Default = "farm"
 
 // AddDirectory adds --farm, and its alias --dir, to a command that needs a farm's directory.
 //
-// byDefault is the value if neither flag is given. If it is not empty, the command ignores $GAVEL_FARM, and warns if
-// that names another directory. Such a command creates or rewrites a coordinator, often while the variable still names
-// the inviting or backed-up farm.
+// byDefault is the directory if neither flag is given. A command with such a default ignores $GAVEL_FARM, and warns if
+// that variable names another directory. This suits commands that create or restore a coordinator. While they run, the
+// variable often still names the farm that issued the invitation or the backup.
 func AddDirectory(c *cobra.Command, dir *string, byDefault, usage string) {
 	c.Flags().StringVar(dir, "farm", byDefault, usage)
 	c.Flags().StringVar(dir, "dir", byDefault, "the same as --farm `DIR`")

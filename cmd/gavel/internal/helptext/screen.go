@@ -65,8 +65,9 @@ func usage(c *cobra.Command) string {
 	return "Usage: " + line
 }
 
-// firstExamples returns the examples in c's help text up to the first one that calls c. It adds the examples that
-// directly follow, up to n in total.
+// firstExamples returns the examples for the short help of c. It takes the examples in c's help text up to and
+// including the first one that calls c. If these are fewer than n, it adds examples that follow without text in
+// between, up to a total of n.
 func firstExamples(c *cobra.Command, n int) []string {
 	all := Examples(c.Long)
 	end := 1 + slices.IndexFunc(all, func(example string) bool { return strings.Contains(example, c.CommandPath()) })

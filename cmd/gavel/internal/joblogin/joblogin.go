@@ -198,9 +198,11 @@ func loginEnded(err error) bool {
 	return ok && refused.Code == build.CodeNotAllowed && strings.HasPrefix(refused.Detail, ended)
 }
 
-// currentFarm returns the newest connection, after logging in again if the login has expired. refused is a connection that
-// the farm has just refused, or nil. If it is the newest one, the login may also be renewed up to maxSkew early,
-// because the farm's clock may be ahead.
+// currentFarm returns the newest connection to the farm. If the CI job's login has expired, it first logs in again.
+//
+// The argument `refused` is nil, or a connection whose login the farm has just called expired. If that is the newest
+// connection, the farm's clock may be ahead of this machine's. currentFarm then also renews a login that ends within
+// maxSkew.
 func (s *Session) currentFarm(ctx context.Context, refused *client.Farm) (_ *client.Farm, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

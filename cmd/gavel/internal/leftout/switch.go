@@ -33,9 +33,12 @@ func AtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gav
 	}
 }
 
-// printSwitchEffects prints the report of AtSwitch. said maps each connected worker's id to the sandbox that the worker reported
-// to its coordinator. It is needed because, under the rules without profiles, the farm state stores neither profiles
-// nor releases.
+// printSwitchEffects prints which gavel release each worker runs, and which workers would get no builds under the rules
+// version `to`.
+//
+// The map `said` has the sandbox that each connected worker has described to its coordinator, by the worker's id. Under
+// older rules this is the only source of a worker's release and sandbox profile, because the replicated state stores
+// neither.
 func printSwitchEffects(term *cli.Terminal, info *gavelv1.InfoResponse, to build.Rules, workers []*client.Worker, said map[string]*gavelv1.Sandbox) error {
 	workers = slices.DeleteFunc(workers, func(w *client.Worker) bool { return w.State == client.WorkerRemoved })
 	if len(workers) == 0 {

@@ -1,5 +1,8 @@
-// Package overpaid records the payouts that a recovery has lost from the farm's history, and prints the debts that
-// result. The farm state decides which account owes how much.
+// Package overpaid deals with payouts that a farm has forgotten. A payout turns credits into money. If a farm is
+// recovered from a backup, it can lose the record of a payout, and the account then has both the money and the credits.
+//
+// The package reports such payouts to the farm, and prints the resulting debts. The farm decides which account owes how
+// much.
 package overpaid
 
 import (
@@ -15,8 +18,10 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Book sends the reconciliation m to the farm. It uses the command Reconcile, which older rules also accept, unless m
-// has payouts to accounts that the farm has lost. These need the newer ReconcileAll.
+// Book tells the farm about payouts that were paid but that a recovery has lost from its history.
+//
+// It normally sends the command Reconcile, which older versions of the farm's rules accept too. If m has payouts to
+// accounts that the farm has lost as well, it sends ReconcileAll, which needs newer rules.
 func Book(ctx context.Context, f *client.Farm, rules build.Rules, m *build.ReconcileAll) (err error) {
 	const newer = "Under the newest rules that account alone owes the amount: gavel cluster rules newest"
 	switch {

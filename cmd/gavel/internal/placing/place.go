@@ -75,9 +75,12 @@ func (pl *placer) replace(declared []string, results []upload.Made) error {
 	return nil
 }
 
-// claim returns the results that gavel will treat as its own files, which a later build may exclude from its upload and
-// remove. It also marks the existing files that must be backed up before they are replaced. All three maps go from path
-// to fingerprint.
+// claim decides which files of a build's result gavel will treat as its own. A later build may leave such a file out of
+// its upload, and may remove it. claim also lists in pl.unsaved the existing files that must be backed up before they
+// are replaced.
+//
+// The argument `results` has the new files, and `earlier` has the files that gavel wrote last time. Both maps and the
+// returned one go from path to fingerprint.
 func (pl *placer) claim(results, earlier map[string]string) (own map[string]string) {
 	own, pl.unsaved = map[string]string{}, map[string]bool{}
 	for p, result := range results {
@@ -92,8 +95,8 @@ func (pl *placer) claim(results, earlier map[string]string) (own map[string]stri
 	return own
 }
 
-// saveAndPut writes one result. It first backs up the existing file at that path, if claim has marked it as having no
-// other copy.
+// saveAndPut writes one file of a build's result. If it replaces a file that exists nowhere else, it first makes a
+// backup copy. placer.claim has listed such files in pl.unsaved.
 func (pl *placer) saveAndPut(root *os.Root, m upload.Made) error {
 	if pl.unsaved[m.Path] && !pl.baseline.changed(root, m.Path) {
 		if err := pl.left.Copies.save(root, m.Path); err != nil {
@@ -153,7 +156,8 @@ func (pl *placer) putAll(root *os.Root, results []upload.Made) (first error) {
 	return first
 }
 
-// untouched returns the declared paths that contain only unchanged files written by an earlier call of replace.
+// untouched returns those of a build's declared output paths that hold only gavel's own files. A file is gavel's own if
+// an earlier call of placer.replace wrote it, and nobody has changed it since. The paths are relative to dir.
 func untouched(dir string, declared []string) (paths []string) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 // notCompared is the subdirectory of a download that contains the build's reports.
 const notCompared = "not-compared"
 
-// Stage downloads a build's result into a new directory, and returns its entries.
+// Stage downloads the result of build id into a new directory, whose path is the argument `stage`. It returns the
+// downloaded entries, each with its path on this machine.
 func Stage(ctx context.Context, farm *client.Farm, id [32]byte, stage string) ([]upload.Made, error) {
 	silent := *farm
 	silent.Detail = func(string, ...any) {} // the details would name the stage

@@ -18,7 +18,7 @@ type Question struct {
 	check.Request
 	Farm, Account string // as --farm and --key have them
 	Provenances   bool   // see Gather
-	// Advice is added to the error if no farm is reached.
+	// Advice is a hint for the user, which is appended to the error message if no farm can be reached.
 	Advice string
 }
 

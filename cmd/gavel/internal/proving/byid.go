@@ -83,9 +83,11 @@ func Find(ctx context.Context, at *access.Place, key, digits string) (_ *Named, 
 	return n, nil
 }
 
-// Summary finds the build whose id begins with digits, and sets r's bundle and trusted farm for checking that build's
-// signed summary. It asks the farm, so that a withdrawn result is detected. If orSaved is set and the farm is down, it
-// uses the locally saved attestations instead, and returns a nil Named.
+// Summary prepares r for checking the farm's signed summary of one build. It finds the build whose id begins with
+// `digits`. It then sets r.Bundle to the summary's file, and r's trusted farm to the build's farm.
+//
+// It asks the running farm, so that a withdrawn result is detected. If the farm is down and orSaved is true, it uses
+// the attestations that were saved on this machine, and returns a nil Named.
 func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key, digits string, orSaved bool) (*Named, error) {
 	at, err := access.Locate(farm)
 	if err != nil {
@@ -123,7 +125,8 @@ func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key
 	return n, nil
 }
 
-// Today returns a lookup that asks the farm for the current record of the steps that led to a file of the build.
+// Today returns a function that asks the farm for the current status of the build steps behind one of this build's
+// files. Unlike a saved attestation, the answer shows whether a result has been withdrawn since.
 func (n *Named) Today() check.Today { return remote.Today(lineageOf(n.Farm), n.ID) }
 
 // Attestation returns the path in dir of the attestation of a worker that got the delivered result.

@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// verdictPatience is how long a walk through a file's build steps waits for the pending verdicts at one depth.
+	// verdictPatience limits the wait for pending verdicts while a file's proof is gathered. The build steps are followed
+	// back level by level, and the limit applies to each level.
 	verdictPatience = 2 * time.Minute
 	// hurryEvery is the minimum interval between two commands that ask the farm to verify the account's builds at once.
 	// Each such command stays in the farm's log.
@@ -26,8 +27,8 @@ func lineageOf(farm *client.Farm) lineage.Farm {
 	return &remote.Farm{Client: &hurrying{Client: farm.Client}, Patience: verdictPatience, Tell: func(sentence string) { farm.Tell("%s", sentence) }}
 }
 
-// hurrying is a client that tells the farm when somebody is waiting for a verdict. Otherwise the validators check early
-// answers only when they are idle.
+// hurrying is a client that tells the farm when somebody is waiting for a verdict. A private farm can deliver a result
+// before it is verified. Unless somebody waits, the validators check such a result only when they are idle.
 type hurrying struct {
 	*api.Client
 	told time.Time

@@ -77,9 +77,11 @@ func FoundHere(flag string) bool {
 	return flag == "" && strings.TrimSpace(os.Getenv(farmdir.FarmVariable)) == "" && farmdir.Named("") != ""
 }
 
-// chosenByUser reports whether a farm that has answered can be trusted as the user's own choice. An implicit ./farm counts
-// only if all its addresses are on this machine, because anybody can ship such a directory with a file, but nobody can
-// ship a running farm.
+// chosenByUser reports whether a farm that has answered counts as the user's own choice, and can therefore be trusted.
+//
+// A farm that was only found in ./farm counts only if all its addresses are on this machine. An attacker could ship
+// such a directory together with the checked file, and point it at the attacker's own farm. But a download cannot start
+// a farm on this machine.
 func chosenByUser(flag string, at *access.Place) bool {
 	if !FoundHere(flag) {
 		return true

@@ -34,7 +34,8 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	return gather(ctx, farm, r, provenances, true)
 }
 
-// gather implements Gather. If trusted is false, the connected farm does not become the trusted farm by default.
+// gather implements Gather. If the argument `trusted` is true and r names no farm, the proof is checked against the
+// connected farm. If it is false, gather does not fill in that farm.
 func gather(ctx context.Context, farm *client.Farm, r check.Request, provenances, trusted bool) (*Gathered, error) {
 	asked, err := r.Demands() // so a mistake in a flag shows before the walk
 	if err != nil {

@@ -46,7 +46,8 @@ type Bundle struct {
 	Request *dossier.Request
 	// Name is the file's name as the user gave it.
 	Name string
-	// Opened lists the facts in the report's Proven that were established only through --open and --source.
+	// Opened lists those entries of Report.Proven that the attestation alone does not prove. They were checked with the
+	// extra files or the clone that the user gave with --open or --source.
 	Opened []string
 }
 

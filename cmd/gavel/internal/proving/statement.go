@@ -62,8 +62,11 @@ func (q *Question) statementAs(ctx context.Context, t *cli.Terminal, at *access.
 	return all[0], nil
 }
 
-// maker finds the best build step that made q.File, and returns a Statement with only Step set. If there is no usable
-// step, Refused has the reason instead.
+// maker finds the build step that made q.File. Of the steps that the farm lists for the file, it takes the first that
+// the user's key may read.
+//
+// The returned Statement has only Step set. If there is no such step, or its result is refuted or has no verdict yet,
+// Refused has the reason instead.
 func (q *Question) maker(ctx context.Context, farm *client.Farm) (s fetch.Statement, _ error) {
 	if err := checkRegular(q.File); err != nil {
 		return s, err

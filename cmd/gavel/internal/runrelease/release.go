@@ -238,7 +238,8 @@ func (rel *release) openImage(ctx context.Context, farm *client.Farm, j *jobfile
 	return img.Config, nil
 }
 
-// finishedOrder returns the order of a release's task, whose needs have passed.
+// finishedOrder returns the complete build order for one job of a release. Its inputs include the outputs of the jobs
+// that this job depends on, so these jobs must already have passed.
 func (t *task) finishedOrder() (*client.Order, error) {
 	results := recipe.Results{}
 	for _, need := range t.needs {

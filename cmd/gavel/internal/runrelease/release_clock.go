@@ -42,9 +42,11 @@ func clockOf(report *client.Report) verifying.Clock {
 	return c
 }
 
-// exitStatus returns the exit status for a task's report. If the job has its own vary option, any dependence that a
-// validator finds fails it, as in gavel submit. If only vary-clock in [release] asks for variation, two validators must
-// find the dependence.
+// exitStatus returns the exit status for the task's build.
+//
+// Validators may run the build in a varied environment, such as with another date. If the job's own option `vary` asks
+// for that, the job fails as soon as one validator finds that the result depends on the variation, as in gavel submit.
+// If only vary-clock in the table [release] asks for it, two validators must find that.
 func (t *task) exitStatus(warn bool) int {
 	report := *t.report
 	if t.clock && !clockOf(t.report).Dated() {

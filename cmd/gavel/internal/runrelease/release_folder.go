@@ -46,9 +46,8 @@ func (r *run) signRelease(ctx context.Context, p *lineage.Proof) (map[string][]b
 	return map[string][]byte{verifying.BundleName: bundle, verifying.KeyName: keys.PEM(key)}, nil
 }
 
-// avoidNewFiles redirects the release into a new subdirectory if writing it would replace a file. The folder was empty
-// when the command began, so somebody has created that file since. In that case it returns an error that names the new
-// location.
+// avoidNewFiles keeps the release from overwriting a file that somebody has put into its folder while the command ran.
+// If there is such a file, it points rel.folder at a new subdirectory, and returns an error that names this location.
 func (rel *release) avoidNewFiles(layout []verifying.Placed) error {
 	names := append([]string{verifying.ProofName, verifying.SumsName, verifying.BundleName, verifying.KeyName, verifying.InputsName, verifying.InputsArchive}, verifying.IgnoreNames...)
 	for _, p := range layout {
@@ -111,8 +110,9 @@ func digestIn(root *os.Root, name string) (lineage.Sum, error) {
 	return attest.DigestOf(f)
 }
 
-// nameRenamed prints the outputs whose names in a flat release folder no longer contain the stem of their original
-// names.
+// nameRenamed tells the user about outputs that are hard to recognise in the release's folder. In a folder without
+// subdirectories (a flat folder), a pattern can rename the outputs. An output is listed if its new name lacks the part
+// of its old name before the first dot.
 func (r *run) nameRenamed(layout []verifying.Placed) {
 	var renamed []string
 	for _, p := range layout {

@@ -59,8 +59,10 @@ func (r *run) warnOfPrivateImages() {
 	}
 }
 
-// whyPrivate returns the reason why none of a commit's registry addresses makes an image public, or "" if one may. An
-// address that is not in followed is assumed to have the image.
+// whyPrivate returns the reason why other people cannot download an image from a registry, or "" if they probably can.
+//
+// addresses are the registry addresses that the commit's gavel.toml lists. The argument `followed` says to which image
+// some of them lead. Any other address is assumed to have the image.
 func whyPrivate(image string, addresses []string, followed []check.ImageAddress) string {
 	why := "the commit names no registry that has"
 	for _, address := range addresses {

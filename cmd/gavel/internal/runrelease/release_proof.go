@@ -47,7 +47,9 @@ type ReleaseResult struct {
 	Farm string `json:"farm"`
 }
 
-// checkFolder refuses a folder that is in use, and outputs that would replace the folder's own files.
+// checkFolder returns an error if the release cannot be written into its folder, which is release/TAG by default. That
+// is so if the folder is in use, or if a job's output has the name of a file that gavel release itself writes, such as
+// SHA256SUMS.
 func (rel *release) checkFolder() error {
 	rel.folder = cmp.Or(rel.folder, filepath.Join("release", filepath.FromSlash(rel.commit.Tag)))
 	own := append([]string{verifying.ProofName, verifying.SumsName, verifying.InputsName}, verifying.IgnoreNames...)

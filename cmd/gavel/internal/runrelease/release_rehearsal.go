@@ -17,9 +17,11 @@ import (
 	"gavel/sandbox"
 )
 
-// rehearse turns a plain run into a release trial. At a tag without uncommitted changes, the release's jobs get the
-// same actions that gavel release would submit. Otherwise it lists the uncommitted files. The caller must call done
-// after the run.
+// rehearse makes gavel run a trial of the release, if the project defines one.
+//
+// If HEAD has a tag and nothing is uncommitted, the release's jobs get the same actions that gavel release would
+// submit. If there are uncommitted changes, rehearse only lists the changed files. The caller must call the returned
+// function after the run.
 func (r *run) rehearse(ctx context.Context) (done func()) {
 	top := jobfile.Top(r.file)
 	if !r.releases || !checkout.InWorkTree(top) {
@@ -107,7 +109,8 @@ func statusOf(ctx context.Context, dir string, pathspecs ...string) ([]string, e
 	return lines, err
 }
 
-// askedFiles returns the paths that git does not track, and that a line with ! in the directory's .gavelignore adds to the upload.
+// askedFiles returns the untracked files in dir that the user wants uploaded anyway. Each is named by a line that
+// begins with ! in the directory's .gavelignore.
 func askedFiles(ctx context.Context, dir string) (asked []string, _ error) {
 	text, _ := jobfile.Content(filepath.Join(dir, upload.IgnoreName)) // most projects have none
 	for line := range strings.Lines(string(text)) {

@@ -66,10 +66,13 @@ func (r *run) prove(ctx context.Context, t *task) error {
 	return nil
 }
 
-// maxProofsInDirs limits the proofs of files in a job's directories, because each takes a moment and repeats the evidence.
+// maxProofsInDirs limits how many files inside a job's output directories get a proof each. If there are more, none of
+// them gets one. Each proof takes a moment to make, and repeats the same records.
 const maxProofsInDirs = 200
 
-// provedFiles returns the outputs that get a proof, and how many are left without one.
+// provedFiles returns the files of a job's result that get a proof each. A file that is itself a declared output always
+// gets one. The non-empty files inside output directories get one only if they are at most maxProofsInDirs. Otherwise
+// the result `left` is their number.
 func provedFiles(made []upload.Made, declared []string) (proved []upload.Made, left int) {
 	var inDirs []upload.Made
 	for _, m := range made {
@@ -170,5 +173,5 @@ func escapeMarkdown(text string) string {
 	return unlinked.Replace(b.String())
 }
 
-// unlinked keeps GitHub and GitLab from making a link of an address.
+// unlinked escapes the URLs in a Markdown text, so that GitHub and GitLab do not turn them into links.
 var unlinked = strings.NewReplacer("://", `\://`, "www.", `www\.`)

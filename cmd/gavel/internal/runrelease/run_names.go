@@ -65,7 +65,8 @@ func projectName(top string) string {
 	return strings.ToValidUTF8(filepath.Base(abs), "\uFFFD") // a note with other bytes cannot be sent
 }
 
-// buildOf returns the farm's record of a build, or nil. Its action lets gavel explain compare a job with its earlier run.
+// buildOf fetches the farm's record of the build that r reports on, or returns nil. The record names the build's
+// action, which gavel explain needs to compare a job with its earlier run.
 func buildOf(ctx context.Context, farm *client.Farm, r *client.Report) *gavelv1.Build {
 	ctx, cancel := context.WithTimeout(ctx, notesTimeout)
 	defer cancel()

@@ -90,9 +90,11 @@ func (j journal) Note(digest, id [32]byte) {
 	}
 }
 
-// Resume implements client.Journal. It returns a usable build with the same digest that an interrupted run left for the
-// job, and cancels the job's other leftover builds. If the job has changed, it also cancels the leftover builds of
-// dependent jobs, because they would occupy workers.
+// Resume implements client.Journal. It looks among the builds that an interrupted gavel run has left behind for this
+// job. It returns one whose order has the given digest, if the function `usable` accepts it, and cancels the others.
+//
+// If none has that digest, the job has changed. Resume then also cancels the leftover builds of the jobs that depend on
+// it, because they would occupy workers in vain.
 func (j journal) Resume(ctx context.Context, digest [32]byte, usable func(*gavelv1.Build) bool) (id [32]byte, found bool) {
 	r, t := j.run, j.task
 	left := r.notes.Take(r.noteName(t))
@@ -153,8 +155,10 @@ func (j journal) buildOf(ctx context.Context, note *runnotes.Note) *gavelv1.Buil
 	return b
 }
 
-// cancel cancels the build b, which an interrupted run left for the given task, and releases its note. If the builder
-// has already finished, it only removes the note.
+// cancel cancels the build b, which an interrupted gavel run has left behind for the task `of`. If b's builder has
+// already finished, the build is left to end by itself.
+//
+// note is the file in which that run recorded b. cancel removes it, unless the cancellation fails.
 func (j journal) cancel(ctx context.Context, of *task, note *runnotes.Note, b *gavelv1.Build) {
 	if b.Verdict != "" || b.CommittedMillis > 0 { // the farm finishes the check of a result
 		note.Remove()

@@ -15,9 +15,11 @@ import (
 // age.
 const slashShown = 30 * 24 * time.Hour
 
-// Say prints the recent slashes of the shown workers. For each slash it also prints how many of all the farm's workers
-// were convicted in the same requester's builds, because a malicious build can recognise a machine and get an honest
-// worker slashed.
+// Say prints the recent penalties for wrong results (slashes) of the workers in the list `shown`.
+//
+// For each slash it names the build's requester, and counts the workers in the list `all` that were slashed in that
+// requester's builds. A high count is suspicious, because a malicious build can recognise a machine and give a
+// different result there. That gets an honest worker slashed.
 func Say(term *cli.Terminal, shown, all []*client.Worker, now time.Time) {
 	convicted := map[string]map[string]bool{}
 	for _, w := range all {

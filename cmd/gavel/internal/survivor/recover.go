@@ -214,8 +214,11 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 	return p, nil
 }
 
-// dealAlone generates a threshold group key for a group of one coordinator. It returns the encoded deal, from which the
-// node decrypts its key share when it starts.
+// dealAlone generates a new group key, with which the coordinators jointly sign random draws, for a farm that has only
+// one coordinator.
+//
+// The result `raw` is the encoded beacon.Deal. It contains the coordinator's secret share, encrypted to sealKey, which
+// the node decrypts when it starts.
 func dealAlone(c beacon.Ceremony, sealKey []byte) (raw []byte, key beacon.GroupKey, _ error) {
 	receiver, err := hpke.DHKEM(ecdh.X25519()).NewPublicKey(sealKey)
 	if err != nil {

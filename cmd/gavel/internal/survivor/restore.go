@@ -16,8 +16,10 @@ import (
 )
 
 // Restore creates a new coordinator from a backup that was unpacked into dir. It moves the files to the paths in c, and
-// generates the coordinator's two keys there. No roster contains these keys, so the coordinator cannot start before a
-// recovery is written.
+// generates the coordinator's two keys there.
+//
+// The farm's list of coordinators does not have these new keys yet. So the coordinator can start only after Plan.Write
+// has recorded the recovery.
 func Restore(ctx context.Context, dir string, h *backup.Head, c *coordinator.Config) (*Survivor, error) {
 	at := func(name string) string { return filepath.Join(dir, name) }
 	if err := errors.Join(move(at(backup.Node), c.Dir), move(at(backup.Store), c.StoreDir())); err != nil {

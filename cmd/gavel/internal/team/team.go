@@ -181,7 +181,8 @@ then shares its logs again.
 	})
 }
 
-// teamSwitch makes c a command that sets one setting of a team to shared or own.
+// teamSwitch sets up c as a command with the arguments TEAM and either "shared" or "own". The command calls the
+// function `share` to change one setting of that team, and passes true for "shared".
 func teamSwitch(c *cobra.Command, share func(*client.Farm, context.Context, string, bool) error) *cobra.Command {
 	c.Args = cli.Wants("TEAM", "shared|own")
 	return aboutTeams(c, connect.NoJSON, func(ctx context.Context, f *client.Farm, call *connect.Call) error {

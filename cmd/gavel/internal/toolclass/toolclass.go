@@ -26,8 +26,9 @@ type census struct {
 	pool    *build.Pool
 	domains map[string]map[string]bool // by class
 	all     map[string]bool
-	// present is the set of all domains that count for the risk of collusion, including those that take no builds without
-	// an image. It is nil unless the pool is private and the rules have build.RuleOddsKept.
+	// present is the set of all independent parties (operators or machines) that count when the risk of collusion is
+	// computed. It includes parties that take only builds with an image. It is nil unless the pool is private and the
+	// farm's rules have build.RuleOddsKept.
 	present map[string]bool
 }
 
@@ -66,8 +67,11 @@ func (c *census) validators(class string) (n int, ok bool) {
 	return d.Validators(build.MaxSeats)
 }
 
-// large reports whether a tool class is large enough to get builds without an image. A class for which the default
-// number of validators is not safe enough qualifies only if no other class is larger.
+// large reports whether enough machines have the given tool class to get builds without an image. A tool class is a
+// group of machines with the same installed tools.
+//
+// In a small class, the default number of validators may leave too high a risk of collusion. Such a class counts as
+// large only if no other class is larger.
 func (c *census) large(class string) bool {
 	size := len(c.domains[class])
 	if !c.pool.LargeEnough(c.params, client.DefaultValidators, size, len(c.all)) {

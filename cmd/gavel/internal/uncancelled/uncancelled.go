@@ -82,7 +82,8 @@ func (e *Error) latest() string {
 	return words.Lasting(millis(leftMillis).Truncate(time.Minute) + time.Minute)
 }
 
-// allowedMillis returns how long the commands of one worker that checks the build may run.
+// allowedMillis returns the longest time that one validator may spend running the build in the named round of checks.
+// That is a multiple of the build's time limit if the validator must run the command several times.
 func (e *Error) allowedMillis(round string) int64 {
 	switch {
 	case round == build.RoundRecheck.String():

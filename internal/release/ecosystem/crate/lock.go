@@ -124,8 +124,8 @@ func (l lock) keepsPinsOf(committed lock, crate string) bool {
 	return true
 }
 
-// hasEdgesOf reports whether each dependency in part, another lock file, resolves to the same version in l. It is also
-// true if l is empty.
+// hasEdgesOf reports whether the lock file l agrees with another lock file, the argument `part`. They agree if each
+// dependency in `part` resolves to the same version in l. An empty l agrees with everything.
 func (l lock) hasEdgesOf(part lock) bool {
 	edges := l.edges()
 	for edge := range part.edges() {

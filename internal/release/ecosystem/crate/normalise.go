@@ -53,12 +53,16 @@ func (c *crate) judgeManifest(theirs table) (hasPrograms bool) {
 	return hasPrograms
 }
 
-// isSetAtPublishing reports whether a difference is the crate's version, or the address of a registry that the commit only names.
+// isSetAtPublishing reports whether d concerns a value of Cargo.toml that may be set only when the crate is published.
+// One such value is the crate's version. The other is the URL of a dependency's registry, for which the commit has only
+// a name.
 func isSetAtPublishing(d manifest.Difference) bool {
 	return slices.Equal(d.Keys, []string{"package", "version"}) || d.Keys[len(d.Keys)-1] == "registry-index" && !d.Added && !d.Removed
 }
 
-// lacksUnknownKey reports whether a target or a dependency lacks a key that cargo probably ignores and drops, such as plugin.
+// lacksUnknownKey reports whether d is a harmless omission in the published Cargo.toml. That is so if a target or a
+// dependency has lost a key that cargo does not seem to know, such as "plugin". cargo drops such keys when it packs a
+// crate.
 func lacksUnknownKey(d manifest.Difference) bool {
 	keys := d.Keys
 	if keys[0] == "target" && len(keys) > 2 {

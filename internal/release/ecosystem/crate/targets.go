@@ -18,9 +18,11 @@ var targetKinds = []targetKind{
 	{"lib", "autolib", ""}, {"bin", "autobins", "src/bin"}, {"example", "autoexamples", "examples"}, {"test", "autotests", "tests"}, {"bench", "autobenches", "benches"},
 }
 
-// normaliseTargets replaces the targets of both manifests by a table, keyed by name, of all targets that cargo would
-// find. A recent cargo lists all targets when it packs, except those whose files it does not pack. It reports whether
-// the crate has binary targets.
+// normaliseTargets makes the targets of the published manifest (theirs) and the commit's manifest (ours) comparable. It
+// reports whether the crate has binary targets.
+//
+// A recent cargo writes all targets into the published manifest, except those whose source files it does not pack. So
+// in both manifests, the targets are replaced by a table of all targets that cargo would find, keyed by name.
 func (c *crate) normaliseTargets(theirs, ours table) (hasPrograms bool) {
 	for _, kind := range targetKinds {
 		published, committed := kind.targets(theirs, c.shipped), kind.targets(ours, c.committed)
@@ -46,7 +48,8 @@ func (c *crate) normaliseTargets(theirs, ours table) (hasPrograms bool) {
 	return len(manifest.Sub(theirs, "bin")) > 0
 }
 
-// targets returns the declared and the discovered targets of a manifest.
+// targets returns a crate's cargo targets of the kind k, such as its binaries, by name. They include the targets that
+// the manifest t declares, and those that cargo would discover among the files.
 func (k targetKind) targets(t table, files manifest.Paths) table {
 	pkg := manifest.Sub(t, "package")
 	name := manifest.Text(pkg["name"])

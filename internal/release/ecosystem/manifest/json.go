@@ -39,8 +39,10 @@ func Text(value any) string {
 // pairs is a JSON object whose key order matters, stored as alternating keys and values.
 type pairs []any
 
-// DecodeJSON decodes a JSON object, and refuses duplicate keys. Below the keys named in ordered it preserves the key
-// order, so that such objects are equal only if their keys have the same order.
+// DecodeJSON decodes a JSON object, and refuses duplicate keys.
+//
+// The argument `ordered` names keys, such as "exports", whose values depend on the order of their own keys. Objects
+// below those keys keep that order, so two of them are equal only if their keys come in the same order.
 func DecodeJSON(text []byte, ordered ...string) (Table, error) {
 	if len(text) > maxJSONBytes {
 		return nil, fmt.Errorf("it has more than %d MiB", maxJSONBytes>>20)

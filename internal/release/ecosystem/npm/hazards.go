@@ -60,8 +60,8 @@ func omissions(published table, shipped, committed manifest.Paths) (hazards []ec
 	return hazards
 }
 
-// installed returns the package's paths as npm would install them. npm unpacks no symbolic link, so installed removes
-// each link whose absence changes which code is loaded.
+// installed returns the paths that npm would install from the package. npm does not unpack symbolic links. The result
+// omits a link only if that matters, because Node.js or npm would behave differently without it.
 func installed(pkg ecosystem.Package) manifest.Paths {
 	all := manifest.Paths(pkg.Paths())
 	return slices.DeleteFunc(slices.Clone(all), func(name string) bool {
@@ -94,8 +94,9 @@ func resolve(files manifest.Paths, request string) string {
 	return ""
 }
 
-// replacement returns the file that require loads from the package in place of the commit's file omitted, or "" if
-// there is none.
+// replacement returns the file that Node.js's require would load in place of a missing file, or "" if there is none.
+// The argument `omitted` is a path that the commit has and the package lacks. For example, a/index.js can take the
+// place of a.js.
 func replacement(omitted string, shipped, committed manifest.Paths) string {
 	for _, ending := range endings {
 		if request, ok := strings.CutSuffix(omitted, ending); ok && resolve(committed, request) == omitted {

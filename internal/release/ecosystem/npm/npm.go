@@ -59,8 +59,9 @@ func Lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 	return lay(pkg, commit)
 }
 
-// withoutTop returns a layout with a finding for a tar that has several top folders and that npm could install, and
-// otherwise nil. npm strips the first part of each path, so it would merge these folders.
+// withoutTop checks a tar whose files do not all lie in one top folder. If npm could install that tar, it returns a
+// layout that reports the problem, and otherwise nil. npm strips the first folder from each path, so it would merge the
+// top folders into one.
 func withoutTop(shipped manifest.Paths) *ecosystem.Layout {
 	for _, name := range shipped {
 		if top, rest, _ := strings.Cut(name, "/"); rest == manifestFile && (top == packedTop || !shipped.Has(manifestFile)) {

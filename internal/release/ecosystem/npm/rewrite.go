@@ -37,8 +37,8 @@ var packers = []packer{
 	},
 }
 
-// judge compares a published package.json with the commit's, as each of npm, yarn and pnpm would rewrite it. It returns
-// the best of these verdicts.
+// judge compares a published package.json with the commit's file at the path `against`. npm, yarn and pnpm each rewrite
+// that file differently when they pack. judge tries all three, and returns the most favourable verdict.
 func (w *workspace) judge(published table, against string) ecosystem.Verdict {
 	published = normalised(published)
 	committed, _ := readManifest(w.commit, against) // readWorkspace has read it

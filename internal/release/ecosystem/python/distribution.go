@@ -274,8 +274,10 @@ func parseRequires(text string) (facts, error) {
 	return facts{dependencies: all}, err
 }
 
-// allFacts merges the facts of all metadata files. A list that a complete package does not state counts as empty,
-// because an older setuptools has dependencies only in requires.txt, and writes no empty list.
+// allFacts merges the facts from all metadata files of the package.
+//
+// If the package's metadata is complete, a list that no file mentions, such as the dependencies, counts as empty and
+// not as unknown. An older setuptools records dependencies only in requires.txt, and writes nothing if there are none.
 func (d *distribution) allFacts() facts {
 	all := facts{}
 	if len(d.damaged) == 0 && (d.wheel || len(d.eggInfoDirs()) > 0) {

@@ -85,8 +85,9 @@ func (d *distribution) installation(m *manifest, member string) (installed, sour
 	return installed, source
 }
 
-// foundBefore returns the paths in the commit that Python would run before, or instead of, the module in file when it
-// is imported.
+// foundBefore returns the paths that could run first, or instead, when Python imports the module at the path `file`.
+// For pkg/a.py these include pkg/a/__init__.py, a compiled pkg/a.so, and pkg/__init__.py. The paths are those of the
+// commit, and need not exist.
 func (m *manifest) foundBefore(file string) (rivals []string) {
 	module := strings.TrimSuffix(file, ".py")
 	rivals = append(rivals, module+"/__init__.py")

@@ -94,11 +94,13 @@ func (j judge) aspect(member string, a aspect, stated []string, built facts) eco
 	return verdict(outcome, "its %s %s", a, difference(stated, made, "this machine's build"))
 }
 
-// pureTag matches the tags that a publisher can choose for pure Python, without a change in the commit.
+// pureTag matches the compatibility tags of a wheel that has only Python code, such as py3-none-any. A publisher can
+// choose among these tags without changing the commit.
 var pureTag = regexp.MustCompile(`^(purelib|py\d+-none-any|build .*)$`)
 
-// mayDiffer reports whether an honestly built package can have the stated values for an aspect, although the manifest
-// declares other ones.
+// mayDiffer reports whether an honest build could explain a difference in one part (aspect) of a package's metadata,
+// such as its version. The argument `stated` has the values in the published package, and `declared` has those in the
+// commit's manifest.
 func (j judge) mayDiffer(a aspect, stated, declared []string) bool {
 	switch {
 	case a == projectVersion:
@@ -118,7 +120,8 @@ func (j judge) mayDiffer(a aspect, stated, declared []string) bool {
 	return j.root.rewritten[a]
 }
 
-// difference names all entries that only one of two sorted lists has.
+// difference describes how the sorted list `stated` differs from the sorted list `wanted`, as in: has "a" and lacks
+// "b", unlike OTHER. The argument `other` names the origin of the wanted list.
 func difference(stated, wanted []string, other string) string {
 	only := func(a []string, b listing) string {
 		var quoted []string
@@ -139,7 +142,9 @@ func difference(stated, wanted []string, other string) string {
 	return strings.Join(parts, " and ") + ", unlike " + other
 }
 
-// hasModules reports whether the package has each module of a top_level.txt. pip removes these modules when it uninstalls an egg.
+// hasModules reports whether the package really contains all the named modules. The names come from the package's file
+// top_level.txt, whose path is `member`. A foreign name would be dangerous, because pip removes each listed module when
+// it uninstalls an egg.
 func (j judge) hasModules(member string, names []string) bool {
 	base := path.Dir(path.Dir(member))
 	return !slices.ContainsFunc(names, func(name string) bool {
@@ -148,7 +153,8 @@ func (j judge) hasModules(member string, names []string) bool {
 	})
 }
 
-// sources judges a SOURCES.txt. setuptools reads the file again, and may install what it lists.
+// sources checks that the package's SOURCES.txt lists only files that the package or the commit has. That matters
+// because setuptools reads this list when it builds the package, and may install the listed files.
 func (j judge) sources(member string) ecosystem.Verdict {
 	content, ok := j.Read(member)
 	if !ok {
@@ -246,8 +252,10 @@ func (j judge) addWheelMembers(all map[string]ecosystem.Verdict) {
 	}
 }
 
-// choiceOfFiles checks a wheel's files against a local build, if setup.py chooses them and their origin was only
-// guessed. Without this check, any file of the commit could replace the one that setup.py chooses.
+// choiceOfFiles checks that a wheel has the same files as a wheel that was built on this machine.
+//
+// It acts only if setup.py chooses the wheel's files, so that gavel has merely guessed which file of the commit each
+// one comes from. Without the check, a publisher could ship another file of the commit in place of the right one.
 func (j judge) choiceOfFiles() ecosystem.Verdict {
 	if !j.root.guessed {
 		return ecosystem.Verdict{Outcome: ecosystem.Agrees}

@@ -127,8 +127,9 @@ func (m *manifest) placeModule(module string, bases ...string) {
 	}
 }
 
-// placePattern adds the part of a glob pattern before its first wildcard to the placement. The pattern is relative to
-// base, which corresponds to site-packages.
+// placePattern records that the wheel may install the files that a glob pattern selects. It uses only the part of the
+// pattern before the first wildcard. The pattern is relative to the directory `base`, whose content is installed into
+// site-packages.
 func (m *manifest) placePattern(base, pattern string) {
 	if fixed := fixedPart(pattern); fixed != "" {
 		m.modules[fixed] = clean(base, fixed)

@@ -13,8 +13,10 @@ import (
 	"gavel/internal/release/ecosystem"
 )
 
-// Lay returns the layout of an sdist or a wheel. For any other archive it returns nil, unless the archive omits files
-// so that pip would install different code than the commit has.
+// Lay returns how the files of a Python package, an sdist or a wheel, map to the commit.
+//
+// For any other archive it normally returns nil. The exception is a source archive that omits a file of the commit, so
+// that pip would install different code. The result then reports that omission.
 func Lay(p ecosystem.Package, c ecosystem.Commit) *ecosystem.Layout {
 	d := open(p)
 	if d == nil || !d.wheel && sameFile(p, "PKG-INFO", c, "PKG-INFO") { // a plain archive of a commit that has this file
