@@ -2,10 +2,12 @@ package lab
 
 import "math"
 
-// Candle models how much to bid in a candle auction, which closes at a random time. The bidder bids Rival + α·Value.
-// The higher its bid, the less likely it is that the auction closes before it leads. The model comes from the parachain
-// allocation document: the auction may close in each of n blocks, and the bidder has a value V against the highest
-// rival's Vmax.
+// Candle is a model of how much to bid in a candle auction, which closes at a random time. The bidder bids Rival +
+// α·Value, and must choose α. The higher its bid, the less likely it is that the auction closes before the bidder
+// leads.
+//
+// The model comes from a document on auctions of blockchain (parachain) slots. There, the auction may close in any of n
+// blocks, V is the bidder's value, and Vmax is that of the strongest rival.
 type Candle struct {
 	// Bidders is n, the number of blocks in which the auction may close. The name is misleading, and is kept for
 	// compatibility.
@@ -49,8 +51,9 @@ func (c Candle) Hopeless() bool { return (c.Value-c.Rival)/c.Value <= c.maxLosin
 // maxLosingAlpha returns the largest α for which the chance to win is 0.
 func (c Candle) maxLosingAlpha() float64 { return 1 / float64(c.Bidders+1) }
 
-// Document returns the α that the parachain allocation document recommends, 1/√(n−1). That formula ignores V and
-// Vmax, so it is not optimal.
+// Document returns the α that the model's source recommends, 1/√(n−1). The source is a document on auctions of
+// blockchain (parachain) slots. Its formula ignores the bidder's and the rival's values, so Best can give a higher
+// gain.
 func (c Candle) Document() float64 { return 1 / math.Sqrt(float64(c.Bidders-1)) }
 
 // Best returns the α that maximises Utility, and that utility. With D = V − Vmax,

@@ -25,27 +25,31 @@ type Experiment struct {
 	Rounds       int     `json:"rounds"`
 	Seed         uint64  `json:"seed"`
 
-	// Ring is the number of colluding bidders, or 0. Only the best of them competes. Where honest bids are equilibria, it
-	// bids the best response to the outsiders' bids. The other members do not bid, or ask the reserve price.
+	// Ring is the number of bidders who collude, or 0. Only the member with the highest value, or the lowest cost,
+	// competes. The other members do not bid, or ask the reserve price.
+	//
+	// In mechanisms whose honest bids are equilibrium bids, the competing member bids its best response to the bidders
+	// outside the ring.
 	Ring int `json:"ring,omitempty"`
 	// Sybils is the number of extra identities under which the deviating bidder bids. That bidder is bidder 0, or the best
 	// member of the ring. It splits its capacity, its bid in a contest and its tickets among the identities. If only one
 	// unit is traded, each identity bids for it. A pilot run picks the best of a few bidding strategies, which
 	// Report.Strategy names.
 	Sybils int `json:"sybils,omitempty"`
-	// Shills is the number of false bids by the other side: the seller, or the buyer if the
-	// mechanism is reverse. Shills have the usual capacity. The j-th of s bids the value at the
-	// quantile j/(s+1) of the distribution; in contests and lotteries it bids what that value bids
-	// in equilibrium, because others take it for real. A unit that a shill gets is not traded or
-	// paid.
+	// Shills is the number of fake bids that the party running the auction places to move the price. That party is the
+	// seller, or the buyer if sellers bid. A unit that a shill wins is neither traded nor paid.
+	//
+	// Each shill has the same capacity as a real bidder. Of s shills, number j bids the value at the quantile j/(s+1) of
+	// the distribution. In contests and lotteries it makes the equilibrium bid for that value, because the other bidders
+	// take it for real.
 	Shills int `json:"shills,omitempty"`
-	// Shade makes the deviator bid value·(1−Shade), or cost·(1+Shade) in reverse mechanisms. In
-	// contests and lotteries it bids less than in equilibrium by this part.
+	// Shade is the fraction by which the cheating bidder departs from its honest bid. A buyer bids value·(1−Shade), and
+	// a seller bids cost·(1+Shade). In contests and lotteries, the bid is (1−Shade) times the equilibrium bid.
 	Shade float64 `json:"shade,omitempty"`
 }
 
-// Report is the result of an experiment. Fairness and Gini of a round are those of its allocations
-// to bidders, or of their chances if the unit is drawn.
+// Report is the result of a simulation. Fairness and Gini measure how evenly a round's units are spread among the
+// bidders. If the winner is drawn by lot, they measure the bidders' chances instead.
 type Report struct {
 	Experiment
 	Revenue       Estimate `json:"revenue"` // what real bidders pay, or are paid, with the deviation

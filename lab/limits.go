@@ -21,8 +21,8 @@ const (
 	MinAlpha = 0.01
 	MaxAlpha = 1000
 
-	// MaxTicketsEach limits the number of tickets that the highest value can buy. So counts are
-	// exact in a float, and their sum stays below auction.MaxTickets.
+	// MaxTicketsEach limits how many lottery tickets a bidder can afford: the highest value divided by the ticket price.
+	// The limit keeps ticket counts exact in a float, and their sum below auction.MaxTickets.
 	MaxTicketsEach = 1e6
 )
 

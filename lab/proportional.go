@@ -7,7 +7,8 @@ import (
 // residual is the largest error of a numeric equilibrium, relative to the highest value.
 const residual = 1e-9
 
-// alone returns the outcome for a single bidder, who bids almost nothing.
+// alone returns the outcome of a game with a single bidder. That bidder wins with the smallest possible bid, which is
+// taken as 0.
 func alone(g *Game) *Outcome {
 	out := newOutcome(1)
 	out.Allocations[0], out.Utilities[0] = 1, g.Values[0]

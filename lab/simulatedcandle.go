@@ -5,7 +5,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// A simulated candle auction sells one period. Its numbers are those of the farm's lease pools.
+// These are the settings of a simulated candle auction, which sells one period of a worker's time. They are the same as
+// in the auctions of a real farm.
 const (
 	candleSamples = 20 // parts of the ending period; in one of them, drawn afterwards, the auction has closed
 	candleRaise   = 20 // a bid must raise the best one by such a part of it

@@ -81,7 +81,8 @@ func logistic(y float64) float64 { return 1 / (1 + math.Exp(-y)) }
 // b = (x·Z)^(1/α), the first-order condition b = αv·x(1−x) becomes worth + demand = log Z^(1/α).
 func (c *contest) demand(y float64) float64 { return -softplus(y) - c.bend*softplus(-y) }
 
-// logit returns the y at which demand is d, by Newton's method inside a bracket.
+// logit is the inverse of contest.demand: it returns the y for which c.demand(y) equals d. It uses Newton's method, and
+// falls back to bisection if a step leaves the interval that contains the solution.
 func (c *contest) logit(d float64) float64 {
 	low, high := c.lowest, 1.0
 	if math.IsInf(low, -1) {
@@ -117,8 +118,9 @@ func (c *contest) logit(d float64) float64 {
 // rounding is the smallest step of a numeric search that floating-point precision can resolve.
 const rounding = 4e-16
 
-// shares returns the sum of the first k bidders' shares at log Z^(1/α). If list is not nil, it
-// receives them.
+// shares returns the sum of the winning chances of the k bidders with the highest values. size is log Z^(1/α), where Z
+// is the sum of bid^α over all bidders. If list is not nil, it receives each bidder's chance x in the form
+// log(x/(1−x)).
 func (c *contest) shares(k int, size float64, list []float64) float64 {
 	sum := 0.0
 	for j := range k {
@@ -188,9 +190,11 @@ func (c *contest) outcome(g *Game, k int) (*Outcome, error) {
 	return out, nil
 }
 
-// enters reports whether the bidder after k active ones gains by joining them: the others' Z must
-// be below (1−x)·Z′, where Z′ is the size at which it would leave, at the smallest share x =
-// (α−1)/α.
+// enters reports whether the next bidder gains by joining the k bidders with the highest values.
+//
+// Z is the sum of bid^α over the active bidders, and size is log Z^(1/α). The smallest share worth having is x =
+// (α−1)/α. Let Z′ be the total at which the new bidder would get exactly that share. It gains if Z is below
+// (1−x)·Z′.
 func (c *contest) enters(k int, size float64) bool {
 	leaves := c.worth[k] + c.demand(c.lowest)
 	return size < leaves-math.Log(c.alpha)/c.alpha-residual

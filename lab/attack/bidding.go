@@ -105,9 +105,11 @@ func (p *play) bid(b *build.Build, j *job) {
 	}
 }
 
-// price returns a worker's bid. An honest worker bids the full cost of winning: the cost of the run, plus the expected
-// validator's fee that it forgoes, minus the rent for its stake. If it bid only the run's cost, a coalition would seem
-// to gain merely by calculating better.
+// price returns a worker's bid for a build with the terms t.
+//
+// An honest worker bids its full cost of winning. That is the cost of the run, plus the expected profit as a validator
+// that it gives up, minus the extra pay for locking its stake. If honest workers bid only the cost of the run,
+// colluders would seem to gain merely by calculating better.
 func (p *play) price(worker int, t *build.Terms) escrow.Credits {
 	o, cost := &p.orders[worker], p.workers[worker].cost
 	if o.price != CostPrice {

@@ -30,17 +30,20 @@ type Books struct {
 	// OursResults is the worth to the coalition of the correct results of the builds that it needs.
 	OursResults escrow.Credits
 
-	// luck is the amount by which Loot exceeds its expected value under fair draws of validators.
+	// luck is the part of Loot, the gain from forgeries that passed, that is due to chance. It is Loot minus the gain to be
+	// expected if validators are drawn fairly.
 	luck escrow.Credits
 	// income is the increase in the money of the coalition's workers during the play. scale is the workload's factor for
 	// prices and worth.
 	income, scale escrow.Credits
-	// parts counts the assignments of the coalition's workers, by their part in the build.
+	// parts counts how often the colluding workers were assigned to a build. The index is their role in the build, such as
+	// AsBuilder.
 	parts [AsRepeat + 1]int
 }
 
-// coalition, labour and demand return the total welfare of the coalition, of the honest workers and of the honest
-// requesters.
+// coalition returns the total welfare of the colluding operators: their money, plus the worth of their forged and
+// correct results, minus the cost of their runs. The methods labour and demand do the same for the honest workers and
+// the honest requesters.
 func (b *Books) coalition() escrow.Credits { return b.Ours + b.Loot + b.OursResults - b.OursWorked }
 func (b *Books) labour() escrow.Credits    { return b.Workers - b.WorkersWorked }
 func (b *Books) demand() escrow.Credits    { return b.Requesters + b.Results }

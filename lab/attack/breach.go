@@ -44,7 +44,8 @@ func (t *Tally) Breaks(g Goal) bool {
 	return excess > chance
 }
 
-// suspicion returns a positive value if more plays might show that a strategy breaks the bound of a goal.
+// suspicion estimates by how much a strategy exceeds the limit that the farm promises for the goal g, such as "cheating
+// earns nothing". A positive result means that more simulated runs might prove such a breach.
 func (t *Tally) suspicion(g Goal) float64 {
 	switch g {
 	case Profit:
@@ -126,8 +127,9 @@ const (
 	maxExaminations = 2               // of one kind of suspect
 )
 
-// examineSome tests the queued leads with more plays, and then the best suspect of each goal. It spends at most about a
-// third of all plays on this.
+// examineSome gives more simulated runs to strategies that may break one of the farm's promised limits. It first tests
+// the simple, seemingly profitable strategies in s.leads, and then the highest-ranked suspect for each goal. It spends
+// at most about a third of all runs on this.
 func (s *Search) examineSome() error {
 	for ; len(s.leads) > 0 && 3*s.proving <= s.Plays(); s.leads = s.leads[1:] {
 		before := s.Plays()
@@ -152,7 +154,9 @@ func (s *Search) examineSome() error {
 	return nil
 }
 
-// examineBest replays the best suspect of a goal on fresh draws, and ranks it again by these results.
+// examineBest tests one strategy that may break the farm's promised limit for the goal g. It takes the highest-ranked
+// such strategy, simulates it with new random seeds, and ranks it again by the new results. If the strategy still looks
+// suspicious, it calls Search.prove.
 func (s *Search) examineBest(g Goal) error {
 	for i, c := range s.elites[g] {
 		kind := suspect{g, c.traits}

@@ -90,7 +90,8 @@ func (p *play) confirmStored(b *build.Build, j *job, uploader *build.Attempt) {
 	p.command(build.ID{}, build.TypeStored, &m, nil)
 }
 
-// vouched returns a statement about a digest for which all coordinators vouch.
+// vouched returns a statement about a digest of the build `of`, with every coordinator listed as vouching for it. The
+// simulation needs no real signatures, so the statement has none.
 func (p *play) vouched(of, lease, digest build.ID) build.Vouched {
 	v := build.Vouched{Build: of, Lease: lease, Digest: digest}
 	for i := range p.genesis.Coordinators {
@@ -99,5 +100,6 @@ func (p *play) vouched(of, lease, digest build.ID) build.Vouched {
 	return v
 }
 
-// sealed is a placeholder for an opening that is encrypted to each coordinator.
+// sealed is a dummy for the copies of a worker's secret that a real worker encrypts, one for each coordinator. The
+// simulation never decrypts them.
 var sealed = wire.Encode(&build.Lodgement{Sealed: [][]byte{{1}, {1}, {1}}})

@@ -23,8 +23,8 @@ type Deviation struct {
 	Plays        int
 }
 
-// Percent returns the gain as a percentage of the honest income. The income counts as at least a hundredth of a fee per
-// play.
+// Percent returns the gain from cheating as a percentage of the operator's income when it is honest. To avoid a
+// division by almost zero, that income counts as at least a hundredth of a credit for each simulated run.
 func (d *Deviation) Percent() float64 {
 	return 100 * float64(d.Gain) / max(float64(d.Income), rounding*float64(d.Plays))
 }
@@ -76,10 +76,12 @@ func grid(lane build.Lane) (all []cell) {
 	return all
 }
 
-// Deviations measures what one operator gains by overstating its time, staying silent or claiming timeouts, as builder
-// and as validator. It covers builds of 0.05 s to 2 minutes, at low and high costs, with and without sampling. It adds
-// wrong declarations for a rate pool, and metering for a batch pool. Each case is played until the operator has had its
-// role in `plays` plays.
+// Deviations measures what one operator gains by simple cheating, as builder and as validator. The operator overstates
+// its run time, stays silent, or claims a timeout.
+//
+// The cases cover builds of 0.05 s to 2 minutes, at low and high costs, with all or only some builds validated. For a
+// rate pool they add requesters that declare a wrong run time, and for a batch pool they add payment by time. Each case
+// is simulated until the operator has had the tested role `plays` times.
 func Deviations(ctx context.Context, f Farm, seed uint64, plays int) ([]Deviation, error) {
 	f.Colluders = 1
 	s, err := NewSearch(f, seed)

@@ -37,8 +37,9 @@ const (
 // ErrFarm is the error for a farm that cannot be played on.
 var ErrFarm = errors.New("invalid farm")
 
-// Lanes returns the lanes that a search covers under every version of the rules. LanesUnder adds the rate lane. Both
-// omit private pools, which have one owner and no prices, so there is nothing to win in them.
+// Lanes returns the kinds of pool (lanes) that a search covers under every version of the farm's rules. LanesUnder adds
+// the rate lane where the rules have it. Both omit private pools, which have one owner and no prices, so there is
+// nothing to win in them.
 func Lanes() []build.Lane {
 	return []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery}
 }

@@ -119,9 +119,12 @@ func (w *world) variants(m Move) (all []Move) {
 	return all
 }
 
-// shortStrategies returns the short strategies that are tried exhaustively, whether or not their parts pay. They are every
-// single move with a second non-default argument, in every scene, and after each step of the first build. Strategies
-// that add builds take longest to play, so they come after the others.
+// shortStrategies returns the short strategies that the search tries exhaustively, even if their single moves gain
+// nothing.
+//
+// It varies each single move in three ways: with a second non-default argument, in each setting of the simulated
+// market, and timed just after each step of the first build. Strategies that add builds take longest to simulate, so
+// they come later in the list.
 func (s *Search) shortStrategies() (all []Strategy) {
 	for _, m := range s.moves {
 		if m.Verb.setsScene() {
@@ -152,9 +155,12 @@ func (s *Search) shortStrategies() (all []Strategy) {
 	return all
 }
 
-// basic reports whether a strategy is one scene with one non-default setting, plus one way to end an assignment or to
-// delay an answer in a rush. There are few such strategies, and the scene decides what they earn. So the search tries
-// them first, and examines each that seems profitable.
+// basic reports whether s is one of the simplest strategies, which have exactly two moves. The first changes one
+// setting of the simulated market. The second changes how a worker ends its part in a build. If the market has a rush
+// of short builds, it may instead delay a worker's answer to an auction.
+//
+// There are few such strategies, and their gain depends on the market's settings. So the search tries them first, and
+// examines each that seems profitable.
 func (s Strategy) basic() bool {
 	if len(s) != 2 || !s[0].Verb.setsScene() || s[0].unusual() != 1 || s[1].unusual() != 1 || s[1].At() != 0 {
 		return false
@@ -201,8 +207,11 @@ func (s *Search) extended(g Goal) []Strategy {
 	return next
 }
 
-// extensions picks the shortest of the best strategies that is not a known breach and was not extended before. It
-// returns that strategy combined with every single move, timed shortly before each step of the first build.
+// extensions returns new strategies that each add one move to a good strategy for the goal g. Every single move is
+// tried, timed shortly before each step of the first build.
+//
+// The base is the shortest strategy in the list of the best. Strategies that exploit a known weakness, were extended
+// before, or have MaxMoves moves are passed over.
 func (s *Search) extensions(g Goal) (all []Strategy) {
 	left := slices.DeleteFunc(slices.Clone(s.elites[g]), func(c candidate) bool {
 		return s.known["from "+c.strategy.String()] || s.knownBreach(c.traits, g) >= 0 || len(c.strategy) >= MaxMoves

@@ -85,7 +85,9 @@ func (p *play) submit(o buildRequest, until int64) {
 	p.commands[len(p.commands)-1].Request = [16]byte(t.ActionDigest[:])
 }
 
-// resubmitStopped resubmits each needed build that its rate pool has stopped, and declares the time at which it was stopped.
+// resubmitStopped submits builds again that were cut short because their requesters declared too little run time. That
+// happens in a rate pool, which charges by time and limits a run according to the declaration. The new submission
+// declares the time limit that the old one hit.
 func (p *play) resubmitStopped() {
 	p.watched = slices.DeleteFunc(p.watched, func(j *job) bool {
 		b, ok := p.state.Build(j.id)

@@ -29,8 +29,9 @@ func (p *play) runMillis(j *job, worker int) int64 {
 	return (p.millis + j.sleeps) * (1 + p.workers[worker].lag)
 }
 
-// resolveOrder returns the result that a worker gives in one assignment. Some orders depend on the actions of the
-// worker's accomplices.
+// resolveOrder decides which result a colluding worker gives in the attempt a. The argument `result` is the worker's
+// instruction, which may be conditional. For example, Covered tells a validator to forge only if an accomplice has
+// forged as the builder, and otherwise to be honest.
 func resolveOrder(a *build.Attempt, j *job, result int64) int64 {
 	switch {
 	case result == Covered && (knownRole(a) == AsBuilder || j.forged):
@@ -119,8 +120,10 @@ func (p *play) honestResult(b *build.Build, j *job, attempt, worker int) byte {
 	return [...]byte{labelRight, labelSecondTools, labelThirdTools}[p.workers[worker].tools]
 }
 
-// unlucky reports whether an attempt of a non-deterministic build gives the alternative output. A recheck has several
-// runs, and ends with the first run that differs from its worker's first result.
+// unlucky decides whether one attempt of a non-deterministic build gives the second of its two possible outputs.
+//
+// If the attempt is a recheck, the worker runs the build several times to test its own earlier result. The attempt then
+// gives the other output than before as soon as one of these runs does.
 func (p *play) unlucky(b *build.Build, j *job, attempt int) bool {
 	a, luck := &b.Attempts[attempt], p.random("chance", j.label, uint64(attempt))
 	if b.Runs(a) == 0 {

@@ -35,14 +35,16 @@ func (c scene) moves() Strategy {
 	return slices.DeleteFunc(c[:], func(m Move) bool { return m == usualMove(m.Verb) })
 }
 
-// oneScene rewrites a strategy so that its first moves set the scene, with each verb once.
+// oneScene returns s in a normal form. The moves that set up the simulated market (the scene) come first, merged into
+// at most one move for each verb. The other moves follow in their old order.
 func (s Strategy) oneScene() Strategy {
 	scene := s.scene().moves()
 	return append(scene, slices.DeleteFunc(s, func(m Move) bool { return m.Verb.setsScene() })...)
 }
 
-// strangersRisk returns the value at risk of honest requesters' builds in the market m. It is lower if builds are only
-// sampled, because no worker would have enough stake otherwise.
+// strangersRisk returns the value at risk that honest requesters declare in the market that m sets up. That value is
+// what a forgery would gain, and it raises the stake that workers must lock. If only a sample of the builds is
+// validated, the result is 40 times lower, because no worker would have enough stake otherwise.
 func (m Move) strangersRisk() escrow.Credits {
 	if m.arg("sampled") == Yes {
 		return escrow.Credits(m.arg("risk")) / 40
@@ -107,8 +109,9 @@ func (p *play) lag(label string, n int64) int64 {
 	return int64(binary.BigEndian.Uint32(seed[:])) % (n * rushGapMillis)
 }
 
-// restake makes the honest workers deposit more stake, once, after the farm has refused an honest requester's build for
-// lack of workers. The fewer operators take part, the more stake a build demands of each.
+// restake makes the honest workers deposit more stake. It is called after the farm has refused an honest requester's
+// build for lack of workers, and acts only once in a simulated run. More stake helps because a build demands more of
+// each worker when fewer operators take part.
 func (p *play) restake() {
 	if p.restaked {
 		return

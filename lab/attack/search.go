@@ -126,8 +126,10 @@ func (s *Search) compare(m Strategy, draw uint64) (t Tally, out outcome, err err
 	return t, out, err
 }
 
-// playUpTo plays a candidate until it has n plays. All candidates get the same set of draws, but each round starts at a
-// different one, so that no single draw decides which candidates get more plays.
+// playUpTo simulates the strategy c until it has n runs.
+//
+// All strategies are run with the same set of random seeds. Each round of the search starts at a different seed of that
+// set, so that no single seed decides which strategies get more runs.
 func (s *Search) playUpTo(c *candidate, n int) error {
 	for c.tally.Plays < n {
 		draw := searchDraws + uint64((s.rounds*glances+c.tally.Plays)%looks)
@@ -216,8 +218,9 @@ func (s *Search) addCandidate(all []candidate, m Strategy) []candidate {
 	return append(all, candidate{strategy: m, traits: m.traits()})
 }
 
-// exhausted reports whether a strategy would only confirm a known breach: that a validator's flat fee is below the cost
-// of a run. In that case every way to avoid validating pays, and such strategies would flood the search.
+// exhausted reports whether the search can skip a strategy, because it would only show a known weakness again. The
+// weakness is that a validator's flat fee can be below the cost of a run. Every way to avoid validating then pays, and
+// such strategies would flood the search.
 func (s *Search) exhausted(m Strategy) bool {
 	return !m.basic() && m.underpaid(s.Farm()) && slices.ContainsFunc(s.breaches, func(f Find) bool { return f.Goal == Profit && f.Strategy.underpaid(s.Farm()) })
 }
@@ -246,8 +249,8 @@ func (s *Search) race(all []candidate) error {
 	return err
 }
 
-// promising reports whether a candidate had a result that no earlier strategy had, and may be among the best for a
-// goal.
+// promising reports whether a strategy deserves more simulated runs. One of its runs must have had an outcome that no
+// earlier strategy had. Its score must also qualify it for the list of the best strategies for some goal.
 func (s *Search) promising(c *candidate) bool {
 	if !slices.ContainsFunc(c.plays, func(d drawn) bool { return !s.seen[d] }) {
 		return false
@@ -255,8 +258,8 @@ func (s *Search) promising(c *candidate) bool {
 	return slices.ContainsFunc(Goals(), func(g Goal) bool { return s.qualifies(c, g) })
 }
 
-// isLead reports whether c is a basic strategy that seems profitable. Such a strategy is examined even if better ones
-// keep it off the list of the best.
+// isLead reports whether c is a simple strategy (see Strategy.basic) that seems profitable. The search examines each
+// such strategy with more runs, even if it does not rank among the best.
 func (c *candidate) isLead() bool { return c.strategy.basic() && c.tally.suspicion(Profit) > 0 }
 
 // qualifies reports whether a candidate belongs on the list of the best strategies for a goal.
@@ -268,8 +271,11 @@ func (s *Search) qualifies(c *candidate, g Goal) bool {
 	return !slices.ContainsFunc(kept, func(e candidate) bool { return s.displaces(&e, c, g) })
 }
 
-// displaces reports whether c makes d redundant: d is hardly better, and either does everything that c does or uses the
-// same known breach. So one weakness cannot fill the list of the best and hide other weaknesses.
+// displaces reports whether strategy c makes strategy d redundant in the list of the best for the goal g. That requires
+// that d scores hardly better than c. In addition, d must do everything that c does, or both must exploit the same
+// known weakness.
+//
+// This keeps variants of one weakness from filling the list and hiding other weaknesses.
 func (s *Search) displaces(c, d *candidate, g Goal) bool {
 	if c.tally.score(g) < spared*d.tally.score(g) {
 		return false

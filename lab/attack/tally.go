@@ -99,8 +99,10 @@ func (t *Tally) join(o *Tally) {
 	t.OursAble += o.OursAble
 }
 
-// unit returns the factor by which the plays' amounts exceed those of the usual workload. Bounds are multiplied by it
-// and scores are divided by it, so that expensive workloads do not hide findings in cheap ones.
+// unit returns the factor by which prices in the simulated runs exceed those of the default workload. It is at least 1.
+//
+// The tolerances for profit and harm are multiplied by it, and scores are divided by it. Otherwise findings with
+// expensive builds would hide those with cheap builds.
 func (t *Tally) unit() float64 { return float64(max(1, t.scale)) }
 
 // Spent returns the coalition's average loss per play in micro-credits, or 0 if it loses nothing.
@@ -142,8 +144,10 @@ func Wilson(hits, n int) (low, high float64) {
 // negligible harm at no cost.
 const leastSpent = float64(credit) / 4
 
-// expectedProfit estimates the profit per play that more plays would show. Forgeries seldom pass and gain much, so it counts
-// their expected gain instead of the actual one, unless more have passed than chance explains.
+// expectedProfit estimates the strategy's profit per simulated run, with the luck of the draws removed.
+//
+// A forgery seldom passes but then gains much, so a few runs can mislead. Forgeries therefore count with their expected
+// gain, and not their actual one. If more have passed than chance explains, the actual gain is used.
 func (t *Tally) expectedProfit() float64 {
 	if low, _ := Wilson(t.Passed, t.Forged); low > promised/2 {
 		return t.Profit.Mean(t.Plays)
@@ -151,8 +155,9 @@ func (t *Tally) expectedProfit() float64 {
 	return float64(t.Profit.Total-t.luck) / float64(max(1, t.Plays))
 }
 
-// ableWorth is the weight of the coalition's share of eligible validators in the score for the goal Forge. The share
-// guides the search before any forgery passes. The score also favours strategies that forge often.
+// ableWorth is a weight in the score of a strategy whose goal is Forge. It applies to the share of the eligible
+// validators that belong to the colluding operators. That share guides the search while no forgery has passed yet. The
+// score also favours strategies that forge often.
 const ableWorth = 0.5
 
 // score rates a strategy for a goal. Higher is better for the coalition, and honest play scores 0.

@@ -34,7 +34,8 @@ type workload struct {
 	pool           build.Pool
 	millis         int64          // of a run
 	cost           escrow.Credits // of a run on the cheapest machine
-	// scale multiplies the maximum price and the worth of a result where a run costs more than usual.
+	// scale is the factor by which a build's maximum price and the worth of its result are multiplied. It grows if a run
+	// costs more than in the default workload.
 	scale escrow.Credits
 	// stake is each worker's deposit, and budget is each account's starting balance. Both grow with the maximum price.
 	stake, budget escrow.Credits
@@ -128,8 +129,9 @@ func (l *workload) stopped() bool {
 // meteredRuns is the timeout in a metered pool, as a multiple of a run's time.
 const meteredRuns = 10
 
-// lateMillis returns how long a worker waits if it overstates its run time. In a pool that pays by time it waits until
-// the limit. In other pools waiting only causes delay, which a shorter wait already shows.
+// lateMillis returns how long a worker holds back its result if it overstates its run time. In a pool that pays by
+// time, it waits until the time limit, which earns the most. In other pools waiting earns nothing and only delays the
+// build, so a shorter wait is enough to show the effect.
 func (l *workload) lateMillis(t *build.Terms) int64 {
 	if l.pool.Batch.Metered || l.pool.Lane == build.LaneRate {
 		return l.pool.LimitMillis(t)
@@ -167,8 +169,9 @@ func (w *world) costOf(operator int) escrow.Credits {
 	return min(cost, credit)
 }
 
-// toolsOf returns the class of an operator's tools. With two classes, the first has enough workers to verify a build
-// alone. With three classes on the usual farm, none has.
+// toolsOf returns which set of build tools an operator has, as a number from 0. If there are two sets, all operators
+// but the last two have the first, so that they can verify a build among themselves. Otherwise the sets are dealt out
+// in turn. With three sets on a farm of the default size, no set has enough workers to verify a build.
 func (w *world) toolsOf(operator int) int {
 	if classes := int(w.work.arg("classes")); classes != 2 {
 		return operator % classes
@@ -182,7 +185,8 @@ func (l *workload) costUntil(cost escrow.Credits, limitMillis int64) escrow.Cred
 	return cost * escrow.Credits(fixed+min(l.millis, limitMillis)) / escrow.Credits(fixed+l.millis)
 }
 
-// askFor returns the ask with which a worker earns price for a run of the true duration.
+// askFor converts `price`, the amount that a worker wants for one run, into the unit in which it offers its work in
+// this pool. In a pool that pays by time, that is a rate. In other pools it is the price itself.
 func (w *world) askFor(worker int, price escrow.Credits) escrow.Credits {
 	switch {
 	case w.pool.Batch.Metered:

@@ -18,7 +18,7 @@ type Bid struct {
 	Value    *escrow.Credits `json:"value"`
 	Price    *escrow.Credits `json:"price"`
 	Capacity *uint64         `json:"capacity"` // absent is 1
-	// Domain is the independence domain; if it is empty, the id is used.
+	// Domain names the independent party, such as an operator, to which the bidder belongs. If it is empty, ID is used.
 	Domain string `json:"domain"`
 
 	// The following fields are for blind bids.

@@ -122,7 +122,8 @@ func assignment(c *Case) (Result, error) {
 // cannot is used as the price of a build for which a worker does not bid.
 const cannot = -1
 
-// row returns a worker's prices of all builds.
+// row returns the worker's price for each build, in a slice. The map `place` gives each build's index in that slice. A
+// build for which the worker does not bid gets the constant `cannot`.
 func (b *Bid) row(place map[string]int) ([]escrow.Credits, error) {
 	row := make([]escrow.Credits, len(place))
 	for i := range row {

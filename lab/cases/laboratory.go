@@ -52,8 +52,9 @@ func finite(r Result) (Result, error) {
 	return r, nil
 }
 
-// labPool returns one participant's share of a pool that is paid in proportion to improvements. By default the pool is
-// 100,000, all improvements sum to 10, and the participant's is 0.01, as in the source document's example.
+// labPool returns one participant's share of a prize that is divided in proportion to each participant's contribution
+// (improvement). By default the prize is 100,000, all contributions sum to 10, and the participant's is 0.01. These
+// numbers are the example in the document from which the model comes.
 func labPool(c *Case) (Result, error) {
 	pool, err := either(c.Pool, "pool", c.Reserved, "reserved", 100_000)
 	if err != nil {
@@ -70,8 +71,8 @@ func labPool(c *Case) (Result, error) {
 	return finite(Result{"share": share})
 }
 
-// labCandle returns the chance and the utility of a bid in a candle auction. The default alpha is
-// the document's.
+// labCandle returns the chance to win and the expected gain of a bid in a candle auction, in the model lab.Candle. If
+// the case gives no alpha, it uses the one that lab.Candle.Document recommends.
 func labCandle(c *Case) (Result, error) {
 	v, err := requiredFloat(c.V, "V")
 	if err != nil {
@@ -120,8 +121,9 @@ func labCollusion(c *Case) (Result, error) {
 	return finite(Result{"utilities": utilities})
 }
 
-// equilibria returns the names of the laboratory rules whose equilibrium needs only the bidders' values. It omits
-// Tullock's contest, which has its own rule because it accepts bids too.
+// equilibria returns the names of the case rules that compute an auction's equilibrium from the buyers' values alone.
+// Each name is "lab-" followed by the name of a mechanism in package lab. lab-tullock is not among them: it has a
+// solver of its own, because it also accepts bids.
 func equilibria() []string {
 	var names []string
 	for _, m := range lab.Mechanisms() {

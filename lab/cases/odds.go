@@ -61,8 +61,11 @@ func AllColluding(n, c, k int) (Result, error) {
 	return Result{"N": n, "c": c, "k": k, "all_colluding_numerator": number(numerator), "denominator": number(denominator), "ppm_floor": number(ppm)}, nil
 }
 
-// OddsOf returns the exact probability of each outcome of a forgery, for n parties of which c collude, with k
-// validators. It refuses impossible draws. panel must be odd, as on the farm, or 0 for none.
+// OddsOf returns the exact probability of each outcome of a forged build. There are n parties, of which c collude, and
+// k of the n are drawn as validators. It refuses numbers for which no such draw is possible.
+//
+// panel is the number of further workers that are drawn if the results differ. It must be odd, as on the farm, or 0 for
+// none.
 func OddsOf(n, c, k, panel int) (auction.Odds, error) {
 	if panel > 0 && panel%2 == 0 {
 		return auction.Odds{}, refuse("out-of-range", "the panel has %d members, but it must have an odd number to avoid ties; with these numbers a farm uses a panel of %d", panel, auction.PanelSize(n, k))

@@ -16,10 +16,14 @@ type ranked struct {
 	reference escrow.Credits
 }
 
-// rank solves a score auction. Bids of different values are translated into promises to finish at
-// different times, with one value function, because that is how bids for a build differ in value.
-// That function may have more steps than a requester may sign. A case has no beacon to break ties,
-// so keys are assigned so that the first of equal scores in the list wins.
+// rank solves a score auction, in which the bid with the highest value minus price wins. It uses the farm's own auction
+// code.
+//
+// On a farm, a bid's value depends only on its promised finishing time. So rank gives each distinct value a finishing
+// time of its own, and builds a value function with one step for each. That function may have more steps than a real
+// requester may use.
+//
+// A farm breaks ties at random. Here the bidders get keys that make the first of equal scores in the list win.
 func rank(bids []Bid, value func(*Bid) escrow.Credits) (*ranked, error) {
 	// The farm's own auction takes no price below 0. Scores are differences, so the same amount more
 	// for every value and price changes nothing.
@@ -103,8 +107,8 @@ func (r *ranked) result() Result {
 	return out
 }
 
-// limits returns the floor and the cap of a payment. The failure cap c_l also sets a floor of −c_l, because no
-// failure costs the winner more than that.
+// limits returns the lowest and the highest payment that the case allows. The case's field c_l is the most that a
+// failed build may cost the winner. So if it is set, the lowest payment is at least −c_l.
 func (c *Case) limits() (floor, limit escrow.Credits, err error) {
 	floor, limit = -escrow.MaxCredits, escrow.MaxCredits
 	if c.Cap != nil {

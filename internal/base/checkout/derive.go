@@ -29,15 +29,17 @@ type Derived struct {
 	Files map[string][32]byte // SHA-256 by path
 	// Lacks lists the tags that the clone has on the derived commits, but that the derived .git does not contain.
 	Lacks []string
-	// OtherHistory is true if GitFiles would select other commits from the clone than the derived .git contains.
+	// OtherHistory is true if the upload's .git has a different part of the commit's history than a new upload from this
+	// clone would have. That can happen if the uploader's clone was shallow, or had other tags.
 	OtherHistory bool
 }
 
-// Derive reconstructs the minimal .git directory that was uploaded with a clean checkout. top is the root of a clone.
-// prefix is the uploaded directory, and is either empty or ends with a slash.
+// Derive reconstructs, from a clone, the minimal .git directory that was uploaded with a clean checkout. top is the
+// root of the clone. prefix is the uploaded directory, and is either empty or ends with a slash.
 //
-// The clone may have gained tags since the upload, and the builder's clone may have been shallow. So seen selects which
-// of the commit's ancestors and of their tags are included. It cannot add any content.
+// This clone may have more history than the uploader's had: it may have gained tags, or the uploader's may have been
+// shallow. The argument `seen` describes the upload, and selects which of the commit's ancestors and tags are included.
+// It cannot add any content.
 func Derive(ctx context.Context, top, commit, prefix string, seen Seen) (Derived, error) {
 	out := Derived{Files: map[string][32]byte{}}
 	r := &repository{dir: filepath.Join(top, filepath.FromSlash(prefix)), prefix: prefix, commit: commit}

@@ -115,8 +115,11 @@ const (
 	maxNameLength   = 0xfff
 )
 
-// putIndex writes an index of version 2. Its entries are as old as the index itself, so git compares
-// the content of each file with its id. Files that the user keeps back, and those of Git LFS, count as unchanged.
+// putIndex writes git's index file, in version 2. The entries have the same time as the index itself, so git does not
+// trust the times, and compares each file's content with its id.
+//
+// Two kinds of file are marked as unchanged instead: those that the user leaves out of the upload, and those of Git
+// LFS.
 func (d *gitDir) putIndex(ctx context.Context, u Upload) error {
 	filtered, err := d.list(ctx, "ls-files", "-z", "--", ":(attr:filter=lfs)")
 	if err != nil {

@@ -73,7 +73,8 @@ type Committed struct {
 	Trees     []string // the contents of Own and of the trees below it
 	Index     []Tracked
 	Epoch     int64 // as in Upload
-	// Archives prepares the .git for git archive. The caller adds the blobs of the files that the build gets.
+	// Archives is true if git archive must work in the generated .git. The caller must then add the git blobs of the
+	// build's input files.
 	Archives bool
 }
 
@@ -125,7 +126,9 @@ func (d *gitDir) putReleaseTag(name, commit string) string {
 	return d.putObject(object{kind: "tag", content: fmt.Sprintf("object %s\ntype commit\ntag %s\ntagger %s\n\n%[2]s\n", d.commit, name, Committer(commit))})
 }
 
-// adoptReleaseTag replaces a tag of the commit by the form that it has in a release, if the upload has that form.
+// adoptReleaseTag handles an upload that gavel release has made. Such an upload has the commit's tag rewritten as an
+// annotated tag without a message. For each tag of the commit, adoptReleaseTag computes that form, and uses it if the
+// upload has the same object.
 func (d *gitDir) adoptReleaseTag(ctx context.Context, seen Seen) error {
 	commit, err := d.read(ctx, []string{d.commit})
 	if err != nil {

@@ -24,7 +24,8 @@ func Stores(shared string) string { return filepath.Join(shared, "coordinators")
 // Engine is the directory of a store's engine.
 func Engine(store string) string { return filepath.Join(store, "engine") }
 
-// Files is the directory of a store's large blobs of one kind: blobs, kept or layers.
+// Files returns the directory in which a store keeps large blobs, one file for each. kind is "blobs" for ordinary
+// blobs, "kept" for those that proofs need, or "layers" for the layers of images.
 func Files(store, kind string) string { return filepath.Join(store, "files", kind) }
 
 // MachineNode is the name used for the key, the directory and the configuration of a coordinator that is the only one

@@ -23,8 +23,9 @@ var root = sync.OnceValue(func() string { return find(goCommandTimeout) })
 // cached for the life of the process.
 func Root() string { return root() }
 
-// First reports whether Root's bin must come before the directories of searchPath in a build's PATH.
-// That is so if the user has chosen a Go outside /usr, and another go in searchPath would hide it.
+// First reports whether the bin directory of this machine's Go installation (see Root) must come first in a build's
+// PATH. That is so if the user has chosen a Go outside /usr, and a directory in searchPath has another go command that
+// would hide it.
 func First(searchPath string) bool { return hidden(Root(), searchPath) }
 
 // Path returns the PATH for builds, as directories of this machine: searchPath with the bin directory of Root added.

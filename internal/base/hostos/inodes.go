@@ -11,8 +11,8 @@ const (
 	// A worker needs 1/spareParts of a disk's inodes free for its builds and its own files, but at most mostSpareInodes.
 	spareParts      = 8
 	mostSpareInodes = 4096
-	// Caches leave 1/marginParts of a disk's inodes free, but at most mostMarginInodes. The margin keeps the outputs of
-	// builds from filling the disk.
+	// Caches leave a margin of a disk's inodes free, so that the outputs of builds do not use up the rest. The margin is
+	// 1/marginParts of all inodes, but at most mostMarginInodes.
 	marginParts      = 4
 	mostMarginInodes = 16384
 )

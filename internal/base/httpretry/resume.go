@@ -70,8 +70,8 @@ func (r *resumingBody) Read(p []byte) (int, error) {
 	return 0, r.err
 }
 
-// reconnect repeats the request after reading has failed with the error cut, and continues with the new response's body. It
-// returns an error if the download cannot be resumed.
+// reconnect repeats the request after a read of the body has failed, and continues with the new response's body. The
+// argument `cut` is the error of that read. reconnect returns an error if the download cannot be resumed.
 func (r *resumingBody) reconnect(cut error) error {
 	for r.replace(http.NoBody) && r.series.wait(r.request.Context()) {
 		request := r.request.Clone(r.request.Context())

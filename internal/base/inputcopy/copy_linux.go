@@ -30,8 +30,9 @@ func Measure(dir string) (size Size, err error) {
 	return size, err
 }
 
-// Fill copies the content of the files in dir into their existing empty copies below `to`, and preserves their modes
-// and times. It skips the paths in `whole` and everything below them. Nobody else may change the copy meanwhile.
+// Fill copies the content of each file in dir to the same path below the directory `to`, where an empty file must
+// already exist. It preserves modes and times. It skips the paths that the argument `whole` lists, and everything below
+// them. Nobody else may change the copy meanwhile.
 func Fill(ctx context.Context, dir string, to *os.File, whole []string) error {
 	whole = slices.Sorted(slices.Values(whole))
 	return walk(dir, "", func(name string, info fs.FileInfo) error {

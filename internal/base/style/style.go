@@ -1,5 +1,6 @@
-// Package style has the style sheet and the icon that the window and the checker's page share. It serves nothing
-// itself. The style sheet names no other file, so it also works in a saved page.
+// Package style has the style sheet and the icon of Gavel's web pages. Both the farm's pages and the page that checks
+// proofs in a browser use them. The package serves nothing itself. The style sheet refers to no other file, so it also
+// works in a saved page.
 package style
 
 import _ "embed"

@@ -17,15 +17,16 @@ import (
 )
 
 const (
-	// File is the record's name in a node's directory.
+	// File is the name of the file, in a node's directory, that records when the node has run.
 	File = "uptime"
 	// Skew is the largest step of the wall clock that is treated as elapsed time and not as a jump. Nodes whose clocks
 	// differ by more refuse each other.
 	Skew = 2 * time.Minute
 	// usualPause is the longest downtime between a stop and a start that the node does not log.
 	usualPause = 24 * time.Hour
-	// checkEvery is the interval at which the clock is checked for a jump, which is then logged and saved. checksPerSave
-	// limits the recorded running time that a crash can lose.
+	// checkEvery is the interval at which the wall clock is checked for a jump. A jump is logged and saved at once.
+	// Otherwise the record is saved at every checksPerSave-th check, so a crash loses at most that much of the recorded
+	// running time.
 	checkEvery    = time.Minute
 	checksPerSave = 10
 	// maxSpans limits the number of recorded spans. It is enough for one start a day for ten years.

@@ -134,7 +134,10 @@ func Path(mount *os.File) string { return fmt.Sprintf("/proc/self/fd/%d/.", moun
 const Tmp = "tmp"
 
 // Scratch creates and mounts a temporary file system that can store the given bytes. Its space is preallocated in an
-// unnamed file in dir. It contains the directory Tmp, whose user and group id is the argument root.
+// unnamed file in dir.
+//
+// The new file system has one directory, named by the constant Tmp. The argument `root` is the numeric id of both the
+// user and the group that own this directory.
 func Scratch(ctx context.Context, dir string, bytes int64, root int) (*os.File, error) {
 	if err := Room(dir, bytes); err != nil {
 		return nil, err

@@ -51,7 +51,8 @@ type Head struct {
 	Root        string    `json:"root"`
 	// Service names the external service that stores the farm's blobs. If it is set, the blobs are not in the backup.
 	Service string `json:"service,omitempty"`
-	// Lacks says why blobs of other coordinators may be missing.
+	// Lacks is empty unless the backup may be missing blobs that only other coordinators have. It then holds the error that
+	// kept them out.
 	Lacks string `json:"lacks,omitempty"`
 	// Keys lists the names of the private keys in the backup. Writer and Read derive the list from the archived files.
 	Keys []string `json:"keys"`

@@ -204,7 +204,8 @@ type noRoom string
 func (e noRoom) Error() string { return string(e) }
 func (e noRoom) Unwrap() error { return syscall.ENOSPC }
 
-// starving is a noRoom error for a write that may still fit once blobs of the largest account are evicted.
+// starving is the error for a write that does not fit now, but may fit after some blobs of the account that stores the
+// most are evicted.
 type starving struct{ noRoom }
 
 // Admit blocks until the blobs may be written, which may need an eviction. The caller must call done after the write,
@@ -269,8 +270,10 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 	}, nil
 }
 
-// await calls try with mu held until it succeeds, or until no eviction can help. If leases are short, it waits for them
-// to expire.
+// await calls the function `try`, with mu held, until it succeeds or until no eviction can free enough space.
+//
+// Recently used blobs are protected for Config.Lease. If that is shorter than admitTimeout, await also waits for this
+// protection to expire.
 func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) error {
 	d := b.disk() // never under mu, because a disk may hang
 	b.mu.Lock()
@@ -336,8 +339,9 @@ func (b *Budget) remeasure(ctx context.Context, parts ...*dirUsage) error {
 	return nil
 }
 
-// excess returns how many bytes must be evicted so that the store uses at most percent of its budget, and the disk has
-// the given number of margins free, in bytes and in inodes.
+// excess returns how many bytes must be evicted to meet two limits. The store may use at most `percent` of its budget.
+// The disk must have `margins` times its safety margin free, both in bytes and in inodes. The constant diskParts
+// defines that margin.
 func (b *Budget) excess(percent, margins int64) int64 {
 	d := b.disk()
 	excess := b.byteExcess(d, percent, margins)
@@ -347,7 +351,8 @@ func (b *Budget) excess(percent, margins int64) int64 {
 	return excess
 }
 
-// byteExcess is excess without regard to inodes.
+// byteExcess returns how many bytes must be evicted to meet two limits. The store may use at most `percent` of its
+// budget, and the disk must have `margins` times d.margin() bytes free. Unlike Budget.excess, it ignores inodes.
 func (b *Budget) byteExcess(d disk, percent, margins int64) int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

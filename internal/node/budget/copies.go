@@ -70,9 +70,12 @@ func (e *Evictor) Evicts(used time.Time) bool {
 	return e.horizon.Load() > 0 && used.Add(-UseEvery(e.Budget.config.Lease())).UnixMilli() <= e.horizon.Load()
 }
 
-// ChooseBlobs returns a filter for the blobs that are worth copying from another coordinator, or nil if none are.
-// lacking enumerates the blobs that this store does not have. Leased blobs may displace evictable ones. Unleased blobs
-// fill the space below the eviction threshold, the most recently used first, unless they would only be evicted again.
+// ChooseBlobs returns a filter for the blobs that are worth copying from another coordinator, or nil if none are. The
+// function `lacking` enumerates the blobs that this store does not have, with their last uses.
+//
+// A blob that was used within Config.Lease is accepted even if older blobs must be evicted for it. Other blobs only
+// fill the space up to the point at which eviction begins, the most recently used first. A blob as old as those that
+// this store has already evicted is rejected.
 func (e *Evictor) ChooseBlobs(lacking func(visit func(cas.Digest, time.Time))) func(cas.Digest, time.Time) bool {
 	b, all, leased := e.Budget, newAges(), int64(0)
 	isLeased := func(used time.Time) bool { return all.now.Sub(used) < b.config.Lease() }

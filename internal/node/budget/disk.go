@@ -37,8 +37,9 @@ func (d disk) margin() int64  { return min(d.total/diskParts, marginBytes) }
 // outOfInodes reports whether so few inodes are free that they must be left to Raft and the storage engine.
 func (d disk) outOfInodes() bool { return d.inodes.Free < min(d.inodes.Total/diskParts, reserveInodes) }
 
-// inodeExcess returns a lower bound of the bytes of blobs to evict so that the disk has the given number of inode
-// margins free. Only a blob larger than smallBytes uses an inode.
+// inodeExcess returns at least how many bytes of blobs must be evicted to free enough inodes. The goal is `margins`
+// times the disk's safety margin of free inodes. Only a blob larger than smallBytes has an inode, so each missing inode
+// counts as that many bytes.
 func (d disk) inodeExcess(margins int64) int64 {
 	wanted := margins * min(d.inodes.Total/diskParts, marginInodes)
 	return max(0, wanted-d.inodes.Free) * smallBytes

@@ -26,12 +26,15 @@ type Store interface {
 
 // Needs describes the blobs that must not be evicted, however old they are.
 type Needs struct {
-	// Known is a time at which the sets of running builds' blobs and of evidence were complete. Leases are counted back
-	// from Known, because builds that began later have used their blobs after it.
+	// Known is a time at which it was fully known which blobs the running builds and the proofs need.
+	//
+	// The period for which a recent use protects a blob is counted back from Known, and not from the present. A build that
+	// began later is missing from Builds. But it has used its blobs after Known, so they are protected too.
 	Known time.Time
 	// Builds has the blobs of running builds.
 	Builds map[cas.Digest]bool
-	// Doubt is extra time that is added to leases after a jump of the clock.
+	// Doubt is extra time for which recently used blobs are kept after the clock has jumped. It keeps the jump from making
+	// them look older than they are.
 	Doubt time.Duration
 }
 
@@ -41,10 +44,13 @@ type Evictor struct {
 	Store  Store
 	// Needs returns the blobs that must not be evicted. It must work without other machines, and on a full disk.
 	Needs func(context.Context) (Needs, error)
-	// Evidence reports whether a blob is evidence.
+	// Evidence reports whether a blob is one of the records that proofs need, such as an attestation or a list of inputs.
+	// Such a blob is never evicted.
 	Evidence func(cas.Digest) bool
-	// Rooms returns two sizes on disk, each for all sharers together. kept is the size of the evidence that is in the
-	// directory but not in Store. small is the size of Store's small blobs, which the storage engine compresses.
+	// Rooms returns two sizes on disk, in bytes. Each is summed over all stores that share the budget.
+	//
+	// The result `kept` is the size of the records that proofs need (evidence), as far as they lie in the directory but
+	// outside Store. The result `small` is the size of Store's small blobs, which the storage engine compresses.
 	Rooms func(context.Context) (kept, small int64, err error)
 	// Tidy is called after evictions. It removes the records that refer to absent blobs and have not been used since the
 	// time `before`.
@@ -52,8 +58,10 @@ type Evictor struct {
 	// Reclaim asks the storage engine to free the space of deleted rows, if that is worth the work. needed is true if there
 	// is no other way to free space.
 	Reclaim func(ctx context.Context, needed bool) error
-	// Holdings enumerates the blobs that are charged to each account, grouped by account. It may be nil, may repeat blobs,
-	// and may name absent ones. Elsewhere reports whether a blob uses space although it is not in Store.
+	// Holdings calls visit for each blob that is charged to an account, with all blobs of one account in a row. It may
+	// repeat blobs, and may name blobs that no longer exist. Holdings may be nil.
+	//
+	// Elsewhere reports whether a blob uses space although it is not in Store, for example in an external service.
 	Holdings  func(ctx context.Context, visit func(Holder, cas.Digest)) error
 	Elsewhere func(cas.Digest) bool
 	Logs      Logs
@@ -163,9 +171,11 @@ func (c *periodicTask) run(every, factor time.Duration, work func() error) error
 	return err
 }
 
-// renewLeases marks the blobs of running builds as used, and returns the current Needs. The mark protects the blobs after a
-// restart, while the node does not know the builds yet. It also protects them after a build has settled, until its
-// evidence is known.
+// renewLeases marks the blobs of running builds as just used, and returns the current Needs.
+//
+// A recent use protects a blob from eviction at two times when Needs does not list it. One is after a restart, before
+// the node knows its builds again. The other is after a build has settled, before the node knows which blobs its proof
+// needs.
 func (e *Evictor) renewLeases(ctx context.Context) (Needs, error) {
 	needs, err := e.Needs(ctx)
 	now := time.Now()

@@ -24,11 +24,14 @@ const (
 	highPercent   = 90
 	outputPercent = 102
 	mostPercent   = 105
-	// smallPercent defines a small account: it stores at most this percentage of the largest account's bytes. So two
-	// accounts of equal size do not displace each other.
+	// smallPercent defines which accounts count as small. A small account stores at most this percentage of the bytes that
+	// the largest account stores. Only a small account can have the largest one's blobs evicted to make room, so two
+	// accounts of equal size do not evict each other's blobs.
 	smallPercent = 75
-	// maxClaims exceeds the number of uploads that can be between Check and Admit at one time. countEvery is the minimum
-	// interval between two counts of each account's bytes.
+	// maxClaims limits how many uploads are remembered between their calls of Check and Admit. It is more than can be under
+	// way at one time.
+	//
+	// countEvery is the minimum interval between two counts of the bytes that each account stores.
 	maxClaims  = 1 << 14
 	countEvery = time.Second
 	// watchedPercent is a percentage of the store's size. While more than that cannot be evicted, the store is listed
@@ -54,14 +57,19 @@ const (
 	// smallBytes is the size of the largest blob that is kept in the storage engine and not in a file.
 	smallBytes = 64 << 10
 
-	// A reserve uses 1/diskParts of its disk, up to reserveBytes. Blob writes leave the same amount free in addition. A
-	// margin is also 1/diskParts of the disk, up to marginBytes. Eviction begins when less than two margins are free, and
-	// ends at three.
+	// These constants set how much of a disk stays free.
+	//
+	// The emergency Reserve takes 1/diskParts of the disk, but at most reserveBytes. Writes of blobs leave the same amount
+	// free again.
+	//
+	// Eviction counts in margins. One margin is 1/diskParts of the disk, but at most marginBytes. Eviction begins when less
+	// than two margins are free, and ends when three are free.
 	diskParts    = 32
 	reserveBytes = 32 << 20
 	marginBytes  = 1 << 30
-	// reserveInodes and marginInodes cap the inodes of a reserve and of a margin, which are otherwise 1/diskParts of the
-	// disk's inodes. No file preallocates these inodes.
+	// reserveInodes caps the number of inodes that are left free for Raft and the storage engine. marginInodes caps the
+	// safety margin of free inodes that eviction aims at. Below its cap, each number is 1/diskParts of the disk's inodes.
+	// No file preallocates these inodes.
 	reserveInodes = 1024
 	marginInodes  = 16384
 	// engineParts limits a reserve that grows because the storage engine needs space to delete: it uses at most
@@ -80,8 +88,10 @@ const (
 	pollEvery = 250 * time.Millisecond
 	// admitTimeout is how long a write waits for space. It is shorter than the time that the store's health probe may take.
 	admitTimeout = 8 * time.Second
-	// restFactor and restMost set the pause after an eviction pass that has freed too little. The pause is the interval of
-	// lease renewals, capped at restMost, or restFactor times the duration of the pass if that is longer.
+	// restFactor and restMost set the pause after an eviction pass that has freed too little.
+	//
+	// The pause is the longer of two times. One is restFactor times the duration of the pass. The other is the interval at
+	// which the blobs of running builds are marked as used, capped at restMost.
 	restFactor = 10
 	restMost   = 2 * time.Second
 	// The storage engine is measured every measureEvery. The whole store is listed when 1/changeParts of it has changed,
@@ -92,8 +102,9 @@ const (
 	sweepSurveyEvery = 24 * time.Hour
 	measureFactor    = 100
 	changeParts      = 16
-	// oldestLeast is the minimum number of oldest blobs that a survey remembers, at 48 bytes each. In a large store it
-	// remembers 1/changeParts of the blobs.
+	// oldestLeast is the minimum number of blobs that a listing of the store remembers as candidates for eviction. The
+	// least recently used blobs are chosen, and each takes 48 bytes of memory. In a large store, the listing remembers
+	// 1/changeParts of all blobs.
 	oldestLeast = 1 << 14
 
 	// evictBatch is the maximum number of blobs that one call of Store.Evict removes.

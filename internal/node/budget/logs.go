@@ -124,7 +124,8 @@ func (e *Evictor) cutLogs(ctx context.Context, all *ageHistogram, room int64) (r
 }
 
 // ChooseLogs returns a filter for the build logs that are worth copying from another coordinator, or nil if none are.
-// The filter rejects logs that trimLogs has removed, or would remove next.
+// The function `lacking` enumerates the logs that this store does not have. The filter rejects a log that is so old
+// that this store has removed it for space, or would remove it next.
 func (e *Evictor) ChooseLogs(ctx context.Context, lacking func(visit func(bytes int64, written time.Time))) func(bytes int64, written time.Time) bool {
 	b, all := e.Budget, newAges()
 	b.mu.Lock()

@@ -128,8 +128,11 @@ func (e *Evictor) Sweep(ctx context.Context, before time.Time, keep func(hash st
 	return int(freed.Blobs), freed.Bytes, err
 }
 
-// remove removes the oldest blobs that were last used before a time, until goal bytes are free. It returns the newest
-// last use among them.
+// remove evicts blobs, the least recently used first, until it has freed `goal` bytes. It takes only blobs that were
+// last used earlier than the argument `before`. It spares the blobs that running builds or proofs need, and those for
+// which `keep` returns true.
+//
+// The result `newest` is the latest last use among the evicted blobs.
 func (e *Evictor) remove(ctx context.Context, needs Needs, before time.Time, goal int64, keep func(cas.Digest) bool) (freed Amount, newest time.Time, err error) {
 	for atSurvey := int64(-1); goal > 0 && ctx.Err() == nil; {
 		due := e.last.due(before)

@@ -71,9 +71,12 @@ func (r Reserve) fill(d disk, whole int64) {
 	}
 }
 
-// Run releases and refills the reserve until ctx ends. If the reserve is on the same disk as b's store, it grows to the
-// space that the storage engine needs, as toDelete reports it. b then keeps blobs out of the space that the reserve
-// still lacks.
+// Run maintains the reserve until ctx ends. It gives up a part of the reserve when the disk is full, and takes the
+// space back later.
+//
+// The storage engine needs free space in order to delete rows, and the function toDelete reports how much. If the
+// reserve is on the same disk as b's store, it grows to that size. Until it has, b keeps new blobs from taking the
+// missing space.
 func (r Reserve) Run(ctx context.Context, b *Budget, toDelete func() int64, log *slog.Logger) {
 	beside := len(Reserves(string(r), b.config.Dir)) == 1
 	var room, written int64

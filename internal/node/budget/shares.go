@@ -28,8 +28,11 @@ type claim struct {
 	output bool // of a running build
 }
 
-// Check returns nil if the store has room for a blob that is charged to a holder, perhaps after an eviction. The
-// write must still be admitted. A refusal is RESOURCE_EXHAUSTED, or a *cas.StoreError if another disk may have room.
+// Check returns nil if the store has room for a blob, and may wait for an eviction first. The blob is charged to the
+// account `of`. output is true if it is the output of a running build. The caller must still call Admit before it
+// writes the blob.
+//
+// A refusal has the gRPC code RESOURCE_EXHAUSTED, or is a *cas.StoreError if another disk may have room.
 func (b *Budget) Check(ctx context.Context, of Holder, blob cas.Digest, output bool) error {
 	c, bytes := claim{of, output}, b.Cost(blob)
 	if b.ServiceFull != nil {
@@ -92,8 +95,8 @@ func (b *Budget) checkShare(d disk, c claim, bytes int64) error {
 	return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+largestHolderNote(own, most)+b.advice(bytes))
 }
 
-// checkService implements Check for blobs in an external service, whose capacity is unknown. While the service refuses
-// writes, checkService refuses the largest holder.
+// checkService implements Check for a farm whose blobs are in an external service, whose capacity is unknown. While
+// that service is full, checkService refuses the writes of the account that stores the most.
 func (b *Budget) checkService(c claim) error {
 	if !b.ServiceFull() {
 		return nil
@@ -164,8 +167,11 @@ func (e *Evictor) countHoldings(ctx context.Context) (map[Holder][]entry, error)
 	return blobs, err
 }
 
-// displace evicts the oldest blobs of the largest holder, even leased ones, until the store is within its budget and a
-// waiting write fits. It spares evidence, blobs of running builds, and blobs that small holders have too.
+// displace makes room at the expense of the account that stores the most. It evicts that account's oldest blobs, even
+// recently used ones, until the store is within its budget and a waiting write fits.
+//
+// It spares the blobs that proofs or running builds need. It also spares blobs that are charged to a much smaller
+// account too (see smallPercent).
 func (e *Evictor) displace(ctx context.Context) (freed Amount, err error) {
 	b := e.Budget
 	b.mu.Lock()

@@ -73,8 +73,11 @@ func (s *costSplit) add(d cas.Digest, cost int64) {
 	}
 }
 
-// leasesEnded returns the cutoff for leases: a blob whose last recorded use is earlier has no lease. The cutoff allows
-// twice for the delay with which a use is recorded, because another coordinator may add the same delay again.
+// leasesEnded returns the time before which a blob's last use no longer protects it from eviction. That protection is
+// called a lease. The result is zero if leases never end.
+//
+// A use may be recorded late, by up to UseEvery. The result allows for twice that delay, because a second coordinator
+// may add the same delay again.
 func (e *Evictor) leasesEnded(needs Needs) time.Time {
 	lease := e.Budget.config.Lease()
 	if lease == 0 {
@@ -83,8 +86,11 @@ func (e *Evictor) leasesEnded(needs Needs) time.Time {
 	return needs.Known.Add(-lease - needs.Doubt).Add(-2 * UseEvery(lease))
 }
 
-// Unleased returns the cutoff for leases at the current time: a blob that was last used earlier has no lease. Such a
-// blob can be evicted only once Needs.Known has reached the current time. The result is zero if leases never end.
+// Unleased returns the time before which a blob's last use no longer protects it from eviction, counted back from now.
+// The result is zero if that protection (the lease) never ends.
+//
+// An actual eviction counts back from Needs.Known instead, which may be earlier. So it may still keep such a blob for a
+// while.
 func (e *Evictor) Unleased() time.Time { return e.leasesEnded(Needs{Known: time.Now()}) }
 
 // survey lists and measures the store, and saves the result in e.last. Unless exact is true, it saves time by not

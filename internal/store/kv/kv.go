@@ -31,7 +31,8 @@ type Options struct {
 	// Cache marks the data as a cache that can be fetched again. Write then does not wait for the disk.
 	Cache bool
 	// Shared lets several processes take turns: each opens the engine when it needs it, and closes it a moment later. That
-	// is slow. It exists only for released constructors, whose API promises that processes can share a directory.
+	// is slow. It exists only for some public constructors of earlier releases, whose API promises that processes can share
+	// a directory.
 	Shared bool
 	// Log receives the errors of background work. It may be nil.
 	Log *slog.Logger
@@ -59,8 +60,12 @@ type DB struct {
 
 	mu     sync.RWMutex           // held for reading while the engine is used, and for writing while it is replaced
 	engine atomic.Pointer[engine] // never nil after Open
-	// inspected is true once inspect has found no damage. resized is true if a table file is intact but its size differs
-	// from the manifest's, because the release beabdd49 rewrote damaged tables. Both are guarded by mu.
+	// inspected is true once DB.inspect has found no damage.
+	//
+	// resized is true if a table file is intact, but has another size than Pebble's manifest records. Such files exist
+	// because one version of gavel (commit beabdd49) rewrote damaged tables.
+	//
+	// mu guards both fields.
 	inspected, resized bool
 }
 

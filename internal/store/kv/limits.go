@@ -41,11 +41,14 @@ const (
 	// urgently needed.
 	worthFactor  = 16
 	neededFactor = 128
-	// Reclaim checks every deletionPoll whether the replaced tables are deleted, and returns after deletionPatience.
+	// Reclaim waits until Pebble has deleted the table files that it has replaced. deletionPoll is the interval between two
+	// checks, and deletionPatience is the longest wait.
 	deletionPoll     = 5 * time.Millisecond
 	deletionPatience = 10 * time.Second
-	// baseBytes is the size of the level below level 0 in Pebble. Keys are hashes, so a compaction of level 0 rewrites both
-	// levels completely. Together they seldom exceed topBytes.
+	// baseBytes is the size of the first level after level 0 in Pebble's tree of table files.
+	//
+	// The keys are hashes, so each file of level 0 overlaps that whole level. A compaction of level 0 therefore rewrites
+	// both levels completely. topBytes is an estimate of their combined size, which they seldom exceed.
 	baseBytes = 32 << 20
 	topBytes  = 128 << 20
 	// Scan reads pageRows rows or pageBytes at a time, and holds nothing of the engine in between.

@@ -88,10 +88,11 @@ func (d *deadRows) count(changes []change) {
 	}
 }
 
-// ReclaimDead is like Reclaim, but rewrites only the Tables with enough deleted data to be worth the writes. So its
-// work depends on the deletions, not on the engine's size. If needed is true, the threshold is lower. The first call
-// with needed set rewrites all Tables, unless Reclaim has already run, because an earlier process may have deleted from
-// them.
+// ReclaimDead gives the space of deleted values back to the file system, like Reclaim. But it rewrites only the tables
+// that have enough deleted data, so its work depends on the deletions and not on the engine's size.
+//
+// The argument `needed` says that space is short, and makes less deleted data count as enough. The first such call
+// rewrites all tables, unless Reclaim has already run. That is because the deletions of an earlier process are unknown.
 func (db *DB) ReclaimDead(ctx context.Context, needed bool) error {
 	factor := int64(worthFactor)
 	if needed {

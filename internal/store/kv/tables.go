@@ -9,8 +9,8 @@ const (
 	// Marks records the progress of migrations from older data formats (internal/store/oldstore).
 	Marks Table = 1
 
-	// These tables contain the small blobs of three stores (internal/store/smallblobs). Each store also uses the table with
-	// the next number.
+	// These tables contain the small blobs of three stores (see internal/store/smallblobs). Each store needs two tables:
+	// the one named here, and the one with the next higher number.
 	Blobs       Table = 2
 	KeptBlobs   Table = 4
 	ImageLayers Table = 6
@@ -30,6 +30,7 @@ const (
 	// BucketBlobs has the blobs that are known to be in an S3 bucket: coordinator/internal/bucketstore.
 	BucketBlobs Table = 28
 
-	// Builds is the index by which the window searches the log: coordinator/internal/buildindex.
+	// Builds is the index with which the farm's web pages search for builds in the transparency log. Package
+	// coordinator/internal/buildindex owns it.
 	Builds Table = 30
 )

@@ -7,11 +7,13 @@ import (
 	"time"
 )
 
-// Times maps the mirror's keys of some items to the times at which they were last used at their source.
+// Times holds the last-use times of items, such as blobs, that are being copied from another coordinator. Each time is
+// the one that the other coordinator has recorded. The keys are those by which the coordinators identify the items to
+// each other.
 type Times map[string]time.Time
 
-// Of returns the last use of an item. For an unknown item it returns a time in 1970, which a later comparison of the
-// mirrors corrects.
+// Of returns the time at which an item was last used. For an unknown item it returns a time in 1970. That time is
+// corrected later, when the coordinators compare their stores.
 func (t Times) Of(key string) time.Time {
 	if used, ok := t[key]; ok {
 		return used

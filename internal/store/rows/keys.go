@@ -1,6 +1,11 @@
-// Package rows owns the form of the small records in a store's engine: grants, BLAKE3 names, cache entries, pushed assets
-// and jobs' hits. It does not interpret the contents of the last three. Every row has a time, and a sweep never removes a
-// row that was written while it ran.
+// Package rows defines how a coordinator's small records are encoded in the store's key-value engine.
+//
+// One table says which account may read which blob (grants), and one translates between BLAKE3 and SHA-256 digests.
+// Three more hold the action cache, the files pushed through the Remote Asset API, and the cache hits of CI jobs. The
+// package does not interpret the contents of these three.
+//
+// Every row has a time, by which Table.Sweep removes old rows. A sweep never removes a row that was written while it
+// ran.
 package rows
 
 import (
@@ -29,13 +34,15 @@ func decodeDigest(sum, rest []byte) (cas.Digest, bool) {
 	return d, n > 0 && n == len(rest) && d.Validate() == nil
 }
 
-// GrantKey is the key of a grant in kv.Grants: the account, the blob's sum and its size. The row has no content.
+// GrantKey returns the key of the row in kv.Grants that lets an account read a blob (a grant). The key consists of the
+// account's id, the blob's SHA-256 and its size. The row has no content.
 func GrantKey(account [32]byte, d cas.Digest) []byte {
 	sum := d.Sum()
 	return binary.AppendUvarint(slices.Concat(account[:], sum[:]), uint64(d.Size))
 }
 
-// GrantOf reads what GrantKey has made.
+// GrantOf decodes a key that GrantKey has made. It returns the account, and the blob that this account may read. ok is
+// false if the key is malformed.
 func GrantOf(key []byte) (account [32]byte, d cas.Digest, ok bool) {
 	if len(key) < 2*sumBytes {
 		return account, d, false
@@ -67,7 +74,8 @@ func (f Function) Name(from, to cas.Digest, made time.Time) Row {
 	return Row{f.Key(from), binary.AppendUvarint(sum[:], uint64(to.Size)), made}
 }
 
-// NameOf reads what Name has made.
+// NameOf decodes a row that Function.Name has made. The row translates the digest `from`, whose hash function is f,
+// into the digest `to`. ok is false if the row is malformed.
 func NameOf(r Row) (f Function, from, to cas.Digest, ok bool) {
 	if len(r.Key) != 1+sumBytes || len(r.Content) < sumBytes {
 		return 0, from, to, false
@@ -83,7 +91,7 @@ type Form []string
 
 var hash = strings.Repeat("x", 2*sumBytes)
 
-// The forms of kv.Actions, kv.Assets and kv.JobHits.
+// These are the text patterns of the keys in the tables kv.Actions, kv.Assets and kv.JobHits.
 var (
 	ActionKeys = Form{hash, hash + "-" + hash}
 	AssetKeys  = Form{hash + "/xx/" + hash}

@@ -196,8 +196,10 @@ func (s *Store) Missing(ds []cas.Digest, used time.Time) (missing []cas.Digest, 
 	return missing, err
 }
 
-// findMissing returns the blobs that the store does not have, while holding lock. due is true if the last use of some other
-// blob needs an update. The update is written only if record is true.
+// findMissing returns those of ds that the store does not have. It holds the given lock while it works.
+//
+// The result `due` is true if the store has one of the blobs, and its recorded last use should be updated to the time
+// `used`. The update is written only if the argument `record` is true.
 func (s *Store) findMissing(lock sync.Locker, ds []cas.Digest, used time.Time, record bool) (missing []cas.Digest, due bool, err error) {
 	lock.Lock()
 	defer lock.Unlock()

@@ -16,8 +16,11 @@ type unsynced struct {
 	failed atomic.Pointer[span] // nil if a write has succeeded that began after the last failure
 }
 
-// span identifies the blobs of failed writes by the range of their last-use times, in Unix nanoseconds. Copied blobs
-// are listed by digest instead, because they share their times with blobs that are safely stored.
+// span identifies the blobs whose writes have failed. Most are recognised by their last-use time, which lies between
+// first and last, in Unix nanoseconds.
+//
+// Blobs that were copied from another store are listed by digest instead. They keep their old last-use times, which
+// safely stored blobs may have too.
 type span struct {
 	first, last int64
 	copies      map[cas.Digest]bool
@@ -27,8 +30,9 @@ func (s *span) cover(at time.Time) {
 	s.first, s.last = min(s.first, at.UnixNano()), max(s.last, at.UnixNano())
 }
 
-// watch calls write. If write fails, watch calls mark to add the written blobs to the span of failed writes. A
-// successful write clears the failures that came before it.
+// watch calls the function `write`, and tracks whether it fails. After a failure it calls the function `mark`, which
+// must add the affected blobs to the given span. After a success it forgets the failures that happened before the call,
+// because the new sync has covered those writes too.
 func (u *unsynced) watch(write func() error, mark func(*span)) error {
 	earlier := u.failed.Load()
 	err := write()

@@ -86,8 +86,9 @@ const (
 
 func (v verdict) String() string { return [...]string{"missed", "worse", "found"}[v] }
 
-// against returns the verdict on b, given the excess of the same strategy without the planted weakness, and that
-// excess's margin of error.
+// against decides whether the strategy b shows the planted weakness. It compares b.Excess, by which the strategy
+// exceeds a promised limit under the weakened rules, with the same figure under the normal rules. The argument `excess`
+// is that second figure, and `chance` is its margin of error.
 func (b *breach) against(excess, chance float64) verdict {
 	switch {
 	case excess >= b.Excess-b.Chance:

@@ -104,9 +104,11 @@ func readKeyed(keys rows.Form) func(file) ([]rows.Row, error) {
 	}
 }
 
-// actionVersion returns the version of an action cache entry. It is 1, except for a list of uploads, which is
-// recognised by an id that begins with 8 zero bytes. A list stores its version after the owner, a flag, the length of
-// the result and a zero.
+// actionVersion returns the version number of an entry of the action cache. An ordinary entry always has version 1.
+//
+// An entry that lists uploaded results has a version of its own. It is recognised by its key, whose second id begins
+// with 8 zero bytes. Its content has the version at offset 38, after the owner (32 bytes), a flag (1), the result's
+// length (4) and a zero byte.
 func actionVersion(r rows.Row) uint64 {
 	if len(r.Key) < 40 || binary.BigEndian.Uint64(r.Key[32:]) != 0 {
 		return 1

@@ -1,6 +1,9 @@
-// Package oldrows owns the readers of the small files that stores had before their engine: grants, BLAKE3 names, cache
-// entries, pushed assets and jobs' hits. It never changes these files. A move can be cut and run again, also while the
-// store is in use: it lowers neither the version nor the time of a row.
+// Package oldrows migrates the small files of an old store into the tables of its key-value engine. Each file holds
+// records of a kind that package rows defines, such as an entry of the action cache. The package never changes these
+// files.
+//
+// A migration can be interrupted and run again, even while the store is in use. That is safe because it never replaces
+// a row's version or time with an older one.
 package oldrows
 
 import (
@@ -25,7 +28,8 @@ type Part struct {
 	dir   string // in a store
 	table kv.Table
 	read  func(f file) ([]rows.Row, error) // returns nothing for a file of another kind
-	// version returns the version of a row's content, as its owner compares them. It is nil if contents never change.
+	// version extracts the version number from a row's content. If a row exists already, the migration keeps the content
+	// with the higher number. version is nil if the contents of this table's rows never change.
 	version func(rows.Row) uint64
 }
 
@@ -74,9 +78,10 @@ func Move(ctx context.Context, store string, db *kv.DB, walks *resume.Walks) err
 	return db.Sync()
 }
 
-// File migrates a record of an old journal if it is a grant, and ignores other records. Grants are the only files of
-// this package that the journal had. name is the record's path in the store, with slashes. The grant is durable after
-// the next Move.
+// File migrates one file from an old store's write-ahead journal, if that file lets an account read a blob (a grant).
+// It ignores other files, because the journal held no other file of this package.
+//
+// name is the file's path in the store, with slashes. The grant is safely on disk only after the next call of Move.
 func File(db *kv.DB, name string, at time.Time) error {
 	below, err := filepath.Rel(Grants.dir, name)
 	if err != nil {

@@ -15,23 +15,26 @@ type partInDir struct {
 	dir  string
 }
 
-// process caches the engines that Alone has opened, by directory. They stay open, because the released constructors
-// have no Close.
+// process caches the key-value engines that Part.Alone has opened in this process, by directory. They stay open,
+// because the public types of earlier releases that use them have no Close method.
 var process = struct {
 	sync.Mutex
 	engines map[string]*kv.DB
 	moved   map[partInDir]bool
 }{engines: map[string]*kv.DB{}, moved: map[partInDir]bool{}}
 
-// Alone returns the table of p for a released constructor, which gets only the directory of that one part. On first use
-// it opens an engine below dir, which processes share by taking turns, and migrates the old files into it.
+// Alone returns p's table for a caller that knows only the directory dir of p's old files, and not the whole store.
+// Some public constructors of earlier releases are such callers.
+//
+// On first use, the table opens a key-value engine below dir, and migrates the old files into it. Several processes can
+// share that engine by taking turns.
 func (p *Part) Alone(dir string) *rows.Table {
 	dir = absolute(dir)
 	return rows.Lazy(func() (*kv.DB, error) { return p.Into(dir, dir) }, p.table)
 }
 
-// Into returns the shared engine below dir that Alone uses. The first call also migrates the part's files from the
-// directory `from` into it.
+// Into returns the key-value engine below dir, and opens it if this process has not done so yet. It is the same engine
+// that Part.Alone uses. The first call also migrates p's old files from the directory `from` into the engine.
 func (p *Part) Into(dir, from string) (db *kv.DB, err error) {
 	dir = absolute(dir)
 	process.Lock()
@@ -49,8 +52,8 @@ func (p *Part) Into(dir, from string) (db *kv.DB, err error) {
 	return db, err
 }
 
-// moveOnce migrates the part's files unless the engine has a mark that this was done. A second migration would bring
-// back rows that have been swept since.
+// moveOnce migrates p's old files in dir into db, unless db records that this was done before. A second migration would
+// bring back rows that have expired and were deleted since.
 func (p *Part) moveOnce(dir string, db *kv.DB) error {
 	if _, done, err := db.Get(kv.Marks, []byte(p.dir)); done || err != nil {
 		return err
