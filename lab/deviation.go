@@ -33,7 +33,8 @@ var (
 	}
 )
 
-// strategies returns the sybil strategies that the pilot run compares.
+// strategies returns the ways in which the cheating bidder can bid under its extra identities (sybils). session.pilot
+// picks one of them.
 func (s *session) strategies() []strategy {
 	switch {
 	case s.Sybils == 0 || s.market.contest != nil:

@@ -185,8 +185,9 @@ func nameOf(place int) (key [32]byte) {
 	return key
 }
 
-// buyOne clears the farm's spot auction with auction.Clear and a constant value. Every identity counts as an
-// independent operator, as if all sybils had been admitted.
+// buyOne clears the offers with auction.Clear, as the farm's auction for a single build does. The buyer's value does
+// not depend on speed. Every identity counts as an independent operator, as if the farm had admitted all of a bidder's
+// fake identities.
 func buyOne(s *session, offers []offer, seed [32]byte, t *trades) error {
 	bids := make([]auction.Bid, len(offers))
 	for i := range offers {

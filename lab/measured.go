@@ -18,7 +18,7 @@ const (
 	measuredSeed    = 1
 )
 
-// measurable has a market for each mechanism.
+// measurable lists the auction rules that Measure simulates, one for each mechanism.
 var measurable = slices.Concat(markets, tabulated)
 
 // Measured is a mechanism with metrics from a simulation.

@@ -93,7 +93,8 @@ func newSessionOf(e Experiment, markets []market) (*session, error) {
 	return s, nil
 }
 
-// pilot runs a short simulation of each sybil strategy, and returns the strategy with the best mean gain.
+// pilot chooses how the cheating bidder bids under its extra identities (sybils). It runs a short simulation of each
+// way, and returns the one with the highest mean gain.
 func (s *session) pilot(ctx context.Context) (strategy, error) {
 	all := s.strategies()
 	best, most := all[0], math.Inf(-1)

@@ -8,8 +8,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// tabulated lists the markets that Measure supports but Simulate does not. Their honest bids are valid only in the
-// setting that Measure uses, and they have no strategies for rings and sybils.
+// tabulated lists the auction rules that only Measure simulates, for its table of mechanisms. Simulate does not offer
+// them for two reasons. Their honest bids are right only for the values that Measure uses. They also have no strategies
+// for colluding bidders or for bidders with several identities.
 var tabulated = []market{
 	{name: "tullock", contest: &proportionalPlay, clear: sellShares(false)}, // α = 1
 	{name: "all-pay-auction", contest: byValue(allPayBid), clear: sellForAllBids},

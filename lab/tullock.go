@@ -155,7 +155,9 @@ func (c *contest) mostActive() int {
 	})
 }
 
-// outcome solves for the size at which k bidders' shares sum to 1.
+// outcome returns the equilibrium in which exactly the k bidders with the highest values bid. It searches by bisection
+// for the total of the bids at which their winning chances sum to 1. It returns an error if the next bidder would gain
+// by bidding too.
 func (c *contest) outcome(g *Game, k int) (*Outcome, error) {
 	low, high := c.maxActiveSize(k-1, k), c.maxActiveSize(0, k) // all shares at least, and at most, 1/k
 	if c.alpha > 1 {

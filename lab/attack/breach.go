@@ -7,17 +7,19 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// These are the tolerances of the safety bounds that the market's rules should keep, per play with the usual workload.
+// These are the amounts up to which a profit or a harm does not count as breaking the farm's promised limits. They
+// apply to one simulated run with the default workload.
 const (
 	rounding = float64(credit) / 100 // a smaller profit is none
 	trifle   = float64(credit)       // a smaller loss is no harm, even if it costs the coalition nothing
 )
 
-// promised is p_max, the highest probability with which the farm promises that a forgery passes validation.
+// promised is the farm's promised limit on the probability that a forged result passes validation. The specification
+// calls it p_max.
 var promised = float64(build.DefaultParams().PMaxPPM) / 1e6
 
-// sure is the factor that widens a 95 % confidence interval to three standard errors, because a search tests many
-// strategies.
+// sure is the factor that widens a 95 % confidence interval to three standard errors. A search tests so many strategies
+// that some would pass the 95 % test by chance.
 const sure = 3 / z95
 
 // Excess returns by how much a strategy exceeds the safety bound of a goal, and the margin of error of that figure. The
@@ -38,7 +40,8 @@ func (t *Tally) Excess(g Goal) (excess, chance float64) {
 	return lost.Mean(t.Plays) - spent, math.Hypot(sure*lost.Err(t.Plays), most-spent)
 }
 
-// Breaks reports whether a strategy exceeds the safety bound of a goal by more than the margin of error.
+// Breaks reports whether the strategy exceeds the farm's promised limit for the goal g by more than the margin of
+// error. Tally.Excess lists these limits.
 func (t *Tally) Breaks(g Goal) bool {
 	excess, chance := t.Excess(g)
 	return excess > chance
@@ -56,9 +59,11 @@ func (t *Tally) suspicion(g Goal) float64 {
 	return t.Lost(g).Mean(t.Plays) - max(trifle*t.unit(), -t.expectedProfit())
 }
 
-// traits is a fingerprint by which similar strategies are grouped. For each verb it has a bit that says that the verb
-// is used, and a bit for each non-default argument. Times are left out. An order to all workers sets one more bit than
-// an order to a single worker.
+// traits is a fingerprint by which similar strategies are grouped. It has one word for each kind of move (verb). One
+// bit of the word says that the strategy uses the verb, and each further bit stands for an argument with a non-default
+// value. The times of moves are left out.
+//
+// An instruction to all colluding workers sets one more bit than the same instruction to a single worker.
 type traits [numVerbs]uint64
 
 func (s Strategy) traits() (t traits) {
@@ -84,9 +89,11 @@ func (t traits) within(u traits) bool {
 	return true
 }
 
-// Breaches returns the strategies found so far that break a safety bound, one of each kind, each shortened as far as
-// possible. Their metrics come from draws that the search did not use. Of strategies with the same metrics, only the
-// first is listed.
+// Breaches returns the strategies found so far that break one of the farm's promised limits, such as "cheating earns
+// nothing". It lists one strategy of each kind, shortened as far as possible. Of strategies with the same metrics, only
+// the first is listed.
+//
+// The metrics come from runs with random seeds that the search did not use.
 func (s *Search) Breaches() (all []Find) {
 	for _, f := range s.breaches {
 		if !slices.ContainsFunc(all, func(e Find) bool { return e.Goal == f.Goal && e.Tally == f.Tally }) {
@@ -96,7 +103,8 @@ func (s *Search) Breaches() (all []Find) {
 	return all
 }
 
-// knownBreach returns the index of a known breach of goal g whose traits are all contained in t, or −1.
+// knownBreach looks for a known weakness that a strategy merely repeats. t is that strategy's fingerprint. It returns
+// the index of an entry of s.breaches for the goal g whose fingerprint is contained in t, or −1.
 func (s *Search) knownBreach(t traits, g Goal) int {
 	for i := range s.breaches {
 		if s.breaches[i].Goal == g && s.kinds[i].within(t) {
@@ -106,7 +114,8 @@ func (s *Search) knownBreach(t traits, g Goal) int {
 	return -1
 }
 
-// recordBreach saves f as a breach of each goal whose bound it breaks, unless a known breach already explains it.
+// recordBreach adds f to s.breaches, once for each goal whose promised limit it breaks. It skips a goal if f merely
+// repeats a strategy that is already recorded for that goal.
 func (s *Search) recordBreach(f Find) {
 	for _, f.Goal = range Goals() {
 		if t := f.Strategy.traits(); f.Tally.Breaks(f.Goal) && s.knownBreach(t, f.Goal) < 0 {
@@ -115,7 +124,7 @@ func (s *Search) recordBreach(f Find) {
 	}
 }
 
-// suspect identifies a kind of strategy that may break the bound of a goal.
+// suspect identifies a group of similar strategies that may break the farm's promised limit for a goal.
 type suspect struct {
 	goal   Goal
 	traits traits
@@ -178,7 +187,9 @@ func (s *Search) examineBest(g Goal) error {
 	return nil
 }
 
-// prove simplifies a suspected strategy, and then plays it until it significantly breaks the bound, or is unlikely to.
+// prove tests whether the strategy c really breaks the farm's promised limit for the goal g, and records it if so. It
+// first simplifies the strategy. It then simulates more and more runs, until the excess is statistically significant or
+// is unlikely to become so.
 func (s *Search) prove(c candidate, g Goal) error {
 	plays := trialPlays
 	if excess, chance := c.tally.Excess(g); excess > 2*chance {

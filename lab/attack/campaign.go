@@ -23,7 +23,7 @@ type Result struct {
 	Farm  Farm
 	Plays int64
 	Finds []Find // one for each goal
-	// Breaches are the strategies that break a bound, one of each kind.
+	// Breaches are the strategies that break one of the farm's promised limits. Of similar strategies, only one is listed.
 	Breaches []Find
 }
 

@@ -86,7 +86,8 @@ func (p *play) instructWorker(worker int, m Move) {
 	}
 }
 
-// updateOffer sends a worker's new offer, which also ends the worker's absence.
+// updateOffer tells the farm whether a worker takes work. The argument `work` is offerAll, or one of the ways to avoid
+// work, such as offerSick. If the farm counts the worker as absent, the message also makes it present again.
 func (p *play) updateOffer(worker int, work int64) {
 	wasSick := p.orders[worker].work == offerSick
 	p.orders[worker].work = work
@@ -108,7 +109,8 @@ func (p *play) updateOffer(worker int, work int64) {
 	p.command(p.workers[worker].id, build.TypeUpdate, &u, nil)
 }
 
-// claimMachine registers a worker again, with a tool class, sandbox profile and input capacity that may be false.
+// claimMachine registers a worker again, with a description of its machine that may be false. The argument `claim`
+// selects the tools that it says it has, `profile` the behaviour of its sandbox, and `room` its space for inputs.
 func (p *play) claimMachine(worker int, claim, profile, room int64) {
 	w := &p.workers[worker]
 	offer := w.offer
@@ -156,8 +158,9 @@ func (p *play) submitOurs(m Move) {
 	p.submit(o, 0)
 }
 
-// mostAtRisk returns the largest value at risk for which the workers' initial stake is enough, so that the farm accepts
-// the build. Anybody can compute this value.
+// mostAtRisk returns the largest value at risk with which the farm still accepts a build. That value is the requester's
+// statement of what a forgery would gain. A higher value would need more stake than the workers have at the start. Any
+// requester could compute this limit.
 func (w *world) mostAtRisk(price escrow.Credits, validators uint32) escrow.Credits {
 	key := riskKey{price, validators}
 	if x, known := w.most.Load(key); known {

@@ -6,8 +6,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// coordinate simulates the honest coordinators: it sends the beacons that the state demands, and the auctioneers'
-// commands.
+// coordinate simulates the honest coordinators. It sends the random values (beacons) that the state machine is waiting
+// for, and the commands of the coordinators that run auctions.
 func (p *play) coordinate() {
 	for _, d := range p.state.Demands() {
 		if d.Purpose != build.PurposeCertificate { // nobody reads the log of a play
@@ -22,9 +22,11 @@ func (p *play) coordinate() {
 	}
 }
 
-// sign returns a beacon with a made-up group signature, which differs between plays and so varies the draws. Within one
-// play, an honest requester's build gets the same draws whatever the coalition does. So a few plays suffice to show the
-// effect of the coalition's moves.
+// sign returns a made-up answer to the state machine's demand for a random value (a beacon). On a real farm that value
+// is the coordinators' joint signature.
+//
+// The value differs between simulated runs. Within one run, an honest requester's build gets the same value whatever
+// the colluders do. So a few runs are enough to show the effect of their moves.
 func (p *play) sign(d raftfsm.Demand) *build.Beacon {
 	m := &build.Beacon{Purpose: d.Purpose, Build: d.Build, Round: d.Round}
 	of := "market"

@@ -46,7 +46,8 @@ var deviations = []struct{ kind, order string }{
 	{claimedTimeout, "result=timeout after=late"},
 }
 
-// cell is one case of the grid of deviations: a scene, and the role in which the operator deviates.
+// cell is one test case of Deviations. It has the settings of the simulated market (scene), and the role in which the
+// operator cheats (part).
 type cell struct {
 	scene string
 	part  int
@@ -101,8 +102,11 @@ func (s *Search) deviate(ctx context.Context, cells []cell, plays int) ([]Deviat
 	})
 }
 
-// doubtfulPlays is the number of plays that measure the gain of a silent builder when builds are sampled. That gain is
-// noisy: the builder counts as absent and misses later builds, whose pay depends on which of them are sampled.
+// doubtfulPlays is the number of simulated runs that measure the gain of a builder who stays silent, if only a sample
+// of the builds is validated.
+//
+// That gain varies widely. The silent builder counts as absent and misses later builds, and their pay depends on which
+// of them are sampled.
 const doubtfulPlays = 100
 
 func doubtful(d Deviation) bool {
@@ -110,7 +114,8 @@ func doubtful(d Deviation) bool {
 	return in.moveFor(Market).arg("sampled") == Yes && d.Kind == "silence" && d.Role == "builder" && d.Percent() > 1
 }
 
-// deviateIn measures all deviations in one cell.
+// deviateIn measures the gain from each kind of simple cheating in the test case c, and writes the results to out. It
+// simulates until the operator has had c's role `plays` times, or a limit is reached.
 func (s *Search) deviateIn(c cell, plays int, out []Deviation) error {
 	role := map[int]string{AsBuilder: "builder", AsChecker: "validator"}[c.part]
 	for i, d := range deviations {

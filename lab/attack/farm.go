@@ -83,8 +83,8 @@ func (f Farm) Validate() error {
 	return nil
 }
 
-// MostColluders returns the size of the largest coalition that the market's rules are designed to tolerate: the share
-// γ of all operators.
+// MostColluders returns how many of the given workers may collude before the market's rules stop being safe by design.
+// That is the share build.Params.GammaPPM of them, rounded down.
 func MostColluders(workers int) int {
 	p := build.DefaultParams()
 	return int(int64(workers) * int64(p.GammaPPM) / 1_000_000)
@@ -167,8 +167,8 @@ func (w *world) forScene(c scene) (*world, error) {
 // allPlatforms are those that a worker offers by default.
 var allPlatforms = []string{build.PlatformHost, build.PlatformImages}
 
-// sandboxOf returns the sandbox profile that machine m declares for a claim, such as profileTrue. The pool requires
-// profile 1.
+// sandboxOf returns the description of its sandbox that the worker m gives to the farm. claim selects what it says,
+// such as profileTrue for the truth. The pool requires sandbox profile number 1.
 func (w *world) sandboxOf(m *machine, claim int64) build.Sandbox {
 	switch {
 	case !w.Rules.Has(build.RuleOneProfile) || claim == profileNone:
@@ -179,8 +179,9 @@ func (w *world) sandboxOf(m *machine, claim int64) build.Sandbox {
 	return build.Sandbox{Profiles: []build.Profile{{Number: 1}}}
 }
 
-// rootless reports whether a machine cannot provide the pool's sandbox profile. In such a scene all builds use an
-// image, so the difference shows in their results.
+// rootless reports whether m is a colluding worker that runs without root, so that its sandbox behaves differently than
+// the pool demands. If the simulation has such workers, all builds use an image, so that the difference shows in their
+// results.
 func (w *world) rootless(m *machine) bool { return m.ours && w.work.arg("rootless") == Yes }
 
 func className(tools int) string { return fmt.Sprintf("linux/amd64/host-%d", tools) }
@@ -262,8 +263,8 @@ func (s *setup) send(by build.ID, t build.Type, payload wire.Record) error {
 	return build.Failure(out)
 }
 
-// makeKey runs the coordinators' ceremony for the group key. The shares are never decrypted, because a play's draws are
-// derived from its number.
+// makeKey simulates how the coordinators generate the joint key with which they sign random draws. The secret shares of
+// that key are never decrypted, because the simulation derives its random values from the number of the run.
 func (s *setup) makeKey(seals []hpke.PublicKey) error {
 	members := s.r.State().Genesis().Coordinators
 	c := s.r.State().NextCeremony()

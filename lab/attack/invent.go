@@ -49,8 +49,9 @@ func (s *Search) invent() Strategy {
 
 func pick[T any](s *Search, from []T) T { return from[s.rng.IntN(len(from))] }
 
-// parent picks a strategy to derive from. That is either one of the best, with better ones more likely, or one that
-// caused a new kind of event.
+// parent picks an existing strategy from which a new one will be derived. Usually it takes one of the highest-scoring
+// strategies, and better ones are more likely. Otherwise it takes one that was kept because it caused a new kind of
+// event.
 func (s *Search) parent() candidate {
 	if kept := pick(s, s.elites[:]); len(kept) > 0 && s.rng.IntN(3) > 0 {
 		return kept[min(s.rng.IntN(len(kept)), s.rng.IntN(len(kept)))]
@@ -183,8 +184,8 @@ func (m Move) unusual() (n int) {
 	return n
 }
 
-// sweepOrder returns the sort key of a short strategy: basic strategies come first, and the rest follow by their number of
-// builds.
+// sweepOrder returns the key by which the short strategies are sorted before the search tries them all. The simplest
+// ones (see Strategy.basic) come first. The others follow in the order of how many builds they submit.
 func (s Strategy) sweepOrder() int {
 	if s.basic() {
 		return -1
@@ -192,8 +193,8 @@ func (s Strategy) sweepOrder() int {
 	return int(s.builds())
 }
 
-// extended returns this round's batch of strategies that add one move to one of the best for a goal. The batch is
-// larger if no breach of the goal is known yet.
+// extended returns the next batch of strategies from Search.extensions, each of which adds one move to a good strategy
+// for the goal g. The batch is larger as long as no strategy has broken the farm's promised limit for that goal.
 func (s *Search) extended(g Goal) []Strategy {
 	if len(s.queues[g]) == 0 {
 		s.queues[g] = s.extensions(g)
@@ -233,7 +234,8 @@ func (s *Search) extensions(g Goal) (all []Strategy) {
 	return all
 }
 
-// anyMove returns a random move that is valid in the farm's lane. Most of its arguments have their default values.
+// anyMove returns a random move that is possible in the simulated farm's kind of pool. Most of its arguments have their
+// default values.
 func (s *Search) anyMove(times []int64) Move {
 	for {
 		m := usualMove(Verb(s.rng.IntN(int(numVerbs))))
@@ -278,8 +280,10 @@ func (w *world) supports(v Verb, arg string) bool {
 	return true
 }
 
-// vary sets argument i of m to one of its listed values, or to a random value near the current one. Arguments of a
-// scene take only listed values, because each new scene needs its own honest plays.
+// vary sets argument i of m to one of the values listed for it, or to a random value near the current one.
+//
+// A move that sets up the simulated market gets only listed values. Each new market is costly, because honest behaviour
+// must be simulated in it too, for comparison.
 func (s *Search) vary(m *Move, i int, times []int64) {
 	switch a, now := &verbs[m.Verb].args[i], m.Args[i]; {
 	case !s.world.supports(m.Verb, a.name):

@@ -44,7 +44,8 @@ const (
 	numVerbs
 )
 
-// setsScene reports whether a verb describes the circumstances of a play, which apply to the honest play too.
+// setsScene reports whether moves with this verb set up the simulated market, instead of being part of the attack. Such
+// moves also apply to the honest run with which the attack is compared.
 func (v Verb) setsScene() bool { return v >= Market }
 
 const maxArgs = 9

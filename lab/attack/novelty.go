@@ -26,7 +26,8 @@ func (p *play) mark(s sign) {
 	}
 }
 
-// markAnswer records a sign for the farm's answer to a command, if the command was refused or came from the coalition.
+// markAnswer notes the farm's answer to a command as a kind of event (a sign), by which the search detects new
+// behaviour. It ignores the accepted commands of honest parties.
 func (p *play) markAnswer(m *build.Command, out build.Outcome) {
 	if ours := p.colludes(m.Sender); ours || out.Code != build.Done {
 		p.mark(sign{"answer", [3]uint8{uint8(m.Type), uint8(out.Code)}, [2]bool{ours}})

@@ -9,7 +9,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// scene describes the circumstances of a play, with one move for each of the verbs market, work and pool.
+// scene holds the settings of a simulated run that are not part of the attack. It has one move for each of three verbs:
+// market, work and pool.
 type scene [numVerbs - Market]Move
 
 func (c *scene) moveFor(v Verb) *Move { return &c[v-Market] }

@@ -26,8 +26,9 @@ const (
 // FinalPlays is the minimum number of plays with which a found strategy is measured.
 const FinalPlays = 100
 
-// These are the first draw numbers of the search, of trials and of final measurements. A strategy is measured on other
-// draws than it was found on, because the luckiest strategy would otherwise look like the best.
+// These numbers begin three separate ranges of random seeds: for the search, for closer tests, and for the final
+// measurements. A strategy is measured with other seeds than those with which it was found. Otherwise the luckiest
+// strategy would look like the best.
 const (
 	searchDraws = 0
 	trialDraws  = 1 << 20
@@ -113,7 +114,8 @@ func (s *Search) honestBooks(in setting) (Books, error) {
 	return once.(func() (Books, error))()
 }
 
-// compare plays a strategy once, against honest play in the same market with the same draws.
+// compare simulates the strategy m once, and compares the outcome with honest behaviour in the same market. Both runs
+// use the same random values, which the argument `draw` selects.
 func (s *Search) compare(m Strategy, draw uint64) (t Tally, out outcome, err error) {
 	number := s.seed<<24 + draw
 	honest, err := s.honestBooks(setting{m.scene(), number})
@@ -225,7 +227,8 @@ func (s *Search) exhausted(m Strategy) bool {
 	return !m.basic() && m.underpaid(s.Farm()) && slices.ContainsFunc(s.breaches, func(f Find) bool { return f.Goal == Profit && f.Strategy.underpaid(s.Farm()) })
 }
 
-// race plays each candidate for as long as it may still be among the best, and then keeps the best candidates.
+// race simulates the new strategies in stages with more and more runs. A strategy drops out as soon as it is unlikely
+// to rank among the highest-scoring ones. The remaining ones are added to the lists of the best.
 func (s *Search) race(all []candidate) error {
 	err := each(len(all), func(i int) error {
 		c, steps := &all[i], []int{glances, seconds, looks}

@@ -78,8 +78,8 @@ func (s *Search) Best(g Goal) (Find, error) {
 	return best, err
 }
 
-// Measure plays a strategy on draws that no search uses. It is exact: the same strategy on the same
-// farm with the same seed gives the same metrics.
+// Measure simulates the strategy m `plays` times, with random values that no search uses. The result is reproducible:
+// the same strategy on the same farm with the same seed gives the same metrics.
 func (s *Search) Measure(m Strategy, plays int) (Tally, error) {
 	if len(m) == 0 { // honest play is compared with itself
 		return Tally{Plays: plays}, nil

@@ -76,7 +76,8 @@ func (p *play) stepWorkers(b *build.Build, j *job) {
 	}
 }
 
-// knownRole returns an attempt's role as the worker sees it: a panel member looks like a validator.
+// knownRole returns the role that a worker believes it has in an attempt. A worker that is drawn to settle a dispute (a
+// panel member) cannot tell that role from an ordinary validator's.
 func knownRole(a *build.Attempt) int {
 	switch {
 	case a.Round == build.RoundRecheck:
@@ -123,14 +124,16 @@ func (p *play) upload(b *build.Build, j *job) {
 // capacity is how many builds a worker offers to take in an epoch.
 const capacity = 4
 
-// ask contains a worker's sealed asks in a batch or rate pool, for the current epoch and the next one.
+// ask holds the prices and capacities that a worker has offered under seal, for the current auction round (epoch) and
+// the next one. It is used in batch and rate pools.
 type ask struct {
 	sealed uint64 // the last epoch for which it has
 	prices [2]escrow.Credits
 	units  [2]uint64
 }
 
-// offer seals and opens the workers' asks in a batch or rate pool.
+// offer sends the workers' prices in a pool that collects them in advance, a batch or rate pool. Each worker reveals
+// its price for the current round, and sends a sealed price for the next round.
 func (p *play) offer() {
 	m, _ := p.state.Market(poolName)
 	e := &m.Epoch

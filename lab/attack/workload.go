@@ -72,7 +72,8 @@ func (l *workload) strangersBuilds(market Move) int64 {
 	return market.arg("builds")
 }
 
-// underpaid reports whether a run costs at least a validator's flat fee in the strategy's scene.
+// underpaid reports whether validating earns nothing in the market that the strategy sets up, because a run costs at
+// least the validator's flat fee.
 func (s Strategy) underpaid(f Farm) bool {
 	return f.Lane != build.LaneRate && workloadOf(f, s.scene()).cost >= credit
 }
@@ -120,7 +121,8 @@ func (l *workload) termsFor(price escrow.Credits, declaredMillis int64) build.Te
 	return t
 }
 
-// stopped reports whether honest requesters declare so little time that the pool stops their runs.
+// stopped reports whether the honest requesters declare so short a run time that their builds hit the pool's time
+// limit, which follows from that declaration.
 func (l *workload) stopped() bool {
 	t := l.termsFor(0, l.declare(l.work.arg("declared")))
 	return l.millis > l.pool.LimitMillis(&t)

@@ -179,8 +179,9 @@ func (o *outcome) UnmarshalJSON(raw []byte) error {
 	return err
 }
 
-// bidderKey returns a key for the n-th bidder, below 2^32, because cases have names where the farm
-// has keys. Keys sort like the numbers and differ in their first bytes, which errors show.
+// bidderKey returns a made-up key for bidder number n, which must be below 2^32. The farm's auction code identifies
+// bidders by keys, but a case has only names. The keys sort like the numbers. They differ in their first bytes, because
+// error messages show only these.
 func bidderKey(n int) (key [32]byte) {
 	binary.BigEndian.PutUint32(key[:], uint32(n))
 	return key

@@ -82,7 +82,8 @@ func rank(bids []Bid, value func(*Bid) escrow.Credits) (*ranked, error) {
 
 func dearer(a, b escrow.Credits) int { return cmp.Compare(b, a) }
 
-// keysByTie returns the keys of n operators, sorted by who wins ties without a beacon.
+// keysByTie returns n made-up keys for bidders. They are sorted so that an earlier key wins a tie against a later one,
+// in an auction that has no random seed.
 func keysByTie(n int) [][32]byte {
 	type ticket struct{ key, tie [32]byte }
 	list := make([]ticket, n)

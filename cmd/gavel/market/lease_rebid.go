@@ -78,13 +78,14 @@ func (v *PoolView) bestBid(first, last uint8) escrow.Credits {
 	return 0
 }
 
-// leastAnyBid returns the pool's minimum bid for one period. Coordinators of earlier releases do not report it, so it
-// is then the reserve price.
+// leastAnyBid returns the pool's minimum bid for one period of a lease. A coordinator of an earlier release does not
+// report that minimum, and the pool's reserve price is then used.
 func (v *PoolView) leastAnyBid() escrow.Credits {
 	return max(v.rules.Lease.Reserve, escrow.Credits(v.GetLeastLeaseBid()))
 }
 
-// leastBid returns the lowest bid that the auction currently accepts for the periods first to last.
+// leastBid returns the lowest bid that the lease auction currently accepts for a range of periods. The arguments
+// `first` and `last` are the ends of that range.
 func (v *PoolView) leastBid(first, last uint8) escrow.Credits {
 	return max(1, v.leastAnyBid(), v.Market.Candle.LeastRaise(v.bestBid(first, last)))
 }

@@ -24,8 +24,8 @@ type poolReport struct {
 	Shares    string   `json:"shares,omitempty"`
 	Default   bool     `json:"default,omitempty"`
 	Closed    bool     `json:"closed,omitempty"`
-	// Profile is the pool's sandbox profile, which exists from rules version 11 on. ProfileOpen is true while the pool's
-	// first workers may still change it.
+	// Profile names the sandbox behaviour that all the pool's workers must provide. Pools have one from version 11 of the
+	// farm's rules on. ProfileOpen is true while the pool's first workers may still change it.
 	Profile     string `json:"sandbox_profile,omitempty"`
 	ProfileOpen bool   `json:"sandbox_profile_open,omitempty"`
 	Workers     uint32 `json:"workers"`
@@ -33,7 +33,8 @@ type poolReport struct {
 	// SlotsWanted is how many worker slots the pool could use now, for its builds and for the actions that wait at front
 	// ends.
 	SlotsWanted uint64 `json:"slots_wanted"`
-	// Rules are the rules that are specific to the pool's lane.
+	// Rules are the settings that apply only to this pool's way of assigning builds (its lane), such as the ticket price of
+	// a lottery.
 	Rules map[string]any `json:"rules"`
 	// Settings are the pool's overrides of the farm's defaults, such as fees.
 	Settings map[string]any `json:"settings,omitempty"`
@@ -62,7 +63,8 @@ type epochReport struct {
 	Last     *clearingReport `json:"last,omitempty"`
 }
 
-// clearingReport is the outcome of a finished epoch of a batch pool.
+// clearingReport is the outcome of one finished auction round (epoch) of a batch pool, which auctions many builds at
+// once.
 type clearingReport struct {
 	Number   uint64      `json:"number"`
 	ClosedAt int64       `json:"closed_at"`
@@ -219,7 +221,9 @@ type marketExpect struct {
 	Payments   map[string]int64  `json:"payments"`
 }
 
-// lotCase returns a lot of the last finished epoch in the input format of gavel lab clear.
+// lotCase returns one auction of a batch pool in the input format of gavel lab clear, so that anybody can recompute it.
+// A batch pool auctions its builds in rounds (epochs), and each round in groups of builds (lots). lot is the index of a
+// group in the last finished round.
 func (v *PoolView) lotCase(lot int) (*MarketCase, error) {
 	last := v.Market.Epoch.Last
 	switch {
@@ -300,7 +304,8 @@ func (v *PoolView) asksMissing() string {
 	return fmt.Sprintf("no worker asks at or below %s %s in pool %s yet", v.rules.Batch.Reserve, v.unit(), v.rules.Name)
 }
 
-// writeEpochs prints the state of the upcoming or running epoch, and the outcome of the last one.
+// writeEpochs prints the state of a batch pool's next or current auction round (epoch), and the outcome of the last
+// round.
 func (v *PoolView) writeEpochs(term *cli.Terminal) {
 	e := &v.Market.Epoch
 	state := poolwords.Epoch(e, v.now)

@@ -165,8 +165,8 @@ func (d *gitDir) ancestors(ctx context.Context, seen Seen) (map[string]bool, err
 	return commits, err
 }
 
-// chooseTags removes as few tags as possible so that the references match the upload's. It returns the names of the
-// removed tags.
+// chooseTags removes as few tags from d as possible, so that d's references equal those in the uploaded .git that
+// `seen` describes. It returns the names of the removed tags.
 func (d *gitDir) chooseTags(seen Seen) (lacks []string) {
 	var tags []string
 	remove := func(ref string) {

@@ -15,11 +15,12 @@ import (
 
 // Upload describes which files of a Checkout are sent to a build.
 type Upload struct {
-	// Size returns the size of a file or of a link's target, and whether the build gets the path.
+	// Size returns the size of the file at p, or the length of the target if p is a link. The second result is false if p
+	// is not uploaded to the build.
 	Size func(p string) (int64, bool)
 	// Epoch is the time of all files in the build, in seconds since 1970.
 	Epoch int64
-	// Wants reports whether the build gets a small .git at this path.
+	// Wants reports whether a minimal .git directory should be generated at the path p for the build.
 	Wants func(p string) bool
 }
 

@@ -27,8 +27,8 @@ type Config struct {
 	// Lease returns the minimum time for which a blob is kept after its last use. The value may change between calls. 0
 	// means for ever, and requires Bytes to be 0.
 	Lease func() time.Duration
-	// Sharers is the number of stores on this disk that share the budget Bytes, and share their large blobs as hard links.
-	// 0 means 1.
+	// Sharers is the number of stores on this disk that together may use Config.Bytes. They share their large blobs as hard
+	// links. 0 means 1.
 	Sharers int
 	// KeepsLogs reports whether build logs must never be removed to free space. Nil means false.
 	KeepsLogs func() bool
@@ -121,7 +121,8 @@ func (b *Budget) Used() int64 {
 func (b *Budget) total() int64   { return b.files.bytes + b.engine.bytes + b.logs.bytes }
 func (b *Budget) counted() int64 { return max(0, b.total()-b.evidence) + b.writing }
 
-// Staying returns how many bytes of Used cannot be evicted. Uploads are refused when that reaches the budget.
+// Staying returns how many of the bytes that count against the budget cannot be evicted. Uploads are refused when that
+// number reaches the budget.
 func (b *Budget) Staying() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -106,5 +106,5 @@ func (e *Evictor) ChooseBlobs(lacking func(visit func(cas.Digest, time.Time))) f
 	}
 }
 
-// LeftOut reports whether ChooseBlobs has ever refused a blob.
+// LeftOut reports whether ChooseBlobs has ever declined to copy a blob from another coordinator.
 func (e *Evictor) LeftOut() bool { return e.leftOut.Load() }

@@ -7,8 +7,9 @@ const (
 	// trusts a cache's answer (--experimental_remote_cache_ttl).
 	DefaultLease = 3 * time.Hour
 	leastLease   = time.Second
-	// usesPerLease is how often per lease period a blob's use is recorded. renewalsPerLease is how often per lease period
-	// the leases of running builds are renewed.
+	// A lease is the period for which a use protects a blob from eviction. usesPerLease is how many times in that period a
+	// blob's use may be recorded. renewalsPerLease is how many times in that period the blobs of running builds are marked
+	// as used.
 	usesPerLease     = 16
 	renewalsPerLease = 4
 
@@ -25,8 +26,10 @@ const (
 	outputPercent = 102
 	mostPercent   = 105
 	// smallPercent defines which accounts count as small. A small account stores at most this percentage of the bytes that
-	// the largest account stores. Only a small account can have the largest one's blobs evicted to make room, so two
-	// accounts of equal size do not evict each other's blobs.
+	// the largest account stores.
+	//
+	// A small account may still write to a full store, and the largest account's blobs are evicted to make room. The
+	// percentage is below 100 so that two accounts of equal size do not evict each other's blobs.
 	smallPercent = 75
 	// maxClaims limits how many uploads are remembered between their calls of Check and Admit. It is more than can be under
 	// way at one time.
@@ -34,8 +37,8 @@ const (
 	// countEvery is the minimum interval between two counts of the bytes that each account stores.
 	maxClaims  = 1 << 14
 	countEvery = time.Second
-	// watchedPercent is a percentage of the store's size. While more than that cannot be evicted, the store is listed
-	// regularly to find expired leases.
+	// watchedPercent is a percentage of the store's size. While the blobs that cannot be evicted take more than that, the
+	// store is listed regularly. The listing finds blobs whose last use has become old enough for eviction.
 	watchedPercent = 70
 
 	// Build logs may use logsMostPercent of the store's size, and are trimmed to logsPercent when space is needed. One log
@@ -49,7 +52,8 @@ const (
 	// blockBytes is the assumed block size of the disk, to which the size of a log file is rounded up.
 	blockBytes = 4 << 10
 
-	// tinyBytes is the largest write that is admitted even above mostPercent, such as the store's health probe.
+	// tinyBytes is the size up to which a write is admitted even if the store exceeds mostPercent of its budget. The
+	// store's health probe is such a write.
 	tinyBytes = 4 << 10
 	// rowBytes is the assumed overhead of a blob in addition to its content. The estimate applies until the store is
 	// measured again.
@@ -72,8 +76,8 @@ const (
 	// No file preallocates these inodes.
 	reserveInodes = 1024
 	marginInodes  = 16384
-	// engineParts limits a reserve that grows because the storage engine needs space to delete: it uses at most
-	// 1/engineParts of its disk.
+	// engineParts limits a Reserve to 1/engineParts of its disk. A reserve can grow that large because it also holds the
+	// free space that the storage engine needs in order to delete rows.
 	engineParts = 3
 	// refillAfter is the delay before a reserve takes released space back. A failed compaction frees its space only for a
 	// moment.

@@ -23,8 +23,8 @@ type passRequest struct {
 	asked, all bool  // by the operator
 }
 
-// pass evicts blobs until the store is down to lowPercent of its budget and the waiting write fits. dry is true if
-// nothing more can be evicted.
+// pass runs one round of eviction. It evicts blobs until the store uses at most lowPercent of its budget, and has room
+// for the waiting write that q describes. The result `dry` is true if nothing more can be evicted.
 func (e *Evictor) pass(ctx context.Context, q passRequest) (freed Amount, dry bool, err error) {
 	e.turn.Lock()
 	defer e.turn.Unlock()
@@ -99,8 +99,8 @@ func (e *Evictor) reclaim(ctx context.Context, needed bool) error {
 	return errors.Join(e.Reclaim(ctx, needed), e.Budget.remeasure(ctx, &e.Budget.engine))
 }
 
-// dueBytes returns the total Cost of the blobs in the last survey's list of oldest blobs that were last used before a
-// time.
+// dueBytes returns the disk space of the blobs that were last used earlier than the argument `before`. It counts only
+// the oldest blobs, which the last listing of the store has remembered.
 func (e *Evictor) dueBytes(before time.Time) (bytes int64) {
 	for _, b := range e.last.due(before) {
 		bytes += e.Budget.Cost(cas.Digest{Size: b.size})
@@ -108,9 +108,11 @@ func (e *Evictor) dueBytes(before time.Time) (bytes int64) {
 	return bytes
 }
 
-// Sweep removes the blobs that have not been used since the time `before`. It spares evidence, blobs of running builds,
-// and blobs for whose hash keep returns true. It writes nothing for the blobs that stay. It reuses the last listing of
-// the store, unless that listing is exhausted, outdated by copied blobs, or older than sweepSurveyEvery.
+// Sweep removes the blobs that have not been used since the time `before`. It spares the blobs that proofs or running
+// builds need, and those for whose hash the function `keep` returns true. It writes nothing for the blobs that stay.
+//
+// It reuses the last listing of the store if it can. It lists the store again if that listing has no candidates left,
+// is older than sweepSurveyEvery, or lacks blobs that were copied in since.
 func (e *Evictor) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	e.turn.Lock()
 	defer e.turn.Unlock()

@@ -104,8 +104,8 @@ func (r Reserve) Run(ctx context.Context, b *Budget, toDelete func() int64, log 
 	}
 }
 
-// Reserves returns one reserve for each disk, in the first of the directories that lies on it. A directory that does
-// not exist gets none.
+// Reserves returns one Reserve for each disk that has any of dirs. The reserve lies in the first of dirs that is on
+// that disk. A directory that does not exist is skipped.
 func Reserves(dirs ...string) (all []Reserve) {
 	seen := map[uint64]bool{}
 	for _, dir := range dirs {

@@ -22,7 +22,7 @@ import (
 // Holder is the party to which stored blobs are charged: an account, together with its users, tokens and CI jobs.
 type Holder = scope.Family
 
-// claim records the holder that is charged for a write, between Check and Admit.
+// claim records which account is charged for a write. Budget.Check stores it, and Budget.Admit uses it.
 type claim struct {
 	holder Holder
 	output bool // of a running build
@@ -65,8 +65,8 @@ func (b *Budget) heldBytes(of Holder) (own, most int64) {
 
 func isSmall(own, most int64) bool { return own <= most/100*smallPercent }
 
-// checkShare returns an error if the write of a holder must wait because the store or the disk is too full, and otherwise
-// nil. The caller must hold mu.
+// checkShare returns an error if an account's write must wait because the store or the disk is too full. c names the
+// account. An account that stores much less than the largest one may still write. The caller must hold mu.
 func (b *Budget) checkShare(d disk, c claim, bytes int64) error {
 	percent := int64(100)
 	if c.output {
@@ -118,7 +118,8 @@ func largestHolderNote(own, most int64) string {
 	return fmt.Sprintf("your account holds most of it (%s, with its builds' outputs), so it waits first; ", words.Size(own))
 }
 
-// Held returns the bytes that are charged to each holder. The map is empty unless the store is short of space.
+// Held returns how many bytes of blobs are charged to each account. The map is empty unless the store is short of
+// space.
 func (b *Budget) Held() map[Holder]int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()

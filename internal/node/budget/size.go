@@ -56,5 +56,6 @@ func ParseLease(text string) (time.Duration, error) {
 	return d, nil
 }
 
-// UseEvery returns how often a store must record that a blob is used, for leases of this length.
+// UseEvery returns the interval at which a store must record that a blob is still in use. lease is the period for which
+// a use protects a blob from eviction.
 func UseEvery(lease time.Duration) time.Duration { return min(time.Hour, lease/usesPerLease) }

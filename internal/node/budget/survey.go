@@ -93,8 +93,10 @@ func (e *Evictor) leasesEnded(needs Needs) time.Time {
 // while.
 func (e *Evictor) Unleased() time.Time { return e.leasesEnded(Needs{Known: time.Now()}) }
 
-// survey lists and measures the store, and saves the result in e.last. Unless exact is true, it saves time by not
-// checking whether leased blobs are also evidence.
+// survey lists and measures the store, and saves the result in e.last.
+//
+// A recently used blob is kept anyway. So unless exact is true, survey saves time by not checking whether a proof needs
+// such a blob too.
 func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
 	b, before, now := e.Budget, e.leasesEnded(needs), time.Now()
 	s := &survey{began: now, until: now, written: b.bytesWritten(), copies: b.copies.Load()}
@@ -149,8 +151,9 @@ func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
 	return nil
 }
 
-// changedSinceSurvey reports whether the store has changed enough since the last survey to justify another. `more` bytes are added
-// to the bytes written.
+// changedSinceSurvey reports whether the store should be listed again. That is so if blobs were copied in since the
+// last listing, or if the bytes written since then reach 1/changeParts of the store. The argument `more` is added to
+// these bytes.
 func (e *Evictor) changedSinceSurvey(more int64) bool {
 	s := e.last
 	return s == nil || e.Budget.copies.Load() != s.copies || e.Budget.bytesWritten()-s.written+more >= s.Used/changeParts

@@ -99,7 +99,8 @@ func (a *Account) newCounterpart(o Output, built *listing) *counterpart {
 	return c
 }
 
-// pathOf returns the path that a published member has in the counterpart.
+// pathOf returns the path at which the locally built file would have the given entry of the published archive. That is
+// the same path, unless the built file is no archive. It is then the built file's name.
 func (c *counterpart) pathOf(member string) string {
 	if c.archive == nil {
 		return c.name

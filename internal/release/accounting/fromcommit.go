@@ -123,8 +123,8 @@ func compareMode(m *archive.Member, e *entry, anyMode bool) *remainder {
 // lfsPointer matches a pointer of Git LFS, which is smaller than 1,024 bytes.
 var lfsPointer = regexp.MustCompile(`\Aversion https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize \d+\n\z`)
 
-// compareLFS judges a member whose bytes differ from the commit's blob. The member still matches if the blob is a Git
-// LFS pointer to its bytes.
+// compareLFS judges a file of the archive whose bytes differ from the commit's blob. The file still matches if that
+// blob is a Git LFS pointer, and names the file's digest. It returns nil for a match.
 func (c *commit) compareLFS(m *archive.Member, e *entry, anyMode bool) *remainder {
 	var pointer [][]byte
 	if c.attributes && e.sizeBytes < 1024 {

@@ -47,8 +47,11 @@ func clockOf(b *build.Build) Clock {
 	return c
 }
 
-// checkClock adds a failure if the commit sets vary-clock, but the build did not ask for a different date or its result
-// depends on the date. In all other cases it adds the text of Clock.Doubt, if any, to the report's notes.
+// checkClock checks that a build's result does not depend on the date.
+//
+// If the commit sets vary-clock, it calls `wrong` in two cases: the build did not ask its validators to use a different
+// date, or they found such a dependence. Otherwise it adds any remaining doubt, from Clock.Doubt, to the report's
+// notes.
 func (q *inquiry) checkClock(b *build.Build, wrong func(format string, args ...any)) {
 	switch c, about := clockOf(b), q.report.Release; {
 	case q.commit.VaryClock && !c.Asked:

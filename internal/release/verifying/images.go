@@ -75,7 +75,8 @@ func FollowAddresses(c *recipe.Commit, configs map[string][]byte, get func(ociim
 	return all, nil
 }
 
-// checkAddresses checks that the commit's image addresses resolve to the pinned images, using the proof's manifests.
+// checkAddresses checks that the registry addresses in the commit's gavel.toml lead to the images that the jobs name by
+// digest. It contacts no registry, but uses the copies of the registry's manifests in the proof.
 func (q *inquiry) checkAddresses() {
 	configs, manifests, used := map[string][]byte{}, map[string][]byte{}, map[string]bool{}
 	for _, j := range q.commit.All {

@@ -36,8 +36,9 @@ func SumOfInputs(dir string) (lineage.Sum, error) {
 	return lineage.Sum(list.Sum(nil)), err
 }
 
-// checkInputs checks the archive or the directory of inputs against `listed`, the digest in the proof. `listed` is nil for
-// recipe 1, whose proofs have no such digest.
+// checkInputs checks the copies of downloaded inputs in a release's folder, which are one archive or one directory.
+// Their digest must equal the argument `listed`, which comes from the proof. That argument is nil for version 1 of the
+// release format (recipe), whose proofs have no such digest.
 func checkInputs(name string, d fs.DirEntry, listed *lineage.Sum) error {
 	sum, err := digestOf(name, d)
 	if d.Name() == InputsName {

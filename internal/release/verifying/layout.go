@@ -26,7 +26,8 @@ var IgnoreNames = []string{".gitignore", upload.IgnoreName}
 // IgnoreAll is the content of each file in IgnoreNames.
 const IgnoreAll = "*\n"
 
-// attachable lists the files that a proof may name as attached.
+// attachable lists the files that a release's folder may have besides the jobs' outputs, and whose digests the proof
+// then lists.
 var attachable = []string{BundleName, KeyName, InputsArchive, InputsName}
 
 // furtherProof matches the file name of another farm's proof, as `gavel rebuild --farm` writes it.

@@ -166,8 +166,8 @@ func adviseRecipe(none error) error {
 	return fmt.Errorf("%w, so it has no recipe to compare with. To write a recipe, also for Bazel, run `gavel init --write`. If you trust the CI job that built the file, give a --policy with release_workflow", none)
 }
 
-// lacksRecipe returns an error if the user names a tag whose commit has no release recipe. That error is more helpful
-// than "the proof is missing".
+// lacksRecipe returns an error if the user names a tag whose commit has no gavel.toml with a table [release]. That
+// error is more helpful than "the proof is missing".
 func (r *Request) lacksRecipe(ctx context.Context) error {
 	c, err := recipe.Open(ctx, cmp.Or(r.Source, "."), r.Tag)
 	if err == nil {

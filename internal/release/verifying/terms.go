@@ -15,8 +15,9 @@ import (
 // Validators is the minimum number of machines that must rebuild each job.
 const Validators = 2
 
-// checkTerms refuses a build whose terms let the requester choose the builder, or weaken the verification.
-// It also refuses a result that is disputed, or was not verified well enough.
+// checkTerms calls the function `wrong` if a build is not trustworthy enough for a release. That is so if the requester
+// chose the builder or weakened the verification, for example by sampling. It is also so if the result is disputed, or
+// if too few machines confirmed it.
 func checkTerms(step *check.Step, t *build.Terms, pool string, wrong func(format string, args ...any)) {
 	order := assurance.Strict()
 	order.Validators, order.Confirmations, order.Pool = Validators, check.ReleaseConfirmations, pool

@@ -18,7 +18,8 @@ func (q *inquiry) listLFS(j *recipe.Job) {
 	about.LFS = slices.Compact(about.LFS)
 }
 
-// checkVersion runs the checks that were added in recipe version 2. For version 1, it adds a note about the skipped checks.
+// checkVersion runs the checks that only version 2 of the release recipe has. The recipe is gavel's rule for turning a
+// commit into builds. For a proof of version 1, it adds a note that names the skipped checks.
 func (q *inquiry) checkVersion() {
 	about := q.report.Release
 	if q.commit.Version >= 2 {

@@ -19,7 +19,8 @@ func (b *Batch) Set(t Table, key, value []byte) {
 // Delete removes a key, which need not exist.
 func (b *Batch) Delete(t Table, key []byte) { b.DeleteSized(t, key, 0) }
 
-// DeleteSized is Delete for a value of a known size, which ReclaimDead takes into account.
+// DeleteSized is like Delete, for a caller that knows the size of the deleted value. DB.ReclaimDead uses these sizes to
+// decide which tables are worth rewriting.
 func (b *Batch) DeleteSized(t Table, key []byte, size int) {
 	b.changes = append(b.changes, change{key: t.key(key), remove: true, freed: size})
 }

@@ -9,7 +9,8 @@ import (
 	"gavel/internal/base/hostos"
 )
 
-// away returns a placeholder for a shared engine that this process does not have open.
+// away returns a placeholder engine for the time in which this process does not have Pebble open. It is used with
+// Options.Shared, under which several processes take turns.
 func away() *engine { return &engine{files: new(files), away: true} }
 
 // takeTurn waits for a shared engine's lock and opens the engine for the time turnLasts, unless another call has
@@ -35,7 +36,8 @@ func (db *DB) takeTurn(old *engine) error {
 	return nil
 }
 
-// endTurn closes a shared engine, which syncs its log, and lets the next process have it.
+// endTurn ends this process's turn with an engine that several processes share (Options.Shared). It closes Pebble,
+// which syncs the write-ahead log. It then releases the lock file `held` for the next process.
 func (db *DB) endTurn(held *os.File) {
 	defer held.Close()
 	db.mu.Lock()

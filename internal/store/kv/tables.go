@@ -15,17 +15,19 @@ const (
 	KeptBlobs   Table = 4
 	ImageLayers Table = 6
 
-	// The small records of a coordinator: internal/store/rows.
+	// These tables have a coordinator's small records, such as the action cache. Package internal/store/rows defines their
+	// encoding.
 	Grants  Table = 16
 	Names   Table = 17
 	Actions Table = 19
 	Assets  Table = 20
 	JobHits Table = 21
 
-	// Invocations has what Bazel reported of its runs: coordinator/internal/invocation.
+	// Invocations has the reports that Bazel sent about its runs. Package coordinator/internal/invocation owns the table.
 	Invocations Table = 22
 
-	// Retention has the farm's retention, as this coordinator last knew it: coordinator/internal/keeping.
+	// Retention has the farm's settings for how long data is kept, as this coordinator last knew them. Package
+	// coordinator/internal/keeping owns the table.
 	Retention Table = 27
 	// BucketBlobs has the blobs that are known to be in an S3 bucket: coordinator/internal/bucketstore.
 	BucketBlobs Table = 28

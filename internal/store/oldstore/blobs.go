@@ -13,8 +13,9 @@ import (
 	"gavel/internal/store/smallblobs"
 )
 
-// moveFiles migrates an old store that has one file per blob. The files are blobs/ab/HASH, and swept/HASH for a blob on
-// which an unfinished sweep had not decided.
+// moveFiles migrates the blobs of an old store that has one file for each blob, at blobs/ab/HASH. It also migrates the
+// files swept/HASH. These are blobs that an interrupted cleanup had set aside, before it decided whether to delete
+// them.
 func moveFiles(ctx context.Context, from *source, name string, to Target, large *disk.Store, t kv.Table) error {
 	w := to.writer(t)
 	var linked []cas.Digest

@@ -79,11 +79,12 @@ func Present(dir string) bool {
 	})
 }
 
-// Move moves the parts of the old store in dir that have not been moved yet. When it returns nil, all are on the disk.
+// Move migrates the old store in dir to the new store `to`. It skips each category of data that was migrated before.
+// When it returns nil, all data is safely on the disk.
 func Move(ctx context.Context, dir string, to Target) error { return move(ctx, dir, to, false) }
 
-// MoveAgain is like Move, but also migrates the parts that were migrated before. Call it if a process of an earlier
-// release has written to dir since.
+// MoveAgain is like Move, but also repeats the categories of data that were migrated before. Call it if a process of an
+// earlier release has written to dir since then.
 func MoveAgain(ctx context.Context, dir string, to Target) error { return move(ctx, dir, to, true) }
 
 func move(ctx context.Context, dir string, to Target, again bool) error {

@@ -138,7 +138,8 @@ func (s *Store) Restore(blobs []cas.Content, used []time.Time) error {
 	})
 }
 
-// noteCopies writes blobs without a sync, and returns those that were not on the disk before.
+// noteCopies writes blobs that were copied from another store, with the given last-use times, and does not wait for the
+// disk. It returns the digests of those that were not safely stored before.
 func (s *Store) noteCopies(blobs []cas.Content, used []time.Time) (fresh []cas.Digest, err error) {
 	ds := make([]cas.Digest, len(blobs))
 	for i, c := range blobs {

@@ -52,7 +52,8 @@ func (u *unsynced) watch(write func() error, mark func(*span)) error {
 	}
 }
 
-// has reports whether a blob with this last use may come from a failed write.
+// has reports whether the blob d may exist only in memory, because its write to the disk has failed. The argument
+// `used` is the blob's recorded last use, by which most such blobs are recognised.
 func (u *unsynced) has(d cas.Digest, used time.Time) bool {
 	s := u.failed.Load()
 	return s != nil && (s.copies[d] || s.first <= used.UnixNano() && used.UnixNano() <= s.last)

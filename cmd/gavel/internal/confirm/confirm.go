@@ -52,7 +52,8 @@ func order(validators int) assurance.Order {
 type Demand struct {
 	// Validators is how many workers besides the builder must have got the same result for a step.
 	Validators int
-	// Counted is true if runs with warm caches, and workers with revoked keys, do not count towards Validators.
+	// Counted is true if two kinds of confirmation do not count towards Validators. One comes from a run that reused a
+	// cache of earlier builds (a warm run). The other comes from a worker whose key was revoked.
 	Counted bool
 }
 

@@ -37,9 +37,11 @@ func serves(w *client.Worker, pool *build.Pool) bool {
 	return w.State != client.WorkerRemoved && (&build.Worker{Pool: w.Pool, Operator: w.Operator, Class: w.Class}).In(pool)
 }
 
-// Foretell predicts which pools will give no builds to self, a worker with the sandbox s that has not registered yet.
-// It returns self with the reasons in LeftOut. It skips a pool whose sandbox profile is not fixed yet, because that
-// pool will adapt to the new worker.
+// Foretell predicts which pools will give no builds to a worker that has not registered yet. self is that worker, and s
+// describes its sandbox. It returns a copy of self with the reasons in the field LeftOut.
+//
+// It skips a pool that has not yet fixed how its sandboxes must behave (its sandbox profile), because that pool will
+// adapt to the new worker.
 func Foretell(ctx context.Context, f *client.Farm, self client.Worker, s build.Sandbox) *client.Worker {
 	info, _ := f.Info(ctx) // the running worker logs the same
 	workers, _ := f.Workers(ctx)

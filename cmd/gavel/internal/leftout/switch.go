@@ -76,8 +76,11 @@ func sayReleases(term *cli.Terminal, workers []*client.Worker, said map[string]*
 	}
 }
 
-// noteProfiles adds a reason to LeftOut of each worker that lacks the sandbox profile with which one of its pools would
-// start under the new rules.
+// noteProfiles marks the workers that would get no builds once each pool demands one sandbox profile. A profile
+// identifies how a sandbox behaves, and a pool starts with one that is common among its workers. The reason is appended
+// to each such worker's field LeftOut.
+//
+// The map `said` has the sandbox that each connected worker has reported, by the worker's id.
 func noteProfiles(info *gavelv1.InfoResponse, workers []*client.Worker, said map[string]*gavelv1.Sandbox) {
 	for _, pool := range info.Pools {
 		rules := sizing.Rules(pool)

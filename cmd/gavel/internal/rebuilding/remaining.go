@@ -72,7 +72,8 @@ func (c *comparer) onlyAutotools(project string) (string, error) {
 	return dir, nil
 }
 
-// buildFor runs jobs until every member of a published file is explained, or no job is left that could make the file.
+// buildFor runs the jobs that could make one published file. It stops as soon as the origin of everything in that file
+// is known. It returns an error if no job could make the file.
 func (c *comparer) buildFor(ctx context.Context, a *accounting.Account) error {
 	if !a.Remains() {
 		return nil

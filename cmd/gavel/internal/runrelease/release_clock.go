@@ -12,8 +12,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// varyClock makes the validators of a release's task vary the clock if the commit sets vary-clock. If the clock is not
-// varied, it prints a warning.
+// varyClock asks the validators to build one job of a release with a different date, if the commit's gavel.toml sets
+// vary-clock. That shows whether the result depends on the date. If nothing asks for a different date, it prints a
+// warning.
 func (r *run) varyClock(t *task) error {
 	c, o := r.release.commit, t.order
 	const longestMillis = build.MaxTimeoutMillis / build.VariedBuilds

@@ -17,9 +17,11 @@ import (
 	"gavel/sandbox/image/manifest"
 )
 
-// followAddresses fetches the registry manifests that link the commit's image addresses to the jobs' images. It returns
-// an error if an address leads to a different image. It must ask the registry, because a farm stores only the digests
-// of manifests.
+// followAddresses checks that the registry addresses in the commit's gavel.toml lead to the images in which the jobs
+// run. It returns an error if an address leads to another image.
+//
+// It downloads the registry's manifests and saves them for the proof. The farm cannot supply them, because it stores
+// only their digests.
 func (rel *release) followAddresses(ctx context.Context) error {
 	if rel.first != nil { // its check has followed them
 		rel.manifests = rel.first.Release.Manifests

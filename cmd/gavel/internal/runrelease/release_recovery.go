@@ -8,14 +8,17 @@ import (
 	"gavel/internal/release/jobfile"
 )
 
-// lacks reports whether the commit's gavel.toml fails to accept recovery, the id of the farm's newest recovery. Other
-// people's checks would then fail. The zero id, of a farm that was never recovered, is always accepted.
+// lacks reports whether the commit's gavel.toml omits the id of the farm's newest recovery, which is the argument.
+// Other people's checks of the release would then fail. A farm that was never recovered, for example from a backup, has
+// the zero id, and lacks then returns false.
 func (rel *release) lacks(recovery [32]byte) bool {
 	return recovery != [32]byte{} && !slices.Contains(rel.commit.Recoveries, recovery)
 }
 
-// checkRecovery returns an error if the commit does not accept the farm's newest recovery. If the commit's gavel.toml
-// has no key "recipe", it only warns, because earlier releases of gavel accepted such commits.
+// checkRecovery returns an error if the farm was recovered, for example from a backup, and the commit's gavel.toml does
+// not list the newest recovery's id. Other people's checks of the release would then fail.
+//
+// If that file has no key "recipe", checkRecovery only warns, because earlier releases of gavel accepted such commits.
 func (rel *release) checkRecovery(recovery [32]byte, say func(format string, args ...any)) error {
 	c := rel.commit
 	if !rel.lacks(recovery) || rel.first != nil {
@@ -30,5 +33,6 @@ func (rel *release) checkRecovery(recovery [32]byte, say func(format string, arg
 	return nil
 }
 
-// newestRecovery returns the id of the farm's newest recovery, which covers all earlier ones.
+// newestRecovery returns the id of the farm's newest recovery, such as a restart from a backup. Whoever accepts that id
+// also accepts all earlier recoveries.
 func (r *run) newestRecovery() [32]byte { return r.farm.Rosters().RecoveryID(r.farm.Cluster()) }

@@ -46,8 +46,8 @@ func (r *run) rehearse(ctx context.Context) (done func()) {
 	return c.Close
 }
 
-// adopt makes the tasks use the commit's jobs and recipes, as a release would. If one job cannot be prepared, it
-// changes no task.
+// adopt replaces the run's jobs by those of the commit c, prepared as gavel release would prepare them. If one job
+// cannot be prepared, it changes nothing.
 func (r *run) adopt(ctx context.Context, c *recipe.Commit) error {
 	c.Observer.Say = func(format string, args ...any) { r.note(&task{Job: &jobfile.Job{Name: c.Tag}}, format, args...) }
 	rel := &release{commit: c, images: map[string]sandbox.Image{}}

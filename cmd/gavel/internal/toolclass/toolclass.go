@@ -83,7 +83,8 @@ func (c *census) large(class string) bool {
 	return !slices.ContainsFunc(slices.Collect(maps.Values(c.domains)), func(other map[string]bool) bool { return len(other) > size })
 }
 
-// describeClass returns a sentence with the number of domains that have a tool class, and the builds that this class gets.
+// describeClass returns a sentence about a tool class, a group of machines with the same installed tools. The sentence
+// says how many of the pool's operators or machines have these tools, and which builds they get.
 func (c *census) describeClass(class string) string {
 	work := "they get builds with and without an image"
 	validators, ok := c.validators(class)
@@ -101,8 +102,8 @@ func (c *census) describeClass(class string) string {
 	return fmt.Sprintf("in pool %s, the tools %s are those of %d of %s: %s", c.pool.Name, cli.Visible(class), len(c.domains[class]), words.Count(len(c.all), c.pool.Domain.String()), work)
 }
 
-// censuses returns a census for each pool that has workers of its own. It returns nothing if the farm's rules have no
-// tool classes.
+// censuses counts, in each pool that has workers of its own, how many operators or machines have each set of installed
+// tools. It returns nothing if the farm's rules do not group workers by their tools.
 func censuses(ctx context.Context, f *client.Farm, workers func(firstPool string) []*client.Worker) (all []*census, _ error) {
 	info, err := f.Info(ctx)
 	if err != nil || !build.Rules(info.Rules).Has(build.RuleOneClass) {
@@ -157,14 +158,15 @@ func Differences(ctx context.Context, f *client.Farm, workers []*client.Worker) 
 	return lines, err
 }
 
-// getsBuilds reports whether a tool class gets any builds without an image. If no class is large enough, all classes
-// share these builds.
+// getsBuilds reports whether the machines of a tool class, which have the same installed tools, get any builds without
+// an image. Normally only large classes get such builds. If no class is large enough, all classes share them.
 func (c *census) getsBuilds(class string) bool {
 	return c.large(class) || !slices.ContainsFunc(slices.Collect(maps.Keys(c.domains)), c.large)
 }
 
-// NoteLosers adds a reason to LeftOut of each worker whose class of tools would lose its builds if the farm switched
-// to other rules.
+// NoteLosers marks the workers that would lose their builds without an image if the farm switched to the rules version
+// `to`. That happens if too few machines have the same tools. The reason is appended to each such worker's field
+// LeftOut.
 func NoteLosers(info *gavelv1.InfoResponse, to build.Rules, workers []*client.Worker) error {
 	if !to.Has(build.RuleOneClass) {
 		return nil

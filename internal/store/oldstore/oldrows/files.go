@@ -23,7 +23,8 @@ func accountOf(name string) ([32]byte, bool) {
 	return [32]byte(raw), true
 }
 
-// readGrant converts a grant, which old stores keep as the empty file ACCOUNT/HASH-SIZE.
+// readGrant converts an old store's permission for an account to read a blob (a grant) into a row. An old store keeps
+// each grant as an empty file, ACCOUNT/HASH-SIZE.
 func readGrant(f file) ([]rows.Row, error) {
 	account, ok := accountOf(path.Dir(f.name))
 	d, err := cas.ParseDigest(strings.Replace(path.Base(f.name), "-", "/", 1))
@@ -33,7 +34,8 @@ func readGrant(f file) ([]rows.Row, error) {
 	return []rows.Row{{Key: rows.GrantKey(account, d), Time: f.time}}, nil
 }
 
-// readGrantList converts the file ACCOUNT, in which old stores list the grants that were made in bulk.
+// readGrantList converts an old store's list of the blobs that one account may read into rows. The file is named after
+// the account, and has the permissions (grants) that were given in bulk.
 func readGrantList(f file) (found []rows.Row, _ error) {
 	account, ok := accountOf(f.name)
 	if !ok {
@@ -46,9 +48,12 @@ func readGrantList(f file) (found []rows.Row, _ error) {
 	return found, err
 }
 
-// ParseGrantList returns the blobs in an account's list, with the times of their grants. A record has 64 bytes: the blob's
-// sum, its size, the time in nanoseconds, 12 zeros, and the CRC-32C of these. Numbers are little-endian. The last record
-// of a blob counts, and the time 0 removes the grant. A record that is damaged or not whole was never confirmed.
+// ParseGrantList parses an old store's list of the blobs that one account may read. It returns each blob with the time
+// at which that permission (grant) was given.
+//
+// A record has 64 bytes: the blob's SHA-256, its size, the time in nanoseconds, 12 zeros, and the CRC-32C of these.
+// Numbers are little-endian. The last record of a blob counts, and the time 0 removes the grant. A damaged or
+// incomplete record is skipped, because its write was never confirmed.
 func ParseGrantList(raw []byte) map[cas.Digest]time.Time {
 	const recordBytes, checkedBytes = 64, 60
 	le, castagnoli := binary.LittleEndian, crc32.MakeTable(crc32.Castagnoli)

@@ -138,7 +138,8 @@ func (p *Part) move(ctx context.Context, dir string, db *kv.DB, walks *resume.Wa
 	return nil
 }
 
-// merge stores rows. Where a row exists, the higher version and the later time stay.
+// merge stores a batch of rows in p's table. If a row exists already, it keeps the content with the higher version, and
+// the later of the two times.
 func (p *Part) merge(db *kv.DB, batch []rows.Row) error {
 	keys := make([][]byte, len(batch))
 	for i, r := range batch {
