@@ -29,7 +29,7 @@ func TestExamplesAreWholeCommands(t *testing.T) {
 		"  echo '{\n    }' |\n    gavel d -",
 		"  bazel e &&\n    gavel f",
 	}
-	manual := "gavel does this.\n\n" + strings.Join(want, "\n") + "\n\n  --flag  as gavel g has it\n  2. gavel h\n"
+	manual := "gavel does this.\n\n" + strings.Join(want, "\n") + "\n\n  --flag  as gavel g has it\n  bazel   a row in a list of commands\n  2. gavel h\n"
 	if got := helptext.Examples(manual); !slices.Equal(got, append(want, "  gavel h")) {
 		t.Errorf("got %q", got)
 	}
