@@ -103,8 +103,8 @@ func (b *Build) appoint(e *Env, worker ID, price escrow.Credits) (begun, able bo
 	return true, true
 }
 
-// drawBuilder chooses the builder of a build in a private or lottery pool. It shuffles the eligible workers and awards
-// the build to the first idle one.
+// drawBuilder chooses the builder of a build in a private or lottery pool. It shuffles the independent parties
+// (domains), and draws one eligible worker from each. The first idle worker in that order gets the build.
 func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 	f, out := b.field(e, b.stakeAt(e))
 	if out.Code != Done {
@@ -121,9 +121,9 @@ func (b *Build) drawBuilder(e *Env, seed [32]byte) {
 	b.awardToNextDrawn(e)
 }
 
-// awardToNextDrawn awards the build to the next idle worker in the drawn order, skipping the workers that are excluded after
-// an earlier attempt. If there is none, the build waits for another draw. A suspended worker builds only if no other
-// worker is left.
+// awardToNextDrawn awards the build to the next idle worker in the drawn order, skipping the workers that are excluded
+// after an earlier attempt. If there is none, the build waits for another draw. It fails instead if every worker is
+// excluded. A suspended worker builds only if no other worker is left.
 func (b *Build) awardToNextDrawn(e *Env) {
 	tried := b.leftOutBuilders()
 	fresh, trusted := false, false

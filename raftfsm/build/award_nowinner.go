@@ -96,9 +96,12 @@ func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 	}
 }
 
-// retryBusy returns a build to the queue because its bidders have become busy. Under RuleFreeWorkerFirst, the next
-// auction starts without the usual pause if an eligible worker that has not answered is free now. A worker that has
-// passed does not count: it would pass again, and auctions would repeat without end.
+// retryBusy returns a build to the queue after an auction without a winner, because a worker may be able to take the
+// build later.
+//
+// Under RuleFreeWorkerFirst, the next auction starts without the usual pause if two conditions hold. A bidder was
+// skipped and is not idle. And an eligible worker that has not answered is free now. A worker that has passed does not
+// count: it would pass again, and auctions would repeat without end.
 func (b *Build) retryBusy(e *Env) {
 	overtaken := slices.ContainsFunc(b.Bids, func(bid Bid) bool { w := e.Peek(bid.Worker); return bid.Skipped && w != nil && !w.Idle() })
 	atOnce := b.Rules.Has(RuleFreeWorkerFirst) && overtaken &&

@@ -106,8 +106,9 @@ func (b *Build) Reveal(e *Env, worker ID, m *Reveal) Outcome {
 	return Outcome{Subject: m.Auction}
 }
 
-// endReveals ends the reveal phase. Bidders who did not reveal their bids forfeit their bonds. The auction then waits
-// for a beacon signature, if it needs one for a tie or a draw, and after that for the auctioneer.
+// endReveals ends the reveal phase. Bidders who did not reveal their bids are fined (see forfeitBid). If any bid was
+// revealed, the auction then waits for a beacon signature, if it needs one for a tie or a draw, and after that for the
+// auctioneer.
 func (b *Build) endReveals(e *Env) {
 	b.RevealsDone, b.Deadline = true, 0
 	opened := 0

@@ -11,8 +11,9 @@ import (
 // its meaning when it is replayed.
 type Type uint16
 
-// These are the command types. Commands marked "signed" carry the signature of Sender. The other commands carry their
-// own proof, except TypeTick, which only the leader proposes.
+// These are the command types. Commands marked "signed" carry the signature of Sender, except TypeMismatch and
+// TypeStored, which carry those of a threshold (t) of coordinators. TypeBeacon and TypeOpening carry their own proof.
+// TypeTick needs none, because only the leader proposes it.
 const (
 	TypeTick       Type = 1  // farm time advances
 	TypeDeal       Type = 2  // signed, coordinator: a dealer's part of the key generation
@@ -97,7 +98,8 @@ func (t Type) String() string {
 	return fmt.Sprintf("command-%d", uint16(t))
 }
 
-// Signed reports whether a command of this type needs its sender's signature.
+// Signed reports whether a command of this type needs its sender's signature. It is also true for TypeRecover, although
+// the state machine checks only the admin's signature in that command's roster.
 func (t Type) Signed() bool {
 	switch t {
 	case TypeTick, TypeBeacon, TypeOpening, TypeMismatch, TypeStored:
@@ -109,8 +111,8 @@ func (t Type) Signed() bool {
 // Version is the only version of Command there is.
 const Version = 1
 
-// MaxPayloadBytes is the maximum size of a command's payload. The largest payload is a key generation deal for nine
-// coordinators.
+// MaxPayloadBytes is the maximum size of a command's payload. It has room for a key generation deal for nine
+// coordinators, and for a Commit with the digests of MaxRows actions.
 const MaxPayloadBytes = 64 << 10
 
 // Command is one input of the state machine. Sending it twice does no harm: the second

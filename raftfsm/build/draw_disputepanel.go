@@ -2,8 +2,8 @@ package build
 
 // A panel decides a dispute. Its members are the next names of the draw that chose the validators.
 
-// leastPanel is the smallest number of workers in a panel that can decide a dispute. The same number of drawn workers
-// is kept in reserve for a panel.
+// leastPanel is the smallest number of workers in a panel that can decide a dispute by itself. A smaller panel can only
+// break a tie (see breaksTie). replaceLimited keeps this many drawn workers in reserve for a panel.
 const leastPanel = 3
 
 // callPanel forms a panel from the next workers in the drawn order. With k validators, the panel has an odd size from 3 to 2k+1. A panel that

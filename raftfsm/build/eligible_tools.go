@@ -37,8 +37,11 @@ func ToolClass(class string) string {
 }
 
 // sameTools reports whether two workers have the same installed tools, so that one may validate the other's result. a
-// and b are the workers' class strings. The comparison ignores the stamp at the end of a class, which differs between
-// machines that installed the same tools at different times.
+// and b are the workers' class strings.
+//
+// Under RuleOneClass it compares only their ToolClass. Before that it compares the whole strings, but under
+// RuleToolsStamped without the stamp at the end. The stamp differs between machines that installed the same tools at
+// different times.
 func (r Rules) sameTools(a, b string) bool {
 	if r.Has(RuleOneClass) {
 		return ToolClass(a) == ToolClass(b)

@@ -6,8 +6,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// Env is the part of the farm state that a state transition may use besides its own build. While one command is
-// applied, only the ledger and the workers change.
+// Env is the part of the farm state that a state transition may use besides its own build. A transition may change the
+// ledger, the workers, the market and other builds through it. The rules, the time and the parameters stay the same
+// while one command is applied.
 type Env struct {
 	Cluster      ID
 	Rules        Rules // for builds that begin now; a build keeps the rules under which it began

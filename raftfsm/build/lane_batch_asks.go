@@ -44,9 +44,9 @@ func findAsk(asks []Ask, worker ID) (int, bool) {
 	return slices.BinarySearchFunc(asks, worker, func(a Ask, id ID) int { return wire.Compare32(a.Worker, id) })
 }
 
-// holdAskBond locks a part of a worker's stake, normally the pool's reserve, as the bond for its ask. The bond is held until
-// the ask is revealed, or since RulesSecured until the epoch ends. The bond does not depend on the ask's price, so that
-// it does not leak the price. A worker that does not reveal its ask loses its bond.
+// holdAskBond locks a part of a worker's stake as the bond for its ask (see Env.AskBond). The bond is held until the
+// ask is revealed, or since RulesSecured until the epoch ends. The bond does not depend on the ask's price, so that it
+// does not leak the price. A worker that does not reveal its ask pays a fine from the bond (see askForfeit).
 func (m *Market) holdAskBond(e *Env, w *Worker) (escrow.TransferID, Outcome) {
 	id, bond := m.transferID(e, m.Epoch.Bonds+1, "ask bond", w.ID, e.Treasury), e.AskBond(w)
 	if free := e.FreeStake(w); free < bond {
@@ -89,7 +89,7 @@ func (m *Market) Ask(e *Env, worker *Worker, p *PlaceAsk) Outcome {
 }
 
 // OpenAsk reveals a worker's sealed ask (its price offer). It refuses values that do not match the commitment. The
-// worker loses its bond unless it reveals matching values before the deadline.
+// worker pays a fine from its bond unless it reveals matching values before the deadline.
 func (m *Market) OpenAsk(e *Env, worker *Worker, p *OpenAsk) Outcome {
 	if at := m.Epoch.lateIndex(worker.ID); at >= 0 && m.Epoch.Late[at].Epoch == p.Epoch {
 		return m.openLate(e, at, p)
@@ -137,7 +137,8 @@ func (a *Ask) releaseBond(e *Env, fine escrow.Credits) {
 	a.Bond = escrow.TransferID{}
 }
 
-// endOpening ends the period in which workers reveal their asks. Workers whose asks are still sealed forfeit their bonds.
+// endOpening ends the period in which workers reveal their asks. Workers whose asks are still sealed pay a fine from
+// their bonds.
 func (p *Epoch) endOpening(e *Env) {
 	p.Deadline = 0
 	var open []Ask
@@ -248,7 +249,7 @@ func (p *Epoch) lateIndex(worker ID) int {
 	return slices.IndexFunc(p.Late, func(l LateAsk) bool { return l.Worker == worker })
 }
 
-// Opens returns the number of the epoch for which a worker must reveal its ask now to keep its bond, or 0 if there is
+// Opens returns the number of the epoch for which a worker must reveal its ask now to avoid a fine, or 0 if there is
 // none.
 func (p *Epoch) Opens(worker ID) uint64 {
 	if i := p.lateIndex(worker); i >= 0 {
@@ -317,7 +318,7 @@ func (m *Market) openLate(e *Env, at int, p *OpenAsk) Outcome {
 	return Outcome{Subject: m.ID}
 }
 
-// lateDeadline returns the farm time at which the oldest late ask forfeits its bond, or 0 if there is no late ask.
+// lateDeadline returns the farm time at which the worker of the oldest late ask is fined, or 0 if there is no late ask.
 func (p *Epoch) lateDeadline() int64 {
 	if len(p.Late) == 0 {
 		return 0

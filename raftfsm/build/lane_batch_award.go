@@ -119,8 +119,8 @@ func (p *Epoch) closeGone(e *Env) {
 	}
 }
 
-// cannotServe reports whether a worker cannot serve a requester's builds, although its ask promised to. The zero requester
-// means any requester.
+// cannotServe reports whether a worker cannot serve a requester's builds, although its ask promised to. With the zero
+// requester, it is true for every leased worker.
 func (e *Env) cannotServe(w *Worker, requester ID) bool {
 	return w == nil || !w.In(e.Pool) || w.Absent || w.Draining || !w.Serves(requester)
 }
@@ -294,8 +294,9 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 }
 
 // fineLeaver fines a worker that was given a build for its price offer (its ask), but has since left or reduced what it
-// offers. The fine is the same as for a builder that stops responding. It applies only under RuleAskBondKept. It is
-// paid from the bond that the worker locked for the ask, so it is charged at most once in each auction round (epoch).
+// offers. The fine is one validator's fee, but at most the pool's reserve. It applies only under RuleAskBondKept, and
+// only while the auction round (the epoch) runs. It is paid from the bond that the worker locked for the ask, so it is
+// charged at most once in each epoch.
 func (m *Market) fineLeaver(e *Env, b *Build, w *Worker) {
 	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.supportsProfile(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.stakeLimit(w.ID) >= e.wholeStake(w) &&
 		(!b.Rules.Has(RuleRoom) || !e.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes)) {

@@ -76,7 +76,7 @@ func (p *Epoch) saleOrder(e *Env, lot int) []int {
 	return order
 }
 
-// These are the flag bits in the last byte of an encoded ask. Earlier releases know only the first.
+// These are the flag bits in the last byte of an encoded ask. Releases before RulesAssured know only the first.
 const (
 	askClosed = 1 << iota
 	askPassed

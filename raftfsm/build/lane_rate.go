@@ -86,7 +86,8 @@ func (r *RateRules) Cost(rate escrow.Credits, s Size, millis int64) escrow.Credi
 	return min(cost, maxAmount+1)
 }
 
-// Most returns the highest pay for one run with terms t. In a rate pool, this amount is the build's maximum price.
+// Most returns the highest pay for one run with terms t. In a rate pool, a build's maximum price (Terms.Reserve) must
+// be at least this amount.
 func (r *RateRules) Most(t *Terms) escrow.Credits {
 	return r.Cost(r.ValidatorRate, t.Size, r.LimitMillis(t))
 }

@@ -220,7 +220,7 @@ func (s State) String() string {
 	return fmt.Sprintf("state-%d", uint8(s))
 }
 
-// Delivering reports whether s is a final verdict whose outputs are being uploaded.
+// Delivering reports whether s is a verdict whose outputs are being uploaded.
 func (s State) Delivering() bool {
 	switch s {
 	case Agreed, Judged, NonDeterministic, EnvironmentDependent, Unsampled:

@@ -151,14 +151,15 @@ type Worker struct {
 	Platforms []string // roots it offers, sorted: "host", PlatformImages, or image digests
 	// MinFee is the lowest validator's fee that the worker accepts.
 	MinFee escrow.Credits
-	// Absent is true if the worker let an assignment time out and has sent no command since. An absent worker is not
-	// eligible for builds, and draws skip it without pay or penalty.
+	// Absent is true if the worker let an assignment time out or gave one up, and has sent no command since. Revoking the
+	// worker's key and recovering the farm set it too. An absent worker is not eligible for builds, and draws skip it
+	// without pay or penalty.
 	Absent bool
 	// Draining is true if the worker takes no new work.
 	Draining bool
 	// Slots is how many builds the worker can run at once.
 	Slots uint32
-	// Engaged is the number of the worker's unfinished assignments.
+	// Engaged is the number of the worker's unfinished assignments. Assignments that wait for idle time do not count.
 	Engaged uint32
 	// LeasedTo is the account that has leased the worker, which then builds only for that account. It is zero if the worker
 	// is not leased.

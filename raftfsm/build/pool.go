@@ -10,8 +10,8 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// ID identifies an account, a build, an auction or a result. An account's ID is the SHA-256 of its key in PKIX DER
-// form.
+// ID identifies an account, a build, an auction or a result. If an account has a key, its ID is the SHA-256 of its
+// first key in PKIX DER form. The ID stays the same when the key is replaced.
 type ID = [32]byte
 
 // Lane is the way in which a pool gives out builds. Numbers are append-only.
@@ -73,8 +73,8 @@ type Pool struct {
 	Name   string
 	Lane   Lane
 	Domain Domain
-	// Class restricts the pool to workers whose class (their installed tools) begins with these slash-separated components.
-	// An empty Class admits all workers.
+	// Class restricts the pool to workers whose class begins with these slash-separated components. A worker's class
+	// describes its system, architecture, processor, kernel, sandbox and tools. An empty Class admits all workers.
 	Class string
 	// Operators lists the operators whose workers may join the pool, sorted. An empty list allows every operator that the
 	// admin has admitted.
@@ -95,7 +95,7 @@ func (p *Pool) TakesOperator(operator string) bool {
 	return len(p.Operators) == 0 || slices.Contains(p.Operators, operator)
 }
 
-// TakesClass reports whether workers of the given class (installed tools) may serve the pool.
+// TakesClass reports whether workers of the given class may serve the pool (see Pool.Class).
 func (p *Pool) TakesClass(class string) bool {
 	return p.Class == "" || class == p.Class || strings.HasPrefix(class, p.Class+"/")
 }

@@ -92,7 +92,7 @@ func (q *Quote) Code(c *wire.Coder) {
 const maxQuotes = 64
 
 // quote appends a price to the pool's price index. If the last entry has the same kind and amount, quote adds the units
-// to that entry instead.
+// to that entry instead. It does nothing in a private pool.
 func (e *Env) quote(kind QuoteKind, amount escrow.Credits, units uint64) {
 	m := e.Market
 	if m == nil || e.house() {

@@ -17,8 +17,8 @@ type Settings struct {
 	AuctioneerFee, ValidatorFee, UploadFee escrow.Credits
 	// BiddingMillis is the length of the period for bids or asks. 0 means the farm's value.
 	BiddingMillis int64
-	// Chance is the number of lowest bids among which the builder is drawn. The builder is paid the next higher bid. 0
-	// means 1, which is the plain second-price auction.
+	// Chance is the number of lowest bids among which the builder is drawn. The builder is paid the lowest bid that was
+	// left out of the draw. 0 means 1, which is the plain second-price auction.
 	Chance uint32
 }
 

@@ -159,8 +159,8 @@ type Build struct {
 	Sigma           [48]byte // the signature that breaks ties, zero until it is made
 	PriorityCharge  escrow.Credits
 
-	// Posted is true if the build had no auction of its own. Its price was then set by the pool's way of selling work, such
-	// as a batch auction or a lease.
+	// Posted is true if the build was awarded without an auction of its own: in a batch pool, in a rate pool, or to a
+	// leased worker. It is false in private and lottery pools, which draw the builder.
 	Posted bool
 	// Allotted is the worker to which a batch pool has allotted the build, or zero. Epoch is the epoch of that worker's
 	// ask.

@@ -168,9 +168,9 @@ func (b *Build) Abandon(e *Env, worker, lease ID) Outcome {
 	return Outcome{Subject: lease}
 }
 
-// lapse ends an attempt whose worker did not answer in time. A builder counts as having defaulted. A validator or panel
-// member is replaced. A missing recheck is not replaced. It shows no difference from the worker's first result, but it
-// does not count as repeating that result either.
+// lapse ends an attempt whose worker gave up or did not answer in time, and marks the worker as absent. A builder
+// counts as having defaulted. A validator or panel member is replaced. A missing recheck is not replaced. It shows no
+// difference from the worker's first result, but it does not count as repeating that result either.
 func (b *Build) lapse(e *Env, a *Attempt) {
 	b.Undefer(e, a)
 	a.State = AttemptSilent

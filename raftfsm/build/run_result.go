@@ -239,8 +239,8 @@ func (o *Opening) Code(c *wire.Coder) {
 	o.codeFindingsAndRows(c)
 }
 
-// Commitment returns the hash that hides the opening until it is revealed. The hash covers the result, the findings,
-// the row digests, the side outputs and the times.
+// Commitment returns the hash that hides the opening until it is revealed. The hash covers every field except
+// Signature.
 func (o *Opening) Commitment(cluster, worker, build [32]byte) [32]byte {
 	return Commitment(cluster, o.Summary.Digest(), worker, build, o.blind())
 }

@@ -231,7 +231,9 @@ func (b *Build) GiveUpOn(e *Env, lost, gone func(worker ID) bool) bool {
 	return false
 }
 
-// replaceable reports whether another worker that is present could take over the assignment a.
+// replaceable reports whether another worker could take over the assignment a. For a validator or panel member, the
+// callback `there` says which of the drawn workers are present. For the builder, it suffices that the pool can still
+// serve the build, and that an eligible worker has not tried it.
 func (b *Build) replaceable(e *Env, a *Attempt, there func(ID) bool) bool {
 	switch {
 	case a.Round == RoundRecheck || b.OnKindPanel(a):

@@ -128,8 +128,8 @@ func (b *Build) sitsUnstaked(worker ID) bool {
 	return slices.ContainsFunc(b.Unstaked, func(i uint32) bool { return b.Attempts[i].Worker == worker })
 }
 
-// mostSupplement is the largest extra payment that one worker can get for a long run or for its locked stake. The limit
-// keeps the sum of a build's extra payments from overflowing.
+// mostSupplement is the largest extra payment for one run, which rewards a long running time and locked stake. The
+// limit keeps the sum of a build's extra payments from overflowing.
 const mostSupplement = 1 << 50
 
 // supplements returns the extra payments for long runs and for locked stake, in addition to the given fees and the

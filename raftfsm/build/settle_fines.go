@@ -56,12 +56,15 @@ func (b *Build) resultSharedWithOther(a *Attempt) bool {
 	})
 }
 
-// lapseFine returns the fine for a worker that did not finish its assignment. Normally that is the highest fee that the
-// run could have earned.
+// lapseFine returns the fine for a worker that did not finish its assignment. Normally that is the highest fee that one
+// run can earn, and twice as much for a recheck.
 //
-// If the build's fines depend on the running time, the fine is the larger of two amounts, up to that highest fee. One
-// is twice the run's pay (chanceFees). The other is a validator's pay for the time that the other workers took. The
-// second amount matters if the requester declared too short a time, which lowers the run's pay.
+// If the build's fines depend on the running time, the normal fine is only an upper limit. The fine is then the larger
+// of two amounts. One is twice the run's pay (chanceFees). The other is a validator's pay for the time that the other
+// workers took. The second amount matters if the requester declared too short a time, which lowers the run's pay.
+//
+// Such a fine is 0 if the build ended because tools differ. It is also 0 if no result was revealed, unless the build
+// was cancelled while it had a builder.
 func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
 	most := e.mostFee(&b.Terms)
 	if a.Round == RoundRecheck { // it stands for up to three runs
@@ -232,7 +235,8 @@ func (b *Build) oddFine() escrow.Credits {
 }
 
 // shareDispute raises the fines in losses so that together they pay for the rechecks and a full panel. It applies since
-// RulesGuarded. A single worker that starts a dispute then costs the requester nothing but time.
+// RulesGuarded, and not to a challenge. A single worker that starts a dispute then costs the requester nothing but
+// time. A fine is not raised if another worker got the same result (see resultSharedWithOther).
 func (b *Build) shareDispute(e *Env, losses map[int]escrow.Credits) {
 	if !b.Rules.Has(RuleFinesPayDispute) || b.Contest != nil || len(losses) == 0 {
 		return

@@ -25,6 +25,9 @@ func (b *Build) Verified() bool {
 // The result must have been verified at least as well as t demands. Build b needs at least as many validators, and at
 // least as high a ValueAtRisk. It must have had enough independent parties for t's validators. And it must have varied
 // every property of the environment that t asks to vary.
+//
+// In addition, t.Cached must be set, and t.Expect must be the same as in b. So must t.Kind, unless it is empty. In a
+// pool with prices, a result with side outputs also needs the same LogKey.
 func (b *Build) Answers(t *Terms, house bool) bool {
 	domains := 1 + t.Validators
 	if !house {

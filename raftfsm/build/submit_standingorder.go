@@ -141,11 +141,12 @@ func (m *SubmitFor) Code(c *wire.Coder) { c.Bytes32(&m.Order); m.Terms.Code(c) }
 // order has spent in total.
 //
 // The argument `pool` is the pool that the order names, and `to` is the pool that t names. They differ if the admin's
-// platform table sends the build to another pool. The build is then still limited by the prices of the order's own
-// pool.
+// platform table sends the build to another pool.
 //
-// There is one exception. A pool that charges by time has no price that could limit a build in a pool with flat fees.
-// In that case only the amounts in the order itself apply.
+// If the order sets no MaxPrice or no Budget, that limit normally follows from the order's own pool. Rate pools, which
+// charge by time, are an exception. If either pool is a rate pool, the limit for the budget follows from the pool `to`.
+// If the order's own pool is a rate pool, so does the limit for the price, and there is none unless `to` is a rate pool
+// too.
 func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platforms) error {
 	switch {
 	case t.Pool != o.Pool && !table.RoutesTo(t.Pool):

@@ -95,8 +95,8 @@ func (t *Terms) Code(c *wire.Coder) {
 	wire.Records(c, &t.Expect, MaxExpected)
 }
 
-// These are the bits of the byte that says which optional fields the encoded Terms have. Earlier releases know only the
-// first bit.
+// These are the bits of the byte that says which optional fields the encoded Terms have. Releases before RulesAssured
+// know only the first bit.
 const (
 	termsValued = 1 << iota // a private pool's terms have no value function; every other has one
 	termsProvisional
@@ -264,9 +264,9 @@ func (r *BatchRules) Most(timeoutMillis int64) escrow.Credits {
 	return cost
 }
 
-// MinBudget returns the smallest allowed budget, which is the most that the build can cost. That is the maximum price,
-// plus the auctioneer's fee, the upload fee, and 4k+2 validator's fees for k validators. In a build with a varied
-// environment, validators and panel run twice, so it needs 7k+3 validator's fees.
+// MinBudget returns the smallest allowed budget, which covers the price and the fees even if there is a dispute. That
+// is the maximum price, plus the auctioneer's fee, the upload fee, and 4k+2 validator's fees for k validators. In a
+// build with a varied environment, validators and panel run twice, so it needs 7k+3 validator's fees.
 func (t *Terms) MinBudget(p *Params) escrow.Credits {
 	return t.Reserve + p.AuctioneerFee + escrow.Credits(t.maxValidatorFees())*p.ValidatorFee + p.UploadFee
 }

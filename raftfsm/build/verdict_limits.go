@@ -64,7 +64,8 @@ func (b *Build) withoutBuilder(parties []*Attempt) (result ID, ok bool) {
 // argument `seat` is the number of the validator that is replaced, or a new number if the builder hit the limit.
 //
 // A build with k validators may replace at most k+1 validators. After that the result is false, and a panel must judge
-// the build.
+// the build. The result is also false if no worker can take the seat, or if the remaining drawn workers are needed for
+// a panel.
 func (b *Build) replaceLimited(e *Env, seat uint32) bool {
 	at, before := -1, 0
 	for i := range b.Attempts {

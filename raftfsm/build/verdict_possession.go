@@ -19,7 +19,8 @@ func Salt(cluster, build, worker ID) ID {
 
 // Salts reports whether the worker of attempt a must prove that it has the output files. The proof is a salted digest:
 // a hash of the outputs and of a value (the salt) that is unique to the worker and the build. It is required only in
-// pools with prices, under RuleSaltedOutputs, and not for empty outputs.
+// pools with prices, under RuleSaltedOutputs. Salts does not look at the outputs; Salted leaves out the attempts whose
+// outputs are empty.
 //
 // A recheck, in which a worker repeats its own run, needs no proof. It has the same salt as the first run, and confirms
 // nothing.

@@ -142,7 +142,8 @@ func (b *Build) parties() []*Attempt {
 // decideUnsampled ends a build that was not picked for validation, and accepts the builder's result unchecked.
 //
 // Since RulesOperated there is an exception in pools with prices: if the run hit a time or memory limit, validators are
-// drawn after all. A timeout is never fined, so a builder could otherwise claim one and be paid without building.
+// drawn after all. Otherwise a builder could claim a timeout, and be paid without building. The exception does not
+// apply if the terms ask for one run only.
 func (b *Build) decideUnsampled(e *Env, builder *Attempt) {
 	switch {
 	case builder.State != AttemptOpened:

@@ -17,8 +17,8 @@ const (
 	// pointsRepeated is the penalty for an outvoted result that the worker repeated in its recheck. That hardly ever
 	// happens by chance.
 	pointsRepeated = 10
-	// pointsOutvoted is the penalty for an outvoted result that the worker did not repeat. With a flaky build, an honest
-	// worker has such a result in about one of 15 builds.
+	// pointsOutvoted is the penalty for any other outvoted result, usually one that the worker did not repeat. With a flaky
+	// build, an honest worker has such a result in about one of 15 builds.
 	pointsOutvoted = 3
 	// pointsConfirmed takes one penalty point away from a worker whose result other workers have confirmed. So the points
 	// that an honest worker gets by bad luck do not add up over time.
