@@ -14,8 +14,8 @@ type Admission uint8
 const (
 	// AdmissionStranger is the level of an account or key that is neither a member nor a customer of the farm.
 	AdmissionStranger Admission = iota
-	// AdmissionCustomer is the level of an account that may use the pools with prices, or still has credits from using
-	// them.
+	// AdmissionCustomer is the level of an account that is not a member, but may use the pools with prices or still has
+	// credits.
 	AdmissionCustomer
 	// AdmissionMember is the level of an account that the admin has admitted, or that helps to run the farm.
 	AdmissionMember
@@ -24,9 +24,11 @@ const (
 // String returns "stranger", "customer" or "member".
 func (a Admission) String() string { return [...]string{"stranger", "customer", "member"}[a] }
 
-// Admission returns whether an account is currently a member, a customer or a stranger. To ask about a key that has no
-// account, pass the key's AccountID: such a key is a member as soon as an operator lists it. A CI job has the level of
-// the account that pays for it. Admission does not check whether a key is revoked.
+// Admission returns whether an account is currently a member, a customer or a stranger. A CI job has the level of the
+// account that pays for it. Admission does not check whether a key is revoked.
+//
+// To ask about a key that has no account, pass the key's AccountID. Such a key is a member if it is listed under an
+// operator that may use private pools.
 func (s *State) Admission(account ID) Admission {
 	account = s.jobs.principal(account)
 	switch {

@@ -129,8 +129,8 @@ func (ps *participants) refuseOutsider(pool *build.Pool, operator string) build.
 }
 
 // invitedOperator returns the record of the operator that an invitation names, or a new record if the operator is
-// unknown. A new operator is marked as an outsider, which may not use private pools, if the invitation is for a priced
-// pool and the farm also has a private pool.
+// unknown. Under build.RuleSpareCapacity, a new operator is marked as an outsider if the invitation is for a priced
+// pool and the farm also has a private pool. An outsider may not use private pools.
 func (ps *participants) invitedOperator(v *build.JoinInvitation, rules build.Rules) *build.Admit {
 	if known := ps.operators[v.Operator]; known != nil {
 		return known

@@ -130,8 +130,10 @@ func (m Teammate) Reads(other Teammate) bool {
 	return m.Team != "" && m.Team == other.Team && (!m.Customer || other.Customer)
 }
 
-// SharesUploads reports whether m and other may get each other's uploaded results from the cache. Uploads are not
-// verified, so they are never shared between a customer and a member of the farm.
+// SharesUploads reports whether m and other may get each other's uploaded results from the cache, provided that their
+// team shares uploads. The caller must check that setting, Teammate.Uploads.
+//
+// Uploads are not verified, so they are never shared if only one of the two accounts has Customer set.
 func (m Teammate) SharesUploads(other Teammate) bool { return m.Reads(other) && other.Reads(m) }
 
 // Teammate returns an account's current team. An account that is neither a member nor a customer of the farm has no
@@ -153,8 +155,8 @@ func (s *State) Teammate(account ID, rule string) Teammate {
 	return m
 }
 
-// ListedTeam returns the name of the team that the admin has put an account into, or "". Unlike Teammate, it also
-// returns the team of an account that has no access to the farm. Do not use the result to grant access.
+// ListedTeam returns the name of the team that includes an account, or "". Unlike Teammate, it also returns the team of
+// an account that has no access to the farm. Do not use the result to grant access.
 func (s *State) ListedTeam(account ID) string {
 	if t, _ := s.teams.teamAndRule(account, ""); t != nil {
 		return t.Name

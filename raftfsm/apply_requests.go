@@ -39,7 +39,8 @@ func (r *request) Code(c *wire.Coder) {
 const (
 	// MaxRequests is the maximum number of remembered requests under rules 1 to 8.
 	MaxRequests = 65536
-	// maxRequestsEach is the number of entries that one sender may have in the table of remembered requests.
+	// maxRequestsEach is one sender's quota of entries in the table of remembered requests. See maxShared for when a sender
+	// may exceed it.
 	maxRequestsEach = 4096
 	// maxRemembered is the maximum number of remembered requests under build.RuleHigherBounds, where it replaces
 	// MaxRequests. A full table takes about 500 MB of memory, and 120 MB of a snapshot.

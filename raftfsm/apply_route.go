@@ -275,8 +275,8 @@ func (s *State) applyWorker(m *build.Command) build.Outcome {
 	return build.Refuse(build.CodeMalformed, "unknown %v", m.Type)
 }
 
-// applyProven applies a command that is not signed by a sender. The command's content authenticates it, for example a
-// beacon signature or the signatures of enough coordinators.
+// applyProven applies a command that is not signed by a sender. A tick from the leader needs no proof. Every other such
+// command is authenticated by its content, for example by a beacon signature or the signatures of enough coordinators.
 func (s *State) applyProven(m *build.Command, proven proofs) build.Outcome {
 	switch m.Type {
 	case build.TypeTick:

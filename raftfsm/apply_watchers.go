@@ -23,14 +23,14 @@ type marketNews struct {
 	epoch uint64
 	state build.EpochState
 	late  int
-	// period is the farm time divided by marketNewsMillis. When it differs from the last value, a change of the pool's
-	// prices wakes the workers. So prices wake them at most once in that time. Workers need to be woken because the prices
-	// determine how much stake their pool requires.
+	// period is the farm time divided by marketNewsMillis. Any change of the market's head record in a new period wakes all
+	// watchers. So workers learn of new market prices, which determine how much stake their pool requires.
 	period int64
 }
 
-// marketNewsMillis limits how often a change of a pool's prices wakes everybody who waits for changes of the farm
-// state: at most once in this time. Other changes of the pool's market are not delayed.
+// marketNewsMillis limits how often a market wakes all watchers while only its prices change: at most once in each
+// period of this length. A change of the market's epoch wakes them at once, and so does a change of the pool by the
+// admin.
 const marketNewsMillis = 10_000
 
 func newConcerned() *concernedSet {

@@ -27,7 +27,8 @@ type AskDuty struct {
 	Standing escrow.Credits
 }
 
-// assignAsks adds to out an AskDuty for each batch pool or rate pool that requests a price from the worker.
+// assignAsks adds to out the worker's AskDuty for each batch pool or rate pool that it serves. It omits a pool if the
+// worker takes no new work there and has no ask to reveal.
 func (s *State) assignAsks(out *Assignments, w *build.Worker) {
 	for _, pool := range s.markets.all() {
 		if !pool.Lane.Asks() || !w.In(pool) {
@@ -66,7 +67,8 @@ func (s *State) assignRate(out *Assignments, w *build.Worker, pool *build.Pool, 
 	})
 }
 
-// updateOffer changes a worker's offer. If the worker starts draining, its asks in batch pools and rate pools are withdrawn.
+// updateOffer changes a worker's offer. If the worker is now draining, the asks that it has sealed for the next epoch
+// of batch pools and rate pools are withdrawn.
 func (s *State) updateOffer(w *build.Worker, m *build.Update) build.Outcome {
 	out := s.participants.setOffer(w, m)
 	if out.Code != build.Done {

@@ -285,9 +285,11 @@ func (g *groupKeys) completeHandover(m *build.Beacon, proven map[[48]byte]bool) 
 // A handover replaces the coordinators' group key. The functions below are the extra steps of a handover that also
 // adds or removes coordinators.
 
-// changeMembers starts to change the set of coordinators, if one of them waits to join or to be removed. The new set
-// must generate a new group key, which is called a handover. changeMembers does nothing while another handover is under
-// way.
+// changeMembers starts to change the set of coordinators, if one of them is ready to join or waits to be removed. The
+// change needs a handover, in which the new set generates a new group key.
+//
+// changeMembers does nothing before the first key exists, or while another handover is under way. It also does nothing
+// at the limit of old groups or of rosters.
 func (g *groupKeys) changeMembers() {
 	ms := g.membership
 	if ms.changePending() && g.ready() && g.next() == nil && !g.old.full() && ms.roomInChain().Code == build.Done {

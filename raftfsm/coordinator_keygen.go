@@ -28,8 +28,9 @@ type KeyGeneration struct {
 	// Deadline is the farm time by which dealers must answer the complaints about them, or 0 if no answer is expected. In a
 	// handover it is the end of the current stage.
 	Deadline int64
-	// Closed is true once a handover's deadline for sending key shares has passed. Muted is true once its deadline for
-	// confirming the shares or complaining has passed. Coordinators that missed these deadlines count as offline.
+	// Closed is true once a handover's stage for sending key shares is over. Muted is true once its stage for confirming
+	// the shares or complaining is over. A stage ends when all coordinators have responded, or at its deadline.
+	// Coordinators that missed a deadline count as offline.
 	Closed, Muted bool
 	Done          bool
 	// Qualified lists the dealers whose deals make up the key, in ascending order.

@@ -181,7 +181,8 @@ func (gs *oldGroups) nextDeadline() (at int64, ok bool) {
 // group. Any other result is a former group, whose key has been replaced.
 //
 // A build's random draws and its certificate are signed by the group that was current when the build began. This also
-// holds for a draw that several builds of a batch pool share. The current group signs everything else.
+// holds for a draw that several builds of a batch pool share. The current group signs everything else, and the
+// certificates of a former group that was marked as lost.
 func (s *State) signer(d Demand) *oldGroup {
 	if len(s.oldGroups.all()) == 0 {
 		return nil

@@ -34,7 +34,8 @@ func (f *Founder) Code(c *wire.Coder) {
 // Genesis is the initial configuration of a cluster. Its digest is the cluster's id.
 type Genesis struct {
 	Name string
-	// CreatedWallMillis is the wall-clock time at which the genesis was created. It is for information only.
+	// CreatedWallMillis is the wall-clock time at which the genesis was created. The state machine does not use it.
+	// Verifiers take it as the time from which ClusterKey is valid.
 	CreatedWallMillis int64
 	Currency          string
 	// Simulated is true if the whole farm runs on one machine. The farm's attestations include this flag.

@@ -20,7 +20,7 @@ const (
 	envelopeRules = build.Rules(0) // build.RulesFirst as it is decoded, which every release knows
 	envelopePool  = "envelope"     // a valid genesis needs a pool
 
-	// envelopeNote is a message for releases that are too old for a farm's rules. Such a release can read only the outer,
+	// envelopeNote is a message for releases that know only rules 1 to 9. Such a release can read only the outer,
 	// old-format part of the genesis (the envelope, see Genesis.Code). The message is stored there as the first founder's
 	// name. It is not a valid name, so the release refuses to run or audit the farm, and prints the message in its error.
 	envelopeNote = "this farm has rules %d and needs a newer gavel"

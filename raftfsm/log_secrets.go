@@ -23,7 +23,8 @@ func secretBuild(b *build.Build) bool {
 	return b.Verdict == 0 && (b.State >= build.Revealing && b.State <= build.Panel || b.Contest != nil)
 }
 
-// secrets lists the builds and batch epochs whose data is still secret, sorted.
+// secrets lists the builds and market epochs whose data is still secret. The builds come first, sorted by id, and then
+// the epochs, sorted by pool.
 func (s *State) secrets() (out []Secret) {
 	for _, b := range s.builds.liveByID() {
 		if secretBuild(b) {

@@ -19,8 +19,9 @@ const maxOverpaid = 8 * build.MaxLostPayouts
 // which may lack a payout that the bank has already made. That payout is then charged to the account again. If the
 // account has too few credits, the payout becomes an Overpayment.
 type Overpayment struct {
-	// Account is the account that owes the amount. It is zero if the recovery has lost that account. The bank knows
-	// accounts only by name, so the name then stays reserved until the owner opens the account again with the same key.
+	// Account is the account that owes the amount. If the recovery has lost that account, Account is zero until the first
+	// repayment. The bank knows accounts only by name, so the name then stays reserved until the owner opens the account
+	// again with the same key.
 	Account ID
 	build.StrangerPayout
 	Owed escrow.Credits // the part that is not repaid
