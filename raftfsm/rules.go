@@ -76,8 +76,8 @@ type OtherDraft struct{ Err error }
 
 func (d OtherDraft) Error() string { return d.Err.Error() }
 
-// setRules switches the farm to a newer version of the rules. Every coordinator must have signed that it supports that
-// version.
+// setRules switches the farm to a newer version of the rules, or changes its worker timeout. Every current coordinator
+// whose key is not revoked must have signed that it supports that version.
 //
 // If a signature is missing, a coordinator may be running an older release. That release does not know this command,
 // and passes it to applyWorker, which refuses it. All coordinators must reach the same outcome, so in this case

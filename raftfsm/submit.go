@@ -106,8 +106,8 @@ func keyMissing() build.Outcome {
 // terms. It visits all workers of the pool, and changes nothing.
 func (s *State) Prospect(t *build.Terms) build.Prospect { return s.ProspectAfter(build.Departure{}, t) }
 
-// ProspectAfter returns the result that Prospect would give if the workers described by d had left the farm. It changes
-// nothing.
+// ProspectAfter returns the result that Prospect would give if the worker d.Worker had stopped taking work, or had
+// withdrawn the stake d.Unstaked. It changes nothing.
 func (s *State) ProspectAfter(d build.Departure, t *build.Terms) build.Prospect {
 	pool, out := s.openPool(t.Pool)
 	if out.Code != build.Done {

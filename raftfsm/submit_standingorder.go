@@ -15,7 +15,7 @@ const (
 	// job.
 	maxOrders = 4 * maxJobs
 	// maxOrdersEach limits the number of standing orders of one account. At the limit, a new order replaces the order that
-	// ended earliest.
+	// ended earliest and has no unsettled builds. If there is none, the new order is refused.
 	maxOrdersEach = 256
 )
 
@@ -59,7 +59,8 @@ func (os *standingOrders) seenBy(account ID) (list []build.StandingOrder) {
 	return list
 }
 
-// add adds a new standing order, unless its name is taken or the limit on orders is reached.
+// add adds a new standing order. It refuses the order if one of the owner's active orders has the same name. At a limit
+// on orders, add removes one of the owner's ended orders to make room, or refuses if it can remove none.
 func (os *standingOrders) add(o *build.StandingOrder) build.Outcome {
 	if os.byID[o.ID] != nil {
 		return build.Refuse(build.CodeExists, "this request has already created a standing order")

@@ -8,11 +8,12 @@ import (
 // Meets returns nil if a build's result is still valid, and was checked as well as o requires. The build need not be in
 // the farm state any more.
 //
-// A result is valid unless a challenge has withdrawn it, or its pool has changed. The pool must still use the same
-// sandbox behaviour, and still have a worker with the same tools.
+// A result is not valid if a challenge has withdrawn it, or if it is too old for the state to tell. Its pool must still
+// use the same sandbox behaviour. If the build used no image, the pool must also still have a worker with the same
+// tools.
 //
-// If o requires verification, Meets also refuses a result whose validators were drawn from too few workers. It accepts
-// such a result if the pool still has too few, because building again would not help.
+// If o requires verification, Meets also refuses a result whose validators were drawn from too few workers. Unless
+// o.Unchosen is set, it accepts such a result if the pool still has too few, because building again would not help.
 func (s *State) Meets(b *build.Build, o assurance.Order) error { return s.MeetsRow(b, -1, o) }
 
 // MeetsRow makes the check of Meets for one action (row) of a shift, which is a build of many short actions. Row -1

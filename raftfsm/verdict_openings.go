@@ -10,7 +10,7 @@ type OpeningDuty struct {
 }
 
 // Openings lists the workers' encrypted results (openings) that may be decrypted now. An opening may be decrypted once
-// every worker in the same round has committed to a result.
+// every worker in the same round has committed to a result or has dropped out.
 func (s *State) Openings() []OpeningDuty {
 	var out []OpeningDuty
 	for _, b := range s.builds.coordinated() {

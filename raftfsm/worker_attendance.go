@@ -15,9 +15,9 @@ const (
 
 // attendance tracks which workers are present, under build.RuleAttendance.
 //
-// A worker that is sick, leaving or gone gets the flag build.Worker.Draining, which means that it takes no new work. It
-// does not get the flag Absent. Random draws skip Absent workers, so a worker could otherwise influence a draw by
-// leaving.
+// A worker that is sick, leaving or gone gets the flag build.Worker.Draining, which means that it takes no new work
+// (see change for an exception). It does not get the flag Absent. Random draws skip Absent workers, so a worker could
+// otherwise influence a draw by leaving.
 type attendance struct {
 	*basis
 	participants *participants
@@ -184,8 +184,9 @@ func (at *attendance) mayReturn(worker ID) build.Outcome {
 	return build.Outcome{}
 }
 
-// markPresent marks a worker as present after it has sent a command, and ends any roll call. A worker that has announced its
-// shutdown becomes present only by registering again.
+// markPresent marks a worker as present after it has sent a command, and ends any roll call. The argument `registered`
+// is true if the command is a registration or announces a new process. Only such a command brings back a worker that
+// has said goodbye. A worker stays gone if its record has expired, or if mayReturn refuses it.
 func (at *attendance) markPresent(worker ID, registered bool) {
 	p := at.byWorker[worker]
 	if p == nil || p.Expired || !registered && (p.Goodbye || !p.Gone && !p.Called()) || at.mayReturn(worker).Code != build.Done {

@@ -110,8 +110,10 @@ func (at *attendance) longestGone(among []ID) (worker ID) {
 // zero for none.
 //
 // Its first choice is the worker that has the name which the new worker wants. However, a new worker with a reusable
-// invitation cannot take the name of an individually invited one. Failing that, it picks a worker only if the operator
-// has reached its limit of workers.
+// invitation cannot take the name of an individually invited one.
+//
+// Otherwise it picks a worker only if the operator has at least build.MaxAtOnce keys. It picks the one that has been
+// gone longest, and prefers those that joined with a reusable invitation.
 func (at *attendance) workerToDisplace(operator *build.Admit, name string, reusable bool) ID {
 	var all, short []ID // short lists the workers that joined with reusable invitations
 	for _, m := range operator.Members {

@@ -89,7 +89,8 @@ const (
 	// invitations, their WaitMillis is used instead.
 	defaultWaitMillis = 10 * 60_000
 	// sickWaitMillis is how long a build waits for workers if the only ones that may come back are sick. A container engine
-	// restarts within that time. A longer failure needs a person's attention, so the requester should be told.
+	// restarts within that time. A longer failure needs a person's attention, so the requester should be told. If the pool
+	// has reusable invitations that set WaitMillis, that time is used instead.
 	sickWaitMillis = 60_000
 	// maxLingerMillis is the upper limit for two settings of a reusable invitation: how long builds wait for
 	// workers, and how long a worker's record is kept after the worker has gone.

@@ -103,10 +103,13 @@ func hasPart(b *build.Build, worker ID) bool {
 	return slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool { return a.Worker == worker && takesPart(&a) })
 }
 
-// stopWaitingForGone stops builds from waiting for workers that are gone. It runs at the end of an entry. In a private pool, a
-// gone worker loses its assignments at once. Other pools fine a worker for an unfinished assignment, so there the
-// worker keeps its assignments until they expire, and has time to restart. A worker that joined with a reusable
-// invitation and has announced its shutdown loses its assignments at once in every pool.
+// stopWaitingForGone stops builds from waiting for workers that are gone. It runs at the end of an entry.
+//
+// In a private pool, a gone worker loses its assignments at once. Other pools fine a worker for an unfinished
+// assignment, so there the worker keeps its assignments until they expire, and has time to restart. A worker that
+// joined with a reusable invitation and has announced its shutdown loses its assignments at once in every pool.
+//
+// In all cases, a worker keeps an assignment that no other worker could take over.
 func (s *State) stopWaitingForGone() {
 	went, anyAway := s.attendance.takeWent()
 	if !anyAway {
