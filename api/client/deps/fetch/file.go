@@ -19,7 +19,8 @@ type File struct {
 	Label string
 	// Name is the file's name on the registry, such as left-pad-1.3.0.tgz.
 	Name string
-	// Lock is the path of the lock file that lists this file, as the user wrote it.
+	// Lock is the path of the lock file that lists this file, as the user wrote it. If no lock file lists the file, Lock is
+	// the name of the flag or variable that asks for it, such as --fetch.
 	Lock string
 	// Sums are hashes from the lock file. The file must have one of them.
 	Sums []Sum
@@ -32,7 +33,7 @@ type File struct {
 	// Place is the file's path among the dependencies that the build sees.
 	Place string
 	// Optional says that few commands need the file. Fetch omits an optional file that cannot be downloaded, unless it
-	// fetches for a release.
+	// fetches for a release. A download with the wrong hash (ErrReplaced) is an error even for an optional file.
 	Optional bool
 }
 
@@ -91,8 +92,8 @@ type Progress struct {
 // concurrent use.
 type Client struct {
 	dir string // of the cache
-	// Patience is how long a registry may send nothing before the request fails. Pause is the time before the first retry,
-	// and doubles with each further retry. A Pause of zero selects package httpretry's default.
+	// Patience is how long a registry may send nothing before the request fails. Pause is the mean time before the first
+	// retry. That time doubles with each further retry, up to a limit. A Pause of zero selects package httpretry's default.
 	Patience, Pause time.Duration
 	// Release is set only if the client fetches the packages of a release.
 	Release    *Release

@@ -55,7 +55,8 @@ func (c *Client) MayExpand(file, written string) error {
 	return fmt.Errorf("%s of the commit reads a variable of yours in %.100q, and could have it sent to any host: unset that variable for this check", file, written)
 }
 
-// copyPath returns the path that f has in the directory r.Copies, or "" if there is no such directory.
+// copyPath returns the path that f has in the directory r.Copies. It returns "" if r is nil, r.Copies is empty, or f
+// has no hash.
 func (r *Release) copyPath(f *File) string {
 	if r == nil || r.Copies == "" || len(f.Sums) == 0 {
 		return ""
@@ -67,7 +68,8 @@ func (r *Release) copyPath(f *File) string {
 }
 
 // findCopy looks up a file first in the release's directory of copies, and then in the cache. The copy is preferred
-// because two archives of a Go module can differ in their bytes and still have the same hash.
+// because two archives of a Go module can differ in their bytes and still have the same hash. If Release.Keep is set,
+// findCopy looks only in the cache.
 func (c *Client) findCopy(f *File) (Got, bool) {
 	if at := c.Release.copyPath(f); at != "" && !c.Release.Keep {
 		if got, err := c.importFile(f, at); err == nil {

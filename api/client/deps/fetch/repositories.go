@@ -14,9 +14,9 @@ import (
 // gitDir is the directory of the build's git repositories, relative to a tool's directory (see File.Place).
 const gitDir = "../git"
 
-// Repositories are the bare git repositories that a build gets. They contain only the commits that lock files name. The
-// build's git settings redirect each address to its local repository, so every tool that runs git finds its commit. The
-// zero value is an empty set.
+// Repositories are the bare git repositories that a build gets. They contain only the commits that lock files name, and
+// the commits of their submodules. The build's git settings redirect each address to its local repository, so every
+// tool that runs git finds its commit. The zero value is an empty set.
 type Repositories struct {
 	commits []*Commit
 	names   map[string]string // of their directories, by address

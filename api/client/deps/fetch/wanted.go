@@ -21,13 +21,13 @@ func InProject(name string) string { return path.Join("..", ProjectDir, name) }
 type Wanted struct {
 	Files   []*File
 	Commits []*Commit
-	// Written holds the small generated files that the tool needs besides the packages, by path. Their content depends only
-	// on the lock files, so that equal lock files give equal inputs.
+	// Written holds the small generated files that the tool needs besides the packages, by path. Their content follows from
+	// the lock files and the project's settings, so that equal projects give equal inputs.
 	Written map[string][]byte
 	// Index, if set, generates more files like those in Written, after all Files have been fetched.
 	Index func([]Got) (map[string][]byte, error)
 	// Env holds the environment variables that let the tool find its packages without a network. A variable that the user
-	// sets takes precedence.
+	// sets takes precedence, except that NODE_OPTIONS and PYTHONPATH get both values.
 	Env map[string]string
 	// Notes are messages for the user, for example that a package was omitted.
 	Notes []string
