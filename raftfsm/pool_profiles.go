@@ -167,8 +167,9 @@ func (s *State) adaptPoolProfiles(newcomer bool) {
 	}
 }
 
-// chooseProfile sets a pool's sandbox profile. If the old profile was not fixed, the queued builds that still wait for
-// the pool's first workers get the new profile too.
+// chooseProfile sets a pool's sandbox profile. If the old profile was not fixed, the builds that are dispatched but
+// have no eligible workers yet get the new profile too. Builds that are not dispatched yet keep the profile under which
+// they were submitted.
 func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
 	was := s.poolProfile(pool.Name)
 	k, _ := s.markets.market(pool.Name)
