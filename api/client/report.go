@@ -60,7 +60,8 @@ type Report struct {
 	Warm     []string `json:"warm,omitempty"`
 	WarmOnly bool     `json:"warm_only,omitempty"`
 	// Narrowed is a warning that the validators were drawn from too few independent parties, so that the result fails a
-	// strict check. Its text says how many parties there were. It is empty if there were enough.
+	// strict check. Its text says how many parties there were. It is empty if there were enough, or if the result was not
+	// reproduced.
 	Narrowed string `json:"narrowed,omitempty"`
 	// Poisoned lists the workers that got one result with their warm cache and another when they rebuilt without
 	// it. These workers have deleted their warm cache. A non-deterministic build causes the same symptom.

@@ -99,8 +99,8 @@ func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte,
 // nextTerms returns the terms and the pool for a build that replaces one that was interrupted, or stopped for running
 // too long. The replacement of a stopped build gets more time.
 //
-// If the ended build's budget is above the minimum, the user must have set it. A user's budget limits all tries
-// together, so nextTerms subtracts the ended build's cost from it.
+// If the ended build's budget is above the minimum, and is not the amount that its value at risk calls for, the user
+// must have set it. A user's budget limits all tries together, so nextTerms subtracts the ended build's cost from it.
 func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, *gavelv1.Pool, error) {
 	t := new(build.Terms)
 	if err := wire.Decode(ended.Terms, t); err != nil {

@@ -46,10 +46,10 @@ const (
 	// maxTickMillis is the largest amount of farm time that one tick may add under the farm's rules.
 	maxTickMillis = 60_000
 
-	// minQuiet and maxQuiet are the shortest and the longest gap between two ticks (commands that record the passing of
-	// farm time) while no deadline is near. Within these bounds, the gap equals the time for which this node has been
-	// leader. A crash loses the farm time since the last tick. With this rule, a leader that crashes often loses at most
-	// half of the time for which it has led.
+	// minQuiet and maxQuiet bound the gap between two ticks (commands that record the passing of farm time) while no
+	// deadline is near. Within these bounds, the gap equals the time for which this node has been leader. A tick comes
+	// earlier if the farm state needs one. A crash loses the farm time since the last tick. With this rule, a leader that
+	// crashes often loses at most half of the time for which it has led.
 	minQuiet = 30 * time.Second
 	maxQuiet = 2 * time.Hour
 
@@ -82,8 +82,8 @@ const (
 	// These constants control Raft's snapshots. snapshotInterval is how often Raft checks whether a snapshot is due. Raft
 	// adds a random delay of up to the same length.
 	//
-	// snapshotThreshold is the number of entries after which a snapshot is due. The regular ticks of farm time alone reach
-	// it in a few minutes. A restart replays at most that many entries, which takes about a second.
+	// snapshotThreshold is the number of entries after which a snapshot is due. A restart replays about that many entries
+	// at most, which takes about a second.
 	//
 	// trailingLogs is how many older entries the log keeps after the first snapshot, for followers that were briefly
 	// offline. After later snapshots, the log keeps all entries since the second-newest snapshot.

@@ -13,10 +13,11 @@ import (
 
 const (
 	// maxAccountManifests limits how many digests of OCI manifests one account may attach to one image. At the limit, the
-	// account's oldest digest is dropped.
+	// account's oldest digest is dropped. But if the image has belonged to a member of the farm and the account is no
+	// member, the new digest is refused instead.
 	//
-	// maxManifests is the same limit for all accounts together. It keeps the image's record small enough to be copied to
-	// other coordinators as one revision.
+	// maxManifests limits the digests of all accounts together. At that limit a new digest is refused. It keeps the image's
+	// record small enough to be copied to other coordinators as one revision.
 	maxAccountManifests = 32
 	maxManifests        = 1024
 )

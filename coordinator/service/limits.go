@@ -107,13 +107,14 @@ const (
 	// logPoll.
 	logPollFirst = 5 * time.Millisecond
 	// logQuiet is how long a reader of a build's log waits for another chunk before it treats the log as complete. It
-	// applies only to a log without an end marker, and only after the builder has committed to its result.
+	// applies after the builder has committed to its result, to a log that uses no end marker. It also replaces logGone for
+	// a cancelled build.
 	logQuiet = time.Second
 	// logRest is how long to wait for the next chunk after the command has ended, if the log uses an end marker.
 	// This allows for several tries, because a worker resends a failed chunk every two seconds.
 	logRest = 10 * time.Second
-	// logGone is how long a build's log file must be unchanged before a reader stops expecting its end marker. It applies
-	// only after the build's command has ended.
+	// logGone applies after a build's command has ended. If the build's log file was last written at least this long ago, a
+	// reader does not wait for the log's end marker.
 	logGone = time.Minute
 	// logAfterVerdict is how long after the verdict the builder may still add to the
 	// log.

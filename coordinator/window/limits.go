@@ -21,9 +21,9 @@ const (
 	// streamLife is how long a live-update stream stays open. It is shorter than the server's timeouts. The browser then
 	// opens another stream.
 	streamLife = 4 * time.Minute
-	// These constants pace the live updates of a page. eventPause is the shortest time between two updates. eventRest is
-	// the longest: after that time the page is rendered again even if the farm has not changed. For a page that is slow to
-	// render, the pause is lengthened to eventShare times the rendering time.
+	// These constants pace the live updates of a page. eventPause is the shortest pause between two updates. For a page
+	// that is slow to render, the pause is lengthened to eventShare times the rendering time. After the pause, the page
+	// waits for a change of the farm. eventRest limits that wait: the page is then rendered again even without a change.
 	eventPause = 400 * time.Millisecond
 	eventRest  = 2 * time.Second
 	eventShare = 5

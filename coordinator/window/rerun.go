@@ -101,8 +101,9 @@ func (*rerunReasons) Example(a *gavelv1.ExplainedAction) string { return clip(ex
 // Unshown returns the number of causes that Shown omits.
 func (y *rerunReasons) Unshown() int { return max(0, len(y.Causes)-shownCauses) + int(y.MoreCauses) }
 
-// Own describes how a single action differs from its earlier run, with one line for each difference. It leaves out the
-// differences that the page already lists as causes.
+// Own describes how a single action differs from its earlier run, with one line for each difference. It lists at most
+// shownDetails differences, and counts the rest. It returns nil unless a cause affected the action indirectly, through
+// other actions.
 func (y *rerunReasons) Own() (lines []string) {
 	for _, line := range explain.OwnChanges(y.Explanation, shownDetails) {
 		lines = append(lines, visible(line))

@@ -19,7 +19,7 @@ const (
 
 	// These constants limit the size of a build's index entry, for each action of the build. gramBytesEach limits the bytes
 	// of the filter for text searches, and outputsEach limits the number of output digests. If a build exceeds them, the
-	// entry cannot rule the build out, so its requester's searches must read the build itself.
+	// entry rules the build out less often, so more searches must read the build itself.
 	gramBytesEach = 128
 	outputsEach   = 16
 	// minDigits is the shortest text that is also compared with digests.

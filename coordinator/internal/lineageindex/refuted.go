@@ -51,7 +51,8 @@ func (s *Server) Refuted(ctx context.Context, account build.ID, step lineage.Ste
 }
 
 // rival looks for a run that refutes r: a run of the same action that validators have reproduced, and that has a
-// different result. It returns nil if there is none.
+// different result. It returns nil if there is none. It considers only runs for whose owner q.rightToOwner returns the
+// access level `own`.
 //
 // The callback `agrees` reports whether a result supports r. If it returns true for any run that could refute r, then r
 // stands, and rival returns nil.

@@ -10,9 +10,9 @@ const (
 	// the second that it takes to notice a fault, this lets workers switch coordinators before their assignments expire
 	// after 4.5 s.
 	actLooks = 6
-	// aloneLooks is how many health checks in a row must find a fault before a node acts on it, if none of the node's peers
-	// answers. It is higher than the usual limit, actLooks, because all peers may seem silent when a machine is merely
-	// slow.
+	// aloneLooks is how many health checks in a row must find that a node is alone before the node acts on that. A node is
+	// alone if it knows no leader, while a majority of the voters either does not answer it or has a leader. The limit is
+	// higher than the usual one, actLooks, because peers may seem silent when a machine is merely slow.
 	aloneLooks = 14
 	// behindLooks is the number of consecutive health checks for which a follower may lack an entry that the leader has
 	// applied.

@@ -18,7 +18,7 @@ import (
 type line struct {
 	lineKey
 	pool string
-	// coreMillis is the processor time of the account's own runs, in core-milliseconds.
+	// coreMillis is the duration of the account's own runs multiplied by their declared cores, in core-milliseconds.
 	//
 	// A requester's line for a build uses both fields. There coreMillis is the builder's time, and rebuildMillis is the
 	// time of all other runs of that build.

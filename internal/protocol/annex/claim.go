@@ -157,7 +157,7 @@ func declares(paths []string, p string) bool {
 
 // Failed returns placeholder results for a shift (a build that runs many short actions) that failed as a whole. The
 // argument `rows` is the number of actions. Each result says that its action hit a limit. So no action's stdout or
-// stderr is compared, and only a test may have files among its side outputs.
+// stderr is compared, and only a test or an action with reports may have files among its side outputs.
 func Failed(rows int) []*build.Manifest {
 	return slices.Repeat([]*build.Manifest{{Status: build.StatusOOM}}, rows)
 }

@@ -65,7 +65,8 @@ func runs(b *gavelv1.Build) (out []assurance.Run) {
 }
 
 // ResultEvicted begins the error message with which the farm refuses a build that it would have answered with an
-// earlier result. The farm refuses because the outputs of that result are no longer in its store.
+// earlier result. The farm refuses because the outputs of that result are no longer in its store, or because the result
+// was refuted.
 const ResultEvicted = "the earlier result of this build has left the farm's store"
 
 // MaxResubmissions is how often an action is submitted again because its result was contradicted.

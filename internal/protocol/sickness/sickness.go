@@ -8,8 +8,8 @@ import "gavel/raftfsm/build"
 // only way to signal sickness for a worker of an earlier release, or under rules without build.RuleHealth.
 const Unknown = "unknown"
 
-// Parts returns the names of all parts of a worker that can fail, such as its disk. They are the possible values of the
-// field Worker.Sick.
+// Parts returns the possible values of the field Worker.Sick. They are the names of the parts of a worker that can
+// fail, such as its disk, and the constant Unknown.
 func Parts() []string {
 	return []string{build.SickDisk.String(), build.SickEngine.String(), build.SickSandbox.String(), Unknown}
 }

@@ -28,9 +28,9 @@ type Caps struct{ Price, Budget *credits }
 // Estimate is how long a build is expected to run.
 type Estimate struct {
 	Millis int64
-	// Guess is true if Millis is not backed by an earlier run. A guessed time is not declared to a pool with flat prices.
-	// In a pool that pays by run time, a build with a guessed time gets validators, even if the pool checks only a sample.
-	// The reason is that a build without validators is charged for its declared time.
+	// Guess is true if Millis is not backed by a comparable earlier run. A guessed time is not declared to a pool with flat
+	// prices. In a pool that pays by run time, a build with a guessed time always gets validators, unless its sampling rate
+	// is 0. The reason is that a build without validators is charged for its declared time.
 	Guess bool
 	// Outran is the time in milliseconds after which an earlier run was stopped, or 0. The next run gets more time.
 	Outran int64
@@ -102,7 +102,7 @@ func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
 }
 
 // CapsOf recovers the user's limits on price and budget from the terms of a build, in a pool that pays by run time.
-// Without a limit, these amounts follow from the build's declared size. So an amount that differs from that value must
+// Without a limit, these amounts follow from the build's declared size and its value at risk. So any other amount must
 // be the user's limit.
 func CapsOf(t *build.Terms, pool *build.Pool) (c Caps) {
 	if t.Reserve != pool.Rate.Most(t) {

@@ -27,8 +27,8 @@ const (
 	gatheredBytes = 8 << 10
 	maxParts      = 2000
 	// partsPerEvent is how many sequence numbers each of Bazel's events reserves for the parts (chunks) of its console
-	// output. It is more than the number of parts that are ever sent, for the beginning and the end of the output together.
-	// So an event's numbers never run into those of the next event.
+	// output. It is more than the number of parts that headBytes and tailBytes of text make if they are sent at once. So an
+	// event's numbers never run into those of the next event.
 	partsPerEvent = 1 << 8
 )
 

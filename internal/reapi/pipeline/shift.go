@@ -7,9 +7,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// shiftMillis caps the time limit of a shift (one build that runs a batch of short actions). The cap is low because a
-// worker must put up a larger stake for a longer limit. It is enough, because a shift usually takes two seconds at
-// most.
+// shiftMillis is the time limit of each shift (one build that runs a batch of short actions) that a pipeline submits.
+// The limit is low because a worker must put up a larger stake for a longer limit. It is enough, because a shift
+// usually takes two seconds at most.
 const shiftMillis = 3 * action.RowMillis
 
 // groupOf returns a key that is equal for actions that may be batched into one build.

@@ -92,8 +92,9 @@ var pnpmKey = regexp.MustCompile(`^/?((?:@[^/@]+/)?[^/@]+)[@/]([^(_]*)`)
 // addPnpmLock adds the packages of a pnpm-lock.yaml. The build gets them as a registry made of files, which all
 // versions of pnpm support. pnpm's own store is not used, because its format differs between versions.
 //
-// The build gets an edited lock file only if addResolution has rewritten an entry. That happens for a package given by
-// URL, and for a release that is built by recipe 1, the first version of the way in which releases are built.
+// The build gets an edited lock file in two cases. One is that addResolution has rewritten an entry, as it does for a
+// package given by URL. The other is a release that is built by recipe 1, the first version of the way in which
+// releases are built.
 func (r *lockReader) addPnpmLock(text []byte) error {
 	documents, err := parsePnpm(text)
 	if err != nil {

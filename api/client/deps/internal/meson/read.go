@@ -41,10 +41,11 @@ func Read(_ context.Context, _ *fetch.Client, dir string, locks []string, _ stri
 
 // Choose splits automatically detected Meson wrap files into those to fetch (the result `chosen`) and those to omit
 // (the result `left`). It omits a wrap that pins no hash or commit, because such a wrap is usually just a fallback for
-// a library that the image lacks. It keeps the wrap anyway if meson.build asks for that subproject directly.
+// a library that the image lacks. It keeps the wrap anyway if meson.build asks for that subproject directly. A wrap
+// that only redirects to another wrap is in neither list.
 //
 // If two wraps have the same name, Meson uses the one that is higher in the directory tree. That one must come first in
-// the argument `locks`.
+// the argument `locks`. The later one is in neither list.
 func Choose(dir string, locks []string) (chosen, left []string) {
 	text, _, _ := locktext.Read(filepath.Join(dir, "meson.build")) // Meson says what is wrong with it
 	required, seen := map[string]bool{}, map[string]bool{}
