@@ -247,9 +247,8 @@ type Build struct {
 	// Profile is the sandbox profile of all the build's runs. A rebuild passes it to sandbox.Spec.Profile. It is zero
 	// before RuleOneProfile.
 	//
-	// A build gets its pool's profile when it is submitted. If the pool has no workers yet, the queued build follows the
-	// pool's profile until that is fixed. A challenge has the profile of the challenged build, or profile 1 if that build
-	// has none.
+	// A build gets its pool's profile when it is submitted. While the pool's profile is not fixed, that of a queued build
+	// can still change with it. A challenge has the profile of the challenged build, or profile 1 if that build has none.
 	Profile Profile
 	// Odds records from how many of the pool's parties the validators were drawn. It is set only under RuleOddsKept.
 	Odds Odds
