@@ -18,9 +18,9 @@ const (
 	// which is quick to write and seldom needed again.
 	smallTrees     = 32
 	smallTreeBytes = 1 << 20
-	// maxDonors is for how many recent trees the cache keeps a file listing in memory. A new tree can take over unchanged
-	// directories from such a tree. Trees with more than donorEntries entries are skipped, so the listings take at most
-	// about 40 MB. A build of many short actions uses up to a dozen trees at a time.
+	// maxDonors is the number of recent trees whose file listings the cache keeps in memory. A new tree can take over
+	// unchanged directories from these trees. A listing is kept only if it has at most donorEntries entries, so all
+	// listings take at most about 40 MB. A build of many short actions uses up to a dozen trees at a time.
 	maxDonors    = 16
 	donorEntries = 20_000
 	// trimFraction sets how often the cache removes old blobs: each time it has fetched 1/trimFraction of Config.BlobBytes.

@@ -10,7 +10,7 @@ import (
 // an assignment a lease.
 //
 // An account may read a blob if `access` allows it, or if the callback `reads` returns true. A coordinator uses that
-// callback for the inputs of a worker's assignments, and answers it from memory.
+// callback for the inputs of a worker's assignments.
 //
 // The callback `writes` may be nil. It can refuse an upload that no assignment needs, with an error that wraps
 // ErrDenied.

@@ -12,7 +12,8 @@ type node struct {
 	step     *step
 	input    *input
 
-	// The fields of this group are the working state of the topological sort. Only the function settle sets them.
+	// The fields of this group are the working state of the topological sort. Only the functions settle and settleComponent
+	// set them.
 	neededBy   []*node
 	waitsFor   int
 	settled    bool
