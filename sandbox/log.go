@@ -12,8 +12,8 @@ const (
 	// logTailBytes is how much of the log's end is kept, because errors are usually there.
 	// That is enough for tens of thousands of lines.
 	logTailBytes = 4 << 20
-	// logLineBytes is the longest line that is never cut in two when the middle of an overlong log is dropped. It applies
-	// to the last line before the gap and the first line after it.
+	// logLineBytes limits how far a cut is moved to reach the end of a line, when the middle of an overlong log is dropped.
+	// So the last line before the gap and the first line after it normally stay whole, if they are no longer than that.
 	logLineBytes = 64 << 10
 )
 

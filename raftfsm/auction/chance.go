@@ -36,8 +36,9 @@ func EqualChance(domains []string, m int, seed [32]byte) (winner, next int) {
 }
 
 // Among returns a copy of o in which the winner is drawn at random from the m best bids, by [EqualChance]. Only bids
-// with a score of at least 0 take part. The copy's field Reference, which sets the price, is the score of the best bid
-// that was left out of the draw.
+// with a score of at least 0 take part, and only the best bid of each independent party. The copy's field Reference,
+// which sets the price, is the score of the next party's bid. At least one party is left out of the draw for that
+// purpose. If fewer than two parties take part, the copy equals o.
 func (o Outcome) Among(m int, seed [32]byte) Outcome {
 	var domains []string
 	for _, r := range o.Ranking {

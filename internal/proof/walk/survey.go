@@ -24,8 +24,7 @@ type Step struct {
 	Action lineage.Sum
 	Recipe *lineage.Recipe
 
-	// The fields of this group describe problems of the step or of the steps that it depends on. Only Survey.Follow sets
-	// them.
+	// Only Survey.Follow sets the fields of this group.
 	Below *Flaw // the worst flaw among the steps below this one, or nil
 	// Overtaken is true if this result is unconfirmed, and the farm has a confirmed run of the same action that produced
 	// different files.
