@@ -100,8 +100,9 @@ func (f *Files) gather(place string, names []string, read func(name string) ([]b
 	return ReadGenesis(genesis)
 }
 
-// endsAbove returns the contents of each file named FileEnds that it finds in the parent directories of the given file.
-// A build with many actions has such a file, which says how each action ended.
+// endsAbove returns the contents of each file named FileEnds that may belong to the given file's build. It looks in
+// each parent directory below which the given file has a path such as outputs/0007/app. A build with many actions has
+// that layout, and its FileEnds says how each action ended.
 func endsAbove(file string) (found [][]byte) {
 	abs, err := filepath.Abs(file)
 	if err != nil {

@@ -140,8 +140,9 @@ func (j *judge) outvote(seated int) {
 	}
 }
 
-// checkSuspended checks Build.Suspended, the workers that a private pool has suspended for wrong results. It also
-// checks that they were used only when no other worker was available.
+// checkSuspended checks Build.Suspended, the workers that a private pool has suspended for wrong results. A suspended
+// worker may be the builder only if every other eligible worker was tried. It may be an extra validator in a dispute
+// only if it is the only one, and breaks a tie.
 func (j *judge) checkSuspended() {
 	b := j.b
 	if len(b.Suspended) == 0 {

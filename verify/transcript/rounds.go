@@ -23,8 +23,9 @@ type ending struct {
 	found                   [32]byte
 	passed                  int            // number of validator runs that were replaced because they hit a limit
 	instead                 escrow.Credits // the fee of the extra validator, if the builder hit a limit
-	// confirmed holds the results that differ from the chosen one, but that other workers with the same hardware and kernel
-	// also got. It is nil if no panel of extra validators chose a result.
+	// confirmed holds the results that differ from the chosen one, but that enough workers with the same hardware and
+	// kernel got. Enough means more than are assumed to collude. The map is nil if no panel of extra validators chose a
+	// result.
 	confirmed map[[32]byte]bool
 	kindFee   escrow.Credits
 	// ranOut is true if no drawn worker is left to decide a dispute. The last ones were used to replace runs that hit a
@@ -32,7 +33,8 @@ type ending struct {
 	ranOut bool
 	// displaced is true if the builder's result would have been delivered, but other machines contradict it.
 	displaced bool
-	// unpaid is true if workers with different installed tools got different results. Nobody is paid then.
+	// unpaid is true if the build is unverified because the workers' different installed tools may explain their different
+	// results. Nobody is paid then.
 	unpaid bool
 	// panelled and panelSeats say whether a panel of extra validators was called, and how large it was. The record's
 	// Build.Panelled and Build.PanelSeats must have these values.

@@ -30,7 +30,8 @@ func (j *judge) warmTerms() {
 }
 
 // blamesCache reports whether a cache from earlier builds may explain the result of run a. That is so if the run used
-// such a cache, and the worker did not get the same result when it repeated the run without the cache.
+// such a cache, and the worker did not get the same result when it repeated the run without the cache. It is always
+// false in an isolated build (Build.Isolated), and for the runs of a dispute.
 func (j *judge) blamesCache(a indexedAttempt) bool {
 	if !a.Opening.Warm || len(j.b.Terms.Warm) == 0 || j.b.Isolated || a.Round != build.RoundFirst {
 		return false
