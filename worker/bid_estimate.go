@@ -14,8 +14,10 @@ import (
 // the number of builds that it offers to take from a pool.
 //
 // The estimate is the median of the action's past durations. Without those it is the median of all builds on the
-// platform, or else defaultEstimateMillis. It never exceeds the build's timeout. The estimator knows an action only by
-// its digest, because a worker may not read an action before it is assigned.
+// platform, or else defaultEstimateMillis. It never exceeds the build's timeout. If the action has no past durations
+// but the requester declared a time, a bid states that time instead.
+//
+// The estimator knows an action only by its digest, because a worker may not read an action before it is assigned.
 type estimator struct {
 	rs records
 

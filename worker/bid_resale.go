@@ -207,8 +207,8 @@ func (k *keptResults) reserveForBid(auction, action build.ID, class string, r *f
 }
 
 // newestResult finds an action's most recent stored result that was built with the tools which `class` identifies.
-// Results from other tools are useless, because the validators no longer have those tools. It also skips commands that
-// hit a limit, because they may end differently on another machine.
+// Results from other tools are useless, because the validators no longer have those tools. Only results with the status
+// build.StatusExited count. For example, a command that hit a limit may end differently on another machine.
 func (k *keptResults) newestResult(action build.ID, class string) (assignment build.ID, r attemptRecord, found bool, err error) {
 	err = k.stateDB.Each(bucketAttempts, func(key build.ID, raw []byte) error {
 		var a attemptRecord

@@ -90,8 +90,9 @@ const (
 	// For the same reason, lostMost limits how much longer a run may take because it waits for a processor, in a pool that
 	// charges by the core-second.
 	lostMost = 30 * time.Second
-	// sharedLeast protects builds with short time limits from added load. While a build with a limit below sharedLeast is
-	// running, a validation cannot start at once beyond the worker's normal slots. Such a build ends soon anyway.
+	// sharedLeast protects builds with short time limits from added load. While a build of normal priority with a limit
+	// below sharedLeast is running, a validation cannot start at once beyond the worker's normal slots. Such a build ends
+	// soon anyway.
 	sharedLeast = time.Minute
 
 	// idleLook is how long the worker measures the machine's idle time before it starts a deferred validation. It is far

@@ -169,11 +169,11 @@ func (n *neighbourTracker) share(shares bool) {
 // slot, or 0 for no limit.
 //
 // The request is refused if no extra slot is free, or if the machine lacks the memory for the limits of all running
-// builds.
+// builds. refuseExtraSlots can also forbid extra slots.
 //
-// It is also refused if the build needs several runs, or if the added load could make a running build hit its time
-// limit. If the farm extends deadlines for such load (n.shares), these two reasons lapse once the build has waited for
-// extraPatience.
+// The request is also refused if the build needs several runs, or if the added load could make a running build hit its
+// time limit. If the farm extends deadlines for such load (n.shares), these two reasons lapse once the build has waited
+// for extraPatience.
 //
 // If another extra slot is in use, the build must always wait for extraPatience first. Short builds finish sooner when
 // they run one after another.

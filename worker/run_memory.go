@@ -91,7 +91,8 @@ func (m *memory) tryOrRaise(n int64) bool {
 
 // takeFor waits until a command with the given memory limit fits into the budget, and reserves the memory until
 // `release` is called. t is nil unless the build is a deferred validation that runs while the machine is idle. Such a
-// build polls for free memory instead of joining the queue, where it would hold up more urgent builds.
+// build polls for free memory, because in the queue it would hold up more urgent builds. It joins the queue only when
+// the context t.patient ends.
 func (m *memory) takeFor(ctx context.Context, t *idleTurn, limit int64) (release func(), err error) {
 	n := min(limit, m.total)
 	for patient := t != nil; patient; patient = retry.Pause(t.patient, idleLook) {

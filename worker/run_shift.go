@@ -20,7 +20,7 @@ const rowsAhead = 3
 
 // rowsAtOnce returns how many actions run at the same time in a build of many short actions. That is the number of
 // processors for each of the worker's slots. If a slot has several processors, one more action is added, to use the
-// time that the others spend waiting for their sandboxes.
+// time that the others spend waiting for their sandboxes. The result is at least 1 and at most action.MaxRowsAtOnce.
 func rowsAtOnce(slots int) int {
 	processors := runtime.GOMAXPROCS(0) / slots
 	if processors < 2 {

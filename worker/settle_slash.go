@@ -67,8 +67,9 @@ func (w *workshop) stoppedFor(l assignment) error {
 func (r slashRecord) mustDrain() bool { return r.Stopped && r.DrainedAt == 0 }
 
 // handleSlashes stops the worker from taking builds after a new slash, the loss of stake that punishes a forgery. It
-// lets the worker continue once its owner has run `gavel worker drain --undo`. Call it for every message from the farm,
-// because each message lists only the losses since the previous one.
+// lets the worker continue once its owner has run `gavel worker drain --undo`. It does nothing if
+// Config.DrainAfterSlash is false. Call it for every message from the farm, because each message lists only the losses
+// since the previous one.
 func (w *worker) handleSlashes(a *gavelv1.Assignments) {
 	s := a.Standing
 	if s == nil || !*w.config.DrainAfterSlash {
