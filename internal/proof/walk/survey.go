@@ -24,7 +24,7 @@ type Step struct {
 	Action lineage.Sum
 	Recipe *lineage.Recipe
 
-	// Only Survey.Follow sets the fields of this group.
+	// Only Survey.Follow sets the fields Below and Overtaken.
 	Below *Flaw // the worst flaw among the steps below this one, or nil
 	// Overtaken is true if this result is unconfirmed, and the farm has a confirmed run of the same action that produced
 	// different files.
