@@ -48,8 +48,8 @@ func MeasuredMarket() string {
 		measuredBidders, measuredRounds, measuredSeed, measuredUnits, measuredReserve, measuredTicket, strings.Join(ways[:last], ", "), ways[last], tabulatedTerms)
 }
 
-// Measure returns Mechanisms with their metrics, which are the same in every call. It takes a part
-// of a second. An error is the context's, unless a mechanism was added without a market.
+// Measure returns Mechanisms with their metrics, which are the same in every call. It takes less than a second. It
+// fails if ctx ends, or if a mechanism has no simulation.
 func Measure(ctx context.Context) ([]Measured, error) {
 	list := make([]Measured, len(family))
 	for i, mechanism := range Mechanisms() {

@@ -13,10 +13,10 @@ const (
 	candleOpening = 2  // bidders open with such a part of what they would pay
 )
 
-// burnCandle simulates the farm's candle auction (auction.CandleBook, auction.CloseSample). Each bidder opens with half
-// of its limit, which for an honest bidder is its value. In each sample of the ending period, the outbid bidders take
-// turns raising the best bid by the minimum step, up to their limits. The best bid at the start of the drawn sample
-// wins and is paid.
+// burnCandle simulates the farm's candle auction (auction.CandleBook, auction.CloseSample). Each bidder has a limit,
+// and an honest bidder's limit is its true value. A bidder opens with half of its limit. In each sample of the ending
+// period, the outbid bidders take turns raising the best bid by the minimum step, up to their limits. Whoever has the
+// best bid at the start of the drawn sample wins, and pays that bid.
 func burnCandle(s *session, offers []offer, seed [32]byte, t *trades) error {
 	limits := prices(offers)
 	book := auction.NewCandleBook(1)

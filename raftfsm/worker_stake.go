@@ -116,8 +116,9 @@ func (s *State) WholeStake(worker ID) escrow.Credits {
 	return a.Stake + a.Held - s.participants.unbondingStake(worker) - s.books.payingOut(worker) - s.Owed(worker)
 }
 
-// StakeFor returns the stake that each worker of a pool needs for a build with terms t, assuming that all workers have
-// enough stake. The result is at least the build's maximum price, even if the pool has too few workers.
+// StakeFor returns the stake that a build with terms t requires of each worker in a pool. The amount depends on how
+// many workers are eligible, and StakeFor excludes no worker for a lack of stake. The result is at least the build's
+// maximum price, even if the pool has too few workers.
 func (s *State) StakeFor(pool *build.Pool, t *build.Terms) escrow.Credits {
 	f, _ := s.readOnlyEnv(pool).Field(t, ID{}, "", func(*build.Worker) escrow.Credits { return escrow.MaxCredits })
 	return max(f.Stake, t.Reserve)

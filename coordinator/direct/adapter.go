@@ -1,4 +1,5 @@
-// Package direct has the released names of direct answers. It passes all calls on to the coordinator's own parts.
+// Package direct keeps the exported Go names that earlier releases had for direct answers. It forwards all calls to the
+// coordinator's internal packages.
 //
 // Deprecated: a coordinator gives direct answers by its setting local_direct.
 package direct

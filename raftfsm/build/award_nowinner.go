@@ -83,8 +83,9 @@ func (b *Build) requeue(e *Env) {
 // payPenalties makes each earlier winner that abandoned the build compensate the requester for the extra cost of a new
 // winner.
 //
-// The cost is how far the runner-up's score has fallen since that worker won. The argument `reference` is the
-// runner-up's score now. A penalty is never negative, and never exceeds b.Stake.
+// A lower score of the runner-up means a higher second price. So the penalty is the runner-up's score when the earlier
+// winner won, minus the runner-up's score now (the argument `reference`). A penalty is never negative, and never
+// exceeds b.Stake.
 func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 	for i := range b.Penalties {
 		p := &b.Penalties[i]

@@ -144,9 +144,9 @@ func (b *Build) riskCharge(e *Env, losses map[int]escrow.Credits) escrow.Credits
 	return max(0, min(lost, forRisk)/riskTimes-(b.Terms.Budget-b.leftover(e)))
 }
 
-// RiskBudget returns the smallest budget at which a forger's fine covers the whole of t.ValueAtRisk. A fine is limited
-// to a multiple of the budget. So with a smaller budget, a forger that does not repeat its forged result may be fined
-// less.
+// RiskBudget returns the smallest budget at which a forger's fine covers the whole of t.ValueAtRisk. The fine in
+// question is for a forger that backs down when it is asked to build again. That fine is limited to a multiple of the
+// budget, so a smaller budget can lower it.
 //
 // The result is X·(4 − 2s)/(8s), where X is t.ValueAtRisk and s is the chance that the build is validated. The
 // formula assumes the default values of Params.GammaPPM and Params.PMaxPPM.

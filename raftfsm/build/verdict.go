@@ -117,8 +117,8 @@ func (b *Build) callRecheck(e *Env, parties []*Attempt) {
 	b.advance(e)
 }
 
-// decideRecheck ends the build as NonDeterministic if every worker revealed a recheck that differs from its own first result.
-// Since RuleLimitsDoNotVote, a run that hit a limit does not count as differing. In all other cases it calls a panel.
+// decideRecheck ends the build as NonDeterministic if every worker revealed a recheck that differs from its own first
+// result. Otherwise it calls a panel. Under RuleLimitsDoNotVote, a run that hit a limit does not count as differing.
 func (b *Build) decideRecheck(e *Env) {
 	changed := true
 	for _, a := range b.parties() {

@@ -179,9 +179,9 @@ func DecodeCommit(payload []byte, r Rules) (*Commit, error) {
 // MayLeaveOut reports whether the worker of attempt a may drop single actions that hit a time or memory limit, in a
 // build of many actions.
 //
-// Only the builder in a private pool may, under RuleRowsCompared. A paid builder would earn the price of actions that
-// it did not run. A builder that has already given direct answers may not either, because nothing could then refute its
-// answer for a dropped action.
+// Only the builder in a private pool may drop actions, and only under RuleRowsCompared. In a pool with prices, it would
+// be paid for actions that it did not run. A builder that has already given direct answers must not drop any action,
+// because nothing could then refute its answer for that action.
 func (b *Build) MayLeaveOut(a *Attempt, pool *Pool) bool {
 	return b.Rules.Has(RuleRowsCompared) && pool.Lane == LaneHouse && a.Round == RoundFirst && a.Seat == 0 && !b.Answered(a)
 }

@@ -23,8 +23,8 @@ const (
 	bzip21 compression = "bzip2"
 )
 
-// magicBytes is how many first bytes are needed to tell each compression from a tar
-// archive, which begins with the name of a file.
+// magicBytes is the number of leading bytes that identify a compression format. Fewer could be confused with a plain
+// tar archive, which begins with a file's name.
 const magicBytes = 10
 
 // compressionOf recognises the formats that docker load accepts.

@@ -120,9 +120,9 @@ func shortDate(before, found, after string) bool {
 			americanOrNot().MatchString(found) && !strings.HasSuffix(before, "/") && !strings.HasPrefix(after, "/"))
 }
 
-// dayOfYear reports whether a year followed by three digits is an ordinal date, and not a similar number such as that
-// of a report. It accepts a match that has a time, follows a word that names a date, or has a dash and is the entire
-// text.
+// dayOfYear reports whether a year followed by three digits is an ordinal date, rather than a serial number. It accepts
+// three forms: a match that includes a time of day; a match after a word that names a date; and a match with a dash
+// that is the entire text.
 func dayOfYear(before, found, after string) bool {
 	if !endsThere(before, found, after) || after != "" && (wordByte(after[0]) || after[0] == '-') || amountWord().MatchString(before) {
 		return false

@@ -144,7 +144,8 @@ func compareHidden(m *member, kind string, x, y *hidden) *Difference {
 		Range: &Range{Offset: first, LengthA: last - first + 1, LengthB: last - first + 1, Differing: int64(len(places))}}
 }
 
-// hiddenByte is the byte that each file has at one offset in a gap.
+// hiddenByte is a pair of bytes, one from each of the two compared files, at one offset in a gap (a range that no
+// parsed part of the files covers).
 type hiddenByte struct {
 	at   int64
 	x, y byte

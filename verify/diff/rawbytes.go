@@ -213,9 +213,9 @@ func (s *session) explainAsTime(fs *findings, x, y []byte, at, n int, base int64
 	return ok
 }
 
-// judgeBinary explains the difference between two strings that were found in binary data. It skips up to four bytes
-// before a path, because unrelated bytes may happen to be printable. A path may contain spaces here, because the end of
-// the string is known.
+// judgeBinary explains the difference between two strings that were found in binary data. The strings are often paths.
+// Up to four bytes before the first slash are skipped, because unrelated bytes may happen to be printable. A path may
+// contain spaces here, because the end of the string is known.
 func (s *session) judgeBinary(fs *findings, where, a, b string) {
 	const strayBytes = 4
 	i, j := strings.IndexByte(a, '/'), strings.IndexByte(b, '/')

@@ -304,9 +304,10 @@ type mention struct {
 	of counterpart
 }
 
-// base64 looks for a known digest, in base64, at the end of the characters in `run`. Only the end is searched, because
-// a prefix such as "sha256-" may come first. It returns the digest's offset in `run`, and the matching digest of the
-// first side, which must occur in the text a. If it finds none, text is "".
+// base64 looks for a base64-encoded digest at the end of the argument `run`. Only the end is searched, because a prefix
+// such as "sha256-" may come first. The digest must be known, and its counterpart from the other compared file must
+// occur in the argument `a`. It returns the digest's offset in `run`, and the counterpart in base64. If it finds none,
+// the returned string is empty.
 func (r *references) base64(a, run []byte) (from int, text string, c counterpart) {
 	for _, n := range base64Lengths {
 		if n > len(run) {

@@ -122,8 +122,8 @@ func (r *Report) demandCount(validators int) {
 }
 
 // demandTrustedCount adds a failure if the file's sender could have faked the count of validators. The sender could do
-// so by starting a farm of their own, or by omitting the list of revoked keys. Call it after Hold, because a policy can
-// name the farm.
+// so by starting a farm of their own, or by omitting the list of revoked keys. Call it after Hold: Hold applies the
+// policy, and a policy may name the trusted farm.
 func (r *Report) demandTrustedCount(t *Trust) {
 	switch {
 	case !r.Verified():

@@ -31,9 +31,9 @@ func (j *judge) rowDigestsConflict(result [32]byte) bool {
 }
 
 // builderRowRefuted reports whether all validators contradict the builder about one action in a build with many
-// actions. The requested number of validators, and at least two, must have a result. All of them must claim the same
-// digest for that action, also in their repeated runs. No other worker may claim the builder's digest. Runs that hit a
-// time or memory limit do not count.
+// actions. At least two validators must have a result, and no fewer than the build requested. All of them must claim
+// the same digest for that action, also in their repeated runs. No other worker may claim the builder's digest. Runs
+// that hit a time or memory limit do not count.
 func (j *judge) builderRowRefuted(builder indexedAttempt) bool {
 	validators := slices.DeleteFunc(slices.Clone(j.firstParties()), func(a indexedAttempt) bool { return a.index == builder.index || !a.opened() || a.limited() })
 	if len(validators) < 2 || len(validators) < int(j.b.Terms.Validators) {

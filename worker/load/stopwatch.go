@@ -36,8 +36,8 @@ type Stopwatch struct {
 	busy    time.Duration // between looks that both found a ready thread
 	offered float64       // the processor time that the command could have used in busy, in nanoseconds
 	used    time.Duration // the command's processor time, at least
-	// own maps the PID of each process that was ever sampled to its processor time. The field `seen` is the sum of these
-	// times. They are kept because the time of an ended process would otherwise be lost if its parent does not wait for it.
+	// own maps the PID of each process that was ever sampled to its processor time. Ended processes stay in the map,
+	// because the time of a process is lost if its parent does not wait for it. The field `seen` is the sum of these times.
 	own  map[string]time.Duration
 	seen time.Duration
 }

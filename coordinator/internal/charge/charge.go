@@ -22,8 +22,8 @@ const (
 	// its other blobs. Unlike with Report, the blob is then not counted a second time if the account also has a right to
 	// read it.
 	OnlyReport Kind = 1
-	// Own is the type of charge that counts a blob towards the account's ordinary use of the store. A blob that the account
-	// has a right to read is counted in the same way.
+	// Own is the Kind for an account's ordinary use of the store. The blobs that the account has a right to read are also
+	// counted under it.
 	Own Kind = math.MaxUint64
 )
 

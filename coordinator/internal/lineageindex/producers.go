@@ -21,9 +21,9 @@ import (
 type producer struct {
 	maker
 	right accessLevel
-	// mine is true if the calling account has requested the run's action, or got its result from the cache. beside says the
-	// same about another account: the owner of one of the last steps of the proof that the caller is assembling
-	// (question.beside).
+	// The field mine is true if the calling account has requested the run's action, or got its result from the cache. The
+	// field beside is the same for the account in question.beside. That account owns one of the last steps of the proof
+	// that is being assembled.
 	mine, beside bool
 	expired      bool // the run's evidence is no longer kept
 	// wrong holds the manifest of the run's result if the index does not have it under the run's key. That happens for a

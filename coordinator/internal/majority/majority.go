@@ -69,7 +69,8 @@ func NewRound[T any](of Roster) *Round[T] {
 	return &Round[T]{Roster: of, Answers: make(chan Answer[T], len(of.Others)), Open: map[build.ID]context.CancelFunc{}}
 }
 
-// Expect notes that one answer of p will arrive on r.Answers. Stop does not cancel that call.
+// Expect notes that one answer of p will arrive on r.Answers, from a call that the caller makes itself. Stop cannot
+// cancel such a call.
 func (r *Round[T]) Expect(p members.Peer) { r.Open[p.ID] = func() {} }
 
 // Ask starts the call to all peers concurrently, and returns without waiting.

@@ -73,8 +73,8 @@ func (s *costSplit) add(d cas.Digest, cost int64) {
 	}
 }
 
-// leasesEnded returns the time before which a blob's last use no longer protects it from eviction. That protection is
-// called a lease. The result is zero if leases never end.
+// leasesEnded returns a cutoff for eviction: a blob that was last used before this time has lost its lease, which
+// protects recently used blobs. The result is zero if leases never end.
 //
 // A use may be recorded late, by up to UseEvery. The result allows for twice that delay, because a second coordinator
 // may add the same delay again.

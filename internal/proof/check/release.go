@@ -83,7 +83,8 @@ func (x *Release) Project() string {
 	return path.Dir(path.Dir(x.File))
 }
 
-// ImageAddress pairs a registry address, which includes a digest, with the digest of the image at that address.
+// ImageAddress says which image a registry has at an address. The address is pinned to the digest of a manifest, and
+// Image is the digest that identifies the image on a farm.
 type ImageAddress struct {
 	Address string `json:"address"`
 	Image   string `json:"image"`

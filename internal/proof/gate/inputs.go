@@ -169,7 +169,8 @@ func withoutAction(a *artifact) *node {
 	return unknownNode("the graph lacks the action that makes %s: query with deps(), as in 'deps(//...)'", a.path)
 }
 
-// generated returns the node of an artifact with a content. The content may be a part of a directory.
+// generated returns the node for a generated file or directory a, whose bytes are c. For a directory, c may have only
+// some of its files.
 func (g *graphWalk) generated(a *artifact, c content, how inputMode) *node {
 	maker := a.maker
 	switch {

@@ -86,8 +86,8 @@ type Action struct {
 	// Refuted is the manifest of a result that a worker gave for this action, and that the farm refuted. It is empty if the
 	// step represents the result that the farm delivered.
 	Refuted []byte
-	// Answer is the worker's signature on the result in the field Refuted, if the worker gave that result as a direct
-	// answer. It is empty if the worker committed to the result instead, because the build's transcript then proves who
-	// gave it.
+	// Answer is a signature by which the worker vouched for the refuted result (the field Refuted), if it gave that result
+	// directly to a client. It is empty if the worker committed to the result instead, because the build's transcript then
+	// proves who gave it.
 	Answer []byte
 }

@@ -185,8 +185,8 @@ func (e *entry) decide(all []*entry, farm Farm, now time.Time) *gavelv1.ClaimSta
 	return state
 }
 
-// chooseFollowed chooses the request for whose build e will wait. It takes the one that has got furthest: finished,
-// then assigned to a builder, then queued. It returns how far that build has got.
+// chooseFollowed chooses another request for this one to wait for. It takes the request whose build has got furthest:
+// finished, then assigned to a builder, then queued. It returns how far that build has got.
 func (e *entry) chooseFollowed(all []*entry, farm Farm, now time.Time) (furthest gavelv1.ClaimState_Other) {
 	for _, other := range all {
 		if !e.mayFollow(other) {

@@ -126,9 +126,8 @@ func Main() {
 	os.Exit(0) // when PID 1 ends, the kernel kills all other processes of the container
 }
 
-// settleThreads makes every thread that this program will need. The Go runtime ends the
-// process if it cannot make a thread, and it cannot once the command has used up the
-// container's limit.
+// settleThreads starts every thread that this program will need, in advance. The command may later use up the
+// container's limit of threads, and the Go runtime ends the process if it cannot start a thread.
 func settleThreads() {
 	runtime.GOMAXPROCS(1)  // there is one command to watch
 	debug.SetGCPercent(-1) // this program keeps only the order in memory
