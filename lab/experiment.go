@@ -28,8 +28,8 @@ type Experiment struct {
 	// Ring is the number of bidders who collude, or 0. Only the member with the highest value, or the lowest cost,
 	// competes. The other members do not bid, or ask the reserve price.
 	//
-	// In mechanisms whose honest bids are equilibrium bids, the competing member bids its best response to the bidders
-	// outside the ring.
+	// In contests and lotteries, the competing member bids its best response to the bidders outside the ring. Under
+	// first-price and dutch it bids the symmetric equilibrium of an auction without the other members.
 	Ring int `json:"ring,omitempty"`
 	// Sybils is the number of extra identities under which the deviating bidder bids. That bidder is bidder 0, or the best
 	// member of the ring. It splits its capacity, its bid in a contest and its tickets among the identities. If only one

@@ -35,8 +35,7 @@ const (
 	MaxRounds = 10_000_000
 	MaxDraws  = 100_000_000
 
-	// MaxShade limits the markup that a simulated seller adds to its cost, as a multiple of the cost. A higher bid would
-	// always exceed the reserve price.
+	// MaxShade limits the markup that a simulated seller adds to its cost, as a multiple of the cost.
 	MaxShade = 100
 
 	// MaxCapacity limits the units of one simulated bidder. With MaxBidders, their sum is small

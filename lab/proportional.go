@@ -125,6 +125,6 @@ func winnerPaysSum(values []float64) float64 {
 	return math.Sqrt(low * high)
 }
 
-// bisections is the number of steps of a bisection search. After two hundred halvings, no float lies between the ends
-// of any interval.
+// bisections limits the steps of a bisection search. Two hundred halvings exhaust the precision of a float, unless the
+// solution is extremely close to 0.
 const bisections = 200

@@ -15,9 +15,9 @@ func buyCheapest(g *Game) purchase {
 	return purchase{winners: order[:min(g.Units, len(order))], price: valueAtRank(g.Values, order, g.Units, g.Reserve)}
 }
 
-// outcome returns an Outcome in which every winner is paid the same price. The equilibria of all five reverse rules of
-// the farm have this outcome, with different bids. If every supplier has one unit, the rules pay differently only if
-// bidders do not know each other's costs.
+// outcome returns an Outcome in which every winner is paid the same price. The equilibria of vickrey and of the five
+// pricing rules for batches all have this outcome, with different bids. If every supplier has one unit, the rules pay
+// differently only if bidders do not know each other's costs.
 func (p purchase) outcome(g *Game) *Outcome {
 	out := newOutcome(len(g.Values))
 	copy(out.Bids, g.Values)

@@ -5,8 +5,9 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// These are the settings of a simulated candle auction, which sells one period of a worker's time. They are the same as
-// in the auctions of a real farm.
+// These are the settings of a simulated candle auction, which sells one period of a worker's time. candleSamples is the
+// default of a real lease pool, and candleRaise is its usual minimum raise. candleOpening only describes how the
+// simulated bidders behave.
 const (
 	candleSamples = 20 // parts of the ending period; in one of them, drawn afterwards, the auction has closed
 	candleRaise   = 20 // a bid must raise the best one by such a part of it

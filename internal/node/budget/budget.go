@@ -121,8 +121,8 @@ func (b *Budget) Used() int64 {
 func (b *Budget) total() int64   { return b.files.bytes + b.engine.bytes + b.logs.bytes }
 func (b *Budget) counted() int64 { return max(0, b.total()-b.evidence) + b.writing }
 
-// Staying returns how many of the bytes that count against the budget cannot be evicted. Uploads are refused when that
-// number reaches the budget.
+// Staying returns how many of the bytes that count against the budget cannot be evicted. When that number reaches the
+// budget, Check refuses uploads, except those of small accounts (see smallPercent).
 func (b *Budget) Staying() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -271,10 +271,11 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 	}, nil
 }
 
-// await calls the function `try`, with mu held, until it succeeds or until no eviction can free enough space.
+// await calls the function `try`, with mu held, until it succeeds. It gives up if no eviction can free enough space, or
+// after admitTimeout.
 //
-// Recently used blobs are protected for Config.Lease. If that is shorter than admitTimeout, await also waits for this
-// protection to expire.
+// Recently used blobs are protected for Config.Lease. If that is shorter than admitTimeout and no write was refused
+// within restMost, await also waits for this protection to expire.
 func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) error {
 	d := b.disk() // never under mu, because a disk may hang
 	b.mu.Lock()

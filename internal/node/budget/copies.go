@@ -73,9 +73,9 @@ func (e *Evictor) Evicts(used time.Time) bool {
 // ChooseBlobs returns a filter for the blobs that are worth copying from another coordinator, or nil if none are. The
 // function `lacking` enumerates the blobs that this store does not have, with their last uses.
 //
-// A blob that was used within Config.Lease is accepted even if older blobs must be evicted for it. Other blobs only
-// fill the space up to the point at which eviction begins, the most recently used first. A blob as old as those that
-// this store has already evicted is rejected.
+// Blobs that were used within Config.Lease are accepted as far as evicting older blobs can make room for them. Other
+// blobs only fill the space up to the point at which eviction begins, and must be newer than those that this store has
+// already evicted. In both groups the most recently used blobs come first.
 func (e *Evictor) ChooseBlobs(lacking func(visit func(cas.Digest, time.Time))) func(cas.Digest, time.Time) bool {
 	b, all, leased := e.Budget, newAges(), int64(0)
 	isLeased := func(used time.Time) bool { return all.now.Sub(used) < b.config.Lease() }

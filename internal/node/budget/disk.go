@@ -58,6 +58,8 @@ const (
 // measure returns the disk space that dir uses in all sharers' stores together. dir is a store's directory or one of
 // its subdirectories. The stores share the files below files/ as hard links, and each has its own copy of everything
 // else.
+//
+// It skips unfinished writes, and dir's subdirectories engineDir, logsDir, BackupDir and DamagedDir.
 func measure(ctx context.Context, dir string, sharers int64) (bytes int64, err error) {
 	dir = filepath.Clean(dir) + "/" // the slash follows a link to the store
 	err = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {

@@ -94,8 +94,9 @@ const (
 	admitTimeout = 8 * time.Second
 	// restFactor and restMost set the pause after an eviction pass that has freed too little.
 	//
-	// The pause is the longer of two times. One is restFactor times the duration of the pass. The other is the interval at
-	// which the blobs of running builds are marked as used, capped at restMost.
+	// The pause is the interval at which the blobs of running builds are marked as used, but at least pollEvery and at most
+	// restMost. If the pass has failed or has left nothing to evict, the pause is also at least restFactor times the
+	// duration of the pass. That second rule applies only if Config.Lease exceeds admitTimeout.
 	restFactor = 10
 	restMost   = 2 * time.Second
 	// The storage engine is measured every measureEvery. The whole store is listed when 1/changeParts of it has changed,
