@@ -103,7 +103,7 @@ func (s *Search) deviate(ctx context.Context, cells []cell, plays int) ([]Deviat
 }
 
 // doubtfulPlays is the number of simulated runs that measure the gain of a builder who stays silent, if only a sample
-// of the builds is validated.
+// of the builds is validated. It applies only if the first runs show a gain above 1 percent.
 //
 // That gain varies widely. The silent builder counts as absent and misses later builds, and their pay depends on which
 // of them are sampled.

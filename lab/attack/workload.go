@@ -73,7 +73,7 @@ func (l *workload) strangersBuilds(market Move) int64 {
 }
 
 // underpaid reports whether validating earns nothing in the market that the strategy sets up, because a run costs at
-// least the validator's flat fee.
+// least the validator's flat fee. It is false for a rate pool, which pays validators by time.
 func (s Strategy) underpaid(f Farm) bool {
 	return f.Lane != build.LaneRate && workloadOf(f, s.scene()).cost >= credit
 }
@@ -173,7 +173,8 @@ func (w *world) costOf(operator int) escrow.Credits {
 
 // toolsOf returns which set of build tools an operator has, as a number from 0. If there are two sets, all operators
 // but the last two have the first, so that they can verify a build among themselves. Otherwise the sets are dealt out
-// in turn. With three sets on a farm of the default size, no set has enough workers to verify a build.
+// in turn. With three sets on a farm of the default size, no set has enough workers to be safe against collusion by
+// itself.
 func (w *world) toolsOf(operator int) int {
 	if classes := int(w.work.arg("classes")); classes != 2 {
 		return operator % classes

@@ -74,8 +74,9 @@ type Settings struct {
 	Early bool `json:"early,omitempty"`
 	// Direct gives clients of the Remote Execution API the results of short actions straight from an idle worker. It includes Early.
 	Direct bool `json:"direct,omitempty"`
-	// Keyless says when programs on this machine may build without a key. It is "always", "never" or "loopback". The last
-	// allows it only while no other machine can reach the farm. A farm from an earlier release has no value, and allows it.
+	// Keyless says when programs on this machine may build without a key, which only a private farm allows. It is "always",
+	// "never" or "loopback". The last allows it only while no other machine can reach the farm. A farm from an earlier
+	// release has no value, and allows it.
 	Keyless string `json:"keyless,omitempty"`
 	// LogFormat and LogLevel are those of all nodes.
 	LogFormat string `json:"log_format,omitempty"`
@@ -90,8 +91,8 @@ type Settings struct {
 	// TLSCertificate and TLSKey are the files of the operator's certificate for Bazel on other machines.
 	TLSCertificate string `json:"tls_certificate,omitempty"`
 	TLSKey         string `json:"tls_key,omitempty"`
-	// Mirror is true if the farm was created with --mirror. Each coordinator then has a blob store of its own, instead of
-	// sharing one directory. storeOf chooses the directories.
+	// Mirror is true if --mirror was given. Each coordinator then has a blob store of its own, unless the farm's
+	// coordinators already share one directory. storeOf chooses the directories.
 	Mirror bool `json:"mirror,omitempty"`
 	// Listen is the value of --listen, as HOST:PORT. The fields Host, GRPCPorts, RaftPorts and LogPorts are derived from
 	// it.

@@ -165,8 +165,11 @@ func (d *gitDir) ancestors(ctx context.Context, seen Seen) (map[string]bool, err
 	return commits, err
 }
 
-// chooseTags removes as few tags from d as possible, so that d's references equal those in the uploaded .git that
-// `seen` describes. It returns the names of the removed tags.
+// chooseTags removes tags from d, so that d's references equal those in the uploaded .git that `seen` describes. It
+// returns the names of the removed tags.
+//
+// It first removes the tags whose objects the upload lacks. It then tries combinations of the other tags, and keeps
+// them all if it finds no match within about maxTagTries tries.
 func (d *gitDir) chooseTags(seen Seen) (lacks []string) {
 	var tags []string
 	remove := func(ref string) {

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Times holds the last-use times of items, such as blobs, that are being copied from another coordinator. Each time is
-// the one that the other coordinator has recorded. The keys are those by which the coordinators identify the items to
-// each other.
+// Times holds the last-use times that items, such as blobs, get when they are copied from another coordinator. Usually
+// a time is the one that the other coordinator has recorded. The keys are those by which the coordinators identify the
+// items to each other.
 type Times map[string]time.Time
 
 // Of returns the time at which an item was last used. For an unknown item it returns a time in 1970. That time is

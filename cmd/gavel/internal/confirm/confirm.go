@@ -67,7 +67,7 @@ func (d Demand) shortfall(s check.Step) error {
 
 // Weak returns the steps that are not verified as well as d demands. A step is weak if too few machines confirmed it,
 // or if its validators were drawn from too few workers. It is also weak if all its runs reused a cache from earlier
-// builds (warm runs).
+// builds (warm runs). So is a step that has no verdict, or whose result was withdrawn or contradicted.
 func (d Demand) Weak(steps []check.Step) []check.Step {
 	return slices.DeleteFunc(slices.Clone(steps), func(s check.Step) bool { return d.shortfall(s) == nil })
 }

@@ -80,7 +80,8 @@ func sayReleases(term *cli.Terminal, workers []*client.Worker, said map[string]*
 // identifies how a sandbox behaves, and a pool starts with one that is common among its workers. The reason is appended
 // to each such worker's field LeftOut.
 //
-// The map `said` has the sandbox that each connected worker has reported, by the worker's id.
+// The map `said` has the sandbox that each connected worker has reported, by the worker's id. For a worker that the map
+// lacks, LeftOut is replaced by a note that its release is unknown.
 func noteProfiles(info *gavelv1.InfoResponse, workers []*client.Worker, said map[string]*gavelv1.Sandbox) {
 	for _, pool := range info.Pools {
 		rules := sizing.Rules(pool)

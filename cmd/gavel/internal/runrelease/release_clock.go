@@ -13,8 +13,10 @@ import (
 )
 
 // varyClock asks the validators to build one job of a release with a different date, if the commit's gavel.toml sets
-// vary-clock. That shows whether the result depends on the date. If nothing asks for a different date, it prints a
-// warning.
+// vary-clock. That shows whether the result depends on the date. It returns an error if the job's timeout is too long
+// for that.
+//
+// If nothing asks for a different date, it prints a warning, unless this run repeats a release on another farm.
 func (r *run) varyClock(t *task) error {
 	c, o := r.release.commit, t.order
 	const longestMillis = build.MaxTimeoutMillis / build.VariedBuilds

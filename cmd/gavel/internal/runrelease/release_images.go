@@ -18,10 +18,13 @@ import (
 )
 
 // followAddresses checks that the registry addresses in the commit's gavel.toml lead to the images in which the jobs
-// run. It returns an error if an address leads to another image.
+// run. It returns an error if an address leads to another image, or cannot be followed.
 //
 // It downloads the registry's manifests and saves them for the proof. The farm cannot supply them, because it stores
 // only their digests.
+//
+// It checks nothing for version 1 of the release recipe. A run that repeats a release on another farm takes the
+// manifests from the original proof, and checks nothing either.
 func (rel *release) followAddresses(ctx context.Context) error {
 	if rel.first != nil { // its check has followed them
 		rel.manifests = rel.first.Release.Manifests

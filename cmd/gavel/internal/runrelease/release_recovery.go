@@ -19,6 +19,7 @@ func (rel *release) lacks(recovery [32]byte) bool {
 // not list the newest recovery's id. Other people's checks of the release would then fail.
 //
 // If that file has no key "recipe", checkRecovery only warns, because earlier releases of gavel accepted such commits.
+// It does nothing if this run repeats a release on another farm.
 func (rel *release) checkRecovery(recovery [32]byte, say func(format string, args ...any)) error {
 	c := rel.commit
 	if !rel.lacks(recovery) || rel.first != nil {

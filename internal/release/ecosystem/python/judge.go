@@ -94,8 +94,8 @@ func (j judge) aspect(member string, a aspect, stated []string, built facts) eco
 	return verdict(outcome, "its %s %s", a, difference(stated, made, "this machine's build"))
 }
 
-// pureTag matches the compatibility tags of a wheel that has only Python code, such as py3-none-any. A publisher can
-// choose among these tags without changing the commit.
+// pureTag matches the tags that a publisher can choose, without changing the commit, for a wheel that has only Python
+// code. These are "purelib", a compatibility tag such as py3-none-any, and a build tag.
 var pureTag = regexp.MustCompile(`^(purelib|py\d+-none-any|build .*)$`)
 
 // mayDiffer reports whether an honest build could explain a difference in one part (aspect) of a package's metadata,
