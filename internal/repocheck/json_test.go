@@ -95,6 +95,7 @@ var renamed = map[string]string{
 	"cmd/gavel/internal/running.listedJob": "cmd/gavel/internal/runrelease.listedJob",
 	"cmd/gavel/internal/storing.Report":    "cmd/gavel/internal/store.Report",
 	"lab.Mechanism":                        "lab.Measured",
+	"verify/policy.written":                "verify/policy.policyFile",
 }
 
 // Programs that read what a command prints as JSON find every key that they know, with the
