@@ -92,7 +92,7 @@ type Settings struct {
 	TLSCertificate string `json:"tls_certificate,omitempty"`
 	TLSKey         string `json:"tls_key,omitempty"`
 	// Mirror is true if --mirror was given. Each coordinator then has a blob store of its own, unless the farm's
-	// coordinators already share one directory. storeOf chooses the directories.
+	// coordinators already share one directory.
 	Mirror bool `json:"mirror,omitempty"`
 	// Listen is the value of --listen, as HOST:PORT. The fields Host, GRPCPorts, RaftPorts and LogPorts are derived from
 	// it.
