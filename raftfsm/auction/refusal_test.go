@@ -192,6 +192,9 @@ func refusals(t *testing.T) []refusal {
 		"too many slots", second(DrawTickets(key(1), owners, MaxSlots+1)), "want 0 to",
 		"too many owners", second(DrawTickets(key(1), make([]Holding, MaxHolders+1), 1)), "want at most",
 		"an owner twice, no slots", second(DrawTickets(key(1), []Holding{owners[0], owners[0]}, 0)), "want each owner once")
+	refuse("ValueFunction.Score", escrow.ErrOverflow,
+		"a huge price", second(Constant(1).Score(0, huge)), "beyond",
+		"a huge score", second(Constant(1).Score(0, -escrow.MaxCredits)), "beyond")
 	refuse("ValueFunction.Validate", ErrRefused,
 		"no steps", ValueFunction{}.Validate(5), "needs 1 to",
 		"above the reserve", Constant(6).Validate(5), "between 0 and the reserve",

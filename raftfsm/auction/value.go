@@ -65,10 +65,10 @@ func (v ValueFunction) At(finishMillis uint64) escrow.Credits {
 	return v.Steps[later-1].Value
 }
 
-// Score returns the score by which a bid is ranked: the value of its finish time, less its price. The result is
-// not Valid if it is out of range.
-func (v ValueFunction) Score(finishMillis uint64, price escrow.Credits) escrow.Credits {
-	return v.At(finishMillis) - price
+// Score returns the score by which a bid is ranked: the value of its finish time, less its price. It returns
+// escrow.ErrOverflow if the value, the price or the score is out of range.
+func (v ValueFunction) Score(finishMillis uint64, price escrow.Credits) (escrow.Credits, error) {
+	return v.At(finishMillis).Sub(price)
 }
 
 // Code encodes or decodes the steps. It refuses a function that is invalid for every reserve price.

@@ -86,9 +86,9 @@ func rankBids(bids []Bid, value ValueFunction, sigma []byte) ([]Ranked, error) {
 		if err := b.Validate(); err != nil {
 			return nil, fmt.Errorf("clearing auction: %w", err)
 		}
-		score := value.Score(b.FinishMillis, b.Price)
-		if !score.Valid() {
-			return nil, fmt.Errorf("clearing auction: scoring bid of %x: %w", b.Worker[:4], escrow.ErrOverflow)
+		score, err := value.Score(b.FinishMillis, b.Price)
+		if err != nil {
+			return nil, fmt.Errorf("clearing auction: scoring bid of %x: %w", b.Worker[:4], err)
 		}
 		tie := wire.NewHasher("tie").Var(sigma).Fixed(b.Operator).Sum()
 		ranking = append(ranking, Ranked{Bid: b, Score: score, Tie: tie})

@@ -42,7 +42,8 @@ func (b *Build) drawnAmong(e *Env) int {
 
 // Score returns the score with which a revealed bid competes in the auction.
 func (b *Build) Score(bid *Bid) escrow.Credits {
-	return b.Terms.Value.Score(uint64(b.CountedFinish(bid)), b.countedPrice(bid))
+	score, _ := b.Terms.Value.Score(uint64(b.CountedFinish(bid)), b.countedPrice(bid)) // terms and bids stay within maxAmount
+	return score
 }
 
 // tied reports whether any two revealed bids have the same score. A tie among losing bids counts too, because the
