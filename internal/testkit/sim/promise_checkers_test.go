@@ -217,12 +217,20 @@ func (q question) askOfEvidence(file string, explained bool) {
 		return
 	}
 	lastSteps := func(l *ledger) truth { return l.ofContent(file, content) } // a bundle has only the steps that the farm knows
-	q.askOffline(byBundle, explained, lastSteps, []string{bundle, file}, content, bundle)
+	graph := filepath.Join(filepath.Dir(bundle), lineage.GraphFile)
+	ofBundle := func(l *ledger) truth {
+		t := lastSteps(l)
+		if len(q.keys) > 1 && !exists(graph) { // a colleague's sound steps get no graph, so the report counts only "in this build"
+			t.machines = l.ofLastStep(content).machines
+		}
+		return t
+	}
+	q.askOffline(byBundle, explained, ofBundle, []string{bundle, file}, content, bundle)
 	if q.demand == 0 {
 		return
 	}
 	q.hold(byBuild, q.gavel(q.strict("verify", id, file, "--key", q.key)...), explained && len(q.keys) == 1, lastSteps)
-	must(0, os.RemoveAll(filepath.Join(filepath.Dir(bundle), lineage.GraphFile)))
+	must(0, os.RemoveAll(graph))
 	lastStep := func(l *ledger) truth { return l.ofLastStep(content) }
 	q.hold(byBare, q.gavel(q.strict("verify", bundle, file)...), explained, lastStep)
 	q.hold(byBare, q.browse(bundle, content, new(q.farm.genesis.Digest())), explained, lastStep)
