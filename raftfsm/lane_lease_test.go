@@ -418,3 +418,31 @@ func TestLeaseBeginsAtTheClose(t *testing.T) {
 	f.work([]ID{id})
 	f.same()
 }
+
+// A lottery uses a slot only while an unleased worker is free, but may draw the leased worker to build. So chance decides
+// whether the holder's builds fill the last worker, as MARKET.md warns.
+func TestALotteryCanLeaveALeasedWorkerIdle(t *testing.T) {
+	const workers = 8
+	farms := map[int]int{} // by the number of builds that have started
+	for seed := range uint64(24) {
+		f := leaseFarm(t, seed, workers)
+		f.extraPool(build.Pool{Name: "free", Lane: build.LaneLottery, Lottery: build.LotteryRules{Price: ticketPrice, Rule: auction.TicketAllPay, SlotMillis: 5_000}})
+		leased := f.buyLease(0, 4, credit)
+		f.must(f.command(f.requesters[0], build.TypeTickets, &build.BuyTickets{Pool: "free", Count: 12}))
+		terms := f.terms(build.LaneLottery)
+		terms.Pool = "free"
+		for range workers + 2 {
+			f.submit(0, terms)
+			f.duties()
+		}
+		started := len(f.market("free").Lottery.Taken)
+		if want := workers - 1 + int(f.worker(leased).Engaged); started != want {
+			t.Errorf("seed %d: %d builds have started, want %d", seed, started, want)
+		}
+		farms[started]++
+	}
+	if farms[workers] == 0 || farms[workers-1] == 0 {
+		t.Errorf("farms by their started builds: %v, want some with %d and some with %d", farms, workers, workers-1)
+	}
+	t.Log(farms)
+}
