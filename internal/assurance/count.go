@@ -2,6 +2,7 @@ package assurance
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"gavel/internal/base/plural"
@@ -98,6 +99,14 @@ func Weakest(a, b *Count) *Count {
 		least.Hosts = b.Hosts
 	}
 	return &least
+}
+
+// CountIn returns a phrase that gives the count c of a step, such as "3 machines of 1 operator in the weakest step".
+func CountIn(c *Count, step string) string {
+	if c.Machines == 0 {
+		return fmt.Sprintf("%v vouches for the result of %s", c, step)
+	}
+	return fmt.Sprintf("%v in %s", c, step)
 }
 
 // String returns a phrase such as "3 machines of 1 operator", so that all reports use the same words. It never says "independent",

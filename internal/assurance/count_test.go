@@ -23,6 +23,18 @@ func TestACountNamesMachinesAndOperators(t *testing.T) {
 	}
 }
 
+func TestACountOfZeroSaysThatNobodyVouches(t *testing.T) {
+	for want, c := range map[string]*Count{
+		"1 machine of 1 operator in this build":                                     {Machines: 1, Operators: 1},
+		"no machine vouches for the result of this build":                           {},
+		"no machine (not counting 1 warm run) vouches for the result of this build": {Warm: 1},
+	} {
+		if got := CountIn(c, "this build"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 // A count that meets a demand of N must hold a sound run of some party outside of any N parties.
 func TestSoManyLiarsNeverMeetTheDemand(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))

@@ -2,7 +2,6 @@ package dossier
 
 import (
 	"encoding/hex"
-	"fmt"
 	"slices"
 	"time"
 
@@ -147,7 +146,7 @@ func (r *Report) Counted() string {
 	case !r.Verified() || r.Count == nil:
 		return ""
 	case r.stepsCounted:
-		return fmt.Sprintf("%v in the weakest step", r.Count)
+		return assurance.CountIn(r.Count, "the weakest step")
 	}
-	return fmt.Sprintf("%v in this build", r.Count)
+	return assurance.CountIn(r.Count, "this build")
 }

@@ -10,6 +10,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
+	"gavel/internal/assurance"
 	"gavel/verify/dossier"
 )
 
@@ -74,7 +75,7 @@ func showCount(term *cli.Terminal, count *dossier.Count) {
 		term.Print("count: none, because no step was confirmed by other machines")
 		return
 	}
-	term.Print("count: %v in the weakest step", count)
+	term.Print("count: %s", assurance.CountIn(count, "the weakest step"))
 }
 
 func showOutvoted(term *cli.Terminal, workers []client.OutvotedWorker) {

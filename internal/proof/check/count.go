@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"gavel/internal/assurance"
 )
 
 // demandCount adds a failure for each step that has fewer validators than --validators demands. An input of unknown
@@ -36,9 +38,9 @@ func (r *Report) TooFew() bool { return !r.Verified() && r.shortSteps == len(r.F
 // at least one step.
 func (r *Report) Counted() string {
 	if len(r.Steps) == 1 {
-		return fmt.Sprintf("%v in its only step", r.Count)
+		return assurance.CountIn(r.Count, "its only step")
 	}
-	return fmt.Sprintf("%v in the weakest step", r.Count)
+	return assurance.CountIn(r.Count, "the weakest step")
 }
 
 // dissenterNames returns the comma-separated names of all workers that got a different result in some step, or "".
