@@ -22,7 +22,11 @@ func (r *Report) OfTag(name string) string {
 	switch {
 	case r.Partial():
 		here := slices.DeleteFunc(slices.Clone(x.Files), func(p string) bool { return slices.Contains(x.Folder.Missing, p) })
-		return fmt.Sprintf("%s has %d of the %s of %s, and none of them is changed", name, len(here), plural.Count(len(x.Files), "file"), tag)
+		name += fmt.Sprintf(" has %d of the %s of %s, and none of them is changed", len(here), plural.Count(len(x.Files), "file"), tag)
+		if foreign := len(x.Folder.Foreign); foreign > 0 {
+			name += fmt.Sprintf(". It also has %s that the release lacks", plural.Count(foreign, "file"))
+		}
+		return name
 	case !r.Verified():
 		return name + " as a release of " + tag
 	case x.Workflow != "":

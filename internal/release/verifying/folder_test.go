@@ -140,6 +140,9 @@ func TestMissingAndForeignFilesAreToldFromChangedOnes(t *testing.T) {
 	if passes || !strings.HasPrefix(said, want) || !strings.Contains(said, "\nmissing: "+released[1]+"\nforeign: .DS_Store\n") {
 		t.Errorf("without a changed file:\n%s", said)
 	}
+	if first, _, _ := strings.Cut(said, "\n"); !strings.HasSuffix(first, "It also has 1 file that the release lacks") {
+		t.Errorf("the first line does not mention the foreign file: %s", first)
+	}
 	replace(filepath.Join(dir, released[3]), []byte("forged"))
 	if passes, said := checked(t, p.Clone, dir); passes || !strings.HasPrefix(said, "NOT verified: ") || !strings.Contains(said, "\nchanged: "+released[3]+"\n") {
 		t.Errorf("with a changed file:\n%s", said)
