@@ -13,6 +13,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 	"gavel/verify/diff"
 )
 
@@ -68,6 +69,23 @@ func TestDiffOfTwoPaths(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	if code, _, stderr := farmtest.Call(t.Context(), "diff", "a", "b", "--diffoscope"); code != client.ExitUsage || !strings.Contains(stderr, "apt-get install diffoscope") {
 		t.Errorf("without diffoscope: %d %s", code, stderr)
+	}
+}
+
+// A reader gave gavel diff the folder of gavel release, and did not learn that the folder has a proof.
+func TestDiffPointsToTheProofOfAReleasesFolder(t *testing.T) {
+	t.Setenv("GAVEL_FARM", "")
+	t.Chdir(t.TempDir())
+	files.Write(t, ".", map[string]string{"clone/app": "app", "plain/app": "app", "my release/app": "app", "my release/release.proof": ""})
+	for _, command := range []string{"init", "add .", "commit -m first", "tag v1"} {
+		files.GitIn(t, "clone", strings.Fields(command)...)
+	}
+	_, _, stderr := farmtest.Call(t.Context(), "diff", "my release", "--source", "clone")
+	if !strings.Contains(stderr, "run `gavel verify 'my release'`") {
+		t.Errorf("with a proof: %s", stderr)
+	}
+	if code, out, stderr := farmtest.Call(t.Context(), "diff", "plain", "--source", "clone"); code != client.ExitDone || strings.Contains(stderr, "gavel verify") {
+		t.Errorf("without a proof: status %d\n%s%s", code, out, stderr)
 	}
 }
 

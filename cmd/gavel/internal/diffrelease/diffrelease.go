@@ -9,14 +9,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/client/project"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/cilog"
 	"gavel/internal/release/accounting"
+	"gavel/internal/release/verifying"
 )
 
 // Builder runs the jobs that could produce the files that are still unexplained, and adds the jobs' outputs to l as
@@ -71,6 +74,7 @@ func (f *flags) trace(ctx context.Context, c *cobra.Command, paths []string, bui
 		return cli.Refused(fmt.Errorf("--file: %w", err))
 	}
 	term := cli.NewTerminal(c)
+	suggestVerify(term, paths)
 	report, err := f.account(ctx, term, paths, build)
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -87,6 +91,17 @@ func (f *flags) trace(ctx context.Context, c *cobra.Command, paths []string, bui
 		return &cli.Exit{Code: client.ExitFailed}
 	}
 	return &cli.Exit{Code: client.ExitUsage}
+}
+
+// suggestVerify points to gavel verify for each folder that gavel release has made. The commit cannot explain such a
+// folder's proof or its list of sums.
+func suggestVerify(term *cli.Terminal, paths []string) {
+	for _, folder := range paths {
+		if _, err := os.Stat(filepath.Join(folder, verifying.ProofName)); err == nil {
+			term.Say("note: this folder has a %s, which gavel diff does not read. To check the folder with it, run `%s`",
+				verifying.ProofName, project.Line([]string{"gavel", "verify", folder}))
+		}
+	}
 }
 
 func (f *flags) account(ctx context.Context, term *cli.Terminal, paths []string, build Builder) (*accounting.Report, error) {
