@@ -83,7 +83,7 @@ func TestARunRehearsesTheRelease(t *testing.T) {
 	prints(t, client.ExitDone, "init --write --output seen")
 	git(t, "add .", "commit -m first", "tag v1")
 	files.Write(t, ".", map[string]string{"ignored": "", ".gavelignore": "!ignored\n", ".cache/package": ""})
-	prints(t, client.ExitDone, "run", "lacks these files or their changes: .cache/, .gavelignore, ignored\n")
+	prints(t, client.ExitDone, "run", "uncommitted changes, which a release would leave out: .cache/, .gavelignore, ignored\n")
 	has(t, "seen", "GAVEL_GIT_DESCRIBE=v1\n")
 
 	output(t, "rm", "-r", ".cache", ".gavelignore")

@@ -29,7 +29,7 @@ func (r *run) rehearse(ctx context.Context) (done func()) {
 	}
 	lacking, err := r.uncommitted(ctx)
 	if len(lacking) > 0 {
-		r.term.Say("a release builds only its commit, which lacks these files or their changes: %s", words.Paths(lacking))
+		r.term.Say("note: this run has uncommitted changes, which a release would leave out: %s", words.Paths(lacking))
 	}
 	if err != nil || len(lacking) > 0 || r.overridden("image") { // the upload reports a checkout that git cannot read
 		return func() {}
