@@ -190,7 +190,7 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 			term.Say("%s", note)
 		}
 	}
-	term.Say("%s", f.aboutRebuilds(r, has))
+	f.explainRebuilds(term, r, has)
 	if has.release == nil {
 		term.Say(`no farm was reached. For gavel release, add a table [release] with jobs = ["%s"], farm = "CLUSTER" and account = "ACCOUNT": `+"`gavel release --help` explains it",
 			strings.Join(published, `", "`))
@@ -209,22 +209,24 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	return nil
 }
 
-// aboutRebuilds returns a message that explains whether other people could rebuild a release made with the jobs in the
-// new gavel.toml.
-func (f *InitFlags) aboutRebuilds(r *InitReport, has farmOffer) string {
+// explainRebuilds says whether other people could rebuild a release made with the jobs in the new gavel.toml.
+func (f *InitFlags) explainRebuilds(term *cli.Terminal, r *InitReport, has farmOffer) {
 	const again = "remove " + jobfile.Name + ", and run gavel init --write again"
 	pinned := has.image(r.Image)
 	switch addresses := drafting.Addresses(pinned); {
 	case has.weak:
-		return fmt.Sprintf("%s gets no table [release], because %v", jobfile.Name, trial.Lacks("releases"))
+		term.Say("%s gets no table [release], because %v", jobfile.Name, trial.Lacks("releases"))
 	case len(addresses) > 0:
-		return fmt.Sprintf("the jobs pin image %s by its digest, and others get it from %s to rebuild a release", r.Image, addresses[0])
+		term.Say("the jobs pin image %s by its digest, and others get it from %s to rebuild a release", r.Image, addresses[0])
 	case pinned != nil:
-		return fmt.Sprintf("the jobs pin image %s by its digest. No registry has that image, so others can rebuild a release only if you make it with --with-inputs", r.Image)
+		term.Say("the jobs pin image %s by its digest. No registry has that image, so others can rebuild a release only if you make it with --with-inputs", r.Image)
 	case r.Image == "" || r.Image == sandbox.HostRoot:
-		return fmt.Sprintf("the jobs have no image. You can release without one, but others can rebuild the release only if they have the same tools. To give them the tools, add image %s. Then %s", f.imageAdvice(r.Project, has), again)
+		term.Say("the jobs have no image. That is enough for a release, but others need the same tools to rebuild it")
+		term.Say("to give them the tools, add image %s", f.imageAdvice(r.Project, has))
+		term.Say("then %s", again)
+	default:
+		term.Say("a release needs the image's digest and address, which are not known yet. Add the image, %s", again)
 	}
-	return "a release needs the image's digest and address, which are not known yet. Add the image, " + again
 }
 
 // farmAndKeyArgs returns the flags that name the farm and the account, for the commands that init prints.
