@@ -24,6 +24,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/publish"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shortid"
 	"gavel/internal/node/backup"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -64,7 +65,7 @@ func (e *membershipServer) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStrea
 		return status.Errorf(codes.ResourceExhausted, "%s is writing another backup: try again after that backup ends", n.config.Name)
 	}
 	defer e.backingUp.Unlock()
-	n.log.Info("writes a backup, which has the cluster's key", "for", fmt.Sprintf("%x", caller[:6]))
+	n.log.Info("writes a backup, which has the cluster's key", "for", shortid.Of(caller))
 	parts := bufio.NewWriterSize(partSender{out}, backupPartBytes)
 	if err := cmp.Or(n.writeBackup(ctx, parts, admin || caller == e.self), parts.Flush()); err != nil {
 		return status.Errorf(codes.Internal, "%s cannot write the backup: %v", n.config.Name, err)

@@ -38,6 +38,7 @@ import (
 	"gavel/coordinator/service"
 	"gavel/coordinator/window"
 	"gavel/daemon"
+	"gavel/internal/base/shortid"
 	"gavel/internal/base/uptime"
 	"gavel/internal/node/localuser"
 	"gavel/internal/proof/monthstate"
@@ -68,7 +69,7 @@ func runOnce(ctx context.Context, c Config, in Surroundings, found *findings) er
 	if err != nil {
 		return fmt.Errorf("starting coordinator %s: %w", c.Name, err)
 	}
-	n.log.Info("serving", "address", n.listener.Addr().String(), "cluster", fmt.Sprintf("%x", n.cluster[:6]))
+	n.log.Info("serving", "address", n.listener.Addr().String(), "cluster", shortid.Of(n.cluster))
 	n.progress.Set(daemon.Waiting, "it has started")
 	n.startLoop(n.watchReadiness)
 	select {

@@ -17,6 +17,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/daemon"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shortid"
 	"gavel/internal/base/webproxy"
 	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm/build"
@@ -48,10 +49,10 @@ type farmClient struct{ *api.Client }
 func (f farmClient) Deliver(ctx context.Context, build, assignment [32]byte) error {
 	r, err := f.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: build[:], Lease: assignment[:]})
 	if err != nil {
-		return fmt.Errorf("delivering the outputs of build %x: %w", build[:6], err)
+		return fmt.Errorf("delivering the outputs of build %s: %w", shortid.Of(build), err)
 	}
 	if !r.Stored {
-		return fmt.Errorf("delivering the outputs of build %x: too few coordinators found them in the store", build[:6])
+		return fmt.Errorf("delivering the outputs of build %s: too few coordinators found them in the store", shortid.Of(build))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -206,7 +207,7 @@ func (j *stateDB) Get(s bucket, key build.ID, r wire.Record) (bool, error) {
 		err = wire.Decode(raw, r)
 	}
 	if err != nil {
-		return false, fmt.Errorf("reading %s %x from the journal: %w", s, key[:6], err)
+		return false, fmt.Errorf("reading %s %s from the journal: %w", s, shortid.Of(key), err)
 	}
 	return raw != nil, nil
 }

@@ -26,6 +26,8 @@ const (
 // ShortID returns the prefix of a build's id that is shown to people. Every command accepts it.
 func ShortID(id string) string { return shortid.OfHex(id) }
 
+func shortBuild(b *gavelv1.Build) string { return ShortID(hex.EncodeToString(b.Id)) }
+
 // OnBuild connects to a farm as ConnectKey does, and calls `do` with the build whose id is `name` or begins with `name`.
 func OnBuild(ctx context.Context, dir, key, name string, do func(f *Farm, id [32]byte) error) error {
 	f, err := ConnectKey(ctx, dir, key)

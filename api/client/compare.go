@@ -14,6 +14,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/diff"
 )
@@ -42,7 +43,7 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	}
 	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	if err != nil {
-		return nil, fmt.Errorf("asking for build %x: %w", id[:6], refusal.Plain(err))
+		return nil, fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
 	}
 	store, err := f.blobs()
 	if err != nil {
@@ -83,7 +84,7 @@ func compareBuild(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff
 func CompareResults(ctx context.Context, store cas.Store, b *gavelv1.Build, o diff.Options, wait time.Duration) (*DiffAnswer, error) {
 	a, others := splitByResult(b)
 	if a == nil {
-		return nil, fmt.Errorf("build %x is %s and has no results to compare yet. To see its progress, run `gavel status`", b.Id[:6], b.State)
+		return nil, fmt.Errorf("build %s is %s and has no results to compare yet. To see its progress, run `gavel status`", shortBuild(b), b.State)
 	}
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
 	patience, cancel := context.WithTimeout(ctx, wait)

@@ -15,6 +15,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/internal/assurance"
 	"gavel/internal/base/shared"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/gaveup"
@@ -113,7 +114,7 @@ func (v *verdictFinder) awaitBuild(ctx context.Context, id build.ID) (*givenBuil
 		}
 		b := &givenBuild{Build: view, assurance: assured.Of(view)}
 		if err := b.loadActionsAndResults(ctx, v.store); err != nil {
-			return nil, fmt.Errorf("checking build %x: %w", id[:6], refusal.Plain(err))
+			return nil, fmt.Errorf("checking build %s: %w", shortid.Of(id), refusal.Plain(err))
 		}
 		return b, nil
 	}))
@@ -142,7 +143,7 @@ func (v *verdictFinder) rebuild(ctx context.Context, a *answer, earlier *givenBu
 			return b, err
 		}
 		if tries == assured.MaxResubmissions {
-			return nil, fmt.Errorf("build %x ended with the verdict %s: %s", id[:6], b.Verdict, gaveup.Reason(b.Build))
+			return nil, fmt.Errorf("build %s ended with the verdict %s: %s", shortid.Of(id), b.Verdict, gaveup.Reason(b.Build))
 		}
 	}
 }

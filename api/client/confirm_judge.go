@@ -63,7 +63,7 @@ func (l *checkList) omit(why error) { l.omitted = cmp.Or(l.omitted, why) }
 // transparency log, so it has no evidence.
 func (l *checkList) omitIfUnpriced(b *givenBuild) {
 	if b.State == build.Pricing.String() {
-		l.omit(fmt.Errorf("build %x cannot be checked yet: the farm must first set its price and add it to the transparency log", b.Id[:6]))
+		l.omit(fmt.Errorf("build %s cannot be checked yet: the farm must first set its price and add it to the transparency log", shortBuild(b.Build)))
 	}
 }
 

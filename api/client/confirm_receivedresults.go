@@ -33,7 +33,7 @@ func (l *checkList) addGiven(ctx context.Context, store blobSource, given []*giv
 			err = l.addUnconfirmedEarly(ctx, store, b)
 		}
 		if err != nil {
-			return fmt.Errorf("checking build %x: %w", b.Id[:6], refusal.Plain(err))
+			return fmt.Errorf("checking build %s: %w", shortBuild(b.Build), refusal.Plain(err))
 		}
 		l.addDelivered(b, hitRows[build.ID(b.Id)])
 		listed[build.ID(b.Id)] = true

@@ -63,7 +63,7 @@ func (f *Farm) explainHiddenBlob(ctx context.Context, b *gavelv1.Build, err erro
 	if me, unknown := f.self.accountFor(ctx, b); unknown != nil || me.owns(b) {
 		return err
 	}
-	return refusal.Because(fmt.Errorf("build %x was submitted with another key, and only that key's account can see the results: give that key with --key", b.Id[:6]))
+	return refusal.Because(fmt.Errorf("build %s was submitted with another key, and only that key's account can see the results: give that key with --key", shortBuild(b)))
 }
 
 // Connect connects to a farm with the default key; see ConnectKey. `farm` is the directory of the farm or of one of its workers, or a

@@ -14,6 +14,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/base/shortid"
 	"gavel/internal/protocol/annex"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/gaveup"
@@ -42,16 +43,16 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	}
 	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	if err != nil {
-		return fmt.Errorf("asking for build %x: %w", id[:6], refusal.Plain(err))
+		return fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
 	}
 	switch {
 	case b.State != build.Settled.String() && b.State != build.Pricing.String():
-		return fmt.Errorf("build %x is %s, so there is nothing to download yet. To see its progress, run `gavel status`", id[:6], b.State)
+		return fmt.Errorf("build %s is %s, so there is nothing to download yet. To see its progress, run `gavel status`", shortid.Of(id), b.State)
 	case !b.Delivered:
-		return fmt.Errorf("build %x ended with the verdict %s and delivered nothing: %s", id[:6], b.Verdict, gaveup.Reason(b))
+		return fmt.Errorf("build %s ended with the verdict %s and delivered nothing: %s", shortid.Of(id), b.Verdict, gaveup.Reason(b))
 	}
 	if err := assured.Contradicted(b); err != nil {
-		return fmt.Errorf("build %x cannot be downloaded: %w. Submit the build again", id[:6], err)
+		return fmt.Errorf("build %s cannot be downloaded: %w. Submit the build again", shortid.Of(id), err)
 	}
 	store, err := f.blobs()
 	if err != nil {
@@ -74,7 +75,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	err = tree.Download(ctx, store, entries, to, tree.Options{Progress: progress.Show, Alone: true})
 	progress.End(err == nil)
 	if err = f.explainHiddenBlob(ctx, b, err); errors.Is(err, cas.ErrNotFound) {
-		return fmt.Errorf("outputs of build %x were removed from the farm's store because of the farm's --retain or --store-size limit. Submit the build again (%w)", id[:6], err)
+		return fmt.Errorf("outputs of build %s were removed from the farm's store because of the farm's --retain or --store-size limit. Submit the build again (%w)", shortid.Of(id), err)
 	}
 	if err != nil {
 		return err
@@ -97,7 +98,7 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 func (f *Farm) DeclaredOutputs(ctx context.Context, id [32]byte) ([]string, error) {
 	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	if err != nil {
-		return nil, fmt.Errorf("asking for build %x: %w", id[:6], refusal.Plain(err))
+		return nil, fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
 	}
 	store, err := f.blobs()
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"gavel/cas/client"
 	"gavel/cas/layout"
 	"gavel/cas/tree"
+	"gavel/internal/base/shortid"
 	"gavel/internal/ociimage"
 	"gavel/sandbox"
 )
@@ -43,10 +44,10 @@ func (r storedReader) Read(ctx context.Context, d cas.Digest) ([]byte, error) {
 func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) error {
 	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	if err != nil {
-		return fmt.Errorf("asking for build %x: %w", id[:6], refusal.Plain(err))
+		return fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
 	}
 	if len(b.ActionDigest) != 32 {
-		return fmt.Errorf("the farm sent no valid action digest for build %x", id[:6])
+		return fmt.Errorf("the farm sent no valid action digest for build %s", shortid.Of(id))
 	}
 	store, err := f.blobs()
 	if err != nil {
@@ -59,7 +60,7 @@ func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) erro
 	defer in.Close()
 	files, err := fetchInputs(ctx, store, in, b)
 	if err != nil {
-		return fmt.Errorf("fetching the inputs of build %x: %w", id[:6], explainMissingInput(err))
+		return fmt.Errorf("fetching the inputs of build %s: %w", shortid.Of(id), explainMissingInput(err))
 	}
 	root := "no image (the build used the machine's own tools)"
 	if b.Platform != sandbox.HostRoot {

@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/check"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
@@ -99,7 +100,7 @@ func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) 
 func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	if err != nil {
-		return nil, fmt.Errorf("asking for build %x: %w", id[:6], refusal.Plain(err))
+		return nil, fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
 	}
 	if b.State == build.Settled.String() || b.State == build.Pricing.String() {
 		return Gather(ctx, f, b, shownPatience)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/base/shortid"
 	"gavel/internal/protocol/gaveup"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -37,7 +38,7 @@ func (s *Server) GiveReason(ctx context.Context, in *gavelv1.GiveReasonRequest) 
 	}
 	switch a := attemptFor(b, assignment, caller); {
 	case a == nil && b.Verdict == 0: // another coordinator may know it already
-		return nil, status.Errorf(codes.Aborted, "assignment %x is not known here", assignment[:6])
+		return nil, status.Errorf(codes.Aborted, "assignment %s is not known here", shortid.Of(assignment))
 	case a == nil || a.Worker != caller:
 		return nil, status.Error(codes.PermissionDenied, "only the worker of an assignment may say why it gives up")
 	case !a.Active():

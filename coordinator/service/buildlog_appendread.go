@@ -13,6 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -98,7 +99,7 @@ func (s *Server) mayLog(ctx context.Context, caller, id, assignment build.ID) (e
 	}
 	if b == nil {
 		// Another coordinator may already know the build.
-		return status.Errorf(codes.Aborted, "build %x is not known here", id[:6])
+		return status.Errorf(codes.Aborted, "build %s is not known here", shortid.Of(id))
 	}
 	return checkLogWriter(b, caller, assignment, now)
 }
@@ -108,7 +109,7 @@ func checkLogWriter(b *build.Build, worker, assignment build.ID, now int64) erro
 	a := attemptFor(b, assignment, worker)
 	switch {
 	case a == nil && b.Verdict == 0:
-		return status.Errorf(codes.Aborted, "assignment %x is not known here", assignment[:6])
+		return status.Errorf(codes.Aborted, "assignment %s is not known here", shortid.Of(assignment))
 	case a == nil || a.Worker != worker || a.Round != build.RoundFirst || a.Seat != 0:
 		return status.Error(codes.PermissionDenied, "only the builder may write a build's log")
 	case b.Verdict != 0 && now-b.VerdictAt > logAfterVerdict.Milliseconds(), !a.Active() && a.State != build.AttemptCommitted && a.State != build.AttemptOpened:

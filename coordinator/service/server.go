@@ -26,6 +26,7 @@ import (
 	"gavel/coordinator/issuers"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
@@ -246,7 +247,7 @@ func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 		return b, nil
 	}
 	if err := s.CatchUp(ctx); err != nil {
-		return nil, status.Errorf(codes.Aborted, "build %x is not known here, and this coordinator may be behind: %v", id[:6], status.Convert(err).Message())
+		return nil, status.Errorf(codes.Aborted, "build %s is not known here, and this coordinator may be behind: %v", shortid.Of(id), status.Convert(err).Message())
 	}
 	if b, err := s.FindHere(ctx, id); b != nil || err != nil {
 		return b, err

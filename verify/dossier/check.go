@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gavel/internal/base/plural"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/failure"
 	"gavel/internal/proof/statusfile"
 	"gavel/raftfsm"
@@ -258,7 +259,7 @@ func (q *inquiry) openSummary() {
 	q.report.Build, q.report.Cluster = hex.EncodeToString(s.Build[:]), hex.EncodeToString(s.Cluster[:])
 	q.report.Level, q.report.Verdict = s.Level(), s.Verdict.String()
 	if g := q.trust.Genesis; g != nil && ID(s.Cluster) != g.Digest() {
-		q.report.fail("the summary is for cluster %x, but the genesis is for cluster %x", s.Cluster[:6], g.Digest())
+		q.report.fail("the summary is for cluster %s, but the genesis is for cluster %x", shortid.Of(s.Cluster), g.Digest())
 	}
 	if q.bundle != nil && q.bundle != q.summary {
 		envelope, err := attest.Envelope(q.bundle.Statement, q.bundle.Signature)
@@ -400,7 +401,7 @@ func (q *inquiry) noteRequester() {
 		if p, ok := t.Party(t.Build.Requester); ok {
 			q.report.Account = p.Name
 		}
-		q.report.notProven("that the command and its variables are the project's: the account %q (%x) chose them", q.report.Account, t.Build.Requester[:6])
+		q.report.notProven("that the command and its variables are the project's: the account %q (%s) chose them", q.report.Account, shortid.Of(t.Build.Requester))
 	}
 	if r := q.recipe; r != nil && len(r.Argv) > 0 && r.Argv[0] != attest.ShiftCommand {
 		var variables []string

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -73,7 +74,7 @@ func (j *judge) checkTerms() {
 	id := wire.NewHasher("build").Fixed(j.t.Cluster).Fixed(j.b.Requester).Var(j.b.Request[:]).Var(wire.Encode(t)).Sum()
 	expect(j, "Build.ID", id, j.b.ID)
 	if j.b.Order != ([32]byte{}) {
-		j.notChecked("that the requester's standing order %x allowed a coordinator to sign these terms for the requester: only an audit of the log can check this", j.b.Order[:6])
+		j.notChecked("that the requester's standing order %s allowed a coordinator to sign these terms for the requester: only an audit of the log can check this", shortid.Of(j.b.Order))
 	}
 	j.between("Build.Terms.TimeoutMillis", t.TimeoutMillis, 1, day)
 	j.between("Build.Terms.Validators", int64(t.Validators), 1, build.MaxSeats)

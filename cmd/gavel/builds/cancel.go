@@ -17,6 +17,7 @@ import (
 	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/runnotes"
 	"gavel/cmd/gavel/internal/uncancelled"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 )
 
@@ -117,7 +118,7 @@ func (c canceller) cancelStopped(ctx context.Context) error {
 		switch {
 		case status.Code(err) == codes.NotFound: // the submission never arrived
 		case err != nil:
-			return fmt.Errorf("asking for build %x: %w", note.Build[:6], err)
+			return fmt.Errorf("asking for build %s: %w", shortid.Of(note.Build), err)
 		case b.Verdict != "":
 		case string(b.Requester) != string(account[:]):
 			c.term.Say("not cancelled %x: it is a build of the account %s", note.Build, b.RequesterName)

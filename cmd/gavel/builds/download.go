@@ -19,6 +19,7 @@ import (
 	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/placing"
 	"gavel/cmd/gavel/internal/proving"
+	"gavel/internal/base/shortid"
 )
 
 func DownloadCommand() *cobra.Command {
@@ -139,7 +140,7 @@ func (d *occupiedDir) download(ctx context.Context, f *client.Farm, id [32]byte)
 		return nil, err
 	}
 	if report.Failed() {
-		return nil, cli.Refused(fmt.Errorf("the command of build %x has failed, so its files do not replace those in %s: nothing was written. Choose a new or empty directory with -o", id[:6], d.path))
+		return nil, cli.Refused(fmt.Errorf("the command of build %s has failed, so its files do not replace those in %s: nothing was written. Choose a new or empty directory with -o", shortid.Of(id), d.path))
 	}
 	err = withStage(func(stage string) error {
 		results, err := placing.Stage(ctx, f, id, stage)

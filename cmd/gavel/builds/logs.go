@@ -12,6 +12,7 @@ import (
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/jobnames"
+	"gavel/internal/base/shortid"
 )
 
 func LogsCommand() *cobra.Command {
@@ -51,7 +52,7 @@ cut off.`,
 			log.Strict = true
 			err := log.Print(ctx, f, id, followIt, last)
 			if ctx.Err() != nil && cli.Interrupted(err) {
-				return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. A running build continues: `gavel cancel %x%s` cancels it", id[:6], f.Again())}
+				return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. A running build continues: `gavel cancel %s%s` cancels it", shortid.Of(id), f.Again())}
 			}
 			return err
 		})

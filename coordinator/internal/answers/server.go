@@ -16,6 +16,7 @@ import (
 	"gavel/coordinator/members"
 	"gavel/coordinator/service"
 	"gavel/internal/assurance"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/remote"
@@ -175,7 +176,7 @@ func (s *Server) Given(in *gavelv1.GivenRequest, out grpc.ServerStreamingServer[
 	for _, id := range slices.SortedFunc(maps.Keys(own.builds), wire.Compare32) {
 		b, err := s.Farm.Find(ctx, id)
 		if err != nil {
-			return status.Errorf(codes.Unavailable, "%s cannot read build %x: %s", s.Farm.Name, id[:6], status.Convert(err).Message())
+			return status.Errorf(codes.Unavailable, "%s cannot read build %s: %s", s.Farm.Name, shortid.Of(id), status.Convert(err).Message())
 		}
 		how := own.builds[id]
 		one := &gavelv1.GivenBuild{Id: id[:], Build: s.Farm.ViewFor(account, b), Early: how&Early != 0, Withheld: how == Withheld}

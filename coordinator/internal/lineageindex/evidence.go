@@ -13,6 +13,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm"
@@ -86,7 +87,7 @@ func (q *question) statusFor(builds []build.ID) ([]byte, error) {
 			return raw, nil
 		}
 		if !retry.Pause(ctx, hopePause) {
-			return nil, status.Errorf(codes.Unavailable, "the result of build %x was withdrawn, and the status list does not show that yet: try again later", awaited[lacking][:6])
+			return nil, status.Errorf(codes.Unavailable, "the result of build %s was withdrawn, and the status list does not show that yet: try again later", shortid.Of(awaited[lacking]))
 		}
 	}
 }
@@ -154,9 +155,9 @@ func (q *question) delivered(s lineage.Step) (*run, error) {
 
 func named(s lineage.Step) string {
 	if s.Row == lineage.Alone {
-		return fmt.Sprintf("build %x", s.Build[:6])
+		return fmt.Sprintf("build %s", shortid.Of(s.Build))
 	}
-	return fmt.Sprintf("row %d of build %x", s.Row, s.Build[:6])
+	return fmt.Sprintf("row %d of build %s", s.Row, shortid.Of(s.Build))
 }
 
 // sendBuild sends the evidence of a build and of its given steps. If known is set, the caller already has the build's attestation files.
@@ -213,7 +214,7 @@ func (g *gathering) addFiles(out *gavelv1.BuildEvidence, b *build.Build) error {
 			break
 		}
 		if !retry.Pause(ctx, askPause) {
-			return status.Errorf(codes.Unavailable, "no checkpoint of the log covers build %x yet: try again later", b.ID[:6])
+			return status.Errorf(codes.Unavailable, "no checkpoint of the log covers build %s yet: try again later", shortid.Of(b.ID))
 		}
 	}
 	files, err := g.Farm.Attested(g.ctx, b)

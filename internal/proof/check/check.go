@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/cirun"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
@@ -198,7 +199,7 @@ func (q *inquiry) openBuilds() {
 		q.builds[id] = b
 		if b != nil && len(q.report.Failures) < maxBriefFailures { // past the limit, checkBuilds skips builds unpredictably
 			for _, failure := range b.Report.Failures {
-				q.report.fail("build %x: %s", id[:6], failure)
+				q.report.fail("build %s: %s", shortid.Of(id), failure)
 			}
 		}
 	}
@@ -259,9 +260,9 @@ func (q *inquiry) refuseUnneeded() {
 	for i := range q.proof.Builds {
 		b := &q.proof.Builds[i]
 		if q.builds[b.ID] == nil && len(b.Transcript)+len(b.Manifest)+len(b.Ends)+len(b.Provenances) > 0 {
-			q.report.fail("the proof has evidence of build %x, but lacks that build's summary", b.ID[:6])
+			q.report.fail("the proof has evidence of build %s, but lacks that build's summary", shortid.Of(b.ID))
 		} else if len(b.Ends) > 0 && !hasGenuineEnds(b) {
-			q.report.fail("the proof's list of exit statuses does not match build %x", b.ID[:6])
+			q.report.fail("the proof's list of exit statuses does not match build %s", shortid.Of(b.ID))
 		}
 	}
 	if broken := slices.ContainsFunc(q.graph.steps, func(s *step) bool { return s.broken != nil }); broken || !q.report.Verified() {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
 	"gavel/raftfsm/build"
@@ -108,9 +109,9 @@ func (j *judge) judgeAnswers(twins []*walk.Step) {
 		a := &j.Answers[i]
 		switch s := j.stepOf(a); {
 		case s == nil:
-			j.incomplete(fmt.Errorf("the farm has no evidence of build %x", a.Step.Build[:6]))
+			j.incomplete(fmt.Errorf("the farm has no evidence of build %s", shortid.Of(a.Step.Build)))
 		case a.Action != lineage.Sum{} && a.Action != s.Action:
-			j.incomplete(fmt.Errorf("the farm says that an answer came from build %x, but that build ran a different action", a.Step.Build[:6]))
+			j.incomplete(fmt.Errorf("the farm says that an answer came from build %s, but that build ran a different action", shortid.Of(a.Step.Build)))
 		default:
 			findings = append(findings, j.judgeAnswer(a, s))
 		}
@@ -257,7 +258,7 @@ func (j *judge) judgeAnswer(a *Answer, s *walk.Step) Finding {
 	}
 	switch passes := f.Kind == 0 || f.Kind == Flaky || f.Kind == Once; {
 	case passes && !j.hasEvidence(evidence):
-		j.incomplete(fmt.Errorf("the farm has no evidence of build %x", s.Build[:6]))
+		j.incomplete(fmt.Errorf("the farm has no evidence of build %s", shortid.Of(s.Build)))
 	case passes && f.Kind != Once:
 		j.countAnswer(&f, witness, told)
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -241,18 +242,18 @@ func (p *Proof) validate() error {
 		steps += len(b.Actions)
 		switch {
 		case len(b.Actions) == 0:
-			return fmt.Errorf("build %x has no step", b.ID[:6])
+			return fmt.Errorf("build %s has no step", shortid.Of(b.ID))
 		case !ascending(b.Actions, compareActions) || !ascending(b.Provenances, bytes.Compare):
-			return fmt.Errorf("the steps or provenances of build %x are out of order, or one appears twice", b.ID[:6])
+			return fmt.Errorf("the steps or provenances of build %s are out of order, or one appears twice", shortid.Of(b.ID))
 		case len(b.Provenances) > maxProvenances:
-			return fmt.Errorf("build %x has %d provenances, at most %d are allowed", b.ID[:6], len(b.Provenances), maxProvenances)
+			return fmt.Errorf("build %s has %d provenances, at most %d are allowed", shortid.Of(b.ID), len(b.Provenances), maxProvenances)
 		}
 		for _, a := range b.Actions {
 			if a.Row < Alone || a.Row >= build.MaxRows {
-				return fmt.Errorf("build %x has no row %d", b.ID[:6], a.Row)
+				return fmt.Errorf("build %s has no row %d", shortid.Of(b.ID), a.Row)
 			}
 			if len(a.Answer) > build.MaxSignatureBytes || len(a.Answer) > 0 && len(a.Refuted) == 0 {
-				return fmt.Errorf("build %x has a direct answer with a signature that is too long, or without the refuted result", b.ID[:6])
+				return fmt.Errorf("build %s has a direct answer with a signature that is too long, or without the refuted result", shortid.Of(b.ID))
 			}
 		}
 	}

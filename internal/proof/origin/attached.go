@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/provenance"
@@ -188,7 +189,7 @@ func (f *folder) statement(bundle []byte) (*provenance.ReleaseClaims, error) {
 	}
 	for _, id := range claims.Builds {
 		if !slices.ContainsFunc(f.proof.Builds, func(b lineage.Build) bool { return b.ID == id }) {
-			return nil, fmt.Errorf("it is about build %x, which the proof lacks", id[:6])
+			return nil, fmt.Errorf("it is about build %s, which the proof lacks", shortid.Of(id))
 		}
 	}
 	return claims, nil

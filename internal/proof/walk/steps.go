@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -75,7 +76,7 @@ func (w *walker) fetchEvidence(ctx context.Context, steps []*step) error {
 			return err
 		}
 		if err := w.readStep(s, builds[s.Build]); err != nil {
-			return fmt.Errorf("reading the step that made %s, in build %x: %w", cmp.Or(s.Path, "a result"), s.Build[:6], err)
+			return fmt.Errorf("reading the step that made %s, in build %s: %w", cmp.Or(s.Path, "a result"), shortid.Of(s.Build), err)
 		}
 	}
 	return nil

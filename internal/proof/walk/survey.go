@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -229,7 +230,7 @@ func (v *Survey) checkFresh(steps []*step) error {
 	for _, s := range steps {
 		checked, ok := shown[s.Step]
 		if !ok {
-			return fmt.Errorf("the farm's evidence lacks the result of build %x", s.Build[:6])
+			return fmt.Errorf("the farm's evidence lacks the result of build %s", shortid.Of(s.Build))
 		}
 		v.checked[s.Step] = &Step{Step: s.Step, Checked: checked, Action: s.evidence.Actions[0].Digest, Recipe: s.recipe, inputs: s.inputs}
 	}

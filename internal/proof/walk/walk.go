@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -154,7 +155,7 @@ func (w *walker) walk(ctx context.Context, wanted []lineage.Sum) (last []*step, 
 	if len(found) == 0 {
 		return nil, ErrUnknown
 	} else if !slices.ContainsFunc(found, w.usable) {
-		return nil, fmt.Errorf("%w (build %x)", ErrForeign, found[0].Build[:6])
+		return nil, fmt.Errorf("%w (build %s)", ErrForeign, shortid.Of(found[0].Build))
 	}
 	level := w.assignProducers(found)
 	w.recordLastSteps(level)

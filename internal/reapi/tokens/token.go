@@ -24,6 +24,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/seal"
+	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -61,7 +62,7 @@ func (t Token) String() string {
 }
 
 // LogValue keeps the secret out of logs.
-func (t Token) LogValue() slog.Value { return slog.StringValue(fmt.Sprintf("%x", t.order[:6])) }
+func (t Token) LogValue() slog.Value { return slog.StringValue(shortid.Of(t.order)) }
 
 // Order is the id of the token's standing order, which is public.
 func (t Token) Order() build.ID { return t.order }

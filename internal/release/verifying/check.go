@@ -12,6 +12,7 @@ import (
 
 	"gavel/api/client/upload"
 	"gavel/cas"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/annex"
@@ -117,7 +118,7 @@ func (q *inquiry) refuseOthers() {
 	}
 	for _, b := range q.proof.Builds {
 		if !slices.ContainsFunc(q.proof.Release.Jobs, func(j lineage.Job) bool { return j.Build == b.ID }) {
-			q.fail("the proof has build %x, which belongs to no job of the release", b.ID[:6])
+			q.fail("the proof has build %s, which belongs to no job of the release", shortid.Of(b.ID))
 		}
 	}
 }
