@@ -38,12 +38,12 @@ func landlockVersion() (int, error) {
 
 // restrict confines this thread and the programs that it runs. They may only read the paths in `readable`, and read and write those in `writable`.
 func restrict(version int, readable, writable []string) error {
-	handled := unix.LandlockRulesetAttr{Access_fs: firstRights}
+	handled := unix.LandlockRulesetAttr{Handled_access_fs: firstRights}
 	if version >= landlockMoves {
-		handled.Access_fs |= unix.LANDLOCK_ACCESS_FS_REFER
+		handled.Handled_access_fs |= unix.LANDLOCK_ACCESS_FS_REFER
 	}
 	if version >= landlockTruncate {
-		handled.Access_fs |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
+		handled.Handled_access_fs |= unix.LANDLOCK_ACCESS_FS_TRUNCATE
 	}
 	if version >= landlockSignals {
 		handled.Scoped = unix.LANDLOCK_SCOPE_SIGNAL | unix.LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET
@@ -54,7 +54,7 @@ func restrict(version int, readable, writable []string) error {
 		return errno
 	}
 	defer unix.Close(int(ruleset))
-	for rights, paths := range map[uint64][]string{mayRead: readable, handled.Access_fs &^ makeDevices: writable} {
+	for rights, paths := range map[uint64][]string{mayRead: readable, handled.Handled_access_fs &^ makeDevices: writable} {
 		for _, path := range paths {
 			if err := allow(ruleset, path, rights); err != nil {
 				return fmt.Errorf("allowing %s: %w", path, err)
