@@ -49,20 +49,20 @@ func (db *DB) inspect() error {
 		return e.refusal
 	}
 	tables, err := tablesOf(e)
-	if err = errors.Join(err, e.Close()); errors.Is(err, os.ErrNotExist) {
+	if err = errors.Join(err, e.instance.Close()); errors.Is(err, os.ErrNotExist) {
 		return db.recordDamage(filepath.Join(db.dir, "*.sst"), err) // err has the number
 	} else if err != nil {
 		return err
 	}
 	var total int64
 	for _, t := range tables {
-		info, err := db.options.FS.Stat(db.pathOf(t))
+		info, err := db.options.FS.Stat(pathOf(db.dir, t))
 		resized := err != nil || info.Size() != int64(t.Size)
 		if total += int64(t.Size); resized || total <= inspectBytes {
-			if why, err := db.checkTable(t); err != nil {
+			if why, err := db.checkTable(pathOf(db.dir, t)); err != nil {
 				return err
 			} else if why != nil {
-				return db.recordDamage(db.pathOf(t), why)
+				return db.recordDamage(pathOf(db.dir, t), why)
 			}
 		}
 		db.resized = db.resized || resized
@@ -80,30 +80,30 @@ func (db *DB) Scrub(pace func(bytes int64) bool) error {
 	tables, err := list()
 	for i := 0; err == nil && i < len(tables) && pace(int64(tables[i].Size)); i++ {
 		var why error
-		if why, err = db.checkTable(tables[i]); why == nil {
+		if why, err = db.checkTable(pathOf(db.dir, tables[i])); why == nil {
 			continue
 		}
 		var now []pebble.SSTableInfo // a compaction may have deleted the table
 		if now, err = list(); slices.ContainsFunc(now, func(t pebble.SSTableInfo) bool { return t.FileNum == tables[i].FileNum }) {
-			return db.recordDamage(db.pathOf(tables[i]), why)
+			return db.recordDamage(pathOf(db.dir, tables[i]), why)
 		}
 	}
 	return err
 }
 
 func tablesOf(e *engine) ([]pebble.SSTableInfo, error) {
-	levels, err := e.SSTables()
+	levels, err := pebbleOf(e).SSTables()
 	return slices.Concat(levels...), err
 }
 
-func (db *DB) pathOf(t pebble.SSTableInfo) string {
-	return filepath.Join(db.dir, t.BackingSSTNum.String()+".sst")
+func pathOf(dir string, t pebble.SSTableInfo) string {
+	return filepath.Join(dir, t.BackingSSTNum.String()+".sst")
 }
 
 // checkTable verifies the checksums of a table file. why describes the damage, or is nil. err is set if the check could
 // not be made, for example because too many files are open.
-func (db *DB) checkTable(t pebble.SSTableInfo) (why, err error) {
-	f, err := db.options.FS.Open(db.pathOf(t))
+func (db *DB) checkTable(path string) (why, err error) {
+	f, err := db.options.FS.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return errGone, nil
 	} else if errors.Is(err, syscall.EIO) {

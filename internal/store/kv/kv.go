@@ -7,6 +7,7 @@ package kv
 import (
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -71,12 +72,16 @@ type DB struct {
 
 // engine is one instance of Pebble, from its opening to its closing.
 type engine struct {
-	*pebble.DB // nil if it could not be opened
-	files      *files
-	refusal    error // why it takes no writes
-	opened     time.Time
-	away       bool // see Options.Shared
+	instance io.Closer // a *pebble.DB, for pebbleOf; nil if it could not be opened
+	files    *files
+	refusal  error // why it takes no writes
+	opened   time.Time
+	away     bool // see Options.Shared
 }
+
+// pebbleOf returns the Pebble of an engine that is open. No field or method that DB can reach may name a type of the
+// package pebble, not even a private one. Go would compile Pebble's generics again in every package that uses a DB.
+func pebbleOf(e *engine) *pebble.DB { return e.instance.(*pebble.DB) }
 
 // Open opens the engine in dir, and creates the directory if necessary. If the disk is full, an existing engine is
 // opened read-only, and the first write that finds free space reopens it for writing.
@@ -98,7 +103,7 @@ func Open(dir string, o Options) (*DB, error) {
 	}
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	if e := db.start(); e.DB == nil {
+	if e := db.start(); e.instance == nil {
 		db.closed.Store(true)
 		return nil, fmt.Errorf("opening the store %s: %w", dir, errors.Join(e.refusal, db.lock.Close()))
 	}
@@ -149,19 +154,20 @@ func (db *DB) start() *engine {
 
 func (db *DB) open(readOnly bool) *engine {
 	e := &engine{files: &files{FS: db.options.FS, dir: db.dir, failures: db.failures, log: db.options.Log}}
-	if readOnly {
-		e.DB, e.refusal = pebble.Open(db.dir, db.settings(e, true))
-		return e
-	}
 	var opened *pebble.DB
-	e.refusal = db.failures.run(func() (err error) {
-		opened, err = pebble.Open(db.dir, db.settings(e, false))
+	open := func() (err error) {
+		opened, err = pebble.Open(db.dir, settingsOf(db, e, readOnly))
 		return err
-	})
-	if e.refusal != nil {
-		e.files.abandoned.Store(true)
+	}
+	if readOnly {
+		e.refusal = open()
 	} else {
-		e.DB = opened
+		e.refusal = db.failures.run(open)
+	}
+	if e.refusal == nil {
+		e.instance = opened
+	} else if !readOnly {
+		e.files.abandoned.Store(true)
 	}
 	return e
 }
@@ -169,11 +175,11 @@ func (db *DB) open(readOnly bool) *engine {
 // stop closes Pebble. If the disk refuses a write, Pebble's files are left as after a crash. The caller must hold
 // db.mu.
 func (db *DB) stop(e *engine) error {
-	if e.DB == nil {
+	if e.instance == nil {
 		return nil
 	}
 	defer e.files.abandoned.Store(true)
-	return db.failures.run(e.Close)
+	return db.failures.run(e.instance.Close)
 }
 
 // restart closes and reopens the engine old, unless another call has already replaced it.
@@ -207,7 +213,7 @@ func (db *DB) use(do func(*engine) error) error {
 	if db.closed.Load() {
 		return errClosed
 	}
-	if e.DB == nil {
+	if e.instance == nil {
 		return e.refusal
 	}
 	return do(e)
@@ -225,8 +231,8 @@ func (db *DB) Close() error {
 		db.mu.Lock()
 		defer db.mu.Unlock()
 		e := db.engine.Swap(away())
-		if e.DB != nil && e.refusal == nil && !db.options.Cache && db.Damage() == nil && e.Metrics().WAL.BytesIn > 0 && db.roomToStart() == nil {
-			_ = db.failures.run(e.Flush) // the rows are safe in the log
+		if e.instance != nil && e.refusal == nil && !db.options.Cache && db.Damage() == nil && pebbleOf(e).Metrics().WAL.BytesIn > 0 && db.roomToStart() == nil {
+			_ = db.failures.run(pebbleOf(e).Flush) // the rows are safe in the log
 		}
 		return db.stop(e)
 	})
@@ -246,6 +252,6 @@ func (db *DB) CopyTo(dir string) error {
 		return err
 	}
 	return db.failures.run(func() error {
-		return db.use(func(e *engine) error { return e.Checkpoint(dir) })
+		return db.use(func(e *engine) error { return pebbleOf(e).Checkpoint(dir) })
 	})
 }

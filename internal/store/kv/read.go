@@ -36,7 +36,7 @@ func (db *DB) GetAll(t Table, keys [][]byte, visit func(i int, value []byte)) er
 	}
 	slices.SortFunc(order, func(a, b int) int { return bytes.Compare(keys[a], keys[b]) })
 	return db.read(func(e *engine) error {
-		rows, err := e.NewIter(&pebble.IterOptions{UseL6Filters: true})
+		rows, err := pebbleOf(e).NewIter(&pebble.IterOptions{UseL6Filters: true})
 		if err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (db *DB) Scan(ctx context.Context, t Table, prefix []byte, visit func(key, 
 // page returns the first rows of a range, and the key of the next one if there is one.
 func (db *DB) page(from, end []byte) (page []change, next []byte, err error) {
 	err = db.read(func(e *engine) error {
-		rows, err := e.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: end})
+		rows, err := pebbleOf(e).NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: end})
 		if err != nil {
 			return err
 		}

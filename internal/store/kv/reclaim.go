@@ -22,7 +22,7 @@ func (db *DB) Size() int64 { return db.sizeOf("") }
 // TablesSize estimates the bytes that the tables from first to last take on the disk. It leaves out the newest rows.
 func (db *DB) TablesSize(first, last Table) (size int64, err error) {
 	err = db.read(func(e *engine) error {
-		estimate, err := e.EstimateDiskUsage(first.key(nil), last.end())
+		estimate, err := pebbleOf(e).EstimateDiskUsage(first.key(nil), last.end())
 		size = int64(estimate)
 		return err
 	})
@@ -136,7 +136,7 @@ func (db *DB) reclaim(ctx context.Context, first, last Table) error {
 	}
 	var ends [][]byte
 	err := db.runWrite(func(e *engine) (err error) {
-		if err = e.Flush(); err == nil {
+		if err = pebbleOf(e).Flush(); err == nil {
 			ends, err = splitKeyRanges(e)
 		}
 		return err
@@ -145,7 +145,7 @@ func (db *DB) reclaim(ctx context.Context, first, last Table) error {
 		// Compact includes its end, and wants it behind the start.
 		start, end := from, slices.MinFunc([][]byte{append(ends[0], 0), last.end()}, bytes.Compare)
 		if bytes.Compare(start, end) < 0 {
-			err, from = db.runWrite(func(e *engine) error { return e.Compact(ctx, start, end, false) }), end
+			err, from = db.runWrite(func(e *engine) error { return pebbleOf(e).Compact(ctx, start, end, false) }), end
 		}
 	}
 	if err == nil {
@@ -166,8 +166,8 @@ func (db *DB) awaitDeletion(ctx context.Context) error {
 	for began := time.Now(); ctx.Err() == nil; time.Sleep(deletionPoll) {
 		var kept int64
 		err := db.runWrite(func(e *engine) error {
-			e.TestOnlyWaitForCleaning() // despite its name, this only waits for the deletions that are queued
-			tables := e.Metrics().Table
+			pebbleOf(e).TestOnlyWaitForCleaning() // despite its name, this only waits for the deletions that are queued
+			tables := pebbleOf(e).Metrics().Table
 			kept = tables.ZombieCount + tables.ObsoleteCount
 			return nil
 		})
@@ -188,7 +188,7 @@ func (db *DB) runWrite(do func(*engine) error) error {
 
 // splitKeyRanges divides the keys into ranges of about equal size, and returns their ends.
 func splitKeyRanges(e *engine) (ends [][]byte, err error) {
-	levels, err := e.SSTables()
+	levels, err := pebbleOf(e).SSTables()
 	tables := slices.Concat(levels...)
 	slices.SortFunc(tables, func(a, b pebble.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
 	var total, size uint64

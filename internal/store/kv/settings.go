@@ -15,7 +15,7 @@ const format = pebble.FormatTableFormatV6
 
 const filter = bloom.FilterPolicy(10)
 
-func (db *DB) settings(e *engine, readOnly bool) *pebble.Options {
+func settingsOf(db *DB, e *engine, readOnly bool) *pebble.Options {
 	log := db.options.Log.With("dir", db.dir)
 	o := &pebble.Options{
 		FS: e.files, ReadOnly: readOnly, FormatMajorVersion: format, Logger: logger{log},

@@ -74,10 +74,10 @@ func (db *DB) apply(changes []change, sync bool) error {
 		defer b.Close()
 		if !sync {
 			defer db.syncSoon()
-			return e.Apply(b, pebble.NoSync)
+			return pebbleOf(e).Apply(b, pebble.NoSync)
 		}
 		noted := db.noted.Load()
-		if err := e.ApplyNoSyncWait(b, pebble.Sync); err != nil {
+		if err := pebbleOf(e).ApplyNoSyncWait(b, pebble.Sync); err != nil {
 			return err
 		}
 		pass()
@@ -98,7 +98,7 @@ func pebbleBatch(e *engine, changes []change) *pebble.Batch {
 	for _, c := range changes {
 		size += 12 + len(c.key) + len(c.value)
 	}
-	b := e.NewBatchWithSize(size)
+	b := pebbleOf(e).NewBatchWithSize(size)
 	for _, c := range changes {
 		if c.remove {
 			_ = b.Delete(c.key, nil)
