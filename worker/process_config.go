@@ -1,9 +1,7 @@
 package worker
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +13,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/daemon"
 	"gavel/internal/node/budget"
+	"gavel/internal/protocol/amount"
 	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -381,37 +380,4 @@ func exists(path string) bool {
 
 // Amount is an amount of credits, written as a decimal string such as "1.25". A
 // JSON number in plain digits is accepted too.
-type Amount escrow.Credits
-
-// MarshalText writes the amount as decimal credits.
-func (a Amount) MarshalText() ([]byte, error) { return []byte(escrow.Credits(a).String()), nil }
-
-// UnmarshalText reads decimal credits.
-func (a *Amount) UnmarshalText(text []byte) error {
-	c, err := escrow.Parse(string(bytes.TrimSpace(text)))
-	if err != nil {
-		return err
-	}
-	*a = Amount(c)
-	return nil
-}
-
-// UnmarshalJSON reads decimal credits, with quotes or without. A number is parsed as text, never as
-// a float.
-func (a *Amount) UnmarshalJSON(raw []byte) error {
-	if string(raw) == "null" {
-		return nil
-	}
-	text := string(raw)
-	if raw[0] == '"' {
-		if err := json.Unmarshal(raw, &text); err != nil {
-			return err
-		}
-	}
-	return a.UnmarshalText([]byte(text))
-}
-
-// Wants describes the accepted format, for error messages.
-func (*Amount) Wants() string {
-	return fmt.Sprintf(`an amount of credits in plain digits, with a point and at most six decimals, such as "1.25", up to %s`, escrow.MaxCredits)
-}
+type Amount = amount.Amount

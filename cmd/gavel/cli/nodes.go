@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/daemon"
-	"gavel/worker"
+	"gavel/internal/protocol/amount"
 )
 
 // readyVariable is the name of an environment variable that gavel up sets for each node. It identifies the inherited
@@ -53,7 +53,7 @@ func LogFlags(c *cobra.Command, format, level *string) {
 }
 
 // Amount returns the amount for a worker's configuration.
-func (c *Credits) Amount() *worker.Amount {
-	a := worker.Amount(c.Value)
+func (c *Credits) Amount() *amount.Amount {
+	a := amount.Amount(c.Value)
 	return &a
 }
