@@ -9,10 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
-
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/internal/base/lru"
 	"gavel/internal/store/du"
 	"gavel/worker/engine"
 )
@@ -56,7 +55,7 @@ type answer struct {
 // answers holds the direct answers that the worker keeps.
 type answers struct {
 	mu           sync.Mutex
-	byKey        *simplelru.LRU[answerKey, *answer] // oldest first; a lookup does not change the order
+	byKey        lru.Cache[answerKey, *answer] // oldest first; a lookup does not change the order
 	bytes, limit int64
 }
 
@@ -66,7 +65,7 @@ func (c *Config) answerBytes() int64 { return min(maxAnswerBytes, c.CacheBytes/8
 
 func newAnswers(limit int64) *answers {
 	k := &answers{limit: limit}
-	k.byKey, _ = simplelru.NewLRU(maxAnswers+1, func(_ answerKey, a *answer) { k.bytes -= a.bytes }) // fails only if the size is not positive
+	k.byKey = lru.NewUnlocked(maxAnswers+1, func(_ answerKey, a *answer) { k.bytes -= a.bytes })
 	return k
 }
 

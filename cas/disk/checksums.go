@@ -4,19 +4,18 @@ import (
 	"hash/crc32"
 	"io"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"gavel/cas"
+	"gavel/internal/base/lru"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksums caches the CRC-32C of large blobs whose SHA-256 this process has verified. Large blobs such as compilers
 // are read often, and the CRC detects a damaged file in a tenth of the time.
-type checksums struct{ *lru.Cache[cas.Digest, uint32] }
+type checksums struct{ lru.Cache[cas.Digest, uint32] }
 
 func newChecksums() checksums {
-	c, _ := lru.New[cas.Digest, uint32](maxChecksums) // fails only without a size
+	c := lru.New[cas.Digest, uint32](maxChecksums)
 	return checksums{c}
 }
 

@@ -5,10 +5,9 @@ import (
 	"context"
 	"sync"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
-
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/base/lru"
 )
 
 // Reaches computes and caches the set of blobs that each action needs. The sets are cached per account, because another
@@ -19,8 +18,8 @@ type Reaches struct {
 	limits tree.Limits
 
 	mu    sync.Mutex
-	known *simplelru.LRU[reachKey, *Set] // guarded by mu
-	size  int                            // total number of digests in known; guarded by mu
+	known lru.Cache[reachKey, *Set] // guarded by mu
+	size  int                       // total number of digests in known; guarded by mu
 }
 
 type reachKey struct {
@@ -32,7 +31,7 @@ type reachKey struct {
 // NewReaches returns a Reaches for store. access decides who may read what.
 func NewReaches(store cas.Store, access Access, l tree.Limits) *Reaches {
 	r := &Reaches{store: store, access: access, limits: l}
-	r.known, _ = simplelru.NewLRU(maxCachedDigests, func(_ reachKey, s *Set) { r.size -= s.Len() }) // fails only without a size
+	r.known = lru.NewUnlocked(maxCachedDigests, func(_ reachKey, s *Set) { r.size -= s.Len() })
 	return r
 }
 

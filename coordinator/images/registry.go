@@ -14,11 +14,11 @@ import (
 	"time"
 	"unicode"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sys/unix"
 
 	"gavel/cas"
 	"gavel/cas/disk"
+	"gavel/internal/base/lru"
 	"gavel/internal/base/retry"
 	"gavel/internal/ociimage"
 )
@@ -120,8 +120,8 @@ type Registry struct {
 	mirrored *mirrored // nil in a shared directory
 
 	changing sync.Mutex // held together with the lock file, which only excludes other processes
-	known    *lru.Cache[string, knownImage]
-	roots    *lru.Cache[string, string] // by the digests of manifests
+	known    lru.Cache[string, knownImage]
+	roots    lru.Cache[string, string] // by the digests of manifests
 }
 
 // knownImage is a record that was read, with the size of its file.
@@ -137,8 +137,8 @@ func Open(dir string) (*Registry, error) {
 			return nil, fmt.Errorf("opening the image registry: %w", err)
 		}
 	}
-	known, _ := lru.New[string, knownImage](maxImages) // both fail only without a size
-	roots, _ := lru.New[string, string](maxImages)
+	known := lru.New[string, knownImage](maxImages)
+	roots := lru.New[string, string](maxImages)
 	return &Registry{dir: dir, known: known, roots: roots}, nil
 }
 

@@ -6,12 +6,11 @@ import (
 	"io/fs"
 	"slices"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/cas/tree"
 	"gavel/coordinator/images"
+	"gavel/internal/base/lru"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -45,11 +44,11 @@ type Blobs struct {
 	errands errands
 	salts   saltPasses
 
-	rights *lru.Cache[build.ID, *rights]         // by account
-	sets   *lru.Cache[listing, map[blobKey]bool] // the blobs that each manifest or annex names, cached during uploads
+	rights lru.Cache[build.ID, *rights]         // by account
+	sets   lru.Cache[listing, map[blobKey]bool] // the blobs that each manifest or annex names, cached during uploads
 
-	commands *lru.Cache[cas.Digest, command]        // by action
-	visited  *lru.Cache[build.ID, []assignedAction] // each worker's last actions, the newest first; a list never changes
+	commands lru.Cache[cas.Digest, command]        // by action
+	visited  lru.Cache[build.ID, []assignedAction] // each worker's last actions, the newest first; a list never changes
 }
 
 // rights holds an account's permissions, derived from the farm state at one Raft index.
@@ -96,10 +95,10 @@ type ImageStore interface {
 // uploaded or was granted. registry lists the images, whose blobs are in imageBlobs.
 func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
 	users := &scope.Users{Access: accounts}
-	derived, _ := lru.New[build.ID, *rights](maxRights) // these fail only if the size is not positive
-	sets, _ := lru.New[listing, map[blobKey]bool](maxUploadSets)
-	commands, _ := lru.New[cas.Digest, command](maxCommands)
-	visited, _ := lru.New[build.ID, []assignedAction](maxRights)
+	derived := lru.New[build.ID, *rights](maxRights)
+	sets := lru.New[listing, map[blobKey]bool](maxUploadSets)
+	commands := lru.New[cas.Digest, command](maxCommands)
+	visited := lru.New[build.ID, []assignedAction](maxRights)
 	b := &Blobs{
 		store: store, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
 		rights: derived, sets: sets, commands: commands, visited: visited,

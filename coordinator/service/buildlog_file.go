@@ -12,13 +12,13 @@ import (
 	"strings"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"gavel/api/seal"
 	"gavel/coordinator/mirror"
+	"gavel/internal/base/lru"
 	"gavel/raftfsm/build"
 )
 
@@ -41,7 +41,7 @@ type Logs struct {
 	}
 
 	dir     string
-	ends    *logEnds
+	ends    logEnds
 	copies  *mirror.Shelf // nil unless the logs are mirrored
 	journal *logJournal   // nil unless OpenJournal has succeeded
 }
@@ -77,8 +77,7 @@ func OpenLogs(dir string) (*Logs, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("opening log store: %w", err)
 	}
-	ends, err := lru.New[string, logEnd](maxLogEnds)
-	return &Logs{dir: dir, ends: ends}, err
+	return &Logs{dir: dir, ends: lru.New[string, logEnd](maxLogEnds)}, nil
 }
 
 // builderLimit returns the maximum number of bytes that a builder should send for one log, or 0 if the builder's own limit is

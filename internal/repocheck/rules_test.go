@@ -59,6 +59,7 @@ var barred = []struct {
 var reserved = map[string]string{
 	"github.com/docker/docker":               "sandbox/docker",
 	"github.com/google/go-containerregistry": "sandbox/image",
+	"github.com/hashicorp/golang-lru":        "internal/base/lru",
 	"github.com/minio/minio-go":              "cas/remote/s3",
 }
 

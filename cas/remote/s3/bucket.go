@@ -17,7 +17,6 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
@@ -26,6 +25,7 @@ import (
 	"gavel/cas/health"
 	"gavel/cas/remote"
 	"gavel/internal/base/httpretry"
+	"gavel/internal/base/lru"
 	"gavel/internal/base/webproxy"
 )
 
@@ -38,7 +38,7 @@ type bucket struct {
 	transport *http.Transport
 	at        remote.Address
 	recordUse time.Duration
-	recorded  *lru.Cache[string, time.Time] // uses that this process has recorded, by hash
+	recorded  lru.Cache[string, time.Time] // uses that this process has recorded, by hash
 }
 
 // Open prepares the connection to a bucket, whose service need not be running yet. recordUse is the minimum time
@@ -66,7 +66,7 @@ func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	recorded, _ := lru.New[string, time.Time](maxRecorded) // fails only without a size
+	recorded := lru.New[string, time.Time](maxRecorded)
 	return &bucket{client: client, transport: transport, at: at, recordUse: recordUse, recorded: recorded}, nil
 }
 

@@ -4,9 +4,8 @@ import (
 	"math"
 	"sync"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
-
 	"gavel/cas"
+	"gavel/internal/base/lru"
 )
 
 // memoryBytes limits the in-memory cache of small blobs, in which each blob counts entryBytes extra. The cache helps
@@ -20,12 +19,12 @@ const (
 // memory caches the contents of recently read or written small blobs.
 type memory struct {
 	mu    sync.Mutex // guards what follows
-	blobs *simplelru.LRU[cas.Digest, []byte]
+	blobs lru.Cache[cas.Digest, []byte]
 	bytes int
 }
 
 func newMemory() *memory {
-	blobs, _ := simplelru.NewLRU[cas.Digest, []byte](math.MaxInt, nil) // fails only without a size
+	blobs := lru.NewUnlocked[cas.Digest, []byte](math.MaxInt, nil)
 	return &memory{blobs: blobs}
 }
 

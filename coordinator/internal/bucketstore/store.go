@@ -16,13 +16,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/remote"
 	"gavel/coordinator/internal/keeping"
 	"gavel/coordinator/retention"
+	"gavel/internal/base/lru"
 	"gavel/internal/store/bulk"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/lastuse"
@@ -73,7 +72,7 @@ type Store struct {
 	known  *rows.Table
 	small  *memory
 	writes sync.Map // the *write under way, by a blob's digest, or by its hash for a use
-	wrote  *lru.Cache[cas.Digest, ownWrite]
+	wrote  lru.Cache[cas.Digest, ownWrite]
 	probed atomic.Value // the hash of the blob that checks the bucket's health
 
 	listing  atomic.Pointer[listing] // the last one
@@ -91,7 +90,7 @@ type Store struct {
 // New returns a store that keeps its blobs in a bucket. The bucket must have been opened with the constant NoUses, so
 // that it does not update the blobs' last-use times by itself.
 func New(c Config) *Store {
-	wrote, _ := lru.New[cas.Digest, ownWrite](maxWrote) // it fails only without a size
+	wrote := lru.New[cas.Digest, ownWrite](maxWrote)
 	return &Store{Config: c, wrote: wrote, known: rows.New(c.DB, kv.BucketBlobs), small: newMemory()}
 }
 

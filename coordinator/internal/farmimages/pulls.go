@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/internal/base/lru"
 	"gavel/internal/ociimage"
 	"gavel/internal/reapi/platform"
 )
@@ -84,13 +84,13 @@ type pulls struct {
 
 	mu      sync.Mutex // guards what follows
 	running map[string]*pull
-	ended   *lru.Cache[string, *pull]
+	ended   lru.Cache[string, *pull]
 }
 
 func (t *pulls) init() {
 	t.life, t.stop = context.WithCancel(context.Background())
 	t.turns, t.running = make(chan struct{}, downloadsAtOnce), map[string]*pull{}
-	t.ended, _ = lru.New[string, *pull](maxEnded) // it fails only without a size
+	t.ended = lru.New[string, *pull](maxEnded)
 }
 
 func (t *pulls) forgetFailures() {

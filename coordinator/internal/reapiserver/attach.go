@@ -7,10 +7,9 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/base/lru"
 	"gavel/internal/protocol/annex"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -35,13 +34,13 @@ type attacher struct {
 	account build.ID
 	store   cas.Store // as the account sees it
 	// sent holds a channel for each result. The channel is closed once the result's blobs have been sent on the stream.
-	sent *lru.Cache[[3]string, chan struct{}]
+	sent lru.Locked[[3]string, chan struct{}]
 	// attaching is a semaphore with one element for each build update that holds blobs.
 	attaching chan struct{}
 }
 
 func newAttacher(account build.ID, store cas.Store) attacher {
-	sent, _ := lru.New[[3]string, chan struct{}](maxAttached) // it fails only without a size
+	sent := lru.New[[3]string, chan struct{}](maxAttached)
 	return attacher{account, store, sent, make(chan struct{}, maxAttaching)}
 }
 

@@ -16,11 +16,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/lru"
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/batch"
 )
@@ -34,7 +34,7 @@ const (
 	saveEvery = time.Minute
 )
 
-type group = simplelru.LRU[batch.TimesID, *gavelv1.RunTime]
+type group = lru.Cache[batch.TimesID, *gavelv1.RunTime]
 
 // Table holds the times of all groups of accounts. The zero value is an empty table without a file. It is safe for
 // concurrent use.
@@ -42,7 +42,7 @@ type Table struct {
 	path string
 
 	mu      sync.Mutex // guards the fields below
-	groups  map[string]*group
+	groups  map[string]group
 	count   int  // of the times in all groups
 	changed bool // since the last save
 }
@@ -100,12 +100,12 @@ func knownFields(t *gavelv1.RunTime) *gavelv1.RunTime {
 	return known
 }
 
-func (t *Table) groupNamed(name string) *group {
+func (t *Table) groupNamed(name string) group {
 	if t.groups == nil {
-		t.groups = map[string]*group{}
+		t.groups = map[string]group{}
 	}
 	if t.groups[name] == nil {
-		t.groups[name], _ = simplelru.NewLRU[batch.TimesID, *gavelv1.RunTime](maxPerGroup, nil) // it fails only without a size
+		t.groups[name] = lru.NewUnlocked[batch.TimesID, *gavelv1.RunTime](maxPerGroup, nil)
 	}
 	return t.groups[name]
 }
@@ -113,7 +113,7 @@ func (t *Table) groupNamed(name string) *group {
 // trimLargest removes the oldest tenth of the largest group.
 func (t *Table) trimLargest() {
 	var name string
-	var largest *group
+	var largest group
 	for n, g := range t.groups {
 		if largest == nil || g.Len() > largest.Len() {
 			name, largest = n, g

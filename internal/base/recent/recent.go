@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
+	"gavel/internal/base/lru"
 )
 
 // maxAnswers bounds the answers that are remembered.
@@ -18,7 +18,7 @@ type Answers[K comparable, V any] struct {
 	keep time.Duration
 
 	mu    sync.Mutex // makes a look-up and its insertion one step
-	known *lru.Cache[K, *answer[V]]
+	known lru.Cache[K, *answer[V]]
 }
 
 type answer[V any] struct {
@@ -31,7 +31,7 @@ type answer[V any] struct {
 
 // New returns a cache whose values expire after keep.
 func New[K comparable, V any](keep time.Duration) *Answers[K, V] {
-	known, _ := lru.New[K, *answer[V]](maxAnswers) // it fails only without a size
+	known := lru.New[K, *answer[V]](maxAnswers)
 	return &Answers[K, V]{keep: keep, known: known}
 }
 

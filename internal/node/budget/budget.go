@@ -9,10 +9,9 @@ import (
 	"syscall"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"gavel/api/words"
 	"gavel/cas"
+	"gavel/internal/base/lru"
 	"gavel/internal/base/retry"
 	"gavel/internal/store/lastuse"
 )
@@ -50,7 +49,7 @@ type Budget struct {
 	ServiceFull func() bool
 
 	config Config
-	claims *lru.Cache[cas.Digest, claim] // of the large blobs between Check and Admit
+	claims lru.Cache[cas.Digest, claim] // of the large blobs between Check and Admit
 	disk   func() disk
 	wake   chan struct{} // has a token if the evictor should look
 	owed   atomic.Int64  // free room that belongs to the reserve
@@ -94,7 +93,7 @@ func New(c Config) *Budget {
 			return measure(ctx, filepath.Join(c.Dir, name), int64(c.Sharers))
 		}}
 	}
-	claims, _ := lru.New[cas.Digest, claim](maxClaims) // it fails only without a size
+	claims := lru.New[cas.Digest, claim](maxClaims)
 	return &Budget{
 		claims: claims, sending: map[Holder]int64{},
 		config: c, wake: make(chan struct{}, 1), changed: make(chan struct{}),

@@ -6,7 +6,7 @@ package batch
 import (
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"gavel/internal/base/lru"
 )
 
 const (
@@ -39,17 +39,17 @@ func (e Estimate) toward(seen Estimate, part time.Duration) Estimate {
 
 // Estimator remembers how long actions took.
 type Estimator struct {
-	kinds *simplelru.LRU[string, Estimate]
-	names *simplelru.LRU[Key, Estimate]
-	apart *simplelru.LRU[Key, time.Time]
+	kinds lru.Cache[string, Estimate]
+	names lru.Cache[Key, Estimate]
+	apart lru.Cache[Key, time.Time]
 }
 
 // NewEstimator returns an Estimator without any recorded runs.
 func NewEstimator() *Estimator {
-	e := new(Estimator) // the caches fail only without a size
-	e.kinds, _ = simplelru.NewLRU[string, Estimate](maxKinds, nil)
-	e.names, _ = simplelru.NewLRU[Key, Estimate](maxNames, nil)
-	e.apart, _ = simplelru.NewLRU[Key, time.Time](maxNames, nil)
+	e := new(Estimator)
+	e.kinds = lru.NewUnlocked[string, Estimate](maxKinds, nil)
+	e.names = lru.NewUnlocked[Key, Estimate](maxNames, nil)
+	e.apart = lru.NewUnlocked[Key, time.Time](maxNames, nil)
 	return e
 }
 

@@ -3,7 +3,7 @@ package batch
 import (
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"gavel/internal/base/lru"
 )
 
 const (
@@ -50,17 +50,17 @@ type reports struct{ own, others time.Duration }
 // Means tracks the average run times of actions. Unlike an [Estimate], these averages lean neither high nor low. That
 // matters because they are declared to the farm, and a build without validators is charged for the declared time.
 type Means struct {
-	kinds    *simplelru.LRU[string, mean]
-	names    *simplelru.LRU[Key, mean]
-	builders *simplelru.LRU[string, reports]
+	kinds    lru.Cache[string, mean]
+	names    lru.Cache[Key, mean]
+	builders lru.Cache[string, reports]
 }
 
 // NewMeans returns Means without any recorded runs.
 func NewMeans() *Means {
-	m := new(Means) // the caches fail only without a size
-	m.kinds, _ = simplelru.NewLRU[string, mean](maxKinds, nil)
-	m.names, _ = simplelru.NewLRU[Key, mean](maxNames, nil)
-	m.builders, _ = simplelru.NewLRU[string, reports](maxBuilders, nil)
+	m := new(Means)
+	m.kinds = lru.NewUnlocked[string, mean](maxKinds, nil)
+	m.names = lru.NewUnlocked[Key, mean](maxNames, nil)
+	m.builders = lru.NewUnlocked[string, reports](maxBuilders, nil)
 	return m
 }
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	lru "github.com/hashicorp/golang-lru/v2"
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -14,6 +13,7 @@ import (
 	"gavel/api"
 	"gavel/cas"
 	"gavel/cas/transit"
+	"gavel/internal/base/lru"
 	"gavel/internal/store/held"
 )
 
@@ -31,12 +31,12 @@ const (
 // downloads go to the farm, so that the client notices if the farm has lost the blob. A proxy without a pipeline has a nil Memory.
 type Memory struct {
 	*held.Blobs
-	offered *lru.Cache[cas.Digest, time.Time]
+	offered lru.Cache[cas.Digest, time.Time]
 }
 
 // NewMemory returns an empty Memory.
 func NewMemory() *Memory {
-	offered, _ := lru.New[cas.Digest, time.Time](maxOffered) // fails only if the size is not positive
+	offered := lru.New[cas.Digest, time.Time](maxOffered)
 	return &Memory{held.NewShrinking(minHeldBytes), offered}
 }
 

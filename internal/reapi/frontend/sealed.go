@@ -8,13 +8,13 @@ import (
 	"sync"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	lru "github.com/hashicorp/golang-lru/v2"
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
 	"gavel/cas/transit"
+	"gavel/internal/base/lru"
 	"gavel/internal/protocol/annex"
 	"gavel/internal/reapi/pipeline"
 )
@@ -30,11 +30,11 @@ const (
 // serves the plain text under the digests that its clients received. The zero value is empty.
 type sealedStreams struct {
 	once    sync.Once
-	openers *lru.Cache[cas.Digest, pipeline.Opener]
+	openers lru.Cache[cas.Digest, pipeline.Opener]
 }
 
-func (s *sealedStreams) all() *lru.Cache[cas.Digest, pipeline.Opener] {
-	s.once.Do(func() { s.openers, _ = lru.New[cas.Digest, pipeline.Opener](maxSealed) }) // fails only if the size is not positive
+func (s *sealedStreams) all() lru.Cache[cas.Digest, pipeline.Opener] {
+	s.once.Do(func() { s.openers = lru.New[cas.Digest, pipeline.Opener](maxSealed) })
 	return s.openers
 }
 

@@ -7,10 +7,9 @@ import (
 	"path"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/tree"
+	"gavel/internal/base/lru"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -28,11 +27,11 @@ type producer struct {
 // producers remembers which action of an invocation made an output. It is safe for concurrent use.
 type producers struct {
 	seed   maphash.Seed
-	byHash *lru.Cache[uint64, producer]
+	byHash lru.Cache[uint64, producer]
 }
 
 func newProducers() producers {
-	byHash, _ := lru.New[uint64, producer](maxProduced) // fails only if the size is not positive
+	byHash := lru.New[uint64, producer](maxProduced)
 	return producers{maphash.MakeSeed(), byHash}
 }
 

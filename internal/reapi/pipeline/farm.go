@@ -11,7 +11,6 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -20,6 +19,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
+	"gavel/internal/base/lru"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shared"
 	"gavel/internal/protocol/assured"
@@ -58,12 +58,12 @@ type farm struct {
 
 	workers func(context.Context) ([]*gavelv1.Worker, error)
 
-	unsettled atomic.Int64                   // the number of submitted builds that still hold credits in escrow
-	own       *lru.Cache[build.ID, struct{}] // this process's newest builds, which resume skips; a build is removed if watching or reading it fails
+	unsettled atomic.Int64                  // the number of submitted builds that still hold credits in escrow
+	own       lru.Cache[build.ID, struct{}] // this process's newest builds, which resume skips; a build is removed if watching or reading it fails
 }
 
 func newFarm(c Config, store *blobs, t *tasks) *farm {
-	own, _ := lru.New[build.ID, struct{}](2 * MaxRecent) // fails only if the size is not positive
+	own := lru.New[build.ID, struct{}](2 * MaxRecent)
 	return &farm{
 		own:       own,
 		liveOrder: &liveOrder{Order: c.Order, to: c.Farm, tasks: t}, store: store, record: c.Record, log: c.Log, workers: c.Workers,

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/semaphore"
 
 	"gavel/api/action"
@@ -23,6 +22,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/internal/assurance"
+	"gavel/internal/base/lru"
 	"gavel/internal/protocol/annex"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/sizing"
@@ -192,7 +192,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	}
 	b := newBatcher(f, f.liveOrder, store, t, c)
 	earlier := &resume{next: b, farm: f, recent: c.Recent, recentHere: c.RecentHere, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
-	refuted, _ := lru.New[cas.Digest, build.ID](maxRefuted) // fails only if the size is not positive
+	refuted := lru.New[cas.Digest, build.ID](maxRefuted)
 	next := &provisional{next: earlier, refuted: refuted, record: c.Record, note: c.Note, direct: c.Direct, quiet: b.worthDirectAnswer, farm: f, store: store, tasks: t, log: c.Log}
 	translator := &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
 	first := &cache{next: translator, far: c.Far, results: c.Cache, note: c.Note, claims: newClaimer(c.Claims, f, t), earlier: earlier, order: f.liveOrder, tasks: t, log: c.Log}

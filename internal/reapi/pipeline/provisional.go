@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -19,6 +18,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/internal/assurance"
+	"gavel/internal/base/lru"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shared"
 	"gavel/internal/protocol/annex"
@@ -103,7 +103,7 @@ type provisional struct {
 	log    *slog.Logger
 
 	open    atomic.Int64
-	refuted *lru.Cache[cas.Digest, build.ID] // digest of a wrong output file that a client received → the build to name in the error
+	refuted lru.Cache[cas.Digest, build.ID] // digest of a wrong output file that a client received → the build to name in the error
 }
 
 // Execute implements Executor.

@@ -10,9 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
-
 	"gavel/cas"
+	"gavel/internal/base/lru"
 )
 
 const (
@@ -29,7 +28,7 @@ const (
 // Blobs is an LRU cache of blobs. It is safe for concurrent use. A nil Blobs stores nothing.
 type Blobs struct {
 	mu       sync.Mutex
-	known    *simplelru.LRU[cas.Digest, *entry]
+	known    lru.Cache[cas.Digest, *entry]
 	bytes    int
 	minBytes int // age alone does not shrink the set below this
 }
@@ -46,7 +45,7 @@ func New() *Blobs { return NewShrinking(maxBytes) }
 // blobs that were unused for ten seconds.
 func NewShrinking(minBytes int) *Blobs {
 	b := &Blobs{minBytes: minBytes}
-	b.known, _ = simplelru.NewLRU(math.MaxInt, func(_ cas.Digest, e *entry) { b.bytes -= len(e.raw) + entryBytes }) // it fails only without a size
+	b.known = lru.NewUnlocked(math.MaxInt, func(_ cas.Digest, e *entry) { b.bytes -= len(e.raw) + entryBytes })
 	return b
 }
 

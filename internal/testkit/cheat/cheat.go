@@ -12,8 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
+	"gavel/internal/base/lru"
 	"gavel/raftfsm/build"
 	"gavel/verify/typed"
 	"gavel/worker"
@@ -84,7 +83,7 @@ func replace(p *worker.Parts, kind string) error {
 	case Misprint:
 		p.Executor = &misprinter{p.Executor, log}
 	case Copy:
-		known, _ := lru.New[build.ID, *build.Manifest](copierKnows) // fails only without a size
+		known := lru.New[build.ID, *build.Manifest](copierKnows)
 		p.Executor = &copier{inner: p.Executor, blobs: p.Blobs, log: log, known: known}
 	case Parrot:
 		p.Executor = &parrot{p.Executor, log}

@@ -6,9 +6,8 @@ import (
 	"log/slog"
 	"slices"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"gavel/api/action"
+	"gavel/internal/base/lru"
 	"gavel/raftfsm/build"
 	"gavel/worker"
 	"gavel/worker/engine"
@@ -21,7 +20,7 @@ type copier struct {
 	inner worker.Executor
 	blobs engine.Reader
 	log   *slog.Logger
-	known *lru.Cache[build.ID, *build.Manifest] // by action
+	known lru.Cache[build.ID, *build.Manifest] // by action
 }
 
 // copierKnows is how many results a copier remembers.
