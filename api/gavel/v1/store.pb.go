@@ -61,7 +61,8 @@ func (*StoreStatusRequest) Descriptor() ([]byte, []int) {
 
 type StoreCollectRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	All           bool                   `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"` // evict every blob that may go, however much room there is
+	All           bool                   `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`     // evict every blob that may go, however much room there is
+	Claim         bool                   `protobuf:"varint,2,opt,name=claim,proto3" json:"claim,omitempty"` // first make this farm the only owner of its bucket's prefix; only for the admin
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -99,6 +100,13 @@ func (*StoreCollectRequest) Descriptor() ([]byte, []int) {
 func (x *StoreCollectRequest) GetAll() bool {
 	if x != nil {
 		return x.All
+	}
+	return false
+}
+
+func (x *StoreCollectRequest) GetClaim() bool {
+	if x != nil {
+		return x.Claim
 	}
 	return false
 }
@@ -164,6 +172,8 @@ type StoreReport struct {
 	RemovedBytes   int64                  `protobuf:"varint,13,opt,name=removed_bytes,json=removedBytes,proto3" json:"removed_bytes,omitempty"`
 	RemovedLogs    int64                  `protobuf:"varint,14,opt,name=removed_logs,json=removedLogs,proto3" json:"removed_logs,omitempty"`
 	Retention      map[string]string      `protobuf:"bytes,15,rep,name=retention,proto3" json:"retention,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the periods in force, by key and written as in a configuration
+	Ownership      string                 `protobuf:"bytes,16,opt,name=ownership,proto3" json:"ownership,omitempty"`                                                                           // of the bucket's prefix: sole, unconfirmed, shared, foreign or unclaimed; empty without a bucket
+	Warning        string                 `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`                                                                               // why expired blobs stay in the bucket, and what the admin can do
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -303,16 +313,31 @@ func (x *StoreReport) GetRetention() map[string]string {
 	return nil
 }
 
+func (x *StoreReport) GetOwnership() string {
+	if x != nil {
+		return x.Ownership
+	}
+	return ""
+}
+
+func (x *StoreReport) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
 var File_gavel_v1_store_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_store_proto_rawDesc = "" +
 	"\n" +
 	"\x14gavel/v1/store.proto\x12\bgavel.v1\"\x14\n" +
-	"\x12StoreStatusRequest\"'\n" +
+	"\x12StoreStatusRequest\"=\n" +
 	"\x13StoreCollectRequest\x12\x10\n" +
-	"\x03all\x18\x01 \x01(\bR\x03all\"=\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
+	"\x05claim\x18\x02 \x01(\bR\x05claim\"=\n" +
 	"\fStoreReports\x12-\n" +
-	"\x06stores\x18\x01 \x03(\v2\x15.gavel.v1.StoreReportR\x06stores\"\xe7\x04\n" +
+	"\x06stores\x18\x01 \x03(\v2\x15.gavel.v1.StoreReportR\x06stores\"\x9f\x05\n" +
 	"\vStoreReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12!\n" +
@@ -331,7 +356,9 @@ const file_gavel_v1_store_proto_rawDesc = "" +
 	"\rremoved_blobs\x18\f \x01(\x03R\fremovedBlobs\x12#\n" +
 	"\rremoved_bytes\x18\r \x01(\x03R\fremovedBytes\x12!\n" +
 	"\fremoved_logs\x18\x0e \x01(\x03R\vremovedLogs\x12B\n" +
-	"\tretention\x18\x0f \x03(\v2$.gavel.v1.StoreReport.RetentionEntryR\tretention\x1a<\n" +
+	"\tretention\x18\x0f \x03(\v2$.gavel.v1.StoreReport.RetentionEntryR\tretention\x12\x1c\n" +
+	"\townership\x18\x10 \x01(\tR\townership\x12\x18\n" +
+	"\awarning\x18\x11 \x01(\tR\awarning\x1a<\n" +
 	"\x0eRetentionEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\x89\x01\n" +
