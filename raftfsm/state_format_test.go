@@ -27,7 +27,7 @@ func TestDataFormatIsDocumented(t *testing.T) {
 	if format.Current != DataFormat {
 		t.Errorf("directories are marked with data format %d, this release writes %d", format.Current, DataFormat)
 	}
-	const beside = 7 // formats without a snapshot version of their own: 7 to 13
+	const beside = 8 // formats without a snapshot version of their own: 7 to 14
 	if formats := snapshotVersionGuarded - snapshotVersion + 1; formats+beside != DataFormat {
 		t.Errorf("snapshots have %d versions since the first release, and data formats are up to %d", formats, DataFormat)
 	}
