@@ -29,7 +29,7 @@ func accountOf(fsm *raftfsm.FSM, key build.ID) (account build.ID, err error) {
 		case known && !current && st.KeyRevoked(owner):
 			err = status.Errorf(codes.Unauthenticated, "the key of %s was revoked: the admin can replace it (gavel keys rotate)", st.Name(owner))
 		case known && !current:
-			err = status.Errorf(codes.Unauthenticated, "%s has another key%s, so the key that you used no longer works. Pass the new key with --key, or copy it over the old key file (gavel keys history %s shows both keys)", st.Name(owner), replacedSince(st, owner, key), st.Name(owner))
+			err = status.Errorf(codes.Unauthenticated, "%s has another key%s, so the key that you used no longer works. Pass the new key with --key, and keep the old one for older backups (gavel keys history %s shows both keys)", st.Name(owner), replacedSince(st, owner, key), st.Name(owner))
 		case known:
 			account = owner
 		default:

@@ -181,8 +181,9 @@ func keysRevokeCommand() *cobra.Command {
 		Use:   "revoke NAME",
 		Short: "revoke an account's key",
 		Long: `Revokes the key of the account NAME: the farm refuses whatever the key signs
-from now on. What it signed before stays valid, but a release that rests on a
-revoked worker fails a check with a recent status list.
+from now on, and ends the key's open streams. What it signed before stays valid,
+but a release that rests on a revoked worker fails a check with a recent status
+list.
 
   gavel keys revoke worker-3 --reason "laptop lost" --farm farm
   gavel keys revoke alice --key alice --farm farm
@@ -209,12 +210,12 @@ A coordinator's key cannot be revoked if too few coordinators would be left.`,
 			return err
 		}
 		warnOfWorker(ctx, f, call.Term, h)
-		revocation := admission.BeforeRevocation(ctx, f, h)
+		report := admission.ReadReport(ctx, f, h)
 		if _, err := f.Do(ctx, build.TypeRevoke, &build.Revoke{Account: [32]byte(h.Account), Key: build.AccountID(h.Key), Reason: reason}); err != nil {
 			return cli.NotDone("the key was not revoked", err)
 		}
 		call.Term.Say("the key %s of %s is revoked", fingerprintOf(h.Key), call.Args[0])
-		revocation.Say(call.Term)
+		report.SayRevoked(call.Term, h)
 		return showKeyHistory(ctx, call)
 	})
 	c.Flags().StringVar(&reason, "reason", "", keyReasonUsage)
@@ -241,10 +242,17 @@ old key must sign the new one, so give it with --key. If the old key was
 revoked, the admin signs instead, and you leave --key out. The old key's log key
 is copied to NEWKEY-log, so that earlier logs stay readable.
 
-Worker: it must have no part in a running build, so wait until it has none. After the
+Never overwrite or delete the old key while you keep older backups. Only the
+admin's old key restores them, and the restored farm knows only the old keys.
+Take a new backup after the change.
+
+The old key's open streams and web logins end. Its tokens stay valid, so the
+command names them, and whatever else still gives access.
+
+Worker: it must have no part in a running build, so drain it first. After the
 change, name the new file as "key_file" in worker.json and start the worker
-again. On a farm of gavel up, put the new file and its .pub in the place of
-keys/worker-3 in the farm's directory instead.
+again. On a farm of gavel up, rename keys/worker-3 in the farm's directory, and
+copy the new file and its .pub there instead.
 
 Cluster: its key needs signatures of the old key and of the admin.
   1. Give every coordinator the new key, as "next_cluster_key" in
@@ -252,7 +260,10 @@ Cluster: its key needs signatures of the old key and of the admin.
      start the farm again.
   2. gavel keys rotate cluster farm/keys/cluster-next \
          --key farm/keys/cluster --farm farm
-  3. Keep the old key until the log has everything that it signed.
+  3. When the log has everything that the old key signed, save that key under
+     another name, for older backups. Then make the new key "cluster_key". On
+     a farm of gavel up, stop it, and rename keys/cluster-next and its .pub to
+     keys/cluster.
 
 If the admin's key is lost, or the cluster's key was revoked, a majority of the
 coordinators must sign: name their key files with --with. For the admin's key,
@@ -268,10 +279,8 @@ and each coordinator signs on its own machine.`,
 			return err
 		}
 		if call.Args[0] == ClusterName {
-			call.Term.Say("%s is now the key of the cluster. A coordinator that does not have it as next_cluster_key publishes no log until you start it again with this key; nothing is lost in the meantime. Keep the old key file until the log has everything that it signed", keys.Fingerprint(fresh.ID))
 			return nil
 		}
-		call.Term.Say("%s is now the key of %s. Put %s and %s.pub in the place of the old files, since commands look for the key there", keys.Fingerprint(fresh.ID), call.Args[0], call.Args[1], call.Args[1])
 		return showKeyHistory(ctx, call)
 	})
 	c.Flags().StringVar(&reason, "reason", "", keyReasonUsage)
@@ -296,32 +305,12 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 		return err
 	}
 	warnOfWorker(ctx, f, call.Term, h) // it is away until it starts with the new key
-	m := &build.Rotate{Account: [32]byte(h.Account), OldKey: build.AccountID(h.Key), NewKey: fresh.Public, Reason: reason}
-	msg := build.RotationBytes(f.Cluster(), m.Account, m.OldKey, fresh.ID)
-	if m.Possession, err = fresh.Sign(msg); err != nil {
+	m, err := signRotation(ctx, f.Cluster(), h, fresh, oldKey, with)
+	if err != nil {
 		return err
 	}
-	if cluster && oldKey != "" {
-		old, err := keys.Load(ctx, oldKey)
-		if err != nil {
-			return cli.Usage("%v", err)
-		}
-		if m.Old, err = old.Sign(msg); err != nil {
-			return err
-		}
-	}
-	for _, path := range with {
-		s, err := keys.Load(ctx, path)
-		if err != nil {
-			return cli.Usage("%v", err)
-		}
-		sig, err := s.Sign(msg)
-		if err != nil {
-			return err
-		}
-		m.Vouches = append(m.Vouches, build.Vouch{Coordinator: s.ID, Signature: sig})
-	}
-	slices.SortFunc(m.Vouches, func(a, b build.Vouch) int { return slices.Compare(a.Coordinator[:], b.Coordinator[:]) })
+	m.Reason = reason
+	report := admission.ReadReport(ctx, f, h)
 	sender, err := f.Account(ctx)
 	if err == nil {
 		_, err = f.Do(ctx, build.TypeRotate, m)
@@ -329,14 +318,55 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 	if err != nil {
 		return cli.NotDone("the key was not replaced", err)
 	}
+	if cluster {
+		call.Term.Say("%s is now the key of the cluster. A coordinator that does not have it as next_cluster_key publishes no log until you start it again with this key; nothing is lost in the meantime", keys.Fingerprint(fresh.ID))
+	} else {
+		call.Term.Say("%s is now the key of %s", keys.Fingerprint(fresh.ID), name)
+		call.Term.Say("%s", switchAdvice(m.OldKey, fileOfOldKey(f, h), call.Args[1]))
+	}
+	if cluster || !h.Revoked { // after a restore, the admin revokes and replaces an account's key without having it
+		call.Term.Say("%s", keepAdvice(h))
+	}
+	report.SayReplaced(call.Term, h)
 	if sender != m.Account {
-		admission.AfterRotation(ctx, f, call.Term, m.Account)
 		return nil
 	}
 	if err := f.PassLogKey(call.Args[1], fresh.ID); err != nil {
 		call.Term.Say("warning: the new key does not open the logs of earlier builds: %v", err)
 	}
 	return nil
+}
+
+// signRotation returns the command that replaces the key of h by fresh. The key oldKey signs it only for the cluster,
+// because an account's old key sends the command.
+func signRotation(ctx context.Context, farm build.ID, h *gavelv1.KeyHistory, fresh *keys.Signer, oldKey string, with []string) (m *build.Rotate, err error) {
+	m = &build.Rotate{Account: [32]byte(h.Account), OldKey: build.AccountID(h.Key), NewKey: fresh.Public}
+	msg := build.RotationBytes(farm, m.Account, m.OldKey, fresh.ID)
+	if m.Possession, err = fresh.Sign(msg); err != nil {
+		return nil, err
+	}
+	if h.Role == ClusterName && oldKey != "" {
+		old, err := keys.Load(ctx, oldKey)
+		if err != nil {
+			return nil, cli.Usage("%v", err)
+		}
+		if m.Old, err = old.Sign(msg); err != nil {
+			return nil, err
+		}
+	}
+	for _, path := range with {
+		s, err := keys.Load(ctx, path)
+		if err != nil {
+			return nil, cli.Usage("%v", err)
+		}
+		sig, err := s.Sign(msg)
+		if err != nil {
+			return nil, err
+		}
+		m.Vouches = append(m.Vouches, build.Vouch{Coordinator: s.ID, Signature: sig})
+	}
+	slices.SortFunc(m.Vouches, func(a, b build.Vouch) int { return slices.Compare(a.Coordinator[:], b.Coordinator[:]) })
+	return m, nil
 }
 
 // ClusterName is the name of the cluster's own key in the commands of gavel keys.

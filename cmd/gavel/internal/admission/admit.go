@@ -34,7 +34,7 @@ const unchanged = "nothing was changed"
 func admit(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change) error {
 	var held *holdings
 	if c.Replace || len(c.Drop) > 0 {
-		held = readHoldings(ctx, f) // before the list, so that the list is fresh when it is sent
+		held = readHoldings(ctx, f, true) // before the list, so that the list is fresh when it is sent
 	}
 	before, err := readSnapshot(ctx, f)
 	if err != nil {
@@ -62,7 +62,7 @@ func admit(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change) e
 	sayAdded(ctx, f, term, c, e, after)
 	lines := slices.Concat(e.notes, replacedLines(c, e, before, after))
 	if len(e.drop) > 0 && after.admissions != nil {
-		lines = append(lines, held.droppedLines(c.Operator, e.drop, after, readRemains(ctx, f))...)
+		lines = append(lines, reportAfterDrop(ctx, f, held, after).droppedLines(c.Operator, e.drop)...)
 	}
 	for _, w := range after.admissions.GetUnlistedWorkers() {
 		if w.Operator == c.Operator {

@@ -1,5 +1,6 @@
 // Package admission edits the key list of each operator, which names the keys that may act for that operator. It also
-// tells admins and new users what it means for them to be on such a list.
+// tells admins and new users what it means for them to be on such a list, and reports what still gives access after a
+// key was dropped, revoked or replaced.
 //
 // It never decides who is a member of the farm, but asks a coordinator. It never takes a registered worker off a list,
 // because that worker would go on building and then fail to restart.

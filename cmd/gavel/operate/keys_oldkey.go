@@ -1,0 +1,57 @@
+package operate
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+
+	"github.com/kballard/go-shellquote"
+
+	"gavel/api/client"
+	"gavel/api/client/access"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/escrow"
+	"gavel/verify/keys"
+)
+
+// keepAdvice says why a replaced key must be kept. old is the key's history from before the change.
+func keepAdvice(old *gavelv1.KeyHistory) string {
+	why := "a farm that is restored from an older backup knows only that key"
+	switch old.Role {
+	case escrow.Admin.String():
+		why = "only that key restores the backups that were made before now"
+	case ClusterName:
+		why = "the coordinators need it until the log has everything that it signed, and so does a farm that is restored from an older backup"
+	}
+	return fmt.Sprintf("keep the old key %s: %s", fingerprintOf(old.Key), why)
+}
+
+// fileOfOldKey returns the file of the connection's key if that is the replaced key, and otherwise "".
+func fileOfOldKey(f *client.Farm, old *gavelv1.KeyHistory) string {
+	if key, ok := f.Signer().(*access.Key); ok && key.ID == keys.ID(old.Key) {
+		return key.File
+	}
+	return ""
+}
+
+// switchAdvice says how to make commands use the new key without destroying the old one. The printed command does no
+// harm if it runs twice, and each key is saved under a name of its own.
+func switchAdvice(oldID [32]byte, oldFile, newFile string) string {
+	switch {
+	case !isRegular(newFile):
+		return "name the new key wherever the old one is named"
+	case !isRegular(oldFile) || runtime.GOOS == "windows":
+		return fmt.Sprintf("wherever commands look for the key, first save the old key under another name, and then put %s there", newFile)
+	}
+	saved := fmt.Sprintf("%s-old-%.4x", oldFile, oldID)
+	command := shellquote.Join("mv", "-n", oldFile, saved) + " && " + shellquote.Join("cp", newFile, oldFile)
+	if isRegular(newFile + keys.PublicSuffix) {
+		command += " && " + shellquote.Join("cp", newFile+keys.PublicSuffix, oldFile+keys.PublicSuffix)
+	}
+	return "to save the old key, and put the new one where commands look for it: " + command
+}
+
+func isRegular(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}

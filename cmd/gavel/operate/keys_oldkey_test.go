@@ -1,0 +1,30 @@
+//go:build unix
+
+package operate
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"gavel/internal/testkit/files"
+)
+
+// The admin was told to overwrite her old key, and could then restore no backup.
+func TestThePrintedCommandKeepsEveryOldKey(t *testing.T) {
+	t.Chdir(t.TempDir())
+	files.Write(t, ".", map[string]string{"my key": "first", "b": "second", "c": "third", "c.pub": "public"})
+	for i, next := range []string{"b", "c"} {
+		_, command, _ := strings.Cut(switchAdvice([32]byte{byte(i)}, "my key", next), ": ")
+		if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v: %s", command, err, out)
+		}
+		_ = exec.Command("sh", "-c", command).Run() // some versions of mv fail the second time
+	}
+	for path, want := range map[string]string{"my key-old-00000000": "first", "my key-old-01000000": "second", "my key": "third", "my key.pub": "public"} {
+		if got, err := os.ReadFile(path); string(got) != want {
+			t.Errorf("%s has %q, want %q: %v", path, got, want, err)
+		}
+	}
+}
