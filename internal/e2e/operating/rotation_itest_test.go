@@ -89,3 +89,15 @@ func TestCommandsWorkAfterARotation(t *testing.T) {
 	running.Report(farmtest.AnyExit)
 	f.Submit(farmtest.Honest+"echo again >out/again", "--key", alice, "--validators", "1").Report(client.ExitDone)
 }
+
+// gavel keys vouch once looked only for keys/coordinator, which a farm of gavel up does not have.
+func TestTheCoordinatorsOfGavelUpReplaceALostAdminKey(t *testing.T) {
+	t.Parallel()
+	o := office{farmtest.New(t, "--coordinators", "3", "--workers", "3", "--private")}
+	next := o.newKey("admin-2")
+	noError(t, os.Remove(filepath.Join(o.Dir, "keys", "admin")))
+	line, _ := ends(t, client.ExitDone, "keys", "vouch", next+".pub", "--farm", o.Dir)
+	line, _ = ends(t, client.ExitDone, "keys", "vouch", next+".pub", line, "--key", next)
+	o.says(client.ExitDone, "keys vouch "+next+".pub "+line, "is now the admin's key", "gavel backup")
+	o.says(client.ExitDone, "account admit acme --add requester --key "+next)
+}

@@ -11,16 +11,19 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"gavel/api"
 	"gavel/api/client"
 	"gavel/api/client/access"
+	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
-	"gavel/internal/base/format"
 	"gavel/internal/money/books"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 	"gavel/verify/dossier"
 	"gavel/verify/keys"
@@ -29,7 +32,7 @@ import (
 // VouchCommand returns the command gavel keys vouch.
 func VouchCommand() *cobra.Command {
 	var reason string
-	role := connect.Requester.WithKeyUsage("the key `FILE` that signs: the new one, or a coordinator's (default: keys/coordinator in the farm's directory)")
+	role := connect.Requester.WithKeyUsage("the key `FILE` that signs: the new one, or a coordinator's (default: the coordinators' keys in the farm's directory)")
 	c := connect.Command(&cobra.Command{
 		Use:   "vouch NEW.pub [LINE]",
 		Short: "replace a lost admin key, with no private key leaving its machine",
@@ -43,7 +46,10 @@ a line for the next. The line has no secret.
   gavel keys vouch admin-2.pub LINE --farm farm    # on the next coordinator's
 
 The coordinator that finds enough signatures sends the change. Whoever has the new
-key owns the farm, so take NEW.pub only from the admin.`,
+key owns the farm, so take NEW.pub only from the admin. The directory of gavel up
+has the keys of all coordinators, so they all sign in one step.
+
+Only the old key restores older backups, so take a new backup afterwards.`,
 		Args: cobra.RangeArgs(1, 2),
 	}, role, connect.NoJSON, func(ctx context.Context, call *connect.Call) (err error) {
 		p := &petition{Rotate: build.Rotate{Reason: reason}}
@@ -106,50 +112,63 @@ func (p *petition) pass(term *cli.Terminal, where string) {
 	fmt.Fprintln(term.Out, petitionPrefix+base64.RawURLEncoding.EncodeToString(wire.Encode(p)))
 }
 
-// vouch adds this coordinator's signature. If the petition then has all signatures, it sends the key change to the
-// farm. Otherwise it prints the line for the next signer.
+// vouch adds the signatures of this machine's coordinators. If the petition then has all signatures, it sends the key
+// change to the farm. Otherwise it prints the line for the next signer.
 func (p *petition) vouch(ctx context.Context, call *connect.Call) error {
-	dial, named := client.ConnectKey, call.Key
-	if named == "" {
-		dial, named = client.ConnectAs, format.MachineNode
-	}
-	f, err := call.Keep(dial(ctx, call.Farm, named))
+	local, err := connectAsCoordinators(ctx, call)
 	if err != nil {
 		return err
 	}
+	f := local[0]
 	info, err := f.Info(ctx)
 	if err != nil {
 		return refusal.Plain(err)
 	}
-	self, members := build.AccountID(f.Signer().PublicPKIX()), map[build.ID][]byte{}
-	for _, m := range info.Coordinators {
-		members[build.AccountID(m.PublicKey)] = m.PublicKey
-	}
-	if members[self] == nil {
-		return cli.Refused(errors.New("this key does not belong to a coordinator: nothing was signed. Run gavel keys vouch on a coordinator's machine first, and use the new key only with the line that the command prints"))
-	}
 	if err := p.bindToFarm(ctx, f, info); err != nil {
 		return err
 	}
-	signature, err := f.Signer().Sign(p.signed())
-	if err != nil {
-		return err
+	members := coordinatorKeys(info)
+	for _, each := range local {
+		if err := p.sign(each.Signer(), members); err != nil {
+			return err
+		}
 	}
-	p.Vouches = append(slices.DeleteFunc(p.Vouches, func(v build.Vouch) bool {
-		return v.Coordinator == self || wire.VerifySignature(members[v.Coordinator], p.signed(), v.Signature) != nil
-	}), build.Vouch{Coordinator: self, Signature: signature})
-	slices.SortFunc(p.Vouches, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
 	switch need := beacon.Threshold(len(members)); {
 	case len(p.Possession) == 0:
 		p.pass(call.Term, "the machine with the new key: gavel keys vouch NEW.pub LINE --key NEW")
 	case len(p.Vouches) < need:
 		p.pass(call.Term, fmt.Sprintf("another coordinator's machine, because %d of %d have signed", len(p.Vouches), need))
 	default:
-		if _, err := f.Do(ctx, build.TypeRotate, &p.Rotate); err != nil {
-			return cli.NotDone("the key was not replaced", err)
-		}
-		call.Term.Say("%s is now the admin's key", keys.Fingerprint(keys.ID(p.NewKey)))
+		return p.send(ctx, f, call.Term)
 	}
+	return nil
+}
+
+// sign adds a coordinator's signature, and removes the signatures that none of the members has made.
+func (p *petition) sign(key api.Signer, members map[build.ID][]byte) error {
+	signature, err := key.Sign(p.signed())
+	if err != nil {
+		return err
+	}
+	self := build.AccountID(key.PublicPKIX())
+	p.Vouches = slices.DeleteFunc(p.Vouches, func(v build.Vouch) bool {
+		return v.Coordinator == self || wire.VerifySignature(members[v.Coordinator], p.signed(), v.Signature) != nil
+	})
+	p.Vouches = append(p.Vouches, build.Vouch{Coordinator: self, Signature: signature})
+	slices.SortFunc(p.Vouches, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
+	return nil
+}
+
+// send replaces the admin's key, and prints the next steps.
+func (p *petition) send(ctx context.Context, f *client.Farm, term *cli.Terminal) error {
+	admin := &gavelv1.KeyHistory{Account: p.Account[:], Name: farmdir.KeyAdmin, Role: escrow.Admin.String()}
+	report := admission.ReadReport(ctx, f, admin)
+	if _, err := f.Do(ctx, build.TypeRotate, &p.Rotate); err != nil {
+		return cli.NotDone("the key was not replaced", err)
+	}
+	term.Say("%s is now the admin's key. Give it to the admin's commands with --key", keys.Fingerprint(keys.ID(p.NewKey)))
+	term.Say("keep any copy of the old key %s: only that key restores the backups that were made before now", keys.Fingerprint(p.OldKey))
+	report.SayReplaced(term, admin)
 	return nil
 }
 
