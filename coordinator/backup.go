@@ -22,6 +22,7 @@ import (
 	"gavel/api"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/publish"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shortid"
@@ -46,7 +47,7 @@ func (e *membershipServer) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStrea
 	if err != nil {
 		return err
 	}
-	caller, err := n.service.AccountOf(key)
+	caller, err := cutoff.RequireKey(ctx, key, n.service.AccountOf)
 	if err != nil {
 		return err
 	}

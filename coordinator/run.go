@@ -27,6 +27,7 @@ import (
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
 	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/internal/explainer"
 	"gavel/coordinator/internal/farmclock"
 	"gavel/coordinator/internal/lineageindex"
@@ -432,7 +433,7 @@ func (n *node) serve(reapi *reapiserver.Service, storage *server.Server) {
 	g := grpc.NewServer(slices.Concat(flow.Server(), n.admission, []grpc.ServerOption{
 		grpc.Creds(&n.callers),
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.ChainUnaryInterceptor(n.metrics.unary, n.catchUpBeforeInfo, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream),
+		grpc.ChainUnaryInterceptor(n.metrics.unary, n.catchUpBeforeInfo, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream, cutoff.Streams),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}),
 	}, frontend.Guard())...)
 	n.health = health.NewServer()

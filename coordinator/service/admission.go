@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -54,8 +55,18 @@ func (s *Server) admitToMethod(ctx context.Context, account build.ID) error {
 
 // RequireAdmission returns PermissionDenied if the farm is private and has not admitted the account. The code is not
 // Unauthenticated, because a proxy takes that code to mean a revoked key. The admin may have just admitted the account
-// at another coordinator, so this coordinator catches up before it refuses.
+// at another coordinator, so this coordinator catches up before it refuses. A stream that has passed this check ends when
+// the account is dropped.
 func (s *Server) RequireAdmission(ctx context.Context, account build.ID) error {
+	if err := s.awaitAdmission(ctx, account); err != nil {
+		return err
+	}
+	cutoff.Require(ctx, cutoff.Admission, account, func() error { return s.refuseStranger(account) })
+	return nil
+}
+
+// awaitAdmission is like refuseStranger, but catches up with the leader before it refuses.
+func (s *Server) awaitAdmission(ctx context.Context, account build.ID) error {
 	if !s.shutsOut(account) {
 		return nil
 	}
@@ -67,6 +78,10 @@ func (s *Server) RequireAdmission(ctx context.Context, account build.ID) error {
 	if err := s.followLeader(ctx); err != nil {
 		return err
 	}
+	return s.refuseStranger(account)
+}
+
+func (s *Server) refuseStranger(account build.ID) (err error) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		if st.ShutsOut(account) {
 			err = status.Error(codes.PermissionDenied, notAdmitted(st, account))

@@ -64,7 +64,7 @@ func (s *Server) TakeNotes(ctx context.Context, account build.ID, in *gavelv1.In
 
 // keepNotes stores the notes that an account gave to a coordinator.
 func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, in *gavelv1.InvocationNotes) error {
-	if !s.Known(account) || s.shutsOut(account) { // a stream of build events may outlast its account's admission
+	if !s.Known(account) || s.shutsOut(account) { // queued notes may outlast their account's admission
 		return status.Error(codes.PermissionDenied, "sending invocation notes requires an admitted account in this farm")
 	}
 	if in.GetBatch() == 0 || len(in.Notes) > frontend.MaxNotes {

@@ -10,6 +10,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/members"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -34,7 +35,7 @@ func (s *Server) Coordinator(ctx context.Context) (build.ID, error) {
 	if err != nil {
 		return id, err
 	}
-	if id, err = accountOf(s.FSM, id); err != nil {
+	if id, err = cutoff.RequireKey(ctx, id, s.AccountOf); err != nil {
 		return id, err
 	}
 	known := false

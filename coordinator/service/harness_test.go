@@ -31,6 +31,7 @@ import (
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
 	"gavel/coordinator/images"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/retention"
 	"gavel/internal/testkit/kvtest"
@@ -151,7 +152,7 @@ func newFarmOf(t *testing.T, rules build.Rules, pool string, key *seal.PrivateKe
 		Name: "coordinator-1", Signer: keyOf("coordinator"), FSM: f.fsm, Consensus: f, Duties: f, Archive: f,
 		Blobs: blobs, Evidence: evidence{f: f}, Logs: logs, Log: slog.New(slog.DiscardHandler),
 	})
-	s := grpc.NewServer(grpc.MaxRecvMsgSize(api.MaxMessageBytes))
+	s := grpc.NewServer(grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.StreamInterceptor(cutoff.Streams))
 	f.server.Register(s)
 	storage := server.New(server.Config{
 		Instance: server.Instance{Store: served, Access: blobs.Access()}, AccountFrom: f.server.Caller, Log: slog.New(slog.DiscardHandler),

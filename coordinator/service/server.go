@@ -18,6 +18,7 @@ import (
 	"gavel/cas/names"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/internal/farmclock"
 	"gavel/coordinator/internal/farmimages"
 	"gavel/coordinator/internal/invocation"
@@ -181,13 +182,14 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 }
 
 // Caller returns the account that is calling the Farm service or the blob store. The call's token
-// identifies the account. A private farm refuses a stranger, unless the method is open to strangers.
+// identifies the account. A private farm refuses a stranger, unless the method is open to strangers. A stream
+// ends when the key or the account loses this access.
 func (s *Server) Caller(ctx context.Context) ([32]byte, error) {
 	key, err := s.CallerKey(ctx)
 	if err != nil {
 		return key, err
 	}
-	account, err := s.AccountOf(key)
+	account, err := cutoff.RequireKey(ctx, key, s.AccountOf)
 	if err != nil {
 		return account, err
 	}

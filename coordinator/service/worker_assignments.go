@@ -35,10 +35,9 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 	for {
 		changed := concerned.Changed()
 		var now *gavelv1.Assignments
-		var revoked bool
 		var begun []assignedAction
 		s.FSM.Read(func(st *raftfsm.State) {
-			now, revoked = s.askEarly(st, worker, assignments(st, worker)), st.KeyRevoked(worker)
+			now = s.askEarly(st, worker, assignments(st, worker))
 			now.Standing = s.Standings.Of(st, worker, last.GetStanding().GetIndex())
 			unwritten := s.Clock.UnwrittenMillis(st)
 			for _, l := range now.Leases { // FarmMillis omits time that Raft has not recorded. It must never go back, so shorten the deadline instead
@@ -48,9 +47,6 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 				begun = newActions(st, last, now)
 			}
 		})
-		if revoked {
-			return status.Error(codes.Unauthenticated, "the key of this worker was revoked")
-		}
 		for _, l := range now.Leases {
 			if l.Builder {
 				l.LogBytes = s.Logs.builderLimit()

@@ -197,7 +197,7 @@ func (w *Window) buildFiles(side string, find fileFinder) func(http.ResponseWrit
 		case e.Dir:
 			p.Listing = newListing(b.Id, side, e.Path, in, v.position("from"))
 		case v.URL.Query().Has("download"):
-			return v.explainUnreadable(b, attach(out, path.Base(e.Name()), func(to io.Writer) error { return w.copyBlob(to, v, as, e.Digest) }))
+			return v.explainUnreadable(b, attach(v.Context(), out, path.Base(e.Name()), func(to io.Writer) error { return w.copyBlob(to, v, as, e.Digest) }))
 		default:
 			err = w.fillContent(v, as, p)
 		}

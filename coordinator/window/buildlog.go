@@ -102,7 +102,7 @@ func (w *Window) wholeLog(out http.ResponseWriter, v *visit) error {
 	if err != nil {
 		return err
 	}
-	return attach(out, fmt.Sprintf("%.6x.log", id), func(to io.Writer) error {
+	return attach(v.Context(), out, fmt.Sprintf("%.6x.log", id), func(to io.Writer) error {
 		log := newBuildLog(v, id, to)
 		err := w.Farm.ReadLog(&gavelv1.ReadLogRequest{Build: id[:], Team: true}, log)
 		if lack := log.marks.Lack(b); err == nil && lack != nil {

@@ -55,7 +55,7 @@ func (w *Window) serveProof(out http.ResponseWriter, v *visit) error {
 		return err
 	}
 	if proof != nil {
-		return attach(out, "file.proof", func(to io.Writer) error {
+		return attach(v.Context(), out, "file.proof", func(to io.Writer) error {
 			_, err := to.Write(proof)
 			return err
 		})

@@ -1,16 +1,20 @@
 package window
 
 import (
+	"context"
 	"io"
 	"mime"
 	"net/http"
 	"time"
+
+	"gavel/coordinator/internal/cutoff"
 )
 
 // attach sends a file as a download, which a browser saves and never shows or runs. If write fails after its first
-// byte, attach aborts the connection, so that the user cannot mistake a partial file for a complete one.
-func attach(out http.ResponseWriter, name string, write func(io.Writer) error) error {
-	a := &attachment{out: out, name: name}
+// byte, attach aborts the connection, so that the user cannot mistake a partial file for a complete one. Writes fail
+// once the user of ctx has lost access.
+func attach(ctx context.Context, out http.ResponseWriter, name string, write func(io.Writer) error) error {
+	a := &attachment{ctx: ctx, out: out, name: name}
 	err := write(a)
 	if err == nil {
 		_, err = a.Write(nil) // an empty file needs its headers too
@@ -22,6 +26,7 @@ func attach(out http.ResponseWriter, name string, write func(io.Writer) error) e
 }
 
 type attachment struct {
+	ctx   context.Context
 	out   http.ResponseWriter
 	name  string
 	begun bool
@@ -30,6 +35,9 @@ type attachment struct {
 // Write implements io.Writer. It extends the write deadline each time, so a download may take any time as long as it
 // makes progress.
 func (a *attachment) Write(p []byte) (int, error) {
+	if err := cutoff.Check(a.ctx); err != nil {
+		return 0, err
+	}
 	h := a.out.Header()
 	if !a.begun {
 		a.begun = true

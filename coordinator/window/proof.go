@@ -78,7 +78,7 @@ func (w *Window) attestation(out http.ResponseWriter, v *visit) error {
 	}
 	for _, a := range signed.Attestations {
 		if a.Name == v.PathValue("worker") {
-			return attach(out, a.Name+dossier.BundleSuffix, func(to io.Writer) error {
+			return attach(v.Context(), out, a.Name+dossier.BundleSuffix, func(to io.Writer) error {
 				_, err := io.WriteString(to, a.Bundle)
 				return err
 			})

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/seal"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/service"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -50,6 +51,7 @@ func (w *Window) handle(pattern string, serve func(http.ResponseWriter, *visit) 
 func (w *Window) handleAnybody(pattern string, serve func(http.ResponseWriter, *visit) error) {
 	w.mux.Handle(pattern, new(http.CrossOriginProtection).Handler(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		out.Header().Set("Cache-Control", "no-store")
+		r = r.WithContext(cutoff.Track(r.Context()))
 		v := newVisit(r, w.identify(r))
 		var err error
 		if w.Behind != nil {

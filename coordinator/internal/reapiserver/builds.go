@@ -34,16 +34,6 @@ func (b builds) admit(ctx context.Context) (account build.ID, leave func(), err 
 	return account, leave, err
 }
 
-// stillServes refuses an account that was dropped or revoked after its stream began.
-func (b builds) stillServes(ctx context.Context, account build.ID) error {
-	var revoked bool
-	b.farm.FSM.Read(func(st *raftfsm.State) { revoked = st.KeyRevoked(account) })
-	if revoked {
-		return status.Error(codes.Unauthenticated, "the key was revoked: the admin can replace it (gavel keys rotate)")
-	}
-	return b.farm.RequireAdmission(ctx, account)
-}
-
 // Watch implements gavelv1.BuildsServer. One stream may have at most 2×raftfsm.MaxUnderWay watches open, which is
 // twice the farm's limit of builds in progress.
 func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gavelv1.Watched]) error {
@@ -70,9 +60,6 @@ func (b builds) Watch(stream grpc.BidiStreamingServer[gavelv1.WatchRequest, gave
 		if errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			return err
-		}
-		if err := b.stillServes(life, account); err != nil {
 			return err
 		}
 		ctx, stop := context.WithCancel(life)

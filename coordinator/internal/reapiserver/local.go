@@ -18,6 +18,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/service"
 	"gavel/internal/assurance"
 	"gavel/internal/node/localuser"
@@ -75,7 +76,7 @@ func (d *Service) localCaller(ctx context.Context) (*caller, error) {
 	if err != nil {
 		return nil, status.Errorf(codes.Unauthenticated, "this call has no key, and the farm cannot find out which user is calling: %v. Run gavel proxy and connect to the proxy instead", err)
 	}
-	account, err := d.localAccount()
+	account, err := cutoff.RequireKey(ctx, build.AccountID(d.Local.Key.PublicPKIX()), d.Farm.AccountOf)
 	if err != nil {
 		return nil, err
 	}

@@ -30,6 +30,7 @@ import (
 	"gavel/coordinator/images"
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
 	"gavel/internal/node/localuser"
@@ -103,7 +104,7 @@ func newRig(t *testing.T) *rig {
 	})
 	storage := server.New(server.Config{Instance: server.Instance{Store: store, Access: blobs.Access()}, AccountFrom: r.Caller, Stream: r.Stream, Names: table, Log: log})
 	uid := func(c net.Conn) (uint32, error) { return c.(origin).uid, nil }
-	g := grpc.NewServer(append(frontend.Guard(), grpc.WaitForHandlers(true), grpc.Creds(localuser.Credentials(insecure.NewCredentials(), uid)))...)
+	g := grpc.NewServer(append(frontend.Guard(), grpc.StreamInterceptor(cutoff.Streams), grpc.WaitForHandlers(true), grpc.Creds(localuser.Credentials(insecure.NewCredentials(), uid)))...)
 	farm.Register(g)
 	storage.Register(g)
 	r.Register(g)

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"gavel/api"
 	"gavel/api/action"
@@ -13,6 +15,7 @@ import (
 	"gavel/api/seal"
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/answers"
+	"gavel/coordinator/internal/cutoff"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/frontend"
@@ -52,6 +55,7 @@ func (d *Service) tokenCaller(ctx context.Context) (_ *caller, present bool, err
 	if err := d.Farm.RequireAdmission(ctx, o.Owner); err != nil {
 		return nil, true, err
 	}
+	cutoff.Require(ctx, cutoff.Token, t.Order(), func() error { return d.checkNotRevoked(t.Order(), o.Owner) })
 	session := wire.NewHasher("session").Fixed(t.Order())
 	for _, user := range metadata.ValueFromIncomingContext(ctx, frontend.UserHeader) {
 		session = session.Text(user)
@@ -66,6 +70,17 @@ func (d *Service) tokenCaller(ctx context.Context) (_ *caller, present bool, err
 			return wanted
 		},
 	}, true, nil
+}
+
+// checkNotRevoked returns an error if a token or its owner's key was revoked. A token that has only expired passes, so
+// that an action may run longer than the token with which it began.
+func (d *Service) checkNotRevoked(order, owner build.ID) (err error) {
+	d.Farm.FSM.Read(func(st *raftfsm.State) {
+		if o, _ := st.StandingOrder(order); o.Revoked || st.KeyRevoked(owner) {
+			err = status.Error(codes.Unauthenticated, "the token was revoked: make a new one with gavel keys token")
+		}
+	})
+	return err
 }
 
 // client returns the token of a call to the action cache. It reports whether the call has a token, or is a keyless call
