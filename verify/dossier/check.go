@@ -74,7 +74,10 @@ type inquiry struct {
 
 // Check compares the parts of a dossier with each other and with the trusted inputs in t. It lists contradictions in
 // Report.Failures. It returns an error only if nothing could be checked, and that error wraps ErrUnusable.
-func Check(f *Files, t *Trust) (*Report, error) {
+func Check(f *Files, t *Trust) (*Report, error) { return checkDossier(f, t, nil) }
+
+// checkDossier is like Check. saved is the status list that came with the dossier, or nil. It only explains failures.
+func checkDossier(f *Files, t *Trust, saved []byte) (*Report, error) {
 	q := &inquiry{files: f, trust: t, report: &Report{SHA256: hex.EncodeToString(f.Artifact[:]), Failures: []string{}}}
 	if t.Genesis == nil && len(t.Key) == 0 {
 		return nil, fmt.Errorf("%w: no trusted key is given: give the farm's genesis file or the signer's public key", ErrUnusable)
@@ -83,13 +86,40 @@ func Check(f *Files, t *Trust) (*Report, error) {
 		return nil, err
 	}
 	q.openStatus()
-	if err := q.openBundle(); err != nil {
+	opened := *q
+	if err := q.checkParts(); err != nil {
 		return nil, err
+	}
+	if q.report.Verified() || q.members.Rosters().LastRecovery() == nil {
+		return q.report, nil
+	}
+	recovered := farmOf(opened)
+	recovered.replaced, _ = OpenFarm(t, saved) // a missing or invalid list explains nothing
+	recovered.explainLoss(q.report, func(former *Farm) *Report { return former.checkFile(f) })
+	return q.report, nil
+}
+
+// checkFile checks the dossier of one file against f's status list.
+func (f *Farm) checkFile(files *Files) *Report {
+	q := f.opened
+	q.files = files
+	q.report = new(Report)
+	q.whole = false
+	if err := q.checkParts(); err != nil {
+		q.report.fail("%v", err)
+	}
+	return q.report
+}
+
+// checkParts checks all parts of a dossier except the status list, which is open already.
+func (q *inquiry) checkParts() error {
+	if err := q.openBundle(); err != nil {
+		return err
 	}
 	if q.bundle == nil { // without a valid bundle the other parts say nothing about this file
 		q.listNotProven()
 		q.report.evidence = q.evidence()
-		return q.report, nil
+		return nil
 	}
 	q.openSummary()
 	q.recipe = q.readRecipe()
@@ -101,7 +131,7 @@ func Check(f *Files, t *Trust) (*Report, error) {
 	if q.report.Log = q.bundleAt; q.report.Log == nil {
 		q.report.Log = q.summaryAt
 	}
-	if t.WitnessQuorum > 0 && q.report.Log == nil && q.report.Verified() {
+	if q.trust.WitnessQuorum > 0 && q.report.Log == nil && q.report.Verified() {
 		q.report.fail("the witnesses' signatures cannot be checked: that needs the farm's genesis and a bundle with its log entry")
 	}
 	q.checkTranscript()
@@ -114,7 +144,7 @@ func Check(f *Files, t *Trust) (*Report, error) {
 	q.listNotProven()
 	q.report.evidence = q.evidence()
 	q.report.list(q.report.evidence.Dependencies)
-	return q.report, nil
+	return nil
 }
 
 // openStatus reads the status list, if there is one. The list may be signed by the cluster's first key, or by a

@@ -24,6 +24,7 @@ type Farm struct {
 	Recovery *build.Roster
 
 	opened      inquiry
+	replaced    *Farm            // the list that came with the evidence, if this one has taken its place
 	others      []evidence.Event // the events of Status, except withdrawals
 	withdrawals map[ID][]evidence.Event
 }
@@ -36,13 +37,17 @@ func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 	if err := t.usable(); err != nil {
 		return nil, err
 	}
-	f := &Farm{opened: inquiry{files: &Files{Status: status}, trust: t, report: &Report{}, whole: true}, withdrawals: map[ID][]evidence.Event{}}
-	q := &f.opened
+	q := inquiry{files: &Files{Status: status}, trust: t, report: &Report{}, whole: true}
 	q.openStatus()
 	if !q.report.Verified() {
 		return nil, errors.New(q.report.Failures[0])
 	}
-	f.Status, f.Recovery = q.status, q.members.Rosters().LastRecovery()
+	return farmOf(q), nil
+}
+
+// farmOf returns the Farm for the status list that q has verified.
+func farmOf(q inquiry) *Farm {
+	f := &Farm{Status: q.status, Recovery: q.members.Rosters().LastRecovery(), opened: q, withdrawals: map[ID][]evidence.Event{}}
 	if unix, dated := q.statusTime(); dated {
 		f.SignedAt = time.Unix(unix, 0).UTC()
 	}
@@ -54,7 +59,7 @@ func OpenFarm(t *Trust, status []byte) (*Farm, error) {
 			f.others = append(f.others, e)
 		}
 	}
-	return f, nil
+	return f
 }
 
 // Build is a build whose evidence was checked.
@@ -73,6 +78,12 @@ type Build struct {
 // Check checks the evidence of a build. Summary, Transcript and Manifest must be set in files. An invalid entry in
 // files.Provenances is a failure.
 func (f *Farm) Check(id ID, files *Files) *Build {
+	b := f.checkBuild(id, files)
+	f.explainLoss(b.Report, func(former *Farm) *Report { return former.checkBuild(id, files).Report })
+	return b
+}
+
+func (f *Farm) checkBuild(id ID, files *Files) *Build {
 	q, own, status := f.opened, *files, *f.Status
 	status.Events = slices.Concat(f.others, f.withdrawals[id])
 	q.files, q.status, q.report, q.manifest = &own, &status, &Report{}, new(build.Manifest)

@@ -2,6 +2,7 @@ package dossier
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,8 +22,12 @@ func (f *Farm) With(lists ...[]byte) (*Farm, error) {
 		newer := has.Size > had.Size || has.Size == had.Size && !given.SignedAt.Before(f.SignedAt)
 		switch {
 		case newer && continues(has.Events, had.Events), has.Size >= had.Size && given.Recovery != nil && f.Recovery == nil:
+			given.replaced = cmp.Or(f.replaced, f)
 			f = given
 		case !continues(had.Events, has.Events), has.Size > had.Size && f.Recovery == nil: // a list from before a recovery may be longer than a later list
+			if why := explainContradiction(f, given); why != nil {
+				return nil, why
+			}
 			return nil, errors.New("the status lists contradict each other: the newer list lacks some entries of the older list")
 		}
 	}
@@ -30,9 +35,10 @@ func (f *Farm) With(lists ...[]byte) (*Farm, error) {
 }
 
 func continues(later, earlier []evidence.Event) bool {
-	same := func(a, b evidence.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
-	return len(later) >= len(earlier) && slices.EqualFunc(later[:len(earlier)], earlier, same)
+	return len(later) >= len(earlier) && slices.EqualFunc(later[:len(earlier)], earlier, sameEvent)
 }
+
+func sameEvent(a, b evidence.Event) bool { return a.Leaf == b.Leaf && bytes.Equal(a.Entry, b.Entry) }
 
 // newest returns the newest of the status lists. With only one list or no genesis, it returns the first list, and leaves its verification to Check.
 func newest(t *Trust, lists [][]byte) ([]byte, error) {

@@ -150,13 +150,14 @@ func (r *Request) check() (*Report, error) {
 	if files.Artifact, err = digestOfFile(r.File); err != nil {
 		return nil, unreadable("reading the file: %w", err)
 	}
+	saved := files.Status
 	if len(lists) > 0 {
 		if files.Status, err = newest(t, lists); err != nil {
 			return &Report{SHA256: hex.EncodeToString(files.Artifact[:]), Failures: []string{err.Error()}}, nil
 		}
 	}
 	files.Ends = append(files.Ends, endsAbove(r.File)...)
-	report, err := Check(files, t)
+	report, err := checkDossier(files, t, saved)
 	if err != nil {
 		return nil, unreadable("%w", err)
 	}

@@ -198,7 +198,8 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	ends(t, client.ExitDone, verify(early, "early", "--status", at("after/status.json"), "--recovery", r.ID)...)
 	failsWith(t, client.ExitFailed, howToAccept, verify(next, "next")...)
 	ends(t, client.ExitDone, verify(next, "next", "--recovery", r.ID)...)
-	failsWith(t, client.ExitFailed, "the checkpoint", verify(lost, "lost", "--status", at("after/status.json"), "--recovery", r.ID)...)
+	failsWith(t, client.ExitFailed, "lost in recovery "+r.ID[:12], verify(lost, "lost", "--status", at("after/status.json"), "--recovery", r.ID)...)
+	failsWith(t, client.ExitFailed, "lost its build in recovery "+r.ID[:12], "verify", at("lost/out/n"), "--farm", dir)
 
 	// Only the farm's directory has the id. The index of files was not in the backup.
 	old, recovered := at("early/out/hello"), "RECOVERED: you accept recovery "+r.ID[:12]

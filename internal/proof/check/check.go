@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"gavel/internal/base/shortid"
 	"gavel/internal/proof/cirun"
+	"gavel/internal/proof/failure"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -170,12 +172,18 @@ func (q *inquiry) openFarm() {
 	}
 	t.Genesis, t.Key = g, nil
 	q.report.Farm = &Farm{Name: g.Name, Cluster: hex.EncodeToString(id[:]), Named: t.Names(id), Simulated: g.Simulated}
-	if q.farm, err = dossier.OpenFarm(t, q.proof.Status); err == nil {
-		q.farm, err = q.farm.With(q.StatusLists...)
+	if q.farm, err = dossier.OpenFarm(t, q.proof.Status); err != nil {
+		q.report.fail("%v", err)
+		return
 	}
-	if err != nil {
+	newest, err := q.farm.With(q.StatusLists...)
+	if errors.Is(err, failure.ErrLost) {
+		q.openBuilds() // with the proof's own list, so that a recovery is not blamed for forged evidence
+	}
+	if err != nil && q.report.Verified() {
 		q.report.fail("%v", err)
 	}
+	q.farm = newest
 }
 
 // checkEvidence verifies the builds, checks each step against its build, reads the steps' inputs, and refuses records that the file does
@@ -198,8 +206,8 @@ func (q *inquiry) openBuilds() {
 		id := q.proof.Builds[i].ID
 		q.builds[id] = b
 		if b != nil && len(q.report.Failures) < maxBriefFailures { // past the limit, checkBuilds skips builds unpredictably
-			for _, failure := range b.Report.Failures {
-				q.report.fail("build %s: %s", shortid.Of(id), failure)
+			for _, why := range b.Report.Failures {
+				q.report.fail("build %s: %s", shortid.Of(id), why)
 			}
 		}
 	}

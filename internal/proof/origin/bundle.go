@@ -68,6 +68,9 @@ func ofBundle(given *dossier.Given, asked bool) (*Answer, error) {
 	if len(bad) > 0 || r.Assurance == nil {
 		switch {
 		case a.rejectUntrusted(given, readPartAgain(given, dossier.FileGenesis), readPartAgain(given, dossier.FileStatus)):
+		case len(bad) == 1 && failure.KindOf(r, bad[0]) == failure.Lost:
+			a.setEnding(Rejected, "Not verified: the farm lost this record", "The record was made before a recovery of the farm, which did not keep it.")
+			a.addReason(bad)
 		case lacksSigner(given, r, bad):
 			a.setEnding(Rejected, "Not verified: the record is not complete", "The bundle is a worker's statement, and nothing here shows that a worker of the farm signed it.")
 			a.say("Drop it together with %s, or with its signer's key. Do not use the file before that.", dossier.FileSummary)

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"gavel/api/client"
 	"gavel/api/refusal"
@@ -52,7 +53,7 @@ func gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	p, last, err := walk.File(ctx, lineageOf(farm), sum, o)
 	switch {
 	case errors.Is(err, walk.ErrUnknown):
-		return without(sum, "%v, as far as this key may see. Was it changed after its build, or built locally?", err), nil
+		return without(sum, "%v, as far as this key may see. Was it changed after its build, or built locally?%s", err, recoveryHint(farm)), nil
 	case errors.Is(err, walk.ErrForeign):
 		return without(sum, "%v. Give the --key that built it, or ask its owner for a proof (gavel prove)", err), nil
 	case errors.Is(err, walk.ErrPending):
@@ -81,6 +82,17 @@ func gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 		farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(refused))
 	}
 	return &Gathered{Proof: r.Gathered, Last: last.Step, Report: report}, nil
+}
+
+// recoveryHint returns a sentence, with a leading space, about the builds that a recovered farm has lost. It returns ""
+// for a farm that was never recovered.
+func recoveryHint(farm *client.Farm) string {
+	r := farm.Rosters().LastRecovery()
+	if r == nil {
+		return ""
+	}
+	date := func(millis int64) string { return time.UnixMilli(millis).UTC().Format(time.RFC3339) }
+	return fmt.Sprintf(" If it was built between %s and %s, the farm lost its build in recovery %.6x", date(r.Recovery.KeptMillis), date(r.Recovery.WallMillis), r.ID(farm.Cluster()))
 }
 
 func without(sum lineage.Sum, format string, args ...any) *Gathered {
