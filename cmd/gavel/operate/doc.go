@@ -16,7 +16,6 @@
 //	image_add.go         gavel image add
 //	image_allow.go       gavel image allow: the registries that the farm pulls from
 //	keys.go              gavel keys new and show
-//	keys_oldkey.go       what gavel keys rotate says about keeping the old key
 //	keys_rotate.go       gavel keys rotate, revoke and history
 //	worker.go            gavel worker, which runs a worker
 //	worker_list.go       gavel worker list, drain and remove

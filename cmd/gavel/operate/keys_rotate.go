@@ -17,6 +17,7 @@ import (
 	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/departure"
+	"gavel/cmd/gavel/internal/oldkey"
 	"gavel/cmd/gavel/internal/table"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -322,10 +323,10 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 		call.Term.Say("%s is now the key of the cluster. A coordinator that does not have it as next_cluster_key publishes no log until you start it again with this key; nothing is lost in the meantime", keys.Fingerprint(fresh.ID))
 	} else {
 		call.Term.Say("%s is now the key of %s", keys.Fingerprint(fresh.ID), name)
-		call.Term.Say("%s", switchAdvice(m.OldKey, fileOfOldKey(f, h), call.Args[1]))
+		call.Term.Say("%s", oldkey.SwitchAdvice(m.OldKey, oldkey.File(f, m.OldKey), call.Args[1]))
 	}
 	if cluster || !h.Revoked { // after a restore, the admin revokes and replaces an account's key without having it
-		call.Term.Say("%s", keepAdvice(h))
+		call.Term.Say("%s", oldkey.KeepAdvice(h.Role, m.OldKey))
 	}
 	report.SayReplaced(call.Term, h)
 	if sender != m.Account {

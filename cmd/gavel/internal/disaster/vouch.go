@@ -20,6 +20,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/admission"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/oldkey"
 	"gavel/internal/money/books"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -167,7 +168,7 @@ func (p *petition) send(ctx context.Context, f *client.Farm, term *cli.Terminal)
 		return cli.NotDone("the key was not replaced", err)
 	}
 	term.Say("%s is now the admin's key. Give it to the admin's commands with --key", keys.Fingerprint(keys.ID(p.NewKey)))
-	term.Say("keep any copy of the old key %s: only that key restores the backups that were made before now", keys.Fingerprint(p.OldKey))
+	term.Say("if a copy is left, %s", oldkey.KeepAdvice(admin.Role, p.OldKey))
 	report.SayReplaced(term, admin)
 	return nil
 }

@@ -1,4 +1,6 @@
-package operate
+// Package oldkey tells the owner of a replaced key why and how to keep it. It changes no file, and none of its advice
+// destroys a key, because older backups need the old keys.
+package oldkey
 
 import (
 	"fmt"
@@ -9,34 +11,34 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/client/access"
-	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/keys"
 )
 
-// keepAdvice says why a replaced key must be kept. old is the key's history from before the change.
-func keepAdvice(old *gavelv1.KeyHistory) string {
+// KeepAdvice says why a replaced key must be kept.
+func KeepAdvice(role string, oldID [32]byte) string {
 	why := "a farm that is restored from an older backup knows only that key"
-	switch old.Role {
+	switch role {
 	case escrow.Admin.String():
 		why = "only that key restores the backups that were made before now"
-	case ClusterName:
+	case raftfsm.RoleCluster:
 		why = "the coordinators need it until the log has everything that it signed, and so does a farm that is restored from an older backup"
 	}
-	return fmt.Sprintf("keep the old key %s: %s", fingerprintOf(old.Key), why)
+	return fmt.Sprintf("keep the old key %s: %s", keys.Fingerprint(oldID), why)
 }
 
-// fileOfOldKey returns the file of the connection's key if that is the replaced key, and otherwise "".
-func fileOfOldKey(f *client.Farm, old *gavelv1.KeyHistory) string {
-	if key, ok := f.Signer().(*access.Key); ok && key.ID == keys.ID(old.Key) {
+// File returns the file of the connection's key if that is the replaced key, and otherwise "".
+func File(f *client.Farm, oldID [32]byte) string {
+	if key, ok := f.Signer().(*access.Key); ok && key.ID == oldID {
 		return key.File
 	}
 	return ""
 }
 
-// switchAdvice says how to make commands use the new key without destroying the old one. The printed command does no
+// SwitchAdvice says how to make commands use the new key without destroying the old one. The printed command does no
 // harm if it runs twice, and each key is saved under a name of its own.
-func switchAdvice(oldID [32]byte, oldFile, newFile string) string {
+func SwitchAdvice(oldID [32]byte, oldFile, newFile string) string {
 	switch {
 	case !isRegular(newFile):
 		return "name the new key wherever the old one is named"

@@ -1,6 +1,6 @@
 //go:build unix
 
-package operate
+package oldkey
 
 import (
 	"os"
@@ -16,7 +16,7 @@ func TestThePrintedCommandKeepsEveryOldKey(t *testing.T) {
 	t.Chdir(t.TempDir())
 	files.Write(t, ".", map[string]string{"my key": "first", "b": "second", "c": "third", "c.pub": "public"})
 	for i, next := range []string{"b", "c"} {
-		_, command, _ := strings.Cut(switchAdvice([32]byte{byte(i)}, "my key", next), ": ")
+		_, command, _ := strings.Cut(SwitchAdvice([32]byte{byte(i)}, "my key", next), ": ")
 		if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", command, err, out)
 		}
