@@ -57,6 +57,7 @@
 //	download  download.go                 a build's outputs
 //	          download_attestations.go    its attestations and the status list
 //	          download_inputs.go          its action, inputs and image, for a rebuild
+//	          download_lists.go           the paths and digests of its inputs and its result
 //	          download_sideoutputs.go     its stdout, stderr and other files that are not compared
 //	          download_unwritten.go       the list of the files that a download did not write
 //	compare   compare.go                  how the workers' results differ (gavel diff)
