@@ -28,9 +28,10 @@ func DownloadCommand() *cobra.Command {
 		Use:   "download (BUILD | JOB) (-o DIR | --inputs DIR)",
 		Short: "fetch the outputs of a build, or its inputs",
 		Long: `Writes the outputs of a build into the directory DIR. They replace files of the
-same names, and other files stay. A file that changes during the download stays
-too, and the exit status is then 1. The files of a failed command need a new or
-empty DIR. gavel submit --download builds and fetches in one step.
+same names, and other files stay. gavel first saves a copy of a file, unless the
+build got its content or gavel wrote it. A file that changes during the download
+stays, and the exit status is then 1. The files of a failed command need a new
+or empty DIR. gavel submit --download builds and fetches in one step.
 
   gavel download test/gcc -o out
   gavel download 5f2c91aa --farm farm --inputs inputs
@@ -75,7 +76,7 @@ file has their commands and environment, so only you can read it.`,
 			if beside != nil {
 				unwritten, err = beside.download(ctx, f, id)
 			} else if to != "" {
-				err = f.Download(ctx, id, to)
+				err = downloadIntoEmpty(ctx, f, id, to)
 			}
 			if err != nil {
 				return err
@@ -117,11 +118,22 @@ func withStage(use func(stage string) error) error {
 	return use(stage)
 }
 
+// downloadIntoEmpty writes a build's result into a new or empty directory. It records the files, so that the next
+// download replaces them without saving copies.
+func downloadIntoEmpty(ctx context.Context, f *client.Farm, id [32]byte, dir string) error {
+	if err := f.Download(ctx, id, dir); err != nil {
+		return err
+	}
+	if entries, err := f.ListResult(ctx, id); err == nil { // the download is complete without a record
+		placing.NoteDownload(dir, entries)
+	}
+	return nil
+}
+
 // occupiedDir is a download's target directory that already contains files.
 type occupiedDir struct {
-	path     string
-	declared []string // the build's outputs
-	baseline placing.Baseline
+	path   string
+	target *placing.Target
 }
 
 func readOccupied(ctx context.Context, f *client.Farm, id [32]byte, dir string) (*occupiedDir, error) {
@@ -129,7 +141,7 @@ func readOccupied(ctx context.Context, f *client.Farm, id [32]byte, dir string) 
 	if err != nil {
 		return nil, err
 	}
-	return &occupiedDir{path: dir, declared: declared, baseline: placing.DownloadBaseline(dir, declared)}, nil
+	return &occupiedDir{path: dir, target: placing.NewDownloadTarget(dir, declared)}, nil
 }
 
 // download is like Farm.Download, but for a directory that already contains files. It writes nothing unless the build's
@@ -147,7 +159,11 @@ func (d *occupiedDir) download(ctx context.Context, f *client.Farm, id [32]byte)
 		if err != nil {
 			return fmt.Errorf("nothing was written to %s: %w", d.path, err)
 		}
-		left, err := placing.Add(d.path, d.baseline, d.declared, results)
+		d.target.FetchInputs(ctx, f, report)
+		left, err := d.target.Add(results)
+		if line := left.Copies.Line(""); line != "" {
+			f.Tell("%s", line)
+		}
 		unwritten = left.Unwritten("", placing.FetchCommand(f, report))
 		if err != nil {
 			for _, u := range unwritten {
@@ -191,8 +207,8 @@ func (f *SubmitFlags) placeResult(ctx context.Context, term *cli.Terminal, farm 
 		if result, err = declared.Fetch(ctx, farm, report, passed, stage); err != nil {
 			return err
 		}
-		result.Uploaded = f.uploaded
-		left, err = declared.Place(order.Dir, f.baseline, result)
+		f.target.FetchInputs(ctx, farm, report)
+		left, err = f.target.Place(result)
 		return err
 	})
 	if line := left.Copies.Line(""); line != "" {

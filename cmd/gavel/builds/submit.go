@@ -41,10 +41,9 @@ type SubmitFlags struct {
 	git          bool
 	withhold     bool
 	voice        console.Voice
-	logged       bool             // CarryOut writes the command's output in blocks
-	baseline     placing.Baseline // for --download
-	uploaded     placing.Uploaded // for --download
-	set          *pflag.FlagSet   // the command's flag set; flags that have no field in this struct are read from here
+	logged       bool            // CarryOut writes the command's output in blocks
+	target       *placing.Target // for --download
+	set          *pflag.FlagSet  // the command's flag set; flags that have no field in this struct are read from here
 
 	Given func(flag string) bool
 }
@@ -162,8 +161,8 @@ func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []str
 		case len(order.Action.Outputs)+len(order.Reports) == 0:
 			return nil, cli.Usage("--download has nothing to write: name the files with --output or --report")
 		}
-		f.baseline = declaredBy(order).Baseline(order.Dir)
-		order.Listed = f.uploaded.Note
+		f.target = placing.NewTarget(order.Dir, declaredBy(order))
+		order.Listed = f.target.NoteUpload
 		order.Products = declaredBy(order).Earlier(dir) // any other file there may be a source that the command changes
 	}
 	if i := slices.IndexFunc(order.Action.Outputs, client.IsPattern); i >= 0 {

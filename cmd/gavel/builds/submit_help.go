@@ -12,8 +12,9 @@ What COMMAND leaves at each --output is the result. --download writes it into
 DIR, and gavel download fetches it later. The next build with --download does
 not get that result, unless you have changed it, git tracks it, or it has
 replaced an input. --download keeps a file that you change while gavel runs, and
-names each output that it does not write. Without --output the build is a test,
-and the exit status is the result.
+names each output that it does not write. It saves a copy before it replaces
+content of yours that the build did not get. Without --output the build is a
+test, and the exit status is the result.
 
 A terminal shows what COMMAND prints, and then at most six lines: outcome,
 trust, time and cost, the auction's winner and price, outputs, link, and the

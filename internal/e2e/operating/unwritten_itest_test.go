@@ -118,6 +118,54 @@ func TestUntrackedSourcesAreNotLost(t *testing.T) {
 	has(t, filepath.Join(saved[1], "notes"), "mine")
 }
 
+// gavel download -o . once replaced work that was saved after the build, without a copy.
+func TestADownloadSavesOnlyContentThatTheBuildDidNotGet(t *testing.T) {
+	f := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private")
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	top := projectWith(t, map[string]string{"sub/text": "one\n"})
+	dir := filepath.Join(top, "sub")
+	gavel := func(command string, args ...string) (printed, said string) {
+		t.Helper()
+		code, printed, said := farmtest.Call(t.Context(), append([]string{command, "--farm", f.Dir}, args...)...)
+		if code != client.ExitDone {
+			t.Fatalf("gavel %s: exit status %d\n%s", command, code, said)
+		}
+		return printed, said
+	}
+	submit := func(flags ...string) string {
+		printed, _ := gavel("submit", append(flags, "--json", "--output", "text", dir, "--", "sh", "-c", formatter)...)
+		var r client.Report
+		if err := json.Unmarshal([]byte(printed), &r); err != nil {
+			t.Fatal(err)
+		}
+		return r.Build
+	}
+	savedIn := regexp.MustCompile(`replaced text, .* saved in (.*)`)
+	downloadQuietly := func(build, to, want string) {
+		t.Helper()
+		if _, said := gavel("download", build, "-o", to); savedIn.MatchString(said) {
+			t.Errorf("a needless copy:\n%s", said)
+		}
+		has(t, filepath.Join(to, "text"), want)
+	}
+
+	first := submit("--source", "git+https://example.org/project@"+files.GitIn(t, top, "rev-parse", "HEAD")) // it runs in sub
+	downloadQuietly(first, dir, "ONE")
+	files.Write(t, dir, map[string]string{"text": "two\n"})
+	second := submit()
+	downloadQuietly(second, dir, "TWO")
+	empty := t.TempDir()
+	downloadQuietly(first, empty, "ONE")
+	downloadQuietly(second, empty, "TWO")
+
+	_, said := gavel("download", first, "-o", dir)
+	saved := savedIn.FindStringSubmatch(said)
+	if saved == nil {
+		t.Fatalf("no copy is named:\n%s", said)
+	}
+	has(t, filepath.Join(saved[1], "text"), "TWO")
+}
+
 // notWritten reads the JSON of gavel run or gavel submit.
 func notWritten(t *testing.T, printed string) []client.Unwritten {
 	t.Helper()

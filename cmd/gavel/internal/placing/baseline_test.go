@@ -28,11 +28,12 @@ func TestAFileThatHasChangedSinceTheBaselineIsKept(t *testing.T) {
 		"deleted":                {func() error { return os.Remove("d/old") }, []string{"d/old"}},
 		"created":                {func() error { return errors.Join(write("app", "own"), write("d/fresh", "own")) }, []string{"app", "d/fresh"}},
 		"another link":           {func() error { return errors.Join(os.Remove("link"), os.Symlink("d", "link")) }, []string{"link"}},
+		"a directory for a file": {func() error { return errors.Join(os.Remove("text"), os.Mkdir("text", 0o755)) }, []string{"text"}},
 		"a file for a directory": {func() error { return errors.Join(os.RemoveAll("d"), write("d", "own")) }, []string{"d"}},
 	} {
-		for how, place := range map[string]func(Declared, Baseline, Result) (Left, error){
-			"Place": func(d Declared, b Baseline, r Result) (Left, error) { return d.Place(".", b, r) },
-			"Add":   func(d Declared, b Baseline, r Result) (Left, error) { return Add(".", b, d.Outputs, r.Outputs) },
+		for how, place := range map[string]func(*Target, Result) (Left, error){
+			"Place": (*Target).Place,
+			"Add":   func(to *Target, r Result) (Left, error) { return to.Add(r.Outputs) },
 		} {
 			t.Run(how+"/"+name, func(t *testing.T) {
 				t.Setenv("XDG_CACHE_HOME", t.TempDir())
@@ -42,17 +43,17 @@ func TestAFileThatHasChangedSinceTheBaselineIsKept(t *testing.T) {
 					t.Fatal(err)
 				}
 				d := Declared{Outputs: []string{"app", "d", "link", "text"}}
-				baseline := d.Baseline(".")
+				target := NewTarget(".", d)
 				if err := c.meanwhile(); err != nil {
 					t.Fatal(err)
 				}
-				edited := d.Baseline(".")
+				edited := readBaseline(".", d.Outputs)
 				made := map[string]string{"app": "new", "d/fresh": "new", "d/old": "new", "link": "new", "text": "new"}
-				left, err := place(d, baseline, Result{Outputs: results(t, made)})
+				left, err := place(target, Result{Outputs: results(t, made)})
 				if err != nil || !slices.Equal(left.Changed, c.kept) {
 					t.Fatalf("it kept %v, want %v: %v", left.Changed, c.kept, err)
 				}
-				now := d.Baseline(".")
+				now := readBaseline(".", d.Outputs)
 				for _, p := range append(c.kept, "d/notes") {
 					if now[p] != edited[p] {
 						t.Errorf("the change of %s is lost", p)
@@ -86,7 +87,7 @@ func TestAnOutputThatCannotBeWrittenIsNamedAndStopsNoOther(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	dir, d := t.TempDir(), Declared{Outputs: []string{"a", "b"}}
 	files.Write(t, dir, map[string]string{"a/notes": "own"})
-	left, err := d.Place(dir, d.Baseline(dir), Result{Outputs: results(t, map[string]string{"a": "1", "b": "1"})})
+	left, err := NewTarget(dir, d).Place(Result{Outputs: results(t, map[string]string{"a": "1", "b": "1"})})
 	if _, missing := os.Stat(filepath.Join(dir, "b")); err == nil || missing != nil || !slices.Equal(left.Failed, []string{"a"}) {
 		t.Errorf("%+v, %v, %v", left, err, missing)
 	}

@@ -26,11 +26,12 @@ func (c Copies) Line(dir string) string {
 	if len(c.Paths) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("replaced %s, which the build did not get. The old content is saved in %s", words.Paths(below(dir, c.Paths)), c.Dir)
+	return fmt.Sprintf("replaced %s, whose content the build did not get. The old content is saved in %s", words.Paths(below(dir, c.Paths)), c.Dir)
 }
 
-// save copies the file or link at p.
-func (c *Copies) save(root *os.Root, p string) (err error) {
+// save copies the file or link at p. It returns errChanged unless the copy has the content of the fingerprint `want`,
+// because the file may change while it is read.
+func (c *Copies) save(root *os.Root, p, want string) (err error) {
 	if c.Dir == "" {
 		if c.Dir, err = newCopiesDir(); err != nil {
 			return err
@@ -43,7 +44,14 @@ func (c *Copies) save(root *os.Root, p string) (err error) {
 	if err := copyOut(root, p, to); err != nil {
 		return err
 	}
-	c.Paths = append(c.Paths, p)
+	copies, err := os.OpenRoot(c.Dir)
+	if err != nil {
+		return err
+	}
+	defer copies.Close()
+	if !sameContent(fingerprintAt(copies, p), want) {
+		return errChanged
+	}
 	return nil
 }
 

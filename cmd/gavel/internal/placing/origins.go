@@ -1,67 +1,60 @@
 package placing
 
 import (
-	"context"
-	"path"
-	"path/filepath"
-	"sync"
+	"bytes"
 
-	"gavel/cas/tree"
+	"gavel/api/client/upload"
 	"gavel/internal/base/checkout"
 )
 
-// Uploaded is the set of paths that a build got as inputs. Unless Note is called, the inputs are assumed to be the
-// files that git tracks.
-type Uploaded struct{ paths map[string]bool }
-
-// Note records the paths of a build's input files. It is meant as the callback client.Order.Listed.
-func (u *Uploaded) Note(inputs []tree.Entry) {
-	u.paths = map[string]bool{}
-	for _, e := range inputs {
-		if e.Type != tree.Dir {
-			u.paths[e.Path] = true
-		}
+// needsCopy reports whether the file at a result's path must be saved before the result replaces it.
+func (pl *placer) needsCopy(m upload.Made) bool {
+	before := pl.baseline[m.Path]
+	if before == "" || sameContent(before, fingerprint(m.Entry)) {
+		return false
 	}
+	return !pl.gavelWrote(m.Path) && !pl.buildGot(m.Path)
 }
 
-// origins classifies the files of a directory: whether they were inputs of the build, and whether git ignores them.
-type origins struct {
-	dir      string
-	uploaded Uploaded
-	git      func() *checkout.Checkout // returns nil if git cannot tell
-}
+// gavelWrote reports whether the file at p has the bytes of an earlier result.
+func (pl *placer) gavelWrote(p string) bool { return sameContent(pl.baseline[p], pl.written[p]) }
 
-func originsIn(dir string, uploaded Uploaded) origins {
-	return origins{dir: dir, uploaded: uploaded, git: sync.OnceValue(func() *checkout.Checkout {
-		c, _ := checkout.Open(context.Background(), dir) // results are placed after Ctrl-C too
-		return c
-	})}
-}
-
-// isInput reports whether the file at p was an input of the build. Such a file belongs to the user, even if the build
-// overwrites it.
-func (o origins) isInput(p string) bool {
-	if o.uploaded.paths != nil {
-		return o.uploaded.paths[o.resolved(p)]
+// buildGot reports whether the file at p has the bytes that the build got, apart from line ends that git has converted.
+func (pl *placer) buildGot(p string) bool {
+	got := pl.input(p)
+	if sameContent(got, pl.baseline[p]) {
+		return true
 	}
-	f, _ := o.git().Lookup(o.resolved(p))
-	return f.Tracked
-}
-
-// isIgnored reports whether git ignores the file at p.
-func (o origins) isIgnored(p string) bool {
-	_, listed := o.git().Lookup(o.resolved(p))
-	return o.git() != nil && !listed
-}
-
-// resolved returns p with the symbolic links in its parent directories resolved, which is how git and an upload name
-// the file.
-func (o origins) resolved(p string) string {
-	top, err := filepath.EvalSymlinks(o.dir)
-	parent, parentErr := filepath.EvalSymlinks(filepath.Join(o.dir, path.Dir(p)))
-	below, relErr := filepath.Rel(top, parent)
-	if err != nil || parentErr != nil || relErr != nil {
-		return p
+	if got == "" || !pl.inGit(p).CRLF {
+		return false
 	}
-	return path.Join(filepath.ToSlash(below), path.Base(p))
+	text, err := pl.root.ReadFile(p)
+	if err != nil || !sameContent(fingerprintOf(text), pl.baseline[p]) {
+		return false
+	}
+	return sameContent(got, fingerprintOf(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))))
+}
+
+// staysUsers reports whether the file at a result's path still belongs to the user after the result is written. A
+// formatted source does: it holds the user's work, which the result of another build may lack.
+func (pl *placer) staysUsers(m upload.Made) bool {
+	before := pl.baseline[m.Path]
+	if before == "" || pl.gavelWrote(m.Path) {
+		return false
+	}
+	return sameContent(before, fingerprint(m.Entry)) || pl.isInput(m.Path)
+}
+
+// isInput reports whether the build got any version of the file at p. If the inputs are unknown, they are assumed to be
+// the files that git tracks.
+func (pl *placer) isInput(p string) bool {
+	if pl.inputs == nil {
+		return pl.inGit(p).Tracked
+	}
+	return pl.input(p) != ""
+}
+
+func (pl *placer) inGit(p string) checkout.File {
+	f, _ := pl.git().Lookup(pl.resolved(p))
+	return f
 }

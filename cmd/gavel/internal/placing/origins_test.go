@@ -1,6 +1,7 @@
 package placing
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/testkit/files"
 )
@@ -15,17 +17,27 @@ import (
 // built places the outputs of a build that got these inputs.
 func built(t *testing.T, d Declared, dir string, made map[string]string, inputs ...string) Copies {
 	t.Helper()
-	var entries []tree.Entry
-	for _, p := range inputs {
-		entries = append(entries, tree.Entry{Path: p, Type: tree.File})
-	}
-	r := Result{Outputs: results(t, made)}
-	r.Uploaded.Note(entries)
-	left, err := d.Place(dir, d.Baseline(dir), r)
+	target := NewTarget(dir, d)
+	target.NoteUpload(slices.DeleteFunc(scan(t, dir), func(e tree.Entry) bool { return !slices.Contains(inputs, e.Path) }))
+	left, err := target.Place(Result{Outputs: results(t, made)})
 	if err != nil || len(left.Changed) > 0 {
 		t.Fatalf("%+v, %v", left, err)
 	}
 	return left.Copies
+}
+
+func scan(t *testing.T, dir string) []tree.Entry {
+	t.Helper()
+	entries, err := tree.Scan(t.Context(), dir, tree.Options{})
+	must(t, err)
+	return entries
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 func wantText(t *testing.T, dir, p, want string) {
@@ -54,7 +66,8 @@ func TestAnInputStaysTheUsersFile(t *testing.T) {
 
 // gavel run once replaced an untracked file with the empty output of a job that had not got it.
 func TestAFileWithoutAnotherCopyIsSaved(t *testing.T) {
-	for name, want := range map[string][]string{"git": {"d/notes"}, "no git": {"d/ignored", "d/notes"}} {
+	want := []string{"d/ignored", "d/notes"}
+	for _, name := range []string{"git", "no git"} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("XDG_CACHE_HOME", t.TempDir())
 			dir, d := t.TempDir(), Declared{Outputs: []string{"d"}}
@@ -91,8 +104,97 @@ func TestAFileThatCannotBeSavedStays(t *testing.T) {
 	r := Result{Outputs: results(t, map[string]string{"notes": "1"})}
 	t.Setenv("XDG_CACHE_HOME", filepath.Join(dir, "notes"))
 	t.Setenv("TMPDIR", filepath.Join(dir, "notes"))
-	if left, err := d.Place(dir, d.Baseline(dir), r); err == nil || !slices.Equal(left.Failed, d.Outputs) {
+	if left, err := NewTarget(dir, d).Place(r); err == nil || !slices.Equal(left.Failed, d.Outputs) {
 		t.Errorf("%+v, %v", left, err)
 	}
 	wantText(t, dir, "notes", "mine")
+}
+
+// gavel run once lost uncommitted work that was in the stash while the job's files were uploaded.
+func TestAFileThatDifferedOnlyDuringTheUploadIsKept(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"text": "work"})
+	target := NewTarget(dir, Declared{Outputs: []string{"text"}})
+	files.Write(t, dir, map[string]string{"text": "old"})
+	target.NoteUpload(scan(t, dir))
+	files.Write(t, dir, map[string]string{"text": "work"})
+	left, err := target.Place(Result{Outputs: results(t, map[string]string{"text": "OLD"})})
+	if err != nil || !slices.Equal(left.Changed, []string{"text"}) {
+		t.Errorf("%+v, %v", left, err)
+	}
+	wantText(t, dir, "text", "work")
+}
+
+// A formatted source that came out of the stash during a run once counted as gavel's, and the next run removed it.
+func TestAFileThatAppearsWithTheResultsContentStaysTheUsers(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir := t.TempDir()
+	d := Declared{Outputs: []string{"src"}}
+	work := map[string]string{"src/new": "WORK"}
+	target := NewTarget(dir, d)
+	files.Write(t, dir, work)
+	target.NoteUpload(scan(t, dir))
+	_, err := target.Place(Result{Outputs: results(t, work)})
+	must(t, err)
+	built(t, d, dir, map[string]string{"src/other": "1"})
+	wantText(t, dir, "src/new", "WORK")
+}
+
+func TestAFileThatTheUploadConvertsIsReplaced(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"crlf": "a\r\n", "filtered": "mine"})
+	files.GitIn(t, dir, "init")
+	files.GitIn(t, dir, "config", "core.autocrlf", "true")
+	files.GitIn(t, dir, "add", ".")
+	target := NewTarget(dir, Declared{Outputs: []string{"crlf", "filtered"}})
+	got := cas.Of([]byte("a\n"))
+	target.NoteUpload([]tree.Entry{{Path: "crlf", Type: tree.File, Digest: got, Executable: true}, {Path: "filtered", Type: tree.File, Digest: got}})
+	left, err := target.Place(Result{Outputs: results(t, map[string]string{"crlf": "A\n", "filtered": "A\n"})})
+	if err != nil || left.Changed != nil || !slices.Equal(left.Copies.Paths, []string{"filtered"}) {
+		t.Errorf("%+v, %v", left, err)
+	}
+	wantText(t, dir, "crlf", "A\n")
+}
+
+func TestADownloadSavesAFormattedSourceButNoEarlierResult(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"text": "work"})
+	built(t, Declared{Outputs: []string{"text"}}, dir, map[string]string{"text": "WORK"}, "text")
+	app := Declared{Outputs: []string{"app"}}
+	built(t, app, dir, map[string]string{"app": "1"})
+	left, err := NewDownloadTarget(dir, []string{"app", "text"}).Add(results(t, map[string]string{"app": "2", "text": "OLD"}))
+	if err != nil || !slices.Equal(left.Copies.Paths, []string{"text"}) {
+		t.Fatalf("%+v, %v", left, err)
+	}
+	wantText(t, left.Copies.Dir, "text", "WORK")
+	if c := built(t, app, dir, map[string]string{"app": "3"}); c.Paths != nil {
+		t.Errorf("a downloaded file was saved: %+v", c)
+	}
+}
+
+func TestACopyOfOtherContentDoesNotCount(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"text": "stashed"})
+	root, err := os.OpenRoot(dir)
+	must(t, err)
+	defer root.Close()
+	c := Copies{Dir: t.TempDir()}
+	if err := c.save(root, "text", fingerprintOf([]byte("work"))); !errors.Is(err, errChanged) {
+		t.Errorf("got %v, want errChanged", err)
+	}
+}
+
+// The link was once removed like an empty directory, together with a stale result behind it.
+func TestALinkAboveAStaleResultStays(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"build/": ""})
+	must(t, os.Symlink("build", filepath.Join(dir, "dist")))
+	for _, name := range []string{"dist/a", "dist/b"} {
+		must(t, placeNow(dir, []string{"dist"}, results(t, map[string]string{name: "1"})))
+	}
+	wantText(t, dir, "build/b", "1")
 }

@@ -29,7 +29,7 @@ func results(t *testing.T, content map[string]string) (all []upload.Made) {
 // placeNow writes outputs as a command does during which nothing has changed.
 func placeNow(dir string, outputs []string, made []upload.Made) error {
 	d := Declared{Outputs: outputs}
-	left, err := d.Place(dir, d.Baseline(dir), Result{Outputs: made})
+	left, err := NewTarget(dir, d).Place(Result{Outputs: made})
 	return errors.Join(err, ChangedError(left.Unwritten("", "")))
 }
 
@@ -63,10 +63,11 @@ func TestPlaceStaysInTheProject(t *testing.T) {
 }
 
 func TestAddReplacesOnlyFilesOfTheSameName(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{"app": "old", "main.c": "mine", "d/notes": "mine"})
 	declared := []string{"app", "d/lib"}
-	if _, err := Add(dir, DownloadBaseline(dir, declared), declared, results(t, map[string]string{"app": "new", "d/lib": "new"})); err != nil {
+	if _, err := NewDownloadTarget(dir, declared).Add(results(t, map[string]string{"app": "new", "d/lib": "new"})); err != nil {
 		t.Fatal(err)
 	}
 	for p, want := range map[string]string{"app": "new", "d/lib": "new", "main.c": "mine", "d/notes": "mine"} {
@@ -81,7 +82,7 @@ func TestAFailedBuildLeavesTheOutputsAndReplacesTheReports(t *testing.T) {
 	dir, d := t.TempDir(), Declared{Outputs: []string{"app"}, Reports: []string{"junit.xml"}}
 	passed := Result{Outputs: results(t, map[string]string{"app": "1"}), Reports: results(t, map[string]string{"junit.xml": "passed"})}
 	for _, r := range []Result{passed, {}} {
-		if _, err := d.Place(dir, d.Baseline(dir), r); err != nil {
+		if _, err := NewTarget(dir, d).Place(r); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -91,13 +92,14 @@ func TestAFailedBuildLeavesTheOutputsAndReplacesTheReports(t *testing.T) {
 }
 
 func TestAddWritesNothingOfAResultWithUndeclaredPaths(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{"Makefile": "mine", ".git/hooks/pre-commit": "mine"})
 	if err := os.Symlink(".git/hooks", filepath.Join(dir, "out")); err != nil { // an earlier result may have been this link
 		t.Fatal(err)
 	}
 	for _, stray := range []string{"Makefile", ".git/hooks/pre-commit", "out/pre-commit"} {
-		_, err := Add(dir, Baseline{}, []string{"app", "out"}, results(t, map[string]string{"app": "1", stray: "theirs"}))
+		_, err := NewDownloadTarget(dir, []string{"app", "out"}).Add(results(t, map[string]string{"app": "1", stray: "theirs"}))
 		got, _ := os.ReadFile(filepath.Join(dir, stray))
 		if _, missing := os.Stat(filepath.Join(dir, "app")); err == nil || missing == nil || string(got) != "mine" {
 			t.Errorf("%s has %q: %v", stray, got, err)
@@ -113,7 +115,7 @@ func TestOnlyAnUntouchedResultCountsAsEarlier(t *testing.T) {
 	if got := d.Earlier(dir); got != nil {
 		t.Errorf("before any build, %v count as earlier results", got)
 	}
-	if _, err := d.Place(dir, d.Baseline(dir), Result{Outputs: results(t, map[string]string{"app": "1", "d/a/b": "1", "edited": "1", "mixed/z": "1"})}); err != nil {
+	if _, err := NewTarget(dir, d).Place(Result{Outputs: results(t, map[string]string{"app": "1", "d/a/b": "1", "edited": "1", "mixed/z": "1"})}); err != nil {
 		t.Fatal(err)
 	}
 	files.Write(t, dir, map[string]string{"edited": "mine", "mixed/notes": "mine"})

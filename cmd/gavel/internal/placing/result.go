@@ -3,7 +3,6 @@ package placing
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -39,11 +38,12 @@ func Stage(ctx context.Context, farm *client.Farm, id [32]byte, stage string) ([
 // Declared has the paths of a build's outputs and reports, relative to the directory that was uploaded.
 type Declared struct{ Outputs, Reports []string }
 
+func (d Declared) paths() []string { return slices.Concat(d.Outputs, d.Reports) }
+
 // Result lists a build's downloaded files, which are still in a staging directory. Their paths are relative to the
 // directory that was uploaded.
 type Result struct {
 	Outputs, Reports []upload.Made
-	Uploaded         Uploaded // what the build got
 }
 
 // Fetch downloads a build's reports into a new directory, and its outputs if the build has passed.
@@ -72,28 +72,6 @@ func (d Declared) Fetch(ctx context.Context, farm *client.Farm, report *client.R
 		}
 	}
 	return r, nil
-}
-
-// Place writes a build's result into dir. If the result has no outputs, earlier outputs stay, but earlier reports are
-// always replaced. A file that has changed since the baseline is not overwritten. A file that exists nowhere else is
-// backed up before it is replaced.
-func (d Declared) Place(dir string, baseline Baseline, r Result) (Left, error) {
-	removeOldCopies()
-	pl := placer{dir: dir, baseline: baseline, origins: originsIn(dir, r.Uploaded)}
-	var problems []error
-	if len(r.Outputs) > 0 {
-		problems = append(problems, pl.replace(d.Outputs, r.Outputs))
-	}
-	if len(d.Reports) > 0 {
-		problems = append(problems, pl.replace(d.Reports, r.Reports))
-	}
-	return pl.left, errors.Join(problems...)
-}
-
-// Earlier returns the declared paths in dir that contain only files that Place wrote earlier and that are unchanged. A
-// file that was an input of the build does not count as written by Place.
-func (d Declared) Earlier(dir string) []string {
-	return slices.Concat(untouched(dir, d.Outputs), untouched(dir, d.Reports))
 }
 
 // Usable reports whether a build has outputs that a later step can use. The exit status does not show that, because

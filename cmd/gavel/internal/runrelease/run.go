@@ -17,6 +17,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/joblogin"
+	"gavel/cmd/gavel/internal/placing"
 	"gavel/internal/reapi/buildevents"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/ordering"
@@ -100,7 +101,8 @@ gavel logs, status, download, cancel and explain take a job's name, also in
 another terminal while the job runs.
 
 A file that you change during the run is kept. Gavel names each output that it
-does not write, and says how to get it.
+does not write, and says how to get it. It saves a copy before it replaces
+content of yours that the job did not get.
 
 Exit status: that of gavel submit for the worst job, and at least 1 if an output
 was not written. It is 2 for a mistake in gavel.toml, and then nothing is
@@ -145,7 +147,7 @@ func (s *settings) run(ctx context.Context, term *cli.Terminal, names []string) 
 		return list(term, tasks, s.json)
 	}
 	for _, t := range tasks {
-		t.baseline = t.declared().Baseline(t.order.Dir)
+		t.target = placing.NewTarget(t.order.Dir, t.declared())
 	}
 	if s.proofs != "" {
 		if why := s.unlikeCommit(ctx, tasks); why != "" {

@@ -42,15 +42,15 @@ const (
 // to the task's goroutine once it has started.
 type task struct {
 	*jobfile.Job
-	order    *client.Order
-	recipe   *recipe.Job // nil unless the run is a release, or rehearses one
-	proved   bool        // the run is a release
-	warn     bool        // a result that is not verified counts as a success
-	clock    bool        // only the table [release] asks for variation
-	needs    []*task
-	baseline placing.Baseline // nil in a release
-	alone    bool             // no other task ran beside it
-	state    string
+	order  *client.Order
+	recipe *recipe.Job // nil unless the run is a release, or rehearses one
+	proved bool        // the run is a release
+	warn   bool        // a result that is not verified counts as a success
+	clock  bool        // only the table [release] asks for variation
+	needs  []*task
+	target *placing.Target // nil in a release
+	alone  bool            // no other task ran beside it
+	state  string
 
 	farm             *client.Farm   // its account ordered the build
 	note             *runnotes.Note // names its newest build; nil until it has one
@@ -59,7 +59,6 @@ type task struct {
 	err              error
 	code             int // its exit status
 	took             time.Duration
-	uploaded         placing.Uploaded
 	outputs, reports []upload.Made      // relative to its Dir
 	unwritten        []client.Unwritten // set when the results are placed
 }
@@ -211,7 +210,7 @@ func (t *task) nextOrder() (*client.Order, error) {
 		return t.finishedOrder()
 	}
 	order := *t.order
-	order.Listed = t.uploaded.Note
+	order.Listed = t.target.NoteUpload
 	for _, need := range t.needs {
 		for _, m := range need.outputs {
 			if seen, ok := t.Sees(need.Job, m.Path); ok {
@@ -235,6 +234,9 @@ func (t *task) download(ctx context.Context, dir string) error {
 	}
 	result, err := t.declared().Fetch(ctx, t.farm, t.report, t.code == client.ExitDone, dir)
 	t.outputs, t.reports = result.Outputs, result.Reports
+	if t.target != nil {
+		t.target.FetchInputs(ctx, t.farm, t.report)
+	}
 	return err
 }
 
@@ -244,7 +246,7 @@ func (t *task) writeResults(term *cli.Terminal, farm *client.Farm) error {
 	var left placing.Left
 	var err error
 	if t.report != nil {
-		left, err = declared.Place(t.order.Dir, t.baseline, placing.Result{Outputs: t.outputs, Reports: t.reports, Uploaded: t.uploaded})
+		left, err = t.target.Place(placing.Result{Outputs: t.outputs, Reports: t.reports})
 	}
 	if line := left.Copies.Line(t.Dir); line != "" {
 		term.Say("%s", line)
