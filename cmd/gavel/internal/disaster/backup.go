@@ -40,32 +40,32 @@ a coordinator.
 
   gavel backup monday.tar --farm farm
   gavel backup monday.tar --check  # reads the whole file, and says what it has
+  gavel backup - --farm farm >tuesday.tar
+
+The FILE - is standard output, and all messages then go to standard error. If the
+command fails, it leaves an incomplete backup there, which --check and gavel
+restore refuse. With --check, - is standard input.
 
 The file is secret. It has all inputs and outputs, and the cluster's key. If --farm
 is a directory, it also has the keys of the requester and of the workers there.
 The command lists them. It never has a coordinator's own keys, so nobody can run
 the farm from it without the admin's key.
 
-gavel restore needs the admin's key. Keep a copy of it elsewhere, or add it with
---with-admin-key. Blobs in S3 or a CAS are not in the file.`,
+gavel restore needs the key that the admin has now, even if it is replaced later.
+Keep a copy of it elsewhere, or add it with --with-admin-key. Blobs in S3 or a CAS
+are not in the file.`,
 		Args: cli.Wants("FILE"),
 	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
-		if !check {
-			if err := writeBackup(ctx, call, call.Args[0], withAdmin); err != nil {
-				return err
-			}
+		switch {
+		case check:
+			return checkBackup(ctx, call)
+		case call.Args[0] == standardStream:
+			return streamBackup(ctx, call, withAdmin)
 		}
-		head, err := readFile(ctx, call.Args[0], func(from io.Reader) (*backup.Head, error) {
-			return backup.Read(from, func(backup.File, io.Reader) error { return nil })
-		})
-		if err != nil {
+		if err := writeBackup(ctx, call, call.Args[0], withAdmin); err != nil {
 			return err
 		}
-		if call.JSON {
-			return call.Term.JSON(head)
-		}
-		describe(call.Term, call.Args[0], head)
-		return nil
+		return checkBackup(ctx, call)
 	})
 	c.Flags().BoolVar(&withAdmin, "with-admin-key", false, "add keys/admin of the farm's directory; whoever has the file then owns the farm")
 	c.Flags().BoolVar(&check, "check", false, "check FILE, and ask no farm")
@@ -73,7 +73,10 @@ gavel restore needs the admin's key. Keep a copy of it elsewhere, or add it with
 	return c
 }
 
-func describe(term *cli.Terminal, file string, h *backup.Head) {
+func describe(term *cli.Terminal, file string, h *backup.Head, asJSON bool) error {
+	if asJSON {
+		return term.JSON(h)
+	}
 	term.Print("%s is a whole backup of farm %s", file, h.Cluster)
 	term.Print("taken from %s at %s: entry %d, %s, %s of the log", h.Coordinator, h.Taken.Format(time.RFC3339), h.Entry, plural.Of(h.Builds, "build", "builds"), plural.Of(h.Leaves, "leaf", "leaves"))
 	term.Print("it has these private keys: %s", cmp.Or(strings.Join(h.Keys, ", "), "none"))
@@ -86,21 +89,34 @@ func describe(term *cli.Terminal, file string, h *backup.Head) {
 	if h.Lacks != "" {
 		term.Print("it may lack blobs that only other coordinators had: %s", h.Lacks)
 	}
+	return nil
 }
 
-// readFile opens the backup at path and passes it to read. It closes the file when ctx ends, which aborts the reading.
-func readFile(ctx context.Context, path string, read func(io.Reader) (*backup.Head, error)) (*backup.Head, error) {
-	f, err := os.Open(path)
+// checkBackup reads a whole backup, and says what it has.
+func checkBackup(ctx context.Context, call *connect.Call) error {
+	in := source{path: call.Args[0], stdin: call.Command.InOrStdin()}
+	head, err := in.read(ctx, func(from io.Reader) (*backup.Head, error) {
+		return backup.Read(from, func(backup.File, io.Reader) error { return nil })
+	})
 	if err != nil {
-		return nil, cli.Refused(err)
+		return err
 	}
-	defer f.Close()
-	defer context.AfterFunc(ctx, func() { _ = f.Close() })() // nothing is written to it
-	head, err := read(bufio.NewReader(f))
+	return describe(call.Term, in.name(), head, call.JSON)
+}
+
+// streamBackup downloads a backup from the farm to standard output. It makes no file.
+func streamBackup(ctx context.Context, call *connect.Call, withAdmin bool) error {
+	if cli.IsTerminal(call.Term.Out) {
+		return cli.Refused(errors.New("standard output is a terminal, and a backup has private keys: nothing was done. Add >FILE, and leave out the -t of kubectl, docker or ssh"))
+	}
+	d, err := newDownload(ctx, call, withAdmin)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, cmp.Or(ctx.Err(), err))
+		return err
 	}
-	return head, nil
+	if err := writeStandardOutput(call.Term, func(to io.Writer) error { return d.copyTo(ctx, to) }); err != nil {
+		return fmt.Errorf("the backup failed, so delete any output: %w", err)
+	}
+	return describe(&cli.Terminal{Out: call.Term.Err, Err: call.Term.Err}, "standard output", d.head, call.JSON)
 }
 
 // writeBackup downloads a backup from the farm into a new file. The file appears under path only when it is complete.
@@ -108,47 +124,68 @@ func writeBackup(ctx context.Context, call *connect.Call, path string, withAdmin
 	if _, err := os.Lstat(path); err == nil {
 		return cli.Refused(fmt.Errorf("%s exists already: nothing was done. Name a new file, or check this one with --check", path))
 	}
-	f, err := call.Connect(ctx)
+	d, err := newDownload(ctx, call, withAdmin)
 	if err != nil {
 		return err
 	}
-	own := ownFiles(f.Dir, withAdmin)
-	if withAdmin && own[backup.Keys+farmdir.KeyAdmin] == "" {
-		return cli.Usage("--with-admin-key needs --farm to be a farm's directory that contains keys/admin")
-	}
-	stream, err := gavelv1.NewMembershipClient(f.CASConn()).Backup(ctx, &gavelv1.BackupRequest{})
-	if err == nil {
-		err = durable.File{Temp: ".backup-*", Mode: 0o600, New: true}.Stream(path, func(to io.Writer) error {
-			buffered := bufio.NewWriter(to)
-			return cmp.Or(relay(&backupReader{stream: stream}, buffered, own), buffered.Flush())
-		})
-	}
-	if err != nil {
+	file := durable.File{Temp: ".backup-*", Mode: 0o600, New: true}
+	if err := file.Stream(path, func(to io.Writer) error { return d.copyTo(ctx, to) }); err != nil {
 		return fmt.Errorf("no backup was written: %w", err)
 	}
 	return nil
 }
 
-// relay copies a backup and validates it. It adds each local file in own, by its name in the backup, unless the backup
-// already contains that name.
-func relay(from io.Reader, to io.Writer, own map[string]string) error {
-	w, err := backup.NewWriter(to)
+// download fetches one backup from a farm.
+type download struct {
+	farm gavelv1.MembershipClient
+	own  map[string]string // see ownFiles
+	head *backup.Head      // set by copyTo
+}
+
+func newDownload(ctx context.Context, call *connect.Call, withAdmin bool) (*download, error) {
+	f, err := call.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	own := ownFiles(f.Dir, withAdmin)
+	if withAdmin && own[backup.Keys+farmdir.KeyAdmin] == "" {
+		return nil, cli.Usage("--with-admin-key needs --farm to be a farm's directory that contains keys/admin")
+	}
+	return &download{farm: gavelv1.NewMembershipClient(f.CASConn()), own: own}, nil
+}
+
+func (d *download) copyTo(ctx context.Context, to io.Writer) error {
+	stream, err := d.farm.Backup(ctx, &gavelv1.BackupRequest{})
 	if err != nil {
 		return err
+	}
+	buffered := bufio.NewWriter(to)
+	if d.head, err = relay(&backupReader{stream: stream}, buffered, d.own); err != nil {
+		return err
+	}
+	return buffered.Flush()
+}
+
+// relay copies a backup and validates it. It adds each local file in own, by its name in the backup, unless the backup
+// already contains that name. The copy gets its checksum last, so a failed copy never passes as whole.
+func relay(from io.Reader, to io.Writer, own map[string]string) (*backup.Head, error) {
+	w, err := backup.NewWriter(to)
+	if err != nil {
+		return nil, err
 	}
 	head, err := backup.Read(from, func(f backup.File, content io.Reader) error {
 		delete(own, f.Name)
 		return w.Add(f, content)
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		if _, err := w.Copy(name, own[name]); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return w.End(head)
+	return head, w.End(head)
 }
 
 // ownFiles returns the local files of a farm's directory that may be missing from the coordinator's backup. It maps

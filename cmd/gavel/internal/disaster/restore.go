@@ -33,8 +33,9 @@ func RestoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "make a farm of a backup, here or at another address",
-		Long: `Makes a farm of a file of gavel backup, in a new directory. It needs the admin's
-key, checks the whole file, and starts nothing.
+		Long: `Makes a farm of a file of gavel backup, in a new directory. It checks the whole
+file, and starts nothing. The FILE - is standard input. It needs the key that the
+admin had when the backup was taken.
 
   gavel restore monday.tar --farm farm --listen 192.0.2.9:7300 --key admin
   gavel coordinator --config farm/coordinator.json  # or gavel up --farm farm
@@ -57,7 +58,7 @@ If a coordinator still has its disk, gavel cluster recover loses less.`,
 			case len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "lost+found":
 				return cli.Refused(fmt.Errorf("%s is not empty: nothing was done. Name a new or empty directory with --farm", r.dir))
 			}
-			report, err := r.restore(ctx, args[0])
+			report, err := r.restore(ctx, source{path: args[0], stdin: c.InOrStdin()})
 			if err != nil {
 				err = errors.Join(fmt.Errorf("nothing was restored: %w", err), emptyDir(string(r.dir)))
 				if exit, ok := errors.AsType[*cli.Exit](err); ok { // only its own text would be printed
@@ -98,11 +99,11 @@ type restoration struct {
 
 // restore unpacks a backup into the farm's directory, and applies a recovery to it. The file that marks the directory
 // as a complete farm is written last.
-func (r *restoration) restore(ctx context.Context, file string) (*survivor.Report, error) {
+func (r *restoration) restore(ctx context.Context, in source) (*survivor.Report, error) {
 	if err := os.MkdirAll(string(r.dir), 0o755); err != nil {
 		return nil, err
 	}
-	head, err := readFile(ctx, file, func(from io.Reader) (*backup.Head, error) { return backup.Unpack(from, string(r.dir)) })
+	head, err := in.read(ctx, func(from io.Reader) (*backup.Head, error) { return backup.Unpack(from, string(r.dir)) })
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func TestABackupWritesOnlyBelowTheNewDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := restoration{common: common{dir: farmdir.Dir(t.TempDir())}, listen: "127.0.0.1:0"}
-	if _, err := r.restore(t.Context(), file); !errors.Is(err, backup.ErrDamaged) {
+	if _, err := r.restore(t.Context(), source{path: file}); !errors.Is(err, backup.ErrDamaged) {
 		t.Errorf("the restore ends with %v", err)
 	}
 	if planted, err := os.ReadDir(outside); err != nil || len(planted) > 0 {
