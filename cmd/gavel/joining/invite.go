@@ -15,6 +15,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/inviterecord"
 	"gavel/raftfsm/escrow"
 )
 
@@ -116,7 +117,7 @@ beyond the loan goes to --payee.`,
 	f.DurationVar(&reuse.Wait, "wait", client.DefaultLinger, "with --reusable: how long a build waits for its workers to come")
 	f.DurationVar(&reuse.ForgetAfter, "forget-after", client.DefaultLinger, "with --reusable: after how long the record of a gone worker expires")
 	f.StringVar(&reuse.Payee, "payee", "", "with --reusable: the `ACCOUNT` that gets an expired worker's own credits (default: the sponsor)")
-	f.StringVar(&revoke, "revoke", "", "make no invitation, but have this `INVITATION` admit nobody any more")
+	f.StringVar(&revoke, "revoke", "", "make no invitation, but have this `INVITATION` admit nobody any more; its record from gavel restore works too")
 	return c
 }
 
@@ -126,10 +127,7 @@ func revokeInvitation(ctx context.Context, call *connect.Call, text string) erro
 			return cli.Usage("--revoke does not create an invitation: leave --%s out", name)
 		}
 	}
-	v, err := invitation.Parse(stripCommand(text), escrow.Worker)
-	if err != nil && !errors.Is(err, invitation.ErrMistyped) {
-		v, err = invitation.Parse(stripCommand(text), escrow.Coordinator)
-	}
+	v, err := parseRevoked(text)
 	if err != nil {
 		return cli.Refused(err)
 	}
@@ -142,6 +140,19 @@ func revokeInvitation(ctx context.Context, call *connect.Call, text string) erro
 	}
 	call.Term.Say("the invitation admits nobody any more. Machines that have joined stay: gavel worker remove takes one out")
 	return nil
+}
+
+// parseRevoked reads the value of --revoke: an invitation for any role, or its record.
+func parseRevoked(text string) (*invitation.Invitation, error) {
+	if inviterecord.Is(text) {
+		public, err := inviterecord.Parse(text)
+		return &invitation.Invitation{JoinInvitation: public}, err
+	}
+	v, err := invitation.Parse(stripCommand(text), escrow.Worker)
+	if err != nil && !errors.Is(err, invitation.ErrMistyped) {
+		v, err = invitation.Parse(stripCommand(text), escrow.Coordinator)
+	}
+	return v, err
 }
 
 // stripCommand returns the invitation from a line that gavel cluster invite printed, without the join command before it.
