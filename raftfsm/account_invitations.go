@@ -98,6 +98,18 @@ func (s *State) CheckInvitation(p *build.InvitationProof, role escrow.Role, newc
 	return s.invitations.checkCapacity("invitations")
 }
 
+// ReusableInvitations returns the reusable invitations that admit workers at a wall time, sorted by id.
+func (s *State) ReusableInvitations(wallMillis int64) (valid []build.JoinInvitation) {
+	admin, _ := s.participants.account(s.adminID())
+	for _, r := range s.attendance.allReusable() {
+		v := r.Invitation
+		if s.admitsAt(wallMillis, v.ID(), &v) && s.verify.signature(admin.Key, v.SigningBytes(), v.Signature) == nil {
+			valid = append(valid, v)
+		}
+	}
+	return valid
+}
+
 // withInvitation runs join if the invitation lets the account join in the role. The invitation is used up
 // only if join succeeds, so that a newcomer whose name is taken can try another name. A reusable
 // invitation is never used up.

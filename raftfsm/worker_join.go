@@ -157,6 +157,8 @@ func (at *attendance) addReusable(id ID, m *build.Reusable) build.Outcome {
 
 func (at *attendance) isReusable(invitation ID) bool { return at.reusable[invitation] != nil }
 
+func (at *attendance) allReusable() []*build.Reusable { return sortedValues(at.reusable) }
+
 // workersOf counts the unexpired workers that joined with a reusable invitation. `holding` is how many of
 // them count towards the invitation's limit of simultaneous workers. A worker that has gone normally does
 // not count. A suspended one still does, so that its machine cannot escape the suspension by joining with
