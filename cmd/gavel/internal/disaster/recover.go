@@ -24,17 +24,20 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/internal/farmflag"
+	"gavel/cmd/gavel/internal/lostlog"
 	"gavel/cmd/gavel/internal/survivor"
 	"gavel/coordinator"
 	"gavel/internal/base/plural"
 	"gavel/internal/base/recoveryids"
 	"gavel/raftfsm/build"
+	"gavel/verify/tlog"
 )
 
 // common holds the flags and the state that gavel restore and gavel cluster recover share.
 type common struct {
 	dir         farmdir.Dir
 	key, reason string
+	log         string // a newer export of the log
 	asJSON      bool
 	restored    bool               // from a backup
 	up          *founding.Settings // nil unless the farm is one of gavel up
@@ -45,6 +48,7 @@ func (o *common) flags(c *cobra.Command, dirUsage string) {
 	farmflag.AddDirectory(c, (*string)(&o.dir), farmflag.Default, dirUsage)
 	f.StringVar(&o.key, "key", "", "the admin's key, a `FILE` or a key in a KMS (default: keys/admin in DIR, else $GAVEL_KEY)")
 	f.StringVar(&o.reason, "reason", "", "why you do it, a sentence for the log")
+	f.StringVar(&o.log, "log", "", "audit the newer export of the log in `DIR`, and list the lost changes to repeat")
 	f.BoolVar(&o.asJSON, "json", false, "print JSON")
 }
 
@@ -52,23 +56,56 @@ func (o *common) check() error {
 	if !build.ValidReason(o.reason) {
 		return cli.Usage("--reason must be one line of at most %d bytes", build.MaxReasonBytes)
 	}
+	if o.log == "" {
+		return nil
+	}
+	if _, err := os.Stat(filepath.Join(o.log, tlog.CheckpointPath)); err != nil {
+		return cli.Usage("--log takes a directory that gavel audit export wrote: %v", err)
+	}
 	return nil
 }
 
-// plan loads the admin's key, and returns a recovery plan signed with it.
+// plan loads the admin's key, and returns a recovery plan signed with it. With --log, the plan lists the lost changes.
 func (o *common) plan(ctx context.Context, s *survivor.Survivor) (*survivor.Plan, error) {
 	named := o.key
 	if _, err := os.Stat(o.dir.Key(farmdir.KeyAdmin)); named == "" && err == nil {
 		named = o.dir.Key(farmdir.KeyAdmin)
 	}
 	if named = cmp.Or(named, os.Getenv(access.KeyVariable)); named == "" {
-		return nil, errors.New("a recovery needs the admin's key: give it with --key or in " + access.KeyVariable)
+		return nil, fmt.Errorf("%s. Give it with --key or in %s", s.NeededKey(), access.KeyVariable)
 	}
 	admin, err := access.LoadKey(ctx, named)
 	if err != nil {
 		return nil, err
 	}
-	return s.Plan(admin, o.reason)
+	p, err := s.Plan(admin, o.reason)
+	if err != nil || o.log == "" {
+		return p, err
+	}
+	if err := p.CompareWithLog(ctx, o.logOptions(named)); err != nil {
+		return nil, fmt.Errorf("%w. Give another export, or leave out --log", err)
+	}
+	return p, nil
+}
+
+// logOptions returns the options for commands that run in this working directory, with the given admin's key.
+func (o *common) logOptions(key string) lostlog.Options {
+	options := lostlog.Options{
+		Export: o.log, Recoveries: recoveryids.Accepted(), Now: time.Now(),
+		KeyDirs: []string{"."}, NewKeyDir: string(o.dir),
+	}
+	if access.Shown(key) == key { // a key that is given as a line is secret, and commands find it in $GAVEL_KEY
+		options.Key = key
+		options.KeyDirs = append(options.KeyDirs, filepath.Dir(key))
+	}
+	if _, err := o.dir.Read(); err == nil { // the directory of --config may not be a farm's
+		options.Farm = string(o.dir)
+	}
+	if keys := filepath.Dir(o.dir.Key(farmdir.KeyAdmin)); isDir(keys) {
+		options.NewKeyDir = keys
+		options.KeyDirs = append(options.KeyDirs, keys)
+	}
+	return options
 }
 
 // write applies a recovery plan. It also marks the recovery as accepted in the farm's directory and for its own
@@ -111,6 +148,8 @@ func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	term.Print("kept: the log up to entry %d, with the first %s", r.Entry, plural.Of(r.Builds, "build", "builds"))
 	term.Print("may be lost: all that the farm did after %s", r.Kept.Format(time.RFC3339))
 	term.Print("builds that were running, and end at nobody's cost: %d", len(r.Stranded))
+	printAccess(term, &r.Access)
+	printLost(term, r)
 	if r.ID == "" {
 		term.Say("nothing was changed, because of --dry-run")
 		return nil
@@ -118,7 +157,7 @@ func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	term.Say("give the id to all workers, users and auditors: gavel cluster accept %s", r.ID)
 	term.Say("start the farm with: %s", o.dir.Start())
 	term.Say("then run gavel cluster status --check, which says if the transparency log waits for a lost blob")
-	term.Say("never start the former coordinators from their old directories. Repeat what may be lost, such as revocations of keys")
+	term.Say("never start the former coordinators from their old directories")
 	if r.Treasurer {
 		term.Say("transfers and payouts wait until the treasurer has run gavel treasurer reconcile")
 	}
@@ -145,6 +184,10 @@ What only the lost coordinators knew is lost. If several are left, take the one
 for which --dry-run shows the highest entry. Builds that were running end at
 nobody's cost. The recovery makes a new group key and stands in the log. Clients,
 workers and audits refuse the farm until they have the id that this prints.
+
+The command lists whom the farm lets in. With --log it audits a newer copy from
+gavel audit export, and prints the commands that repeat the lost removals, changes
+of keys and withdrawals.
 
 Then let new coordinators join (gavel cluster invite). In a farm of gavel up, NAME
 says which coordinator goes on.`,

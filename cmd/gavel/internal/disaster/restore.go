@@ -46,6 +46,11 @@ gavel cluster recover. The farm keeps its id. It has one coordinator, with new
 keys, and others can join it. Builds that were running end at nobody's cost.
 Clients, workers and audits refuse it until they have the id that this prints.
 
+Users who were dropped after the backup are members again, and revoked keys and
+tokens work again. So the command lists whom the farm lets in. Give --log the
+newest copy from gavel audit export: the command audits it, and prints the
+commands that repeat the lost removals, changes of keys and withdrawals.
+
 If a coordinator still has its disk, gavel cluster recover loses less.`,
 		Args: cli.Wants("FILE"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
@@ -58,9 +63,13 @@ If a coordinator still has its disk, gavel cluster recover loses less.`,
 			case len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "lost+found":
 				return cli.Refused(fmt.Errorf("%s is not empty: nothing was done. Name a new or empty directory with --farm", r.dir))
 			}
+			existed := isDir(string(r.dir))
 			report, err := r.restore(ctx, source{path: args[0], stdin: c.InOrStdin()})
 			if err != nil {
 				err = errors.Join(fmt.Errorf("nothing was restored: %w", err), emptyDir(string(r.dir)))
+				if !existed {
+					_ = os.Remove(string(r.dir)) // an empty directory does no harm
+				}
 				if exit, ok := errors.AsType[*cli.Exit](err); ok { // only its own text would be printed
 					return &cli.Exit{Code: exit.Code, Err: err}
 				}

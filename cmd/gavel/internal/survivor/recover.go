@@ -18,6 +18,7 @@ import (
 
 	"gavel/api"
 	"gavel/api/seal"
+	"gavel/cmd/gavel/internal/lostlog"
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/members"
@@ -37,7 +38,8 @@ type Survivor struct {
 	self        build.Coordinator
 	log         *consensus.Stopped
 	fsm         *raftfsm.FSM
-	index, term uint64 // of the log's end
+	index, term uint64    // of the log's end
+	backedUp    time.Time // when its backup was taken; zero if it has its own disk
 }
 
 // Open reads a coordinator's directory, and locks it until Close.
@@ -143,7 +145,7 @@ func (s *Survivor) Others() (others []raftfsm.Member) {
 	return others
 }
 
-// Report describes a recovery: which history it keeps, and which coordinators and running builds it ends.
+// Report describes a recovery: which history it keeps, which coordinators and running builds it ends, and whom it lets in.
 type Report struct {
 	ID          string    `json:"recovery,omitempty"` // in hex, as Cluster
 	Cluster     string    `json:"cluster"`
@@ -154,6 +156,9 @@ type Report struct {
 	Kept        time.Time `json:"kept_until"`
 	Stranded    []string  `json:"stranded"`  // builds that end at nobody's cost, in hex
 	Treasurer   bool      `json:"treasurer"` // transfers and payouts wait for gavel treasurer reconcile
+
+	Access Access          `json:"access"`
+	Log    *lostlog.Report `json:"log,omitempty"` // set by Plan.CompareWithLog
 }
 
 // Plan is a signed recovery that the farm state accepts. Nothing is written to disk until Write is called.
@@ -162,6 +167,7 @@ type Plan struct {
 	Recovery build.ID
 
 	survivor *Survivor
+	keptHash build.ID // of the state before the recovery
 	entry    []byte
 	rosters  build.Rosters
 }
@@ -177,8 +183,8 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 		live = st.Live()
 	})
 	r, v := &m.Roster, m.Roster.Recovery
-	if key := build.AccountID(v.AdminKey); key != build.AccountID(admin.PublicPKIX()) {
-		return nil, fmt.Errorf("a recovery needs the admin's key %s, but a different key was used: give the admin's key with --key", keys.Fingerprint(key))
+	if given := build.AccountID(admin.PublicPKIX()); given != build.AccountID(v.AdminKey) {
+		return nil, s.wrongKey(given)
 	}
 	r.Members, r.Addresses = []build.Coordinator{s.self}, []build.Addresses{s.config.Addresses()}
 	v.WallMillis, v.Reason = time.Now().UnixMilli(), reason
@@ -192,9 +198,9 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 		return nil, fmt.Errorf("signing the recovery: %w", err)
 	}
 	r.Endorsements = []build.Vouch{{Coordinator: build.AccountID(v.AdminKey), Signature: signature}}
-	p := &Plan{Recovery: id, survivor: s, Report: Report{
+	p := &Plan{Recovery: id, survivor: s, keptHash: v.State, Report: Report{
 		ID: fmt.Sprintf("%x", id), Cluster: fmt.Sprintf("%x", s.Cluster()), Coordinator: s.self.Name, Former: []string{}, Stranded: []string{},
-		Entry: v.Entry, Builds: v.Builds, Kept: time.UnixMilli(v.KeptMillis).UTC().Truncate(time.Second),
+		Entry: v.Entry, Builds: v.Builds, Kept: timeOf(v.KeptMillis),
 	}}
 	for _, other := range s.Others() {
 		p.Former = append(p.Former, other.Name)
@@ -205,6 +211,7 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 	}
 	s.fsm.Read(func(st *raftfsm.State) {
 		p.rosters, p.Treasurer = st.Rosters(), st.Treasurer() != build.ID{}
+		p.Access = accessOf(st, time.Now())
 		for _, b := range live {
 			if b.Stranded() {
 				p.Stranded = append(p.Stranded, fmt.Sprintf("%x", b.ID))
@@ -212,6 +219,14 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 		}
 	})
 	return p, nil
+}
+
+// CompareWithLog audits a newer export of the farm's log, and adds the changes that the recovery loses to the report.
+func (p *Plan) CompareWithLog(ctx context.Context, o lostlog.Options) (err error) {
+	p.survivor.fsm.Read(func(st *raftfsm.State) {
+		p.Log, err = lostlog.Compare(ctx, lostlog.Kept{Entry: p.Entry, Hash: p.keptHash, State: st}, o)
+	})
+	return err
 }
 
 // dealAlone generates a new group key, with which the coordinators jointly sign random draws, for a farm that has only

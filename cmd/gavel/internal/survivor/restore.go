@@ -42,6 +42,7 @@ func Restore(ctx context.Context, dir string, h *backup.Head, c *coordinator.Con
 	if err != nil {
 		return nil, err
 	}
+	s.backedUp = h.Taken
 	if entry, hash := s.fsm.Applied(); entry != h.Entry || fmt.Sprintf("%x", hash) != h.State {
 		err = fmt.Errorf("the farm state in the backup has the hash %x at entry %d, want %s at entry %d", hash, entry, h.State, h.Entry)
 	}
