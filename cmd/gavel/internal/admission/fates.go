@@ -81,7 +81,7 @@ func (t ties) lines(f fates, flags string) []string {
 	lines := slices.Concat(fateLine("team", strings.Fields(t.team), f.team), fateLine("token", t.tokens, f.tokens))
 	if f.tokensWork {
 		for i, id := range t.tokenIDs {
-			lines = append(lines, fmt.Sprintf("    to end %s: gavel keys token revoke %s%s", t.tokens[i], id, flags))
+			lines = append(lines, fmt.Sprintf("    to end %s: `gavel keys token revoke %s%s`", t.tokens[i], id, flags))
 		}
 	}
 	return slices.Concat(lines, fateLine("CI rule", t.rules, f.rules), fateLine("image", t.images, f.images))

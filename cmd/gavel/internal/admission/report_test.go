@@ -6,6 +6,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/shortid"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm"
@@ -45,7 +46,8 @@ func TestEachChangeNamesWhatStillGivesAccess(t *testing.T) {
 				t.Errorf("%s: the report lacks %q:\n%s", name, want, said)
 			}
 		}
-		if strings.Contains(said, "gavel keys token revoke "+shortid.Of(key("token"))) != c.endsToken {
+		onTerminal := cli.Fit(said, 40)
+		if strings.Contains(onTerminal, "gavel keys token revoke "+shortid.Of(key("token"))) != c.endsToken {
 			t.Errorf("%s: want a command that ends the token: %v, got:\n%s", name, c.endsToken, said)
 		}
 	}

@@ -50,7 +50,7 @@ func SwitchAdvice(oldID [32]byte, oldFile, newFile string) string {
 	if isRegular(newFile + keys.PublicSuffix) {
 		command += " && " + shellquote.Join("cp", newFile+keys.PublicSuffix, oldFile+keys.PublicSuffix)
 	}
-	return "to save the old key, and put the new one where commands look for it: " + command
+	return "to save the old key, and put the new one where commands look for it: `" + command + "`" // a terminal wraps no text in backquotes
 }
 
 func isRegular(path string) bool {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/cmd/gavel/cli"
 	"gavel/internal/testkit/files"
 )
 
@@ -16,7 +17,8 @@ func TestThePrintedCommandKeepsEveryOldKey(t *testing.T) {
 	t.Chdir(t.TempDir())
 	files.Write(t, ".", map[string]string{"my key": "first", "b": "second", "c": "third", "c.pub": "public"})
 	for i, next := range []string{"b", "c"} {
-		_, command, _ := strings.Cut(SwitchAdvice([32]byte{byte(i)}, "my key", next), ": ")
+		onTerminal := cli.Fit(SwitchAdvice([32]byte{byte(i)}, "my key", next), 40)
+		command := strings.Split(onTerminal, "`")[1]
 		if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", command, err, out)
 		}
