@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"strings"
 
 	"github.com/kballard/go-shellquote"
 
@@ -39,14 +40,16 @@ func File(f *client.Farm, oldID [32]byte) string {
 // SwitchAdvice says how to make commands use the new key without destroying the old one. The printed command does no
 // harm if it runs twice, and each key is saved under a name of its own.
 func SwitchAdvice(oldID [32]byte, oldFile, newFile string) string {
+	suffix := fmt.Sprintf("-old-%.4x", oldID)
 	switch {
+	case strings.HasSuffix(oldFile, suffix): // as after a restore, which needs the saved key
+		return fmt.Sprintf("leave %s as it is, and use --key %s from now on", oldFile, shellquote.Join(newFile))
 	case !isRegular(newFile):
 		return "name the new key wherever the old one is named"
 	case !isRegular(oldFile) || runtime.GOOS == "windows":
 		return fmt.Sprintf("wherever commands look for the key, first save the old key under another name, and then put %s there", newFile)
 	}
-	saved := fmt.Sprintf("%s-old-%.4x", oldFile, oldID)
-	command := shellquote.Join("mv", "-n", oldFile, saved) + " && " + shellquote.Join("cp", newFile, oldFile)
+	command := shellquote.Join("mv", "-n", oldFile, oldFile+suffix) + " && " + shellquote.Join("cp", newFile, oldFile)
 	if isRegular(newFile + keys.PublicSuffix) {
 		command += " && " + shellquote.Join("cp", newFile+keys.PublicSuffix, oldFile+keys.PublicSuffix)
 	}

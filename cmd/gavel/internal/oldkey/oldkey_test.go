@@ -30,3 +30,13 @@ func TestThePrintedCommandKeepsEveryOldKey(t *testing.T) {
 		}
 	}
 }
+
+// After a restore, the admin repeats the rotation with her saved key. She was told to copy the new key to that file's name.
+func TestASavedKeyKeepsItsName(t *testing.T) {
+	t.Chdir(t.TempDir())
+	files.Write(t, ".", map[string]string{"admin-old-01000000": "first", "admin": "second"})
+	got := SwitchAdvice([32]byte{1}, "admin-old-01000000", "admin")
+	if want := "leave admin-old-01000000 as it is, and use --key admin from now on"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
