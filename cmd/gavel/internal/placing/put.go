@@ -81,7 +81,8 @@ func copyIn(root *os.Root, to string, m upload.Made) error {
 	if m.Executable {
 		mode = 0o777
 	}
-	old, err := os.Stat(filepath.Join(root.Name(), m.Path)) // a link has the permissions of its target, wherever that is
+	oldPath := filepath.Join(root.Name(), m.Path)
+	old, err := os.Stat(oldPath) // a link has the permissions of its target, wherever that is
 	replaces := err == nil && old.Mode().IsRegular()
 	if replaces {
 		mode = inheritedMode(old.Mode(), m.Executable) & 0o700 // until the file has the right group
@@ -92,7 +93,7 @@ func copyIn(root *os.Root, to string, m upload.Made) error {
 	}
 	_, err = io.Copy(out, in)
 	if replaces {
-		inheritPermissions(out, old, m.Executable)
+		inheritPermissions(out, oldPath, old, m.Executable)
 	}
 	return errors.Join(err, out.Close())
 }
