@@ -20,12 +20,15 @@ const (
 
 // removeBrokenUploads regularly removes the parts of broken uploads until ctx ends, if the service
 // supports that. The sweeper, which deletes unused blobs, cannot do this job: it does not run in a farm
-// that keeps its blobs forever.
+// that keeps its blobs forever. The uploads of another farm stay.
 func (s *stores) removeBrokenUploads(ctx context.Context, from remote.Service, log *slog.Logger) {
 	bucket, ok := from.(interface {
 		RemoveBroken(ctx context.Context, before time.Time) (uploads int, err error)
 	})
 	for ; ok; ok = retry.Pause(ctx, brokenEvery) {
+		if s.bucket != nil && !s.bucket.IsOwner(ctx) {
+			continue
+		}
 		n, err := bucket.RemoveBroken(ctx, s.expiryCutoff(brokenAfter))
 		if n > 0 {
 			log.Info("removed the parts of broken uploads", "uploads", n)

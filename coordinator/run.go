@@ -34,6 +34,7 @@ import (
 	"gavel/coordinator/internal/reapiserver"
 	provenance "gavel/coordinator/internal/signer"
 	"gavel/coordinator/internal/standing"
+	"gavel/coordinator/internal/storeowner"
 	"gavel/coordinator/internal/vitals"
 	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
@@ -110,6 +111,7 @@ type node struct {
 	uptime     *uptime.Clock
 	links      *peers
 	stores     *stores
+	bucketUse  *storeowner.Use // nil unless the blobs are in S3
 	members    *membership
 	archive    *duty.Archive
 	evidence   *publish.Publisher
@@ -208,7 +210,7 @@ func start(ctx context.Context, c Config, in Surroundings, found *findings) (_ *
 	links := newPeers(&c, g, commandKey{signer}, n.encryption, in.dialOption())
 	n.links = links
 	n.onStop(links.Close)
-	if err := n.markFormat(); err != nil {
+	if err := n.ownStores(build.MemberIndex(g.Coordinators, signer.ID) < 0); err != nil {
 		return nil, err
 	}
 	if err := n.openMembership(g, signer.ID); err != nil {
@@ -361,7 +363,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 		Name: c.Name, Address: c.self().Address, Signer: commandKey{signer}, RemoteKey: strings.Contains(c.Key, "://"), FSM: n.fsm, Clock: &n.clock, Consensus: raft, Duties: duties,
 		Archive: archive, Members: links.Set, Seats: raft.Seats, Changing: n.members.describeChange, Behind: n.members.storeBehind,
 		Blobs: files.access, Names: files.names, Hits: files.hits, Bazel: files.bazel, Evidence: n.evidence, States: n.states, LogURL: c.logURL(), PublicLog: c.publicLog(), Logs: files.logs, Stores: files, Log: n.log,
-		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults, Warnings: c.warnings(), Expiring: n.encryption.warnings, Reuse: n.reuse, Standings: n.standings,
+		Early: c.early(), Direct: c.LocalDirect, Certificate: n.grpcMux.Foreign, Faults: n.faults, Warnings: c.warnings(), Expiring: n.changingWarnings, Reuse: n.reuse, Standings: n.standings,
 	})
 	n.onStop(n.service.Finder().Close)
 	n.answers.Farm = n.service
@@ -412,6 +414,15 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.addCandidateCopy("the evidence", n.copyEvidence)
 	n.members.startLoops(duties)
 	return nil
+}
+
+// changingWarnings returns the warnings of gavel cluster status that can come and go while the node runs.
+func (n *node) changingWarnings() []string {
+	warnings := n.encryption.warnings()
+	if warning := n.stores.ownerWarning(); warning != "" {
+		warnings = append(warnings, warning)
+	}
+	return warnings
 }
 
 // startLoop runs loop in a new goroutine. When the node stops, it cancels the loop's context and waits for the loop to

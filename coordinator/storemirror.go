@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"time"
 
 	"google.golang.org/grpc"
@@ -95,7 +94,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	case n.in.OpenBucket == nil:
 		err = errors.New("this program has no S3 client; see Surroundings.OpenBucket")
 	default:
-		c.Place = "s3://" + path.Join(at.Host, at.Path)
+		c.Place = bucketPlace(at)
 		service, err = n.in.OpenBucket(at, bucketstore.NoUses)
 	}
 	if err != nil {
@@ -113,7 +112,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	s.swept = s.here.blobs                              // the cache of a CAS
 	if bucket, ok := service.(bucketstore.Bucket); ok { // a CAS removes blobs by its own rules, so it is always asked
 		s.bucket = bucketstore.New(bucketstore.Config{
-			Bucket: bucket, Place: c.Place, DB: s.here.db, Retained: s.retained, Leads: func() bool { return n.members.raft.Load().Leads() },
+			Bucket: bucket, Owner: n.openPrefix(bucket, c.Place), Place: c.Place, DB: s.here.db, Retained: s.retained, Leads: func() bool { return n.members.raft.Load().Leads() },
 			Peers: func() map[build.ID]gavelv1.MirrorClient {
 				peers := map[build.ID]gavelv1.MirrorClient{}
 				for _, p := range n.links.Others() {

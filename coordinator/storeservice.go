@@ -36,9 +36,45 @@ func (s storeService) Status(ctx context.Context, in *gavelv1.StoreStatusRequest
 
 // Collect implements gavelv1.StoreServer.
 func (s storeService) Collect(ctx context.Context, in *gavelv1.StoreCollectRequest) (*gavelv1.StoreReports, error) {
+	if in.Claim {
+		if err := s.claim(ctx); err != nil {
+			return nil, err
+		}
+	}
 	return s.collectReports(ctx, func(r *gavelv1.StoreReport) error {
 		return errors.Join(s.node.collect(ctx, in.All, r), s.node.reportStore(ctx, r))
-	}, func(peer gavelv1.StoreClient) (*gavelv1.StoreReports, error) { return peer.Collect(ctx, in) })
+	}, func(peer gavelv1.StoreClient) (*gavelv1.StoreReports, error) {
+		return peer.Collect(ctx, &gavelv1.StoreCollectRequest{All: in.All})
+	})
+}
+
+// claim makes the farm the sole owner of its bucket's prefix.
+func (s storeService) claim(ctx context.Context) error {
+	if err := s.requireAdmin(ctx); err != nil {
+		return err
+	}
+	bucket := s.node.stores.bucket
+	if bucket == nil {
+		return status.Error(codes.FailedPrecondition, "the farm keeps its blobs in no S3 bucket, so there is nothing to claim: leave out --claim")
+	}
+	if err := bucket.Owner.Claim(ctx); err != nil {
+		return status.Error(codes.FailedPrecondition, err.Error())
+	}
+	s.node.log.Info("the admin has claimed the bucket's prefix for this farm alone", "store", bucket.Place)
+	return nil
+}
+
+func (s storeService) requireAdmin(ctx context.Context) error {
+	caller, err := s.node.service.Caller(ctx)
+	if err != nil {
+		return err
+	}
+	var admin bool
+	s.node.fsm.Read(func(st *raftfsm.State) { admin = caller == build.AccountID(st.Genesis().AdminKey) })
+	if !admin {
+		return status.Error(codes.PermissionDenied, "only the admin may inspect or clean up the stores: give the admin's key with --key")
+	}
+	return nil
 }
 
 // collectReports runs `here` to produce this node's store report. If the caller is the admin, it
@@ -47,14 +83,8 @@ func (s storeService) collectReports(ctx context.Context, here func(*gavelv1.Sto
 	n := s.node
 	var peers []members.Peer
 	if _, err := n.service.Coordinator(ctx); err != nil { // checked first, because Caller refuses a coordinator's token
-		caller, err := n.service.Caller(ctx)
-		if err != nil {
+		if err := s.requireAdmin(ctx); err != nil {
 			return nil, err
-		}
-		var admin bool
-		n.fsm.Read(func(st *raftfsm.State) { admin = caller == build.AccountID(st.Genesis().AdminKey) })
-		if !admin {
-			return nil, status.Error(codes.PermissionDenied, "only the admin may inspect or clean up the stores: give the admin's key with --key")
 		}
 		peers = n.links.Set.Others()
 	}
@@ -95,6 +125,14 @@ func (n *node) reportStore(ctx context.Context, r *gavelv1.StoreReport) error {
 	}
 	r.UsedBytes, r.FreeBytes, r.ReserveBytes = census.Used, census.Free, n.config.reserved()
 	r.EvidenceBytes, r.RunningBytes, r.LeasedBytes, r.EvictableBytes = census.Evidence.Bytes, census.Builds.Bytes, census.Leased.Bytes, census.Evictable.Bytes
+	if s.bucket != nil {
+		owner, err := s.bucket.Owner.Check(ctx)
+		if err != nil { // the local store's figures are needed most while the bucket is down
+			r.Warning = err.Error()
+			return nil
+		}
+		r.Ownership, r.Warning = string(owner.Ownership), s.ownerWarning()
+	}
 	return nil
 }
 

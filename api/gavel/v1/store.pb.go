@@ -172,7 +172,7 @@ type StoreReport struct {
 	RemovedBytes   int64                  `protobuf:"varint,13,opt,name=removed_bytes,json=removedBytes,proto3" json:"removed_bytes,omitempty"`
 	RemovedLogs    int64                  `protobuf:"varint,14,opt,name=removed_logs,json=removedLogs,proto3" json:"removed_logs,omitempty"`
 	Retention      map[string]string      `protobuf:"bytes,15,rep,name=retention,proto3" json:"retention,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the periods in force, by key and written as in a configuration
-	Ownership      string                 `protobuf:"bytes,16,opt,name=ownership,proto3" json:"ownership,omitempty"`                                                                           // of the bucket's prefix: sole, unconfirmed, shared, foreign or unclaimed; empty without a bucket
+	Ownership      string                 `protobuf:"bytes,16,opt,name=ownership,proto3" json:"ownership,omitempty"`                                                                           // of the bucket's prefix: sole, unconfirmed, shared or unclaimed; empty without a bucket
 	Warning        string                 `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`                                                                               // why expired blobs stay in the bucket, and what the admin can do
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -49,6 +49,19 @@ func (b *bucket) Sweep(ctx context.Context, before time.Time, keep func(hash str
 	return blobs, bytes, ctx.Err()
 }
 
+// HasBlobs reports whether the bucket has any blob.
+func (b *bucket) HasBlobs(ctx context.Context) (bool, error) {
+	for o := range b.client.ListObjectsIter(ctx, b.at.Host, minio.ListObjectsOptions{Prefix: b.blob(""), Recursive: true}) {
+		if o.Err != nil {
+			return false, fmt.Errorf("listing the store %s: %w", b.at, classifyError(o.Err))
+		}
+		if (cas.Digest{Hash: strings.TrimPrefix(o.Key, b.blob("")), Size: o.Size}).Validate() == nil {
+			return true, nil
+		}
+	}
+	return false, ctx.Err()
+}
+
 // Size adds up the sizes of the blobs. It lists the whole bucket.
 func (b *bucket) Size(ctx context.Context) (bytes int64, err error) {
 	for o := range b.client.ListObjectsIter(ctx, b.at.Host, minio.ListObjectsOptions{Prefix: b.blob(""), Recursive: true}) {

@@ -20,6 +20,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/remote"
 	"gavel/coordinator/internal/keeping"
+	"gavel/coordinator/internal/storeowner"
 	"gavel/coordinator/retention"
 	"gavel/internal/base/lru"
 	"gavel/internal/store/bulk"
@@ -43,6 +44,7 @@ const (
 type Bucket interface {
 	remote.Service
 	retention.Store
+	storeowner.Objects
 	// Written returns when a blob was written, or the zero time if it is absent. The readers of Open have a method
 	// Written() time.Time too.
 	Written(ctx context.Context, d cas.Digest) (time.Time, error)
@@ -54,6 +56,8 @@ type Bucket interface {
 // Config holds the arguments of New.
 type Config struct {
 	Bucket Bucket
+	// Owner says whether the farm may write to the bucket, and which blobs a sweep may remove.
+	Owner *storeowner.Prefix
 	// Place identifies the bucket. Rows that were written for a different Place are ignored.
 	Place    string
 	DB       *kv.DB
@@ -90,6 +94,7 @@ type Store struct {
 // New returns a store that keeps its blobs in a bucket. The bucket must have been opened with the constant NoUses, so
 // that it does not update the blobs' last-use times by itself.
 func New(c Config) *Store {
+	c.Bucket = admitted{c.Bucket, c.Owner}
 	wrote := lru.New[cas.Digest, ownWrite](maxWrote)
 	return &Store{Config: c, wrote: wrote, known: rows.New(c.DB, kv.BucketBlobs), small: newMemory()}
 }

@@ -66,6 +66,9 @@ func newFarm(t *testing.T, coordinators int) *farm {
 	for i := range f.stores {
 		f.replace(i)
 	}
+	_, err := f.stores[0].Owner.Check(t.Context())
+	f.check(err)
+	f.Requests()
 	return f
 }
 
@@ -87,7 +90,7 @@ func (f *farm) open(recordUse time.Duration) Bucket {
 
 // replace gives a coordinator an empty engine.
 func (f *farm) replace(i int) {
-	f.stores[i] = New(Config{Bucket: f.open(NoUses), Place: "here", DB: kvtest.Open(f), Retained: func() keeping.Periods { return f.periods }, Leads: func() bool { return i == 0 },
+	f.stores[i] = New(Config{Bucket: f.open(NoUses), Owner: f.prefix(1, 0, "here"), Place: "here", DB: kvtest.Open(f), Retained: func() keeping.Periods { return f.periods }, Leads: func() bool { return i == 0 },
 		Peers: func() map[build.ID]gavelv1.MirrorClient {
 			peers := map[build.ID]gavelv1.MirrorClient{}
 			for j, s := range f.stores {
@@ -174,7 +177,7 @@ func TestWhatRequestsCost(t *testing.T) {
 	_, err := cas.ReadAll(lastuse.Routine(t.Context(), nil), f.stores[0], ds[0])
 	f.check(err)
 	f.sweep(ds...)
-	f.costs("a sweep that keeps evidence", map[string]int{"GET list": 3})
+	f.costs("a sweep that keeps evidence", map[string]int{"GET list": 3, "GET farm": 2})
 	_, _, err = f.stores[0].Sweep(t.Context(), time.Now(), nil)
 	f.check(err)
 	f.costs("the next hourly sweep", map[string]int{})

@@ -37,8 +37,8 @@ func (l *listing) has(sum []byte) bool {
 // ListNext makes the next sweep list the bucket, however recent the last listing is.
 func (s *Store) ListNext() { s.relist.Store(true) }
 
-// Sweep implements retention.Store. Only the leader removes blobs. Every coordinator drops its cached rows of blobs
-// that are gone. Sweep writes no object to the bucket.
+// Sweep implements retention.Store. Only the leader removes blobs, and only those that the prefix's mark allows. Every
+// coordinator drops its cached rows of blobs that are gone. Sweep records no use in the bucket.
 func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	l, trust := &listing{began: time.Now()}, s.trustPeriod()
 	if last := s.listing.Load(); !s.relist.Swap(false) && last != nil && time.Since(last.began) < min(listEvery, trust) {
@@ -49,12 +49,22 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 	if s.Retained().Shortened.After(before.Add(-trust)) {
 		slack = longestTrust
 	}
-	if before.IsZero() || !s.Leads() {
+	owner, err := s.Owner.Check(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	var removable func(hash string) bool
+	if !before.IsZero() && s.Leads() {
+		if removable, err = s.removable(ctx, owner.Ownership); err != nil {
+			return 0, 0, err
+		}
+	}
+	if removable == nil {
 		before, slack = time.Time{}, 0
 	}
 	blobs, bytes, err = s.Bucket.Sweep(ctx, before.Add(-slack), func(hash string) bool {
 		l.sums = append(l.sums, binary.BigEndian.Uint64(key(hash)))
-		return before.IsZero() || hash == s.probed.Load() || keep(hash) || s.freshRow(hash) != nil
+		return removable == nil || !removable(hash) || hash == s.probed.Load() || keep(hash) || s.freshRow(hash) != nil
 	})
 	if err != nil {
 		return blobs, bytes, err

@@ -158,6 +158,9 @@ func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	term.Say("start the farm with: %s", o.dir.Start())
 	term.Say("then run gavel cluster status --check, which says if the transparency log waits for a lost blob")
 	term.Say("never start the former coordinators from their old directories")
+	if r.Bucket {
+		term.Say("this farm removes no expired file from the bucket. When the former coordinators have stopped for good, run gavel store gc --claim. Never do that after a restore for practice")
+	}
 	if r.Treasurer {
 		term.Say("transfers and payouts wait until the treasurer has run gavel treasurer reconcile")
 	}

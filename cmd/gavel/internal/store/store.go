@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -44,6 +45,10 @@ type Store struct {
 	// Retention has the periods in force: retain, retain_proofs, retain_logs and store_lease. A coordinator of an earlier
 	// release sends none.
 	Retention map[string]string `json:"retention,omitempty"`
+	// Ownership of the bucket's prefix is sole, unconfirmed, shared or unclaimed. It is empty without a bucket.
+	Ownership string `json:"ownership,omitempty"`
+	// Warning says why expired blobs stay in the bucket, and what the admin can do.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Command returns the command gavel store.
@@ -85,7 +90,8 @@ coordinator lists its store for this, which takes minutes if it is large.
   other      images, logs of builds, and records
   free       what the disk has left
 
-The last lines have the farm's retention, as each coordinator applies it.
+The last lines have the farm's retention, as each coordinator applies it. A warning
+says if expired files stay in a bucket because another farm may need them.
 The exit status is 1 if a coordinator does not answer.`,
 	}, func(ctx context.Context, s gavelv1.StoreClient) (*gavelv1.StoreReports, error) {
 		return s.Status(ctx, &gavelv1.StoreStatusRequest{})
@@ -93,7 +99,7 @@ The exit status is 1 if a coordinator does not answer.`,
 }
 
 func gcCommand() *cobra.Command {
-	var all bool
+	var all, claim bool
 	c := asking(&cobra.Command{
 		Use:   "gc",
 		Short: "remove old files and logs from the stores now",
@@ -104,15 +110,27 @@ It also packs the newest files of the transparency log.
   gavel store gc --farm farm
   gavel store gc --farm farm --all
 
+A farm removes no file from a bucket that another farm may need. --claim says that
+no other farm uses the bucket's prefix, not even the one whose backup was restored.
+From then on this farm removes every expired file below that prefix.
+
 Evidence, running builds' files and files used within --store-lease always stay.
 Without --store-size, files stay for as long as --retain says. For images see
 gavel image gc. The exit status is 1 if a coordinator fails or does not answer.`,
 	}, func(ctx context.Context, s gavelv1.StoreClient) (*gavelv1.StoreReports, error) {
-		return s.Collect(ctx, &gavelv1.StoreCollectRequest{All: all})
+		answer, err := s.Collect(ctx, &gavelv1.StoreCollectRequest{All: all, Claim: claim})
+		if err == nil && claim && !slices.ContainsFunc(answer.Stores, isSoleOwner) {
+			return nil, errors.New("no coordinator confirms the claim: upgrade all coordinators, and see gavel store status")
+		}
+		return answer, err
 	})
 	c.Flags().BoolVar(&all, "all", false, "evict every file that may go, however much room there is")
+	c.Flags().BoolVar(&claim, "claim", false, "first make this farm the only owner of its bucket's prefix")
 	return c
 }
+
+// isSoleOwner reports whether a coordinator owns its bucket's prefix alone. An earlier release ignores a claim.
+func isSoleOwner(r *gavelv1.StoreReport) bool { return r.Ownership == "sole" }
 
 // asking sets up c as an admin command that calls ask and prints the store reports that it returns.
 func asking(c *cobra.Command, ask func(context.Context, gavelv1.StoreClient) (*gavelv1.StoreReports, error)) *cobra.Command {
@@ -144,6 +162,7 @@ func reportOf(answer *gavelv1.StoreReports) (r Report) {
 			EvidenceBytes: s.EvidenceBytes, RunningBytes: s.RunningBytes, LeasedBytes: s.LeasedBytes, EvictableBytes: s.EvictableBytes,
 			OtherBytes:   max(0, s.UsedBytes-s.EvidenceBytes-s.RunningBytes-s.LeasedBytes-s.EvictableBytes),
 			RemovedBlobs: s.RemovedBlobs, RemovedBytes: s.RemovedBytes, RemovedLogs: s.RemovedLogs, Retention: s.Retention,
+			Ownership: s.Ownership, Warning: s.Warning,
 		})
 	}
 	return r
@@ -175,6 +194,13 @@ func (r Report) write(term *cli.Terminal, removed bool) error {
 		}
 		if removed && (s.Error == "" || s.UsedBytes > 0) {
 			term.Print("%s has removed %s of %s, and %s", s.Name, words.Count(s.RemovedBlobs, "file"), words.Size(s.RemovedBytes), words.Count(s.RemovedLogs, "log"))
+		}
+	}
+	var warned []string
+	for _, s := range r.Stores {
+		if s.Warning != "" && !slices.Contains(warned, s.Warning) {
+			term.Print("warning: %s", s.Warning)
+			warned = append(warned, s.Warning)
 		}
 	}
 	return err

@@ -18,6 +18,7 @@ import (
 
 	"gavel/api"
 	"gavel/api/seal"
+	"gavel/cas/remote"
 	"gavel/cmd/gavel/internal/lostlog"
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
@@ -156,6 +157,8 @@ type Report struct {
 	Kept        time.Time `json:"kept_until"`
 	Stranded    []string  `json:"stranded"`  // builds that end at nobody's cost, in hex
 	Treasurer   bool      `json:"treasurer"` // transfers and payouts wait for gavel treasurer reconcile
+	// Bucket is true if the blobs are in S3. The recovered farm removes none until the admin claims the prefix.
+	Bucket bool `json:"bucket,omitempty"`
 
 	Access Access          `json:"access"`
 	Log    *lostlog.Report `json:"log,omitempty"` // set by Plan.CompareWithLog
@@ -200,7 +203,7 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 	r.Endorsements = []build.Vouch{{Coordinator: build.AccountID(v.AdminKey), Signature: signature}}
 	p := &Plan{Recovery: id, survivor: s, keptHash: v.State, Report: Report{
 		ID: fmt.Sprintf("%x", id), Cluster: fmt.Sprintf("%x", s.Cluster()), Coordinator: s.self.Name, Former: []string{}, Stranded: []string{},
-		Entry: v.Entry, Builds: v.Builds, Kept: timeOf(v.KeptMillis),
+		Entry: v.Entry, Builds: v.Builds, Kept: timeOf(v.KeptMillis), Bucket: inBucket(s.config.Store),
 	}}
 	for _, other := range s.Others() {
 		p.Former = append(p.Former, other.Name)
@@ -219,6 +222,11 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 		}
 	})
 	return p, nil
+}
+
+func inBucket(store string) bool {
+	at, err := remote.Parse(store)
+	return err == nil && at.Scheme == "s3"
 }
 
 // CompareWithLog audits a newer export of the farm's log, and adds the changes that the recovery loses to the report.
