@@ -170,6 +170,7 @@ rotate() {
 	on ci gavel keys new next >/dev/null
 	admin keys rotate "$1" next --key "$2" &>logs/rotate
 	[[ $1 != sam ]] || stop sam.worker
+	mv "$2" "$2.old"
 	mv next "$2"
 	mv next.pub "$2.pub"
 }
