@@ -13,7 +13,7 @@ import (
 )
 
 // releases are the commits whose offers every later one keeps.
-var releases = []string{"4ff4668", "c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "0472053b"}
+var releases = []string{"4ff4668", "c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "0472053b", "818b05d0"}
 
 // Last returns the commit of the newest release.
 func Last() string { return releases[len(releases)-1] }
