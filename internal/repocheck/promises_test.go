@@ -22,6 +22,8 @@ var deliberate = map[string]string{
 	"gavel/raftfsm, const DataFormat untyped int = 11":                                           "it names the newest format, and every older one is read",
 	"gavel/raftfsm, const DataFormat untyped int = 12":                                           "it names the newest format, and every older one is read",
 	"gavel/raftfsm, const DataFormat untyped int = 13":                                           "it names the newest format, and every older one is read",
+	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 12":                      "it names the newest rules, and all older ones still count",
+	"gavel/raftfsm/build, const TranscriptVersion untyped int = 2":                               "it names the newest version, and the older one is read",
 	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 11":                      "it names the newest rules, and all older ones still count",
 
 	"gavel/cmd/gavel/cli, const FarmUsage untyped string = \"which `FARM`: its directory, the --dir of gavel up or gavel cluster init, or its addresses, such as farm.example:7300 (default: $GAVEL_FARM, else ./farm, else that of gavel login)\"": "it is help for people, and its words may change",

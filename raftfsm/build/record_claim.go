@@ -35,9 +35,11 @@ type Claim struct {
 	Kind          string   // of machines, as in Terms
 	Size          Size     // as in Terms, but only in a rate pool, where a challenge's panel is paid and stopped by it
 	Profile       Profile  // as in Build
+	Version       uint8    // of the transcript, which its digest covers; 0 for version 2
 
 	beforeRows     bool // as in Commit
 	beforeProfiles bool // as in Register
+	beforeVersions bool // the rules lack RuleThirdTranscript, so nothing may follow Profile
 }
 
 // MaxClaimBytes is the maximum size of an encoded Claim, which must fit into a command.
@@ -62,25 +64,25 @@ func (m *Claim) Code(c *wire.Coder) {
 	c.Bytes32(&m.Result)
 	c.Strings(&m.Classes, MaxAttempts, MaxClassBytes)
 	c.Strings(&m.Took, MaxAttempts, MaxNameBytes)
-	if !m.beforeRows && c.More(m.LeftOut != "" || m.Kind != "" || m.Size.Declared() || m.Profile.Number > 0) {
+	if !m.beforeRows && c.More(m.LeftOut != "" || m.Kind != "" || m.Size.Declared() || m.hasProfile()) {
 		m.codeEnd(c)
 	}
 }
 
-// codeEnd encodes or decodes the claim's optional fields: LeftOut, Kind, Size and Profile. Empty fields at the end are
-// omitted.
+// codeEnd encodes or decodes the claim's optional fields: LeftOut, Kind, Size, Profile and Version. Empty fields at the
+// end are omitted.
 func (m *Claim) codeEnd(c *wire.Coder) {
 	m.LeftOut.Code(c)
-	if !c.More(m.Kind != "" || m.Size.Declared() || m.Profile.Number > 0) {
+	if !c.More(m.Kind != "" || m.Size.Declared() || m.hasProfile()) {
 		if c.Err() == nil && m.LeftOut == "" {
 			c.Refuse("an empty list of skipped rows must be omitted")
 		}
 	} else {
 		c.String(&m.Kind, MaxNameBytes)
-		if c.More(m.Size.Declared() || m.Profile.Number > 0) {
+		if c.More(m.Size.Declared() || m.hasProfile()) {
 			m.Size.codeFields(c)
-			if !m.beforeProfiles && c.More(m.Profile.Number > 0) {
-				m.Profile.Code(c)
+			if !m.beforeProfiles && c.More(m.hasProfile()) {
+				m.codeProfile(c)
 			} else {
 				m.Size.refuseEmpty(c)
 			}
@@ -90,9 +92,26 @@ func (m *Claim) codeEnd(c *wire.Coder) {
 	}
 }
 
+// hasProfile reports whether the encoding goes on to the profile. A version comes behind the profile, even an empty one.
+func (m *Claim) hasProfile() bool { return m.Profile.Number > 0 || m.Version > 0 }
+
+func (m *Claim) codeProfile(c *wire.Coder) {
+	m.Profile.codeFields(c)
+	if m.beforeVersions || !c.More(m.Version > 0) {
+		if c.Err() == nil && m.Profile.Number == 0 {
+			c.Refuse("sandbox profiles are numbered from 1")
+		}
+		return
+	}
+	c.U8(&m.Version)
+	if c.Err() == nil && m.Version != TranscriptVersion {
+		c.Refuse("the claim names version %d of transcripts, want %d or none", m.Version, TranscriptVersion)
+	}
+}
+
 // DecodeClaim decodes a Claim in the format of the given rules.
 func DecodeClaim(raw []byte, r Rules) (*Claim, error) {
-	m := &Claim{beforeRows: !r.Has(RuleRowsCompared), beforeProfiles: !r.Has(RuleOneProfile)}
+	m := &Claim{beforeRows: !r.Has(RuleRowsCompared), beforeProfiles: !r.Has(RuleOneProfile), beforeVersions: !r.Has(RuleThirdTranscript)}
 	return m, wire.Decode(raw, m)
 }
 
@@ -106,6 +125,9 @@ func (t *Transcript) Claim() Claim {
 	}
 	if t.Pool.Lane == LaneRate {
 		m.Size = b.Terms.Size
+	}
+	if t.version() != oldTranscriptVersion {
+		m.Version = t.version()
 	}
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
@@ -137,9 +159,13 @@ func SplitTranscript(raw []byte) (claim []byte, rest ID, ok bool) {
 }
 
 // ClaimedTranscript computes a transcript's digest from its claim and the hash of its remaining bytes: H("transcript"
-// ‖ version ‖ claim ‖ SHA-256(rest)). The version is TranscriptVersion.
+// ‖ version ‖ claim ‖ SHA-256(rest)). The version is the one that the claim names, or else 2.
 func ClaimedTranscript(claim []byte, rest ID) ID {
-	return wire.NewHasher("transcript").U64(TranscriptVersion).Var(claim).Fixed(rest).Sum()
+	version := uint64(oldTranscriptVersion)
+	if m, err := DecodeClaim(claim, NewestRules); err == nil && m.Version > 0 {
+		version = uint64(m.Version)
+	}
+	return wire.NewHasher("transcript").U64(version).Var(claim).Fixed(rest).Sum()
 }
 
 // TranscriptDigest returns the digest of an encoded transcript. If raw is too short to be a transcript, the result is a

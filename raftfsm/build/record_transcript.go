@@ -8,8 +8,12 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// TranscriptVersion is the version of Transcript's encoding.
-const TranscriptVersion = 2
+const (
+	// TranscriptVersion is the newest version of Transcript's encoding. Builds under RuleThirdTranscript have it.
+	TranscriptVersion = 3
+	// oldTranscriptVersion is the version for builds under older rules.
+	oldTranscriptVersion = 2
+)
 
 // MaxTranscriptBytes is the maximum size of a transcript that is read. The largest build record gives a transcript of
 // only a few megabytes.
@@ -55,10 +59,10 @@ type Transcript struct {
 
 // Code encodes or decodes the value in its canonical form.
 func (t *Transcript) Code(c *wire.Coder) {
-	version := uint8(TranscriptVersion)
+	version := t.version()
 	c.U8(&version)
-	if c.Decoding() && c.Err() == nil && version != TranscriptVersion {
-		c.Refuse("the transcript has version %d, but this binary reads only version %d", version, TranscriptVersion)
+	if c.Decoding() && c.Err() == nil && (version < oldTranscriptVersion || version > TranscriptVersion) {
+		c.Refuse("the transcript has version %d, but this binary reads only versions %d and %d", version, oldTranscriptVersion, TranscriptVersion)
 		return
 	}
 	var claim []byte
@@ -71,8 +75,18 @@ func (t *Transcript) Code(c *wire.Coder) {
 	if c.Decoding() && c.Err() == nil {
 		if m := t.Claim(); !bytes.Equal(wire.Encode(&m), claim) {
 			c.Refuse("a transcript's claim does not match its content")
+		} else if version != t.version() {
+			c.Refuse("the transcript has version %d, but its rules have version %d", version, t.version())
 		}
 	}
+}
+
+// version returns the version of the encoding, which follows from the build's rules.
+func (t *Transcript) version() uint8 {
+	if t.Build.Rules.Has(RuleThirdTranscript) {
+		return TranscriptVersion
+	}
+	return oldTranscriptVersion
 }
 
 // codeRest encodes or decodes all of the transcript except its version and its claim.

@@ -28,8 +28,9 @@ const (
 	RulesTolerant     Rules = 10 // a worker that was silent is tried again
 	RulesShared       Rules = 11 // the members of a team read each other's logs
 	RulesFair         Rules = 12 // nobody chooses validators by what they claim
+	RulesSized        Rules = 13 // the machines of a pool may differ in size
 	// NewestRules are the newest rules that this binary knows. New farms begin with them.
-	NewestRules = RulesFair
+	NewestRules = RulesSized
 )
 
 // assuredDraft is the number of the draft (the development revision) of RulesAssured that was released. It never
@@ -45,6 +46,10 @@ const sharedDraft = 3
 
 // fairDraft is the number of the draft (the development revision) of RulesFair that was released. It never changes.
 const fairDraft = 3
+
+// sizedDraft is the number of the draft (the development revision) of RulesSized. Raise it with each change of those
+// rules until they are released.
+const sizedDraft = 1
 
 // Rule is one rule of the market. Its value is the version of the rules that introduced it. Code tests for a rule by
 // name with [Rules.Has]; only this file compares versions.
@@ -192,6 +197,8 @@ const (
 	RuleEarlyClose       = Rule(RulesFair) // bidding ends when every invited worker has bid or passed
 	RuleLotsOnlyIfNeeded = Rule(RulesFair) // an auction needs the beacon's second signature only for a tie or for equal chances
 	RuleJointAnswers     = Rule(RulesFair) // one command may have a worker's answers to several auctions
+
+	RuleThirdTranscript = Rule(RulesSized) // a transcript has version 3, and its claim ends with that number
 )
 
 // Has reports whether a version has a rule.
@@ -215,6 +222,8 @@ func (r Rules) Draft() uint32 {
 		return sharedDraft
 	case RulesFair:
 		return fairDraft
+	case RulesSized:
+		return sizedDraft
 	}
 	return 0
 }

@@ -158,3 +158,26 @@ func TestTranscriptOfAnImpossibleStake(t *testing.T) {
 		t.Error("taken")
 	}
 }
+
+// A challenge carries only the claim and the hash of the rest, so the claim must say which version the digest covers.
+func TestAClaimNamesItsTranscriptsVersion(t *testing.T) {
+	for rules, want := range map[Rules]byte{RulesFair: 2, RulesSized: 3} {
+		tr := sampleTranscript()
+		tr.Build.Rules, tr.Build.Profile = rules, Profile{Number: 1}
+		raw := wire.Encode(tr)
+		claim, rest, _ := SplitTranscript(raw)
+		if raw[0] != want || ClaimedTranscript(claim, rest) != tr.Digest() {
+			t.Errorf("under rules %d the version is %d, want %d, or the parts do not make the digest", rules, raw[0], want)
+		}
+		if _, err := ReadTranscript(raw, tr.Digest()); err != nil {
+			t.Errorf("under rules %d: %v", rules, err)
+		}
+		if _, err := DecodeClaim(claim, RulesFair); (err == nil) != (want == 2) {
+			t.Errorf("a farm under rules 12 reads a claim of version %d with the error %v", want, err)
+		}
+		raw[0] = 2 + 3 - want
+		if _, err := ReadTranscript(raw, TranscriptDigest(raw)); err == nil {
+			t.Errorf("a build under rules %d is read in version %d", rules, raw[0])
+		}
+	}
+}

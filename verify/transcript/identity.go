@@ -48,6 +48,9 @@ func (j *judge) checkHeader(raw []byte) [32]byte {
 	if j.rated() {
 		want.Size = t.Size
 	}
+	if b.Rules.Has(build.RuleThirdTranscript) {
+		want.Version = 3
+	}
 	for i := range b.Attempts {
 		a := indexedAttempt{&b.Attempts[i], i}
 		want.Took = append(want.Took, a.Domain)

@@ -82,7 +82,8 @@ for each result with any bytes, because it sends no salted digest.
            workers of earlier releases get no work in pools with prices.
   rules 12 Workers cannot choose a build's validators by the tools, images or
            sizes that they claim. A private pool draws more validators if few
-           machines can take a build.`,
+           machines can take a build.
+  rules 13 The machines of a pool may differ in processors and memory.`,
 		Args: cobra.MaximumNArgs(1),
 	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if !build.ValidReason(reason) {
