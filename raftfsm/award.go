@@ -87,6 +87,7 @@ func (s *State) dispatchPool(pool *build.Pool) {
 	e, done := s.env(pool)
 	defer done()
 	waiting = slices.DeleteFunc(slices.Clone(waiting), func(b *build.Build) bool { return b.NotBefore > s.now || b.AwaitsWorkers(e) })
+	waiting = build.WithRoom(e, waiting)
 	switch pool.Lane {
 	case build.LaneLease:
 		waiting = e.Market.Leased(e, waiting)

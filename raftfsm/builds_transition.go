@@ -124,6 +124,10 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		Reserved:  s.markets.leasedWorkers,
 		Waiting:   func() []*build.Build { return slices.Clone(s.builds.waiting(pool.Name)) },
 		Committed: func() []*build.Build { return slices.Clone(s.builds.committed(pool.Name)) },
+		BuildsOf: func(worker ID) []*build.Build { // the agenda lacks the changes of this transition
+			unchanged := slices.DeleteFunc(slices.Clone(s.builds.agendaOf(worker)), func(b *build.Build) bool { return known[b.ID] })
+			return append(unchanged, others...)
+		},
 		Build: func(id ID) *build.Build {
 			b := s.builds.liveBuild(id)
 			if b != nil && !known[id] {

@@ -210,3 +210,9 @@ func evidenceUploads(b *build.Build, worker ID) []Upload {
 	}
 	return out
 }
+
+// FitsNow reports whether a queued build fits on a worker's machine beside that worker's other assignments. The answer
+// depends on hidden validations too.
+func (s *State) FitsNow(b *build.Build, worker ID) bool {
+	return b.FitsNow(s.readOnlyEnv(s.PoolOf(b)), worker)
+}

@@ -10,8 +10,8 @@ import (
 // The award gives a build to its builder. In an auction, ../auction/vickrey.go decides the winner and the second price, and
 // award applies that outcome. A private pool and a lottery draw the builder, and other lanes appoint it.
 
-// award clears the auction and gives the build to the winner. If the winner lacks free stake or a free slot, or its
-// price is above b.Ceiling, award clears the auction again without that bid. award also collects penalties from earlier
+// award clears the auction and gives the build to the winner. If the winner lacks free stake, a free slot or room, or
+// its price is above b.Ceiling, award clears the auction again without that bid. award also collects penalties from earlier
 // winners that abandoned the build. It cannot do so earlier, because a penalty depends on the new auction outcome.
 func (b *Build) award(e *Env) {
 	for i := range b.Bids {
@@ -30,7 +30,7 @@ func (b *Build) award(e *Env) {
 		}
 		index := b.bidOf(winner.Worker)
 		bid := &b.Bids[index]
-		if w := e.Worker(bid.Worker); w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedMachine(e, w) || bid.Price > b.capped(bid.Price) {
+		if w := e.Worker(bid.Worker); w == nil || !b.canBegin(e, w) || !w.Serves(b.Requester) || b.changedMachine(e, w) || bid.Price > b.capped(bid.Price) {
 			bid.Skipped, busy = true, busy || w != nil && !w.Absent
 			continue
 		}
@@ -135,11 +135,15 @@ func (b *Build) awardToNextDrawn(e *Env) {
 		b.conclude(e, Failed, "every machine that could have built it gave up")
 		return
 	}
+	large := b.awaitsLargeMachine(e, b.Eligible)
 	for b.NextName < uint32(len(b.Names)) {
 		c := b.Names[b.NextName]
 		b.NextName++
 		w := e.Worker(c.Worker)
-		if w == nil || !w.Idle() || !w.Serves(b.Requester) || b.changedMachine(e, w) || tried[c.Worker] || trusted && b.wasSuspended(c) {
+		if w == nil || !b.canBegin(e, w) || !w.Serves(b.Requester) || b.changedMachine(e, w) || tried[c.Worker] || trusted && b.wasSuspended(c) {
+			continue
+		}
+		if large && !b.holdsNeed(e, w.ID) {
 			continue
 		}
 		if hold, ok := b.hold(e, c.Worker, uint64(len(b.Attempts)), "builder"); ok {

@@ -104,7 +104,7 @@ func (b *Build) payPenalties(e *Env, reference escrow.Credits) {
 // skipped and is not idle. And an eligible worker that has not answered is free now. A worker that has passed does not
 // count: it would pass again, and auctions would repeat without end.
 func (b *Build) retryBusy(e *Env) {
-	overtaken := slices.ContainsFunc(b.Bids, func(bid Bid) bool { w := e.Peek(bid.Worker); return bid.Skipped && w != nil && !w.Idle() })
+	overtaken := slices.ContainsFunc(b.Bids, func(bid Bid) bool { w := e.Peek(bid.Worker); return bid.Skipped && w != nil && !b.canBegin(e, w) })
 	atOnce := b.Rules.Has(RuleFreeWorkerFirst) && overtaken &&
 		slices.ContainsFunc(b.Eligible, func(c Candidate) bool { return b.free(e, c.Worker, b.Stake) && !b.answered(c.Worker) })
 	b.requeue(e)

@@ -56,7 +56,7 @@ func (b *Build) invite(e *Env) {
 		switch w := e.Peek(id); {
 		case w != nil && b.barOf(e, w) != notBarred:
 			barred = append(barred, id)
-		case w != nil && w.Idle():
+		case w != nil && b.canBegin(e, w):
 			idle = append(idle, id)
 		default:
 			busy = append(busy, id)

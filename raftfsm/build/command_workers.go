@@ -23,11 +23,12 @@ type Register struct {
 	Sandbox   Sandbox        // only under RuleOneProfile
 
 	beforeProfiles bool // decode as older rules do, which refuse a Sandbox
+	beforeSizes    bool // likewise for Room.CPUMillis
 }
 
 // DecodeRegister decodes a worker's registration in the format of the given rules.
 func DecodeRegister(raw []byte, r Rules) (*Register, error) {
-	m := &Register{beforeProfiles: !r.Has(RuleOneProfile)}
+	m := &Register{beforeProfiles: !r.Has(RuleOneProfile), beforeSizes: !r.Has(RuleMachineSizes)}
 	return m, wire.Decode(raw, m)
 }
 
@@ -44,7 +45,7 @@ func (m *Register) Code(c *wire.Coder) {
 	c.U32(&m.Slots)
 	c.I64((*int64)(&m.Stake))
 	if !m.beforeProfiles && c.More(len(m.Sandbox.Profiles) > 0) {
-		m.Sandbox.Code(c)
+		m.Sandbox.code(c, !m.beforeSizes)
 	}
 }
 

@@ -26,6 +26,7 @@
 //	award: one worker gets it; ../auction/vickrey.go has THE SECOND PRICE
 //	  award.go                  the builder wins, is drawn or is appointed
 //	  award_ranking.go          how bids compete: ties, promised speed, the ceiling
+//	  award_room.go             a builder must have room for the build now
 //	  award_nowinner.go         an auction ends without a builder
 //	run: a worker builds, and commits to its result
 //	  run.go                    an assignment starts, is renewed, and is committed or lapses
@@ -67,7 +68,7 @@
 //
 //	lifecycle.go                the states, the transitions and their deadlines
 //	record.go, record_*.go      a build's record, its parts in the state hash, and its transcript in the log
-//	eligible.go, eligible_*.go  which workers may bid and be drawn: stake, tools, kinds, profile, room, health
+//	eligible.go, eligible_*.go  which workers may bid and be drawn: stake, tools, kinds, profile, room, size, health
 //	pool.go, pool_*.go          a pool, its settings, its prices and its market
 //	lane_*.go                   the ways to sell work without an auction for each build: batch, rate, lease, lottery, resale
 //	command.go, command_*.go    the commands and their encodings

@@ -262,7 +262,7 @@ func (b *Build) NarrowedAgain(e *Env) bool {
 	}
 	largest := e.trustedDomains(f.Eligible)
 	if len(f.Classes.Of) > 1 && !f.Classes.across() {
-		largest = e.largestClass(&f)
+		largest = e.largestClass(&f, func(int) bool { return false })
 	}
 	d := e.wholePool(&b.Terms, max(int(f.Odds.Parties), int(f.Classes.Domains), f.Domains))
 	d.Others = largest - 1
@@ -275,9 +275,9 @@ func (b *Build) NarrowedAgain(e *Env) bool {
 }
 
 // largestClass returns the number of independent parties (domains) in the largest tool class among the eligible workers
-// f. Suspended workers do not count.
-func (e *Env) largestClass(f *Field) (largest int) {
-	names, sizes := f.classSizes(func(i int) bool { return !e.suspended(f.Eligible[i].Worker) })
+// f. Suspended workers do not count, nor does a worker f.Eligible[i] for which small(i) is true.
+func (e *Env) largestClass(f *Field, small func(i int) bool) (largest int) {
+	names, sizes := f.classSizes(func(i int) bool { return !small(i) && !e.suspended(f.Eligible[i].Worker) })
 	for _, class := range names {
 		largest = max(largest, sizes[class])
 	}

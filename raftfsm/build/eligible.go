@@ -118,7 +118,15 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 		if rules.Has(RuleOddsKept) {
 			f.Odds = e.oddsOf(t, e.presentParties(all, operator))
 		}
-		if f = e.withinClasses(rules, t, f, stake, m); f.Classes.across() && t.ValueAtRisk > 0 {
+		switch large, ok := e.withinSize(rules, t, needOf(rules, t), f, stake, m); {
+		case ok:
+			f = large
+		case e.house(): // a private pool runs the build all the same
+			f = e.withinClasses(rules, t, f, stake, m)
+		default:
+			return f, e.sizeRefusal(rules, t, f, stake, m)
+		}
+		if f.Classes.across() && t.ValueAtRisk > 0 {
 			return f, Refuse(CodeTooFew, "too few workers of pool %q have the same tools, so a forger could blame its tools and would lose no stake: a build with a value at risk needs an image (--image) or more --validators", e.Pool.Name)
 		}
 		return f, out

@@ -73,13 +73,15 @@ type Sandbox struct {
 }
 
 // Code encodes or decodes the value in its canonical form.
-func (s *Sandbox) Code(c *wire.Coder) {
+func (s *Sandbox) Code(c *wire.Coder) { s.code(c, true) }
+
+func (s *Sandbox) code(c *wire.Coder, withProcessors bool) {
 	wire.Records(c, &s.Profiles, maxProfiles)
 	c.String(&s.Release, maxReleaseBytes)
 	if c.Err() == nil && (len(s.Profiles) == 0 || !ValidReason(s.Release)) {
 		c.Refuse("a worker must state at least one sandbox profile, and a release without control characters")
 	}
-	s.Room.Code(c)
+	s.Room.code(c, withProcessors)
 }
 
 // Gives reports whether the worker's sandbox behaves as profile p requires, for a build on the given platform. The

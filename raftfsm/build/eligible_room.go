@@ -11,18 +11,41 @@ import (
 // A worker states its room, so that builds which it cannot hold go to others (RuleRoom). In a pool with prices the worker
 // would be fined for such a build, and it cannot decline a seat or an award by rate. docs/spec/PROTOCOL.md, 8.8, has the reasons.
 
-// Room is the space for inputs, image and memory that a worker's machine has for one build. The zero Room is enough for
-// every build.
+// Room is the space for inputs, image and memory that a worker's machine has for one build, and its processors. The zero
+// Room is enough for every build.
 type Room struct {
 	InputBytes, ImageBytes, MemoryBytes uint64
+	// CPUMillis is the machine's processors in thousandths, or 0 if the worker has not stated them. It may be set only under
+	// RuleMachineSizes.
+	CPUMillis uint32
 }
 
+// processorsFollow is a bit in the encoding of Room.MemoryBytes. It is set if Room.CPUMillis follows. Older rules refuse
+// it as too much memory.
+const processorsFollow = 1 << 63
+
 // Code encodes or decodes the value in its canonical form.
-func (r *Room) Code(c *wire.Coder) {
+func (r *Room) Code(c *wire.Coder) { r.code(c, true) }
+
+func (r *Room) code(c *wire.Coder, withProcessors bool) {
 	c.U64(&r.InputBytes)
 	c.U64(&r.ImageBytes)
-	c.U64(&r.MemoryBytes)
-	if c.Err() == nil && max(r.InputBytes, r.ImageBytes, r.MemoryBytes) > MaxRoomBytes {
+	memory := r.MemoryBytes
+	if r.CPUMillis > 0 {
+		memory |= processorsFollow
+	}
+	c.U64(&memory)
+	if withProcessors && memory&processorsFollow != 0 {
+		memory &^= processorsFollow
+		c.U32(&r.CPUMillis)
+		if c.Err() == nil && (r.CPUMillis == 0 || r.CPUMillis > MaxCPUMillis) {
+			c.Refuse("a worker must state 1 to %d thousandths of a processor, or none", MaxCPUMillis)
+		}
+	}
+	if c.Decoding() {
+		r.MemoryBytes = memory
+	}
+	if c.Err() == nil && max(r.InputBytes, r.ImageBytes, memory) > MaxRoomBytes {
 		c.Refuse("a worker's room must be at most %d bytes", uint64(MaxRoomBytes))
 	}
 }
@@ -42,10 +65,11 @@ const (
 	doubtfulShare = 4
 )
 
-// Below reports whether r has less space than other for inputs, for the image or for memory. The zero Room counts as
-// unlimited.
+// Below reports whether r has less space than other for inputs, for the image or for memory, or has stated fewer
+// processors. The zero Room counts as unlimited.
 func (r Room) Below(other Room) bool {
-	return r != Room{} && (other == Room{} || r.InputBytes < other.InputBytes || r.ImageBytes < other.ImageBytes || r.MemoryBytes < other.MemoryBytes)
+	fewer := r.CPUMillis > 0 && r.CPUMillis < other.CPUMillis
+	return r != Room{} && (other == Room{} || fewer || r.InputBytes < other.InputBytes || r.ImageBytes < other.ImageBytes || r.MemoryBytes < other.MemoryBytes)
 }
 
 // TooSmall reports whether a build's inputs certainly do not fit into r. inputBytes includes the build's image.
@@ -66,6 +90,9 @@ func bulkOf(rules Rules, t *Terms) sizeClass {
 			return 0
 		}
 		return 1 << bits.Len64(n-1)
+	}
+	if needOf(rules, t).MemoryBytes > 0 { // withinSize compares the exact size
+		return sizeClass{inputBytes: up(t.InputBytes)}
 	}
 	return sizeClass{up(t.InputBytes), up(t.Size.MemoryBytes)}
 }

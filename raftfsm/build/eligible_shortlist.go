@@ -36,7 +36,7 @@ func (b *Build) shortlist(e *Env, f *Field, seed [32]byte) {
 	canBuild := func(domain int) bool {
 		return slices.ContainsFunc(f.Eligible[starts[domain]:starts[domain+1]], func(c Candidate) bool {
 			w := e.Peek(c.Worker)
-			return w.Idle() && w.Serves(b.Requester) && !e.suspended(w.ID)
+			return b.canBegin(e, w) && w.Serves(b.Requester) && !e.suspended(w.ID)
 		})
 	}
 	order := draw.NewStream(wire.NewHasher("shortlist").Fixed(seed).Sum()).Permutation(f.Domains)

@@ -59,8 +59,9 @@ type Classes struct {
 	// Of lists the tool class of each eligible worker, in the order of Eligible. If all workers have the same class, it has
 	// only that one element. The list is never modified.
 	Of []string
-	// Domains is the number of parties that would be eligible if tool classes were ignored. It matters because all
-	// colluders among them may claim the same class. It is 0 if all workers have one class, or if no class is large enough.
+	// Domains is the number of parties that would be eligible if tool classes and the machines' sizes were ignored. It
+	// matters because all colluders among them may claim the same class and size. It is 0 if all workers have one class and
+	// are large enough, or if no class is large enough.
 	Domains uint32
 }
 
@@ -72,6 +73,14 @@ func (k *Classes) Code(c *wire.Coder) {
 
 // across reports whether workers of all tool classes are drawn together, because no single class was large enough.
 func (k *Classes) across() bool { return len(k.Of) > 1 && k.Domains == 0 }
+
+// at returns the class of the i-th eligible worker, or "" for a build in an image.
+func (k *Classes) at(i int) string {
+	if len(k.Of) == 0 {
+		return ""
+	}
+	return k.Of[min(i, len(k.Of)-1)]
+}
 
 // shortened returns the list unchanged, or only its first element if all elements are equal.
 func shortened(of []string) []string {
@@ -101,22 +110,33 @@ func (e *Env) classesOf(rules Rules, platform string, eligible []Candidate) Clas
 // withinClasses removes from f the workers that have too few peers to validate their results. Peers are workers with
 // the same installed tools, and together they form a tool class. All classes that are large enough compete for the
 // build. If no class is large enough, no worker is removed.
-//
-// The stake that a build requires depends on the size of the class. Of the possible amounts, withinClasses picks the
-// one at which the most independent parties remain, and the lowest if several tie.
 func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by margin) Field {
 	if f.Classes = e.classesOf(rules, t.Platform, f.Eligible); len(f.Classes.Of) < 2 {
 		return f
 	}
+	f, _ = e.largeClasses(rules, t, f, stake, by, func(int) bool { return false })
+	return f
+}
+
+// largeClasses returns the workers of f whose tool class is large enough. A worker f.Eligible[i] for which small(i) is
+// true counts for no class, and is removed. If no class is large enough, largeClasses returns f and false.
+//
+// The stake that a build requires depends on the size of the class. Of the possible amounts, largeClasses picks the
+// one at which the most independent parties remain, and the lowest if several tie.
+func (e *Env) largeClasses(rules Rules, t *Terms, f Field, stake stakeOf, by margin, small func(i int) bool) (Field, bool) {
 	colluders, forKinds := auction.Colluders(uint64(e.Params.GammaPPM), f.Domains-1), f.Kinds.extraStake(e.Params, t)
 	has := make([]escrow.Credits, len(f.Eligible))
+	var smallOnes []Candidate
 	for i, c := range f.Eligible {
-		if !e.house() {
+		if small(i) {
+			has[i] = -1
+			smallOnes = append(smallOnes, c)
+		} else if !e.house() {
 			has[i] = stake(e.Peek(c.Worker)) - forKinds
 		}
 	}
 	needs := map[int]escrow.Credits{} // by the size of a class; −1 if it is too small
-	largest := e.largestClass(&f)
+	largest := max(e.largestClass(&f, small), e.trustedDomains(smallOnes))
 	var best map[string]escrow.Credits
 	bestLevel, most := escrow.Credits(0), 0
 	for level := escrow.Credits(0); level >= 0; {
@@ -143,23 +163,26 @@ func (e *Env) withinClasses(rules Rules, t *Terms, f Field, stake stakeOf, by ma
 		level = next
 	}
 	if best == nil {
-		return f
+		return f, false
 	}
 	g := Field{Present: f.Present, Odds: f.Odds, Classes: Classes{Domains: uint32(f.Domains)}}
 	for i, c := range f.Eligible {
-		if s, ok := best[f.Classes.Of[i]]; ok && has[i] >= bestLevel {
+		if s, ok := best[f.Classes.at(i)]; ok && has[i] >= bestLevel {
 			if len(g.Eligible) == 0 || g.Eligible[len(g.Eligible)-1].Domain != c.Domain {
 				g.Domains++
 			}
-			g.Eligible, g.Classes.Of, g.Stake = append(g.Eligible, c), append(g.Classes.Of, f.Classes.Of[i]), max(g.Stake, s)
+			g.Eligible, g.Classes.Of, g.Stake = append(g.Eligible, c), append(g.Classes.Of, f.Classes.at(i)), max(g.Stake, s)
 		}
 	}
 	if len(f.Kinds.Of) > 0 {
 		g.Kinds = e.kindsOf(g.Eligible)
 	}
 	g.Classes.Of, g.Kinds.LeftOut = shortened(g.Classes.Of), f.Kinds.LeftOut
+	if len(f.Classes.Of) == 0 { // a build in an image has no classes
+		g.Classes.Of = nil
+	}
 	g.Stake += g.Kinds.extraStake(e.Params, t)
-	return g
+	return g, true
 }
 
 // LargeEnough reports whether a group of workers with the same installed tools is large enough to get builds that use
@@ -178,7 +201,7 @@ func (p *Pool) LargeEnough(farm *Params, validators uint32, n, all int) bool {
 func (f *Field) classSizes(counts func(i int) bool) (names []string, sizes map[string]int) {
 	sizes, last := map[string]int{}, map[string]string{}
 	for i, c := range f.Eligible { // sorted by domain
-		if class := f.Classes.Of[i]; counts(i) && (sizes[class] == 0 || last[class] != c.Domain) {
+		if class := f.Classes.at(i); counts(i) && (sizes[class] == 0 || last[class] != c.Domain) {
 			if sizes[class]++; sizes[class] == 1 {
 				names = append(names, class)
 			}

@@ -82,6 +82,8 @@ type Env struct {
 	// drawn yet, oldest first. Callers must not change these builds.
 	Waiting   func() []*Build
 	Committed func() []*Build
+	// BuildsOf returns live builds, among them all those in which a worker has an assignment. Callers must not change them.
+	BuildsOf func(worker ID) []*Build
 	// fields caches the eligible workers for each group of builds with equal requirements. The method kindField fills it,
 	// and it lasts as long as the Env.
 	fields map[kind]kindField

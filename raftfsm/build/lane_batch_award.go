@@ -19,6 +19,7 @@ type kind struct {
 	prices             Prices
 	profile            Profile
 	bulk               sizeClass
+	need               Need
 	// These fields record which of the rules that affect eligibility apply to the build.
 	heldStake, kinds, halfStake, oneClass bool
 	// varied is true if the required stake includes the higher fees of a build that also runs in a varied environment.
@@ -29,7 +30,7 @@ func kindOf(b *Build) kind {
 	t := &b.Terms
 	return kind{
 		platform: t.Platform, machine: t.Kind, operator: b.Operator, requester: b.Requester, validators: t.Validators, sample: t.SamplePPM,
-		prices: b.Prices, profile: b.Profile, bulk: bulkOf(b.Rules, t), reserve: t.Reserve, risk: t.ValueAtRisk, varied: b.Rules.Has(RuleLeastStake) && t.Vary != 0,
+		prices: b.Prices, profile: b.Profile, bulk: bulkOf(b.Rules, t), need: needOf(b.Rules, t), reserve: t.Reserve, risk: t.ValueAtRisk, varied: b.Rules.Has(RuleLeastStake) && t.Vary != 0,
 		heldStake: b.Rules.Has(RuleHeldStakeCounts), kinds: b.Rules.Has(RuleKinds), halfStake: b.Rules.Has(RuleHalfStake), oneClass: b.Rules.Has(RuleOneClass),
 	}
 }
@@ -272,7 +273,7 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 				continue
 			}
 			k := kindOf(b)
-			if !away && refused[k] {
+			if !away && (refused[k] || !b.FitsNow(e, id)) {
 				continue
 			}
 			begun, able := false, !away
@@ -299,7 +300,7 @@ func (m *Market) Begin(e *Env, allotted map[ID][]*Build) {
 // charged at most once in each epoch.
 func (m *Market) fineLeaver(e *Env, b *Build, w *Worker) {
 	if e = e.forBuild(b); w != nil && !w.Absent && !w.Draining && w.Offers(b.Terms.Platform) && e.supportsProfile(w, b.Profile, b.Terms.Platform) && w.MinFee <= e.Params.ValidatorFee && e.Unbonding(w.ID) == 0 && e.stakeLimit(w.ID) >= e.wholeStake(w) &&
-		(!b.Rules.Has(RuleRoom) || !e.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes)) {
+		(!b.Rules.Has(RuleRoom) || !e.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes)) && b.holdsNeed(e, w.ID) {
 		return // it is leased, or others have left, and a build now takes more stake than it has
 	}
 	if i, found := findAsk(m.Epoch.Asks, b.Allotted); found && m.epochRunning(b) && b.Rules.Has(RuleAskBondKept) {

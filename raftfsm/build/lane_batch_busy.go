@@ -118,11 +118,11 @@ func (b *Build) overdueAt() int64 {
 	return b.SubmittedAt + min((b.Terms.DeadlineMillis-b.SubmittedAt)/2, longMillis)
 }
 
-// free reports whether a worker can begin the build now: it has a free slot, may serve the requester, and has the given
-// free stake.
+// free reports whether a worker can begin the build now: it has a free slot and room, may serve the requester, and has
+// the given free stake.
 func (b *Build) free(e *Env, worker ID, stake escrow.Credits) bool {
 	w := e.Peek(worker)
-	return w != nil && w.Idle() && w.Serves(b.Requester) && e.FreeStake(w) >= stake
+	return w != nil && b.canBegin(e, w) && w.Serves(b.Requester) && e.FreeStake(w) >= stake
 }
 
 // allottedUntil returns the farm time until which a build waits for the worker that a batch pool is giving it to. The

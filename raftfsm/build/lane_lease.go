@@ -153,7 +153,7 @@ func (m *Market) Leased(e *Env, waiting []*Build) []*Build {
 			continue
 		}
 		for _, w := range mine {
-			if !w.Idle() {
+			if !b.canBegin(e, w) {
 				continue
 			}
 			if begun, _ := b.appoint(e, w.ID, 0); begun {

@@ -199,6 +199,7 @@ const (
 	RuleJointAnswers     = Rule(RulesFair) // one command may have a worker's answers to several auctions
 
 	RuleThirdTranscript = Rule(RulesSized) // a transcript has version 3, and its claim ends with that number
+	RuleMachineSizes    = Rule(RulesSized) // a worker states its processors, and a build goes to machines that have room for its size
 )
 
 // Has reports whether a version has a rule.

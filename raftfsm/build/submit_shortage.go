@@ -26,8 +26,11 @@ type Places struct {
 }
 
 // fits reports whether a worker has the platform and the machine kind that t asks for, and does not belong to the
-// requester's operator.
+// requester's operator. In a pool with prices its machine must also be large enough.
 func (e *Env) fits(w *Worker, t *Terms, operator string) bool {
+	if n := needOf(e.Rules, t); n != (Need{}) && !e.house() && !e.Sandbox(w.ID).Room.Holds(n) {
+		return false
+	}
 	return w.Offers(t.Platform) && e.ofKind(w, t.Kind) && (operator == "" || w.Operator != operator)
 }
 

@@ -26,6 +26,13 @@ func toolsOf(class string) string {
 // The farm allows that only if no single class has enough workers.
 func (j *judge) mixesClasses() bool { return len(j.b.Classes.Of) > 1 && j.b.Classes.Domains == 0 }
 
+// needsLargeMachines reports whether the build declares more than a slot has, so that small machines may have been left
+// out of the eligible workers (PROTOCOL 8.10).
+func (j *judge) needsLargeMachines() bool {
+	size := j.b.Terms.Size
+	return j.has(build.RuleMachineSizes) && j.b.Contest == nil && len(j.b.Eligible) > 0 && (size.CPUMillis > 1000 || size.MemoryBytes > 2<<30)
+}
+
 // readClasses checks Build.Classes, and copies each eligible worker's class into j.classes. A class identifies a
 // worker's installed tools. Each worker that committed to a result must have reported the class that the record expects
 // of it.
@@ -33,7 +40,12 @@ func (j *judge) readClasses() {
 	b, k := j.b, &j.b.Classes
 	if !j.has(build.RuleOneClass) || b.Terms.Platform != "host" || len(b.Eligible) == 0 {
 		expect(j, "Build.Classes.Of", 0, len(k.Of))
-		expect(j, "Build.Classes.Domains", 0, k.Domains)
+		if k.Domains > 0 && j.needsLargeMachines() {
+			j.between("Build.Classes.Domains", int64(k.Domains), int64(b.Domains), build.MaxWorkers)
+			j.notChecked("which machines were large enough for the build: only an audit of the log can check this")
+		} else {
+			expect(j, "Build.Classes.Domains", 0, k.Domains)
+		}
 		return
 	}
 	if len(k.Of) != 1 && (len(k.Of) != len(b.Eligible) || len(slices.Compact(slices.Clone(k.Of))) < 2) {
