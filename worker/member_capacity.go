@@ -3,21 +3,31 @@ package worker
 import (
 	"cmp"
 	"math/bits"
+	"runtime"
 
 	"gavel/internal/base/hostos"
 	"gavel/raftfsm/build"
 	"gavel/worker/load"
 )
 
-// measureRoom updates the largest inputs, image and memory limit that the worker can accept for one build. After a
+// machineSize returns the processors, in thousandths, and the memory that the worker's builds can have. The memory is 0
+// if it is unknown.
+func (c *Config) machineSize() (cpuMillis, memoryBytes int64) {
+	cpuMillis = min(int64(runtime.NumCPU())*1000, build.MaxCPUMillis) // NumCPU follows the affinity
+	memoryBytes, _ = load.Machine{}.TotalBytes()
+	if c.Sandbox != SandboxDocker { // an engine runs the builds in control groups of its own
+		groupMillis, groupBytes := load.Machine{}.GroupLimits()
+		cpuMillis = min(cpuMillis, groupMillis)
+		memoryBytes = min(memoryBytes, groupBytes)
+	}
+	return cpuMillis, cmp.Or(c.MemoryBytes, memoryBytes)
+}
+
+// measureRoom updates the largest inputs, image, memory and processors that the worker can accept for one build. After a
 // change, the worker registers again.
 func (w *worker) measureRoom() {
 	c := &w.config
-	memory := c.MemoryBytes
-	if memory == 0 {
-		total, _ := load.Machine{}.TotalBytes()
-		memory = cmp.Or(total, build.MaxRoomBytes) // 0 means unknown
-	}
+	cpuMillis, memory := c.machineSize()
 	free := int64(build.MaxRoomBytes)
 	if total, left, _ := hostos.Room(c.Dir); total > 0 && w.inputs != nil {
 		free = int64(left) + w.inputs.Bytes() - diskSpareBytes // cached trees make way
@@ -30,7 +40,8 @@ func (w *worker) measureRoom() {
 	now := build.Room{
 		InputBytes:  roomWithin(limit, inputs, was.InputBytes),
 		ImageBytes:  roomWithin(min(c.ImageBytes, build.MaxRoomBytes), w.images.room(), was.ImageBytes),
-		MemoryBytes: uint64(min(memory, build.MaxRoomBytes)),
+		MemoryBytes: uint64(min(cmp.Or(memory, build.MaxRoomBytes), build.MaxRoomBytes)),
+		CPUMillis:   uint32(cpuMillis),
 	}
 	if now == was {
 		return
@@ -41,7 +52,7 @@ func (w *worker) measureRoom() {
 	case now.InputBytes < uint64(limit):
 		w.log.Warn("its disk has less room than its caches may take, so it gets only smaller builds", "input_bytes", now.InputBytes, "cache_bytes", c.CacheBytes)
 	default:
-		w.log.Info("pools with prices give it only builds that fit; store_size and memory_bytes set its room", "input_bytes", now.InputBytes, "image_bytes", now.ImageBytes, "memory_bytes", now.MemoryBytes)
+		w.log.Info("pools with prices give it only builds that fit; store_size and memory_bytes set its room", "input_bytes", now.InputBytes, "image_bytes", now.ImageBytes, "memory_bytes", now.MemoryBytes, "cpu_millis", now.CPUMillis)
 	}
 	w.measured.Store(&now)
 	w.nudge()
@@ -50,6 +61,15 @@ func (w *worker) measureRoom() {
 // room returns the largest build sizes that the worker accepts, as last measured. It returns the zero Room before the
 // first measurement.
 func (w *worker) room() build.Room { return *cmp.Or(w.measured.Load(), &build.Room{}) }
+
+// roomToState returns the room in the form that the farm's rules accept.
+func (w *worker) roomToState() build.Room {
+	room := w.room()
+	if !w.rules().Has(build.RuleMachineSizes) {
+		room.CPUMillis = 0
+	}
+	return room
+}
 
 // roomWithin returns the cache size that the worker announces to the farm. That is the cache's limit, if the available
 // disk space is at least as large. Otherwise it is that space, rounded down to a power of two.

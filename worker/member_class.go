@@ -101,7 +101,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	states := w.rules().Has(build.RuleOneProfile)
 	if states {
 		m.Sandbox = w.sandbox
-		m.Sandbox.Room = w.room()
+		m.Sandbox.Room = w.roomToState()
 	}
 	_, err := w.cluster.Do(ctx, build.TypeRegister, m)
 	if shortOfFunds(err) {

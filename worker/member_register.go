@@ -12,7 +12,6 @@ import (
 	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/worker/load"
 )
 
 // takesBuilds is the status text of a registered worker.
@@ -139,10 +138,11 @@ func (w *worker) watchRoots(ctx context.Context) {
 // has not sent the current ones.
 func (w *worker) mustReportSandbox() bool {
 	asked := w.rules().Has(build.RuleOneProfile)
+	room := w.roomToState()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stated = w.stated && asked // a recovery may take the farm back to older rules
-	return asked && (!w.stated || w.statedRoom != w.room())
+	return asked && (!w.stated || w.statedRoom != room)
 }
 
 // logLeftOut logs a warning for each new reason why the farm gives this worker no work. It logs nothing until the farm
@@ -186,10 +186,7 @@ func (w *worker) nameHost(ctx context.Context) error {
 	} else {
 		w.log.Warn("the kernel's boot id cannot be read, so attestations cannot say whether this worker shares a machine", "file", bootIDFile, "why", err)
 	}
-	memory := w.config.MemoryBytes
-	if memory == 0 {
-		memory, _ = load.Machine{}.TotalBytes() // 0 means unknown
-	}
+	_, memory := w.config.machineSize()
 	if _, err := w.cluster.Do(ctx, build.TypeHost, &build.NameHost{Host: host, MemoryBytes: uint64(memory)}); err != nil {
 		return fmt.Errorf("reporting the worker's machine to the farm: %w", err)
 	}

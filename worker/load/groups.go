@@ -1,10 +1,13 @@
 package load
 
 import (
+	"fmt"
+	"iter"
 	"math"
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -17,30 +20,77 @@ var (
 	version2 = version{"memory.max", "memory.current", "inactive_file"}
 )
 
-// cgroupMemoryLeft returns how much more memory a process's cgroup and all its parents allow. groups is the content of
-// /proc/PID/cgroup. In a container, the path in that file may not exist below root.
-func cgroupMemoryLeft(root, groups string) int64 {
-	left := int64(math.MaxInt64)
-	for line := range strings.Lines(groups) {
-		f := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if len(f) != 3 {
-			continue
-		}
-		v, at := version2, root
-		if f[1] != "" {
-			if !strings.Contains(","+f[1]+",", ",memory,") {
+// cgroupDirs yields the directories of a process's cgroup and of all its parents for a controller, and whether each is
+// of version 1. groups is the content of /proc/PID/cgroup. In a container, the path in that file may not exist below root.
+func cgroupDirs(root, groups, controller string) iter.Seq2[string, bool] {
+	return func(yield func(string, bool) bool) {
+		for line := range strings.Lines(groups) {
+			f := strings.SplitN(strings.TrimSpace(line), ":", 3)
+			if len(f) != 3 {
 				continue
 			}
-			v, at = version1, filepath.Join(root, "memory")
-		}
-		for dir := path.Clean("/" + f[2]); ; dir = path.Dir(dir) {
-			left = min(left, v.left(filepath.Join(at, dir)))
-			if dir == "/" {
-				break
+			at, first := root, f[1] != ""
+			if first {
+				if !slices.Contains(strings.Split(f[1], ","), controller) {
+					continue
+				}
+				at = filepath.Join(root, controller)
+			}
+			for dir := path.Clean("/" + f[2]); ; dir = path.Dir(dir) {
+				if !yield(filepath.Join(at, dir), first) {
+					return
+				}
+				if dir == "/" {
+					break
+				}
 			}
 		}
 	}
+}
+
+func versionOf(first bool) version {
+	if first {
+		return version1
+	}
+	return version2
+}
+
+// cgroupMemoryLeft returns how much more memory a process's cgroup and all its parents allow.
+func cgroupMemoryLeft(root, groups string) int64 {
+	left := int64(math.MaxInt64)
+	for dir, first := range cgroupDirs(root, groups, "memory") {
+		left = min(left, versionOf(first).left(dir))
+	}
 	return left
+}
+
+// cgroupMemory returns the lowest memory limit of a process's cgroup and its parents.
+func cgroupMemory(root, groups string) int64 {
+	least := int64(math.MaxInt64)
+	for dir, first := range cgroupDirs(root, groups, "memory") {
+		if limit, limited := number(filepath.Join(dir, versionOf(first).limit)); limited {
+			least = min(least, limit)
+		}
+	}
+	return least
+}
+
+// cgroupCPUMillis returns the lowest quota of a process's cgroup and its parents, in thousandths of a processor.
+func cgroupCPUMillis(root, groups string) int64 {
+	least := int64(math.MaxInt64)
+	for dir, first := range cgroupDirs(root, groups, "cpu") {
+		var quota, period int64
+		if first {
+			quota, _ = number(filepath.Join(dir, "cpu.cfs_quota_us")) // −1 means no limit
+			period, _ = number(filepath.Join(dir, "cpu.cfs_period_us"))
+		} else if text, err := os.ReadFile(filepath.Join(dir, "cpu.max")); err == nil {
+			_, _ = fmt.Sscan(string(text), &quota, &period) // "max" means no limit, and leaves both 0
+		}
+		if quota > 0 && period > 0 {
+			least = min(least, max(1, quota*1000/period))
+		}
+	}
+	return least
 }
 
 // left returns how much more memory a group may use. Unused cached files do not count as

@@ -31,11 +31,22 @@ func (Machine) FreeBytes() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	groups, err := os.ReadFile("/proc/self/cgroup")
-	if err != nil {
-		return free, nil // a kernel without groups
-	}
-	return min(free, cgroupMemoryLeft("/sys/fs/cgroup", string(groups))), nil
+	return min(free, cgroupMemoryLeft(cgroupRoot, ownGroups())), nil
+}
+
+const cgroupRoot = "/sys/fs/cgroup"
+
+// ownGroups returns the content of /proc/self/cgroup, or "" for a kernel without groups.
+func ownGroups() string {
+	groups, _ := os.ReadFile("/proc/self/cgroup")
+	return string(groups)
+}
+
+// GroupLimits returns the processors, in thousandths, and the memory that the control groups of this process allow, as
+// in a container. A value is math.MaxInt64 if no group limits it.
+func (Machine) GroupLimits() (cpuMillis, memoryBytes int64) {
+	groups := ownGroups()
+	return cgroupCPUMillis(cgroupRoot, groups), cgroupMemory(cgroupRoot, groups)
 }
 
 // TotalBytes returns the memory that the machine has.
