@@ -229,6 +229,9 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if d.rules.Lane == build.LaneRate && d.basis == basisGuess {
 		f.Tell("%s", d.guessNotice())
 	}
+	if warning := sizeWarning(d.pool, terms.Size.Need()); warning != "" {
+		f.Tell("%s", warning)
+	}
 	store, err := f.blobs()
 	if err != nil {
 		return nil, err

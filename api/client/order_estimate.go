@@ -153,3 +153,20 @@ func (d *draft) guessNotice() string {
 	}
 	return text
 }
+
+// sizeWarning says that too few machines of a private pool are large enough for a build, or returns "". A pool with
+// prices refuses such a build.
+func sizeWarning(pool *gavelv1.Pool, need build.Need) string {
+	common := build.Room{CPUMillis: pool.CommonCpuMillis, MemoryBytes: pool.CommonMemoryBytes}
+	if pool.Lane != build.LaneHouse.String() || common.Holds(need) {
+		return ""
+	}
+	var has build.Need
+	if !common.Holds(build.Need{CPUMillis: need.CPUMillis}) {
+		has.CPUMillis = uint64(common.CPUMillis)
+	}
+	if !common.Holds(build.Need{MemoryBytes: need.MemoryBytes}) {
+		has.MemoryBytes = common.MemoryBytes
+	}
+	return fmt.Sprintf("warning: too few machines of pool %s have %s, so a run of this build may get only %s", pool.Name, need, has)
+}

@@ -14,6 +14,7 @@ type seatVisibility struct {
 	caller  build.ID
 	engaged map[build.ID]uint32         // the number of visible assignments, by worker
 	held    map[build.ID]escrow.Credits // the stake held for hidden seats, by worker
+	running map[build.ID][]runningSize  // all assignments that take a slot, by worker
 }
 
 // seesAll reports whether a caller is the admin or a coordinator.
@@ -46,7 +47,7 @@ func attemptFor(b *build.Build, assignment, caller build.ID) *build.Attempt {
 
 // seatVisibilityOf computes what a caller may see of the workers' assignments. The result is valid only while st is locked.
 func seatVisibilityOf(st *raftfsm.State, caller build.ID) *seatVisibility {
-	s := &seatVisibility{st: st, caller: caller, engaged: map[build.ID]uint32{}, held: map[build.ID]escrow.Credits{}}
+	s := &seatVisibility{st: st, caller: caller, engaged: map[build.ID]uint32{}, held: map[build.ID]escrow.Credits{}, running: map[build.ID][]runningSize{}}
 	for _, b := range st.Live() {
 		for i := range b.Attempts {
 			a := &b.Attempts[i]
@@ -55,6 +56,9 @@ func seatVisibilityOf(st *raftfsm.State, caller build.ID) *seatVisibility {
 				s.held[a.Worker] += hold.Amount
 			} else if a.Active() && !a.Deferred {
 				s.engaged[a.Worker]++
+			}
+			if a.Active() && !a.Deferred {
+				s.running[a.Worker] = append(s.running[a.Worker], runningSize{b.Terms.Size, hidden(b, a) && caller != b.Requester})
 			}
 		}
 	}

@@ -107,11 +107,15 @@ func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *seat
 	var order []hindrance
 	census := st.Census(pool)
 	names, free := map[hindrance][]string{}, 0
+	onlyLarge := takesOnlyLargeMachines(st, pool, b)
 	for _, w := range st.Workers() {
 		if !w.In(pool) || ability.Removed(st, w) {
 			continue
 		}
 		why := hindranceOf(st, pool, market, b, w, seen)
+		if need := b.Terms.Size.Need(); onlyLarge && !why.named && !st.Sandbox(w.ID).Room.Holds(need) {
+			why = hindrance{"without the " + need.String() + " that the build declares", true}
+		}
 		if kind := st.Kind(w.ID); kind != "" && b.Terms.Reserve > 0 && census.Domains[kind] < census.Needed() && !why.named {
 			why = hindrance{"of a kind of machine that is too rare for staked work (gavel worker list)", true}
 		}
@@ -220,6 +224,8 @@ func hindranceOf(st *raftfsm.State, pool *build.Pool, market *build.Market, b *b
 	switch {
 	case engaged >= w.Slots:
 		return hindrance{"busy with other builds", false} // names would tell who validates
+	case accessLevelOf(st, seen.caller, b) == insider && !st.FitsNow(b, w.ID):
+		return hindrance{"busy, and without " + b.Terms.Size.Need().String() + " to spare", false}
 	case !private && free < stake:
 		return hindrance{"too little free stake", false}
 	}

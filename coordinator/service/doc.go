@@ -17,6 +17,7 @@
 //	           worker_inputs.go            the input blobs that are sent with an assignment
 //	           worker_rollcall.go          which workers are connected, and the roll calls for the others
 //	           worker_sandboxes.go         workers' sandboxes, and the builds that they exclude
+//	           worker_sizes.go             workers' processors and memory, and how much of them is in use
 //	           worker_kinds.go             workers' kinds of machines
 //	           worker_departure.go         the warning that a pool would be too small without a worker or its stake
 //	buildlog   buildlog_appendread.go      who may write a build's log; how it is appended, read and followed

@@ -84,10 +84,11 @@ func (s *Server) addressOf(coordinator build.ID) string {
 	return ""
 }
 
-// showMachines adds two facts about a pool to out: how many domains have each kind of machine, and the smallest
-// and largest memory size among the workers. It skips the workers that take no work.
+// showMachines adds two facts about a pool to out: how many domains have each kind of machine, and how large
+// the machines are. It skips the workers that take no work.
 func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 	out.KindDomains = map[string]uint32{}
+	sizes := domainSizes{}
 	counted, works := map[[2]string]bool{}, ability.Working(st, p)
 	for _, w := range st.Workers() {
 		if !works(w) {
@@ -100,7 +101,9 @@ func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 		if memory := st.Memory(w.ID); memory > 0 {
 			out.LeastMemoryBytes, out.MostMemoryBytes = min(cmp.Or(out.LeastMemoryBytes, memory), memory), max(out.MostMemoryBytes, memory)
 		}
+		sizes.add(w.DomainIn(p), st.Sandbox(w.ID).Room)
 	}
+	out.CommonCpuMillis, out.CommonMemoryBytes = sizes.common()
 }
 
 // showPool describes a pool and the workers that take its work. Abilities says whether they suffice for a build.
@@ -190,6 +193,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 				Platforms: slices.Clone(w.Platforms), Absent: w.Absent, Draining: w.Draining, Engaged: engaged, SeatsHidden: !all,
 				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w), Sandbox: profiles.Show(st.Sandbox(w.ID)), LeftOut: sandboxExclusions(st, w),
 			}
+			showMachineSize(st, w, seen, shown)
 			if points, by := st.PenaltyPoints(w.ID); points > 0 {
 				shown.Suspended, shown.PenaltyPoints, shown.PenaltyBuild = st.Suspended(w.ID), points, idBytes(by)
 			}

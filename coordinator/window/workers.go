@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"encoding/hex"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/words"
 	"gavel/coordinator/internal/buildindex"
 	"gavel/internal/protocol/sickness"
 	"gavel/raftfsm"
@@ -29,6 +31,17 @@ type shownWorker struct {
 
 // Understaked reports whether the worker lacks the stake for a build with default terms.
 func (m shownWorker) Understaked() bool { return m.StakeNeeded > 0 && m.Stake < m.StakeNeeded }
+
+// Processors formats thousandths of a processor.
+func (shownWorker) Processors(millis uint64) string {
+	return strconv.FormatFloat(float64(millis)/1000, 'f', -1, 64)
+}
+
+// AllProcessors formats the processors that the worker has.
+func (m shownWorker) AllProcessors() string { return m.Processors(uint64(m.CpuMillis)) }
+
+// Memory formats a size of memory.
+func (shownWorker) Memory(bytes uint64) string { return words.Size(int64(bytes)) }
 
 // FailedPart returns the part that has failed on a sick worker, such as "disk", or "" if the worker has not reported
 // which.
@@ -187,6 +200,9 @@ func (w *Window) fillWorkerBuilds(v *visit, p *workerPage) error {
 				row.Note = "as " + new(buildPage).Part(a)
 			}
 		}
+		if paid := paidTo(h.Build, p.Name); paid > 0 {
+			row.Note += ", paid " + paid.String()
+		}
 		if slices.ContainsFunc(p.Rejections, func(r rejection) bool { return r.Build == build.ID(h.Build.Id) }) {
 			row.Note += "; its result was rejected"
 		}
@@ -194,4 +210,14 @@ func (w *Window) fillWorkerBuilds(v *visit, p *workerPage) error {
 	}
 	w.nameRows(v, p.Builds)
 	return nil
+}
+
+// paidTo returns the sum that a build has paid to the account of that name.
+func paidTo(b *gavelv1.Build, name string) (paid escrow.Credits) {
+	for _, t := range b.Transfers {
+		if t.To == name {
+			paid += escrow.Credits(t.Amount)
+		}
+	}
+	return paid
 }

@@ -45,7 +45,9 @@ func needOf(rules Rules, t *Terms) Need {
 // String describes the need for a message, such as "4 processors and 6144 MiB of memory".
 func (n Need) String() string {
 	var parts []string
-	if n.CPUMillis > 0 {
+	if n.CPUMillis == 1000 {
+		parts = append(parts, "1 processor")
+	} else if n.CPUMillis > 0 {
 		parts = append(parts, processorsText(n.CPUMillis)+" processors")
 	}
 	if n.MemoryBytes > 0 {

@@ -718,29 +718,31 @@ func (x *InfoResponse) GetWorkerTimeoutMillis() int64 {
 }
 
 type Pool struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Name             string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Lane             string                 `protobuf:"bytes,2,opt,name=lane,proto3" json:"lane,omitempty"`     // "spot", "house", "batch", "lease", "lottery" or "rate"
-	Domain           string                 `protobuf:"bytes,3,opt,name=domain,proto3" json:"domain,omitempty"` // "operator" or "machine"
-	Class            string                 `protobuf:"bytes,4,opt,name=class,proto3" json:"class,omitempty"`
-	Workers          uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`    // that take work: present, healthy, not draining, and with the sandbox profile
-	Domains          uint32                 `protobuf:"varint,6,opt,name=domains,proto3" json:"domains,omitempty"`    // independent parties among them
-	Platforms        []string               `protobuf:"bytes,7,rep,name=platforms,proto3" json:"platforms,omitempty"` // roots offered, sorted
-	Shares           string                 `protobuf:"bytes,8,opt,name=shares,proto3" json:"shares,omitempty"`       // the pool whose workers serve it too
-	Reserve          int64                  `protobuf:"varint,9,opt,name=reserve,proto3" json:"reserve,omitempty"`    // batch: the most an action, metered a core-second, costs
-	Metered          bool                   `protobuf:"varint,10,opt,name=metered,proto3" json:"metered,omitempty"`
-	Suspended        uint32                 `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"`                                                                                                   // of the domains, those whose workers are all suspended
-	Slots            uint32                 `protobuf:"varint,12,opt,name=slots,proto3" json:"slots,omitempty"`                                                                                                           // of its present workers: how many builds they run at once
-	Tools            []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"`                                                                                                            // name the own tools of its present workers
-	KindDomains      map[string]uint32      `protobuf:"bytes,120,rep,name=kind_domains,json=kindDomains,proto3" json:"kind_domains,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // domains, by the kind of their present workers
-	LeastMemoryBytes uint64                 `protobuf:"varint,121,opt,name=least_memory_bytes,json=leastMemoryBytes,proto3" json:"least_memory_bytes,omitempty"`                                                          // that one of its present workers says it has for builds; 0 if none has said it
-	MostMemoryBytes  uint64                 `protobuf:"varint,122,opt,name=most_memory_bytes,json=mostMemoryBytes,proto3" json:"most_memory_bytes,omitempty"`
-	Rules            []byte                 `protobuf:"bytes,150,opt,name=rules,proto3" json:"rules,omitempty"`                                         // canonical build.Pool; earlier releases leave it out
-	Closed           bool                   `protobuf:"varint,151,opt,name=closed,proto3" json:"closed,omitempty"`                                      // it takes no new builds
-	SandboxProfile   string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"` // of its new builds, such as "1" or "1-one-user"; empty before rules 11
-	ProfileOpen      bool                   `protobuf:"varint,611,opt,name=profile_open,json=profileOpen,proto3" json:"profile_open,omitempty"`         // its first workers may still change sandbox_profile
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Name              string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Lane              string                 `protobuf:"bytes,2,opt,name=lane,proto3" json:"lane,omitempty"`     // "spot", "house", "batch", "lease", "lottery" or "rate"
+	Domain            string                 `protobuf:"bytes,3,opt,name=domain,proto3" json:"domain,omitempty"` // "operator" or "machine"
+	Class             string                 `protobuf:"bytes,4,opt,name=class,proto3" json:"class,omitempty"`
+	Workers           uint32                 `protobuf:"varint,5,opt,name=workers,proto3" json:"workers,omitempty"`    // that take work: present, healthy, not draining, and with the sandbox profile
+	Domains           uint32                 `protobuf:"varint,6,opt,name=domains,proto3" json:"domains,omitempty"`    // independent parties among them
+	Platforms         []string               `protobuf:"bytes,7,rep,name=platforms,proto3" json:"platforms,omitempty"` // roots offered, sorted
+	Shares            string                 `protobuf:"bytes,8,opt,name=shares,proto3" json:"shares,omitempty"`       // the pool whose workers serve it too
+	Reserve           int64                  `protobuf:"varint,9,opt,name=reserve,proto3" json:"reserve,omitempty"`    // batch: the most an action, metered a core-second, costs
+	Metered           bool                   `protobuf:"varint,10,opt,name=metered,proto3" json:"metered,omitempty"`
+	Suspended         uint32                 `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"`                                                                                                   // of the domains, those whose workers are all suspended
+	Slots             uint32                 `protobuf:"varint,12,opt,name=slots,proto3" json:"slots,omitempty"`                                                                                                           // of its present workers: how many builds they run at once
+	Tools             []string               `protobuf:"bytes,20,rep,name=tools,proto3" json:"tools,omitempty"`                                                                                                            // name the own tools of its present workers
+	KindDomains       map[string]uint32      `protobuf:"bytes,120,rep,name=kind_domains,json=kindDomains,proto3" json:"kind_domains,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // domains, by the kind of their present workers
+	LeastMemoryBytes  uint64                 `protobuf:"varint,121,opt,name=least_memory_bytes,json=leastMemoryBytes,proto3" json:"least_memory_bytes,omitempty"`                                                          // that one of its present workers says it has for builds; 0 if none has said it
+	MostMemoryBytes   uint64                 `protobuf:"varint,122,opt,name=most_memory_bytes,json=mostMemoryBytes,proto3" json:"most_memory_bytes,omitempty"`
+	CommonCpuMillis   uint32                 `protobuf:"varint,123,opt,name=common_cpu_millis,json=commonCpuMillis,proto3" json:"common_cpu_millis,omitempty"`       // the most that three of its domains have, or all if it has fewer; 0 if they have not said it
+	CommonMemoryBytes uint64                 `protobuf:"varint,124,opt,name=common_memory_bytes,json=commonMemoryBytes,proto3" json:"common_memory_bytes,omitempty"` // likewise
+	Rules             []byte                 `protobuf:"bytes,150,opt,name=rules,proto3" json:"rules,omitempty"`                                                     // canonical build.Pool; earlier releases leave it out
+	Closed            bool                   `protobuf:"varint,151,opt,name=closed,proto3" json:"closed,omitempty"`                                                  // it takes no new builds
+	SandboxProfile    string                 `protobuf:"bytes,610,opt,name=sandbox_profile,json=sandboxProfile,proto3" json:"sandbox_profile,omitempty"`             // of its new builds, such as "1" or "1-one-user"; empty before rules 11
+	ProfileOpen       bool                   `protobuf:"varint,611,opt,name=profile_open,json=profileOpen,proto3" json:"profile_open,omitempty"`                     // its first workers may still change sandbox_profile
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Pool) Reset() {
@@ -881,6 +883,20 @@ func (x *Pool) GetLeastMemoryBytes() uint64 {
 func (x *Pool) GetMostMemoryBytes() uint64 {
 	if x != nil {
 		return x.MostMemoryBytes
+	}
+	return 0
+}
+
+func (x *Pool) GetCommonCpuMillis() uint32 {
+	if x != nil {
+		return x.CommonCpuMillis
+	}
+	return 0
+}
+
+func (x *Pool) GetCommonMemoryBytes() uint64 {
+	if x != nil {
+		return x.CommonMemoryBytes
 	}
 	return 0
 }
@@ -4644,10 +4660,14 @@ type Worker struct {
 	TwinWallMillis    int64                  `protobuf:"varint,242,opt,name=twin_wall_millis,json=twinWallMillis,proto3" json:"twin_wall_millis,omitempty"`        // when two processes last ran with its key; 0: never
 	Stake             int64                  `protobuf:"varint,480,opt,name=stake,proto3" json:"stake,omitempty"`                                                  // as in Standing
 	StakeNeeded       int64                  `protobuf:"varint,481,opt,name=stake_needed,json=stakeNeeded,proto3" json:"stake_needed,omitempty"`
-	Slashes           []*Loss                `protobuf:"bytes,482,rep,name=slashes,proto3" json:"slashes,omitempty"`                // that this coordinator remembers, oldest first
-	Sandbox           *Sandbox               `protobuf:"bytes,610,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                // as it has registered; left out if it has stated none
-	LeftOut           []string               `protobuf:"bytes,611,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"` // as in Assignments
-	Sick              string                 `protobuf:"bytes,770,opt,name=sick,proto3" json:"sick,omitempty"`                      // "disk", "engine" or "sandbox" if the worker says that this part has failed, and it then counts as draining; "unknown" if it only offers no platform
+	Slashes           []*Loss                `protobuf:"bytes,482,rep,name=slashes,proto3" json:"slashes,omitempty"`                                           // that this coordinator remembers, oldest first
+	Sandbox           *Sandbox               `protobuf:"bytes,610,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                                           // as it has registered; left out if it has stated none
+	LeftOut           []string               `protobuf:"bytes,611,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`                            // as in Assignments
+	Sick              string                 `protobuf:"bytes,770,opt,name=sick,proto3" json:"sick,omitempty"`                                                 // "disk", "engine" or "sandbox" if the worker says that this part has failed, and it then counts as draining; "unknown" if it only offers no platform
+	CpuMillis         uint32                 `protobuf:"varint,780,opt,name=cpu_millis,json=cpuMillis,proto3" json:"cpu_millis,omitempty"`                     // as it has stated; 0 if it has not
+	MemoryBytes       uint64                 `protobuf:"varint,781,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`               // likewise
+	UsedCpuMillis     uint64                 `protobuf:"varint,782,opt,name=used_cpu_millis,json=usedCpuMillis,proto3" json:"used_cpu_millis,omitempty"`       // that the builds counted in engaged have declared; a build that declares nothing has one processor
+	UsedMemoryBytes   uint64                 `protobuf:"varint,783,opt,name=used_memory_bytes,json=usedMemoryBytes,proto3" json:"used_memory_bytes,omitempty"` // likewise; such a build has 2 GiB
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -4890,6 +4910,34 @@ func (x *Worker) GetSick() string {
 		return x.Sick
 	}
 	return ""
+}
+
+func (x *Worker) GetCpuMillis() uint32 {
+	if x != nil {
+		return x.CpuMillis
+	}
+	return 0
+}
+
+func (x *Worker) GetMemoryBytes() uint64 {
+	if x != nil {
+		return x.MemoryBytes
+	}
+	return 0
+}
+
+func (x *Worker) GetUsedCpuMillis() uint64 {
+	if x != nil {
+		return x.UsedCpuMillis
+	}
+	return 0
+}
+
+func (x *Worker) GetUsedMemoryBytes() uint64 {
+	if x != nil {
+		return x.UsedMemoryBytes
+	}
+	return 0
 }
 
 // Sandbox is what a worker states about its program.
@@ -8385,7 +8433,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
 	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\x12\x1c\n" +
 	"\tplatforms\x18x \x01(\fR\tplatforms\x123\n" +
-	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\"\xa0\x05\n" +
+	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\"\xfc\x05\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +
@@ -8403,7 +8451,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05tools\x18\x14 \x03(\tR\x05tools\x12B\n" +
 	"\fkind_domains\x18x \x03(\v2\x1f.gavel.v1.Pool.KindDomainsEntryR\vkindDomains\x12,\n" +
 	"\x12least_memory_bytes\x18y \x01(\x04R\x10leastMemoryBytes\x12*\n" +
-	"\x11most_memory_bytes\x18z \x01(\x04R\x0fmostMemoryBytes\x12\x15\n" +
+	"\x11most_memory_bytes\x18z \x01(\x04R\x0fmostMemoryBytes\x12*\n" +
+	"\x11common_cpu_millis\x18{ \x01(\rR\x0fcommonCpuMillis\x12.\n" +
+	"\x13common_memory_bytes\x18| \x01(\x04R\x11commonMemoryBytes\x12\x15\n" +
 	"\x05rules\x18\x96\x01 \x01(\fR\x05rules\x12\x17\n" +
 	"\x06closed\x18\x97\x01 \x01(\bR\x06closed\x12(\n" +
 	"\x0fsandbox_profile\x18\xe2\x04 \x01(\tR\x0esandboxProfile\x12\"\n" +
@@ -8784,7 +8834,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x11.gavel.v1.SandboxR\x05value:\x028\x01\"\x10\n" +
 	"\x0eWorkersRequest\"=\n" +
 	"\x0fWorkersResponse\x12*\n" +
-	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\x9a\a\n" +
+	"\aworkers\x18\x01 \x03(\v2\x10.gavel.v1.WorkerR\aworkers\"\xb4\b\n" +
 	"\x06Worker\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -8816,7 +8866,12 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\aslashes\x18\xe2\x03 \x03(\v2\x0e.gavel.v1.LossR\aslashes\x12,\n" +
 	"\asandbox\x18\xe2\x04 \x01(\v2\x11.gavel.v1.SandboxR\asandbox\x12\x1a\n" +
 	"\bleft_out\x18\xe3\x04 \x03(\tR\aleftOut\x12\x13\n" +
-	"\x04sick\x18\x82\x06 \x01(\tR\x04sick\"?\n" +
+	"\x04sick\x18\x82\x06 \x01(\tR\x04sick\x12\x1e\n" +
+	"\n" +
+	"cpu_millis\x18\x8c\x06 \x01(\rR\tcpuMillis\x12\"\n" +
+	"\fmemory_bytes\x18\x8d\x06 \x01(\x04R\vmemoryBytes\x12'\n" +
+	"\x0fused_cpu_millis\x18\x8e\x06 \x01(\x04R\rusedCpuMillis\x12+\n" +
+	"\x11used_memory_bytes\x18\x8f\x06 \x01(\x04R\x0fusedMemoryBytes\"?\n" +
 	"\aSandbox\x12\x1a\n" +
 	"\bprofiles\x18\x01 \x03(\tR\bprofiles\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\tR\arelease\"i\n" +

@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sizing"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -40,13 +41,13 @@ type asker struct {
 
 // Idle implements pipeline.Direct.
 func (q asker) Idle(root string) bool {
-	_, ok := q.workers.find(q.pool, q.account, root, q.validators, false)
+	_, ok := q.workers.find(q.pool, q.account, root, build.Need{}, q.validators, false)
 	return ok
 }
 
 // Ask implements pipeline.Direct.
 func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ *pipeline.Given, err error) {
-	w, ok := q.workers.find(q.pool, q.account, a.Root, q.validators, true)
+	w, ok := q.workers.find(q.pool, q.account, a.Root, sizing.Of(a, nil).Need(), q.validators, true)
 	if !ok {
 		return nil, errors.New("no worker is idle")
 	}

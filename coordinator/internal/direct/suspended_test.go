@@ -47,7 +47,7 @@ func TestSuspendedWorkerIsNotFound(t *testing.T) {
 		restore()
 		d := New(farm, new(answers.Book))
 		d.add(&workerStream{worker: forger.ID, ctx: t.Context()})
-		if _, found := d.find(forger.Pool, build.ID{}, forger.Platforms[0], 2, false); found != want {
+		if _, found := d.find(forger.Pool, build.ID{}, forger.Platforms[0], build.Need{}, 2, false); found != want {
 			t.Errorf("with %d points the worker is found: %v", points, found)
 		}
 	}

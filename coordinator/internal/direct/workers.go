@@ -140,8 +140,9 @@ type candidate struct {
 }
 
 // find returns an idle worker of the pool that could now run an action for the account, in the image `root`. If the
-// argument `take` is true, find also marks the worker as busy until the caller releases it.
-func (d *Workers) find(pool string, account build.ID, root string, validators uint32, take bool) (found candidate, ok bool) {
+// action has a need, the worker's machine must hold it. If the argument `take` is true, find also marks the worker as
+// busy until the caller releases it.
+func (d *Workers) find(pool string, account build.ID, root string, need build.Need, validators uint32, take bool) (found candidate, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.farm.FSM.Read(func(st *raftfsm.State) {
@@ -153,6 +154,9 @@ func (d *Workers) find(pool string, account build.ID, root string, validators ui
 		for _, h := range d.hands {
 			w, registered := st.Worker(h.worker)
 			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.Distrusts(h.worker) || st.KeyRevoked(h.worker) || st.Suspended(h.worker) {
+				continue
+			}
+			if st.Rules().Has(build.RuleMachineSizes) && !st.Sandbox(w.ID).Room.Holds(need) {
 				continue
 			}
 			// A worker that has not fetched the image yet declines, because that takes long.

@@ -1,0 +1,27 @@
+package client
+
+import (
+	"testing"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+)
+
+func TestAPrivatePoolWarnsOfASizeThatItLacks(t *testing.T) {
+	private := &gavelv1.Pool{Name: "own", Lane: build.LaneHouse.String(), CommonCpuMillis: 1000, CommonMemoryBytes: 8 << 30}
+	for _, c := range []struct {
+		pool *gavelv1.Pool
+		need build.Need
+		want string
+	}{
+		{private, build.Need{MemoryBytes: 8 << 30}, ""},
+		{private, build.Need{CPUMillis: 2500, MemoryBytes: 4 << 30}, "warning: too few machines of pool own have 2.5 processors and 4096 MiB of memory, so a run of this build may get only 1 processor"},
+		{private, build.Need{MemoryBytes: 9 << 30}, "warning: too few machines of pool own have 9216 MiB of memory, so a run of this build may get only 8192 MiB of memory"},
+		{&gavelv1.Pool{Lane: private.Lane}, build.Need{CPUMillis: 64_000}, ""}, // an earlier release
+		{&gavelv1.Pool{Lane: build.LaneRate.String(), CommonCpuMillis: 1000}, build.Need{CPUMillis: 64_000}, ""},
+	} {
+		if got := sizeWarning(c.pool, c.need); got != c.want {
+			t.Errorf("%v in %v: got %q, want %q", c.need, c.pool, got, c.want)
+		}
+	}
+}
