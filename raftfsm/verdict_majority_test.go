@@ -80,7 +80,12 @@ func TestMajorityDecides(t *testing.T) {
 		delivered             string
 	}{
 		"rules 8 deliver the forgery":        {build.RulesGuarded, 4, "faa", "faa", "", build.EnvironmentDependent, "f"},
-		"the builder is outvoted":            {0, 4, "faa", "faa", "", build.Judged, "a"},
+		"the builder is outvoted":            {0, 4, "faa", "faa", "a", build.Judged, "a"},
+		"rules 12 do not ask the fourth":     {build.RulesFair, 4, "faa", "faa", "", build.Judged, "a"},
+		"the fourth makes a tie":             {0, 4, "aab", "aab", "b", build.Unverified, ""},
+		"the fourth has a third result":      {0, 4, "aab", "aab", "c", build.EnvironmentDependent, "a"},
+		"the last two turn the majority":     {0, 5, "bba", "bba", "aa", build.Judged, "a"},
+		"a timeout is no dissent":            {0, 4, "aaT", "aaT", "", build.Judged, "a"},
 		"a validator is outvoted":            {0, 3, "afa", "afa", "", build.Judged, "a"},
 		"the forger backs down":              {0, 5, "faa", "aaa", "", build.Judged, "a"},
 		"the builder claims a timeout":       {0, 3, "Taa", "Taa", "", build.Judged, "a"},
@@ -142,6 +147,44 @@ func TestSilentPanel(t *testing.T) {
 		if b := f.build(id); b.Verdict != want || len(b.Round(build.RoundPanel)) == 0 || b.Delivers && b.Delivered != result2("a") {
 			t.Errorf("%s: %v: %s", first, b.Verdict, b.Reason)
 		}
+	}
+}
+
+// The fourth machine is asked about a repeated dissent. If it gives no result, the majority of three decides as before.
+func TestSilentFourthDoesNotBlock(t *testing.T) {
+	for name, fail := range map[string]func(f *farm, w int, ref *build.LeaseRef){
+		"silent":   func(f *farm, _ int, _ *build.LeaseRef) { f.tick(f.genesis.Params.LeaseMillis) },
+		"gives up": func(f *farm, w int, ref *build.LeaseRef) { f.must(f.command(f.workers[w], build.TypeAbandon, ref)) },
+		"goodbye":  func(f *farm, w int, _ *build.LeaseRef) { f.must(f.leaves(w, build.LeaveGoodbye)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := houseFarm(t, 0, 4)
+			id := f.submit(0, f.terms(build.LaneHouse))
+			for round := 0; !f.build(id).Panelled; round++ {
+				if round == 20 {
+					t.Fatalf("the fourth machine was not asked, and the build is %v", f.build(id).State)
+				}
+				f.duties()
+				for _, a := range f.build(id).Clone().Attempts {
+					if w := f.workerIndex(a.Worker); a.Active() && a.Round != build.RoundPanel {
+						f.must(f.command(f.workers[w], build.TypeStart, &build.LeaseRef{Build: id, Lease: a.Lease(id)}))
+						f.must(f.commitCommand(w, id, a.Lease(id), result("faa"[a.Seat:][:1], build.StatusExited)))
+					}
+				}
+				f.open()
+				f.tick(500)
+			}
+			fourth := f.build(id).Round(build.RoundPanel)[0]
+			fail(f, f.workerIndex(fourth.Worker), &build.LeaseRef{Build: id, Lease: fourth.Lease(id)})
+			if b := f.build(id); b.Verdict != build.Judged || b.Delivered != result2("a") {
+				t.Fatalf("the build is %v: %s", b.State, b.Reason)
+			}
+			f.deliver(id)
+			if points, _ := f.state().PenaltyPoints(f.build(id).Builder().Worker); points != 10 {
+				t.Errorf("the lone dissenter has %d points, want 10", points)
+			}
+			f.same()
+		})
 	}
 }
 

@@ -177,6 +177,68 @@ func TestSuspendedWorkerBreaksATie(t *testing.T) {
 	}
 }
 
+// A build recorded the number of processors, and the machines had two sizes. The machines beside the builder and its
+// validators were never asked, so whichever size was the minority of a draw got points, and honest machines were suspended.
+func TestMachinesOfTwoSizesGetNoPoints(t *testing.T) {
+	for name, c := range map[string]struct {
+		rules   build.Rules
+		sizes   string // of each worker
+		verdict build.State
+		blamed  bool
+	}{
+		"two against two":       {0, "aabb", build.Unverified, false},
+		"three against two":     {0, "aaabb", build.Judged, false},
+		"a lone dissenter":      {0, "aaab", build.Judged, true},
+		"a lone one of five":    {0, "aaaab", build.Judged, true},
+		"a panel blames a pair": {0, "aaaaaabb", build.Judged, true},
+		"rules 12":              {build.RulesFair, "aabb", build.Judged, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := houseFarm(t, c.rules, len(c.sizes))
+			blamed := false
+			for range 16 {
+				b := f.houseBuild(2, func(w int, _ *build.Attempt) (string, build.Status) { return c.sizes[w:][:1], build.StatusExited })
+				if b.Verdict != build.Agreed && b.Verdict != c.verdict || b.Verdict == build.Unverified && b.Delivers {
+					t.Fatalf("%v, delivers %v: %s", b.Verdict, b.Delivers, b.Reason)
+				}
+				for w, k := range f.workers {
+					points, _ := f.state().PenaltyPoints(build.AccountID(k))
+					blamed = blamed || points > 0
+					if points > 0 && c.rules == 0 && c.sizes[w] == 'a' {
+						t.Fatalf("worker %d of the majority has %d points", w, points)
+					}
+				}
+			}
+			if blamed != c.blamed {
+				t.Errorf("a worker got points: %v, want %v", blamed, c.blamed)
+			}
+			f.same()
+		})
+	}
+}
+
+// An accomplice shields a forger from points only if it is not suspended, and keeps its result.
+func TestWhichDissentIsShared(t *testing.T) {
+	for name, c := range map[string]struct {
+		workers, suspended    int
+		first, recheck, panel string
+		points                uint32 // of the builder
+	}{
+		"a remaining machine has it": {5, 0, "faa", "faa", "fa", 0},
+		"a validator has it":         {5, 0, "ffaaa", "ffaaa", "", 0},
+		"that validator wavers":      {5, 0, "ffaaa", "faaaa", "", 10},
+		"the builder wavers":         {5, 0, "ffaaa", "afaaa", "", 3},
+		"a suspended worker has it":  {5, 1, "faaaf", "faaaf", "", 10},
+	} {
+		f := houseFarm(t, 0, c.workers)
+		f.suspendFirst(c.suspended)
+		b := f.houseBuild(uint32(len(c.first)-1), script(c.first, c.recheck, c.panel))
+		if points, _ := f.state().PenaltyPoints(b.Builder().Worker); b.Verdict != build.Judged || points != c.points {
+			t.Errorf("%s: %v, and the builder has %d points, want %d: %s", name, b.Verdict, points, c.points, b.Reason)
+		}
+	}
+}
+
 func TestChallengeNamesTheSuspension(t *testing.T) {
 	f := houseFarm(t, 0, 6)
 	r := f.certify()

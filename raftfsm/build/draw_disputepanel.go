@@ -3,15 +3,15 @@ package build
 // A panel decides a dispute. Its members are the next names of the draw that chose the validators.
 
 // leastPanel is the smallest number of workers in a panel that can decide a dispute by itself. A smaller panel can only
-// break a tie (see breaksTie). replaceLimited keeps this many drawn workers in reserve for a panel.
+// add votes (see needsSmallPanel). replaceLimited keeps this many drawn workers in reserve for a panel.
 const leastPanel = 3
 
 // callPanel forms a panel from the next workers in the drawn order. With k validators, the panel has an odd size from 3 to 2k+1. A panel that
-// only breaks a tie has 1 or 2 seats. The seats are filled no earlier than PanelGapMillis after the first round's last run started.
+// only adds votes has 1 or 2 seats. The seats are filled no earlier than PanelGapMillis after the first round's last run started.
 func (b *Build) callPanel(e *Env) {
 	left := len(b.Names) - int(b.NextName)
 	seats := panelOf(b.seats(), left)
-	if b.breaksTie(e, left) {
+	if b.needsSmallPanel(e, left) {
 		seats = left
 	} else if seats < leastPanel {
 		b.noPanel(e)
@@ -34,7 +34,7 @@ func (b *Build) seatPanel(e *Env) {
 	for seated < b.PanelSeats && b.fillSeat(e, RoundPanel, seated+1) {
 		seated++
 	}
-	if b.breaksTie(e, int(seated)) {
+	if b.needsSmallPanel(e, int(seated)) {
 		b.PanelSeats = seated
 		return
 	}

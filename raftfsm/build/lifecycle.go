@@ -38,6 +38,7 @@ import (
 //	                     unsampled, hit a limit    Committed, since rules 7
 //	Recheck              all opened or silent      NonDeterministic or Panel
 //	                     no panel left, house      Judged by a majority, since rules 9; or a panel of one or two
+//	                     and a dissenter repeats   a panel of one or two first, since rules 13
 //	Panel                all opened or silent      Judged, NonDeterministic, EnvironmentDependent, Unverified
 //	                     an odd result has a kind  same state, with seats of that kind
 //	Challenged           beacon                    Panel; too few there: Undecided

@@ -200,6 +200,9 @@ const (
 
 	RuleThirdTranscript = Rule(RulesSized) // a transcript has version 3, and its claim ends with that number
 	RuleMachineSizes    = Rule(RulesSized) // a worker states its processors, and a build goes to machines that have room for its size
+
+	RuleRemainingAsked = Rule(RulesSized) // a private pool without a panel asks its remaining machines before it outvotes a repeated result
+	RuleSharedDissent  = Rule(RulesSized) // without a panel, an outvoted result that two machines share gives no penalty points
 )
 
 // Has reports whether a version has a rule.

@@ -233,11 +233,14 @@ func (b *Build) GiveUpOn(e *Env, lost, gone func(worker ID) bool) bool {
 
 // replaceable reports whether another worker could take over the assignment a. For a validator or panel member, the
 // callback `there` says which of the drawn workers are present. For the builder, it suffices that the pool can still
-// serve the build, and that an eligible worker has not tried it.
+// serve the build, and that an eligible worker has not tried it. A member of a small panel needs no successor if a
+// majority can decide without it.
 func (b *Build) replaceable(e *Env, a *Attempt, there func(ID) bool) bool {
 	switch {
 	case a.Round == RoundRecheck || b.OnKindPanel(a):
 		return false
+	case a.Round == RoundPanel && b.PanelSeats < leastPanel && b.repeatedDissent(e):
+		return true
 	case a.Seat == 0:
 		return e.kindField(b).ok && slices.ContainsFunc(b.Eligible, func(c Candidate) bool { return !b.tried(c.Worker) })
 	}

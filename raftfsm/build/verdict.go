@@ -48,7 +48,8 @@ import (
 //   - The admin may group workers into kinds by their hardware. If the panel of a build with stake contradicts such a worker,
 //     more machines of its kind may run the build. If enough of them confirm its result, the verdict is
 //     EnvironmentDependent (verdict_hardware.go).
-//   - A private pool may be too small for a panel of three. A majority of all runs then decides (verdict_majority.go).
+//   - A private pool may be too small for a panel of three. A majority of all runs then decides. The remaining machines run
+//     the build first if there is a tie, or if a worker of the minority has repeated its result (verdict_majority.go).
 //   - A build whose verdict delivers a result becomes Failed if no worker uploads that result (verdict_upload.go).
 //
 // The farm's rules have versions, and a build keeps the version of its submission. b.Rules.Has is always true under the newest

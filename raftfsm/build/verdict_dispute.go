@@ -58,7 +58,7 @@ func (b *Build) decideWithoutVotes(e *Env) {
 	case answers >= leastPanel:
 		b.conclude(e, Unverified, "results differ, and the panel's machines ran into the build's limits")
 	case b.deliverMajority(e):
-	case answers == int(b.PanelSeats): // all that were to break a tie have answered
+	case answers == int(b.PanelSeats): // all members of a small panel have answered
 		b.noPanel(e)
 	default:
 		b.conclude(e, Unverified, fmt.Sprintf("results differ, and only %d of the panel's seats were opened", answers))

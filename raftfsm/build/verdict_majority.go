@@ -101,6 +101,23 @@ func (b *Build) breaksTie(e *Env, seats int) bool {
 	return !decided
 }
 
+// repeatedDissent reports whether a majority would outvote a worker that has repeated its result. Such a result may be right
+// for that worker's machine, for example if the command records the number of processors. So under RuleRemainingAsked the
+// remaining machines run the build first. No worker's claim about its machine counts here.
+func (b *Build) repeatedDissent(e *Env) bool {
+	if !b.Rules.Has(RuleRemainingAsked) || !b.byMajority(e) {
+		return false
+	}
+	result, decided := b.majority()
+	return decided && slices.ContainsFunc(b.voters(), func(a *Attempt) bool { return a.Result() != result && b.repeated(a) })
+}
+
+// needsSmallPanel reports whether a panel with the given number of seats is called although it is too small to judge.
+// Its one or two members add their votes to those of the builder and the validators.
+func (b *Build) needsSmallPanel(e *Env, seats int) bool {
+	return b.breaksTie(e, seats) || seats > 0 && seats < leastPanel && b.repeatedDissent(e)
+}
+
 // deliverMajority delivers the majority's result. It returns false if there is none.
 func (b *Build) deliverMajority(e *Env) bool {
 	result, ok := b.majority()

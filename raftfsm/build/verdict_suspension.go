@@ -65,6 +65,7 @@ func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 			add(a.Worker, pointsConfirmed)
 		case b.onlyWarm(a): // the requester may have spoiled its cache
 		case trusted < 2: // or a forger and its suspended accomplice could have the honest workers suspended
+		case b.sharedDissent(a): // the result may depend on the machine
 		case b.repeated(a) && !b.rowDigestsConflict(right):
 			add(a.Worker, pointsRepeated)
 		default:
@@ -79,6 +80,19 @@ func (b *Build) Points(challenged *Build, add func(worker ID, points int)) {
 			}
 		}
 	}
+}
+
+// sharedDissent reports whether a's outvoted result gives no points, because it may be right for some of the pool's machines.
+// That needs two workers with the result that are not suspended and did not change it in a recheck. It holds only under
+// RuleSharedDissent, and only if a majority has decided without a panel of three.
+func (b *Build) sharedDissent(a *Attempt) bool {
+	if !b.Rules.Has(RuleSharedDissent) || b.Contest != nil || b.panelAnswers() >= leastPanel {
+		return false
+	}
+	sharing := slices.DeleteFunc(b.votes(), func(o *Attempt) bool {
+		return o.Result() != a.Result() || b.recheckDiffers(o) || slices.Contains(b.Suspended, o.Worker)
+	})
+	return len(sharing) >= 2 && slices.Contains(sharing, a)
 }
 
 // suspended reports whether a worker is currently suspended from the pool's work.

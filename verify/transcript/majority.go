@@ -125,6 +125,26 @@ func (j *judge) tied() bool {
 	return !decided
 }
 
+// asksRemaining reports whether one or two extra validators are seated, if too few workers are left for a panel of three.
+// They are seated at a tie. Under RuleRemainingAsked they are also seated if the builder or a validator has repeated a
+// result that the majority would outvote.
+func (j *judge) asksRemaining() bool {
+	if j.tied() {
+		return true
+	}
+	if !j.has(build.RuleRemainingAsked) || !j.byMajority() {
+		return false
+	}
+	parties := j.firstParties()
+	leading, _ := j.majority(parties)
+	for _, a := range parties {
+		if again, ok := j.recheckOf(a); ok && a.opened() && !a.limited() && a.result() != leading && again.result() == a.result() {
+			return true
+		}
+	}
+	return false
+}
+
 // outvote decides a disputed build of a private pool by the majority of all runs. It is used when fewer than three of
 // the extra validators revealed a result. The argument `seated` is the number of extra validators that were asked.
 func (j *judge) outvote(seated int) {

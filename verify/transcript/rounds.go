@@ -336,7 +336,7 @@ func (j *judge) checkPanel(parties []indexedAttempt) {
 	switch {
 	case size >= 3:
 		seated = j.seatPanel(used, size)
-	case left > 0 && j.tied():
+	case left > 0 && j.asksRemaining():
 		seated = j.seatPanel(used, left)
 	default:
 		j.noMore(j.attempts.panel, "fewer than three independent parties are left")
@@ -364,7 +364,7 @@ func panelSize(k uint32, left int) int {
 
 // seatPanel checks the members of a panel, the extra validators that decide a dispute. They must come after position
 // `used` in the randomly drawn order of workers. It returns the number of members that may vote. A panel of one or two
-// may vote only to break a tie. In a larger panel of even size, the last member has no vote.
+// may vote only if j.asksRemaining. In a larger panel of even size, the last member has no vote.
 func (j *judge) seatPanel(used, size int) int {
 	seated, last, replacing := 0, used, false
 	for _, a := range j.attempts.panel {
@@ -389,7 +389,7 @@ func (j *judge) seatPanel(used, size int) int {
 	expect(j, "Build.NextName", want, j.b.NextName)
 	counts := seated
 	switch {
-	case seated < 3 && j.tied():
+	case seated < 3 && j.asksRemaining():
 	case seated < 3:
 		counts = 0
 	case seated%2 == 0:
