@@ -353,6 +353,9 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	if text := explainDifference(patience, store, b); text != "" && !r.Stopped() {
 		r.Reason = sentences(r.Reason, text)
 	}
+	if sizing.DiffersByMachine(b) {
+		r.Reason = sentences(r.Reason, processorAdvice(b, storedAction(ctx, store, b)))
+	}
 	saved, err := saveAttestations(ctx, patience, f, b)
 	if notWritable(err) {
 		saved, r.Unsaved = &savedEvidence{bundles: []string{}}, true

@@ -13,6 +13,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/diff"
@@ -164,6 +165,18 @@ func storedAction(ctx context.Context, store *client.Client, b *gavelv1.Build) *
 		return &reapi.Action{}
 	}
 	return a
+}
+
+// processorAdvice returns advice for a build whose results may differ because its machines have different numbers of
+// processors, or "". It returns "" also if the action is empty, because the farm has deleted it.
+func processorAdvice(b *gavelv1.Build, a *reapi.Action) string {
+	switch {
+	case len(a.Argv) == 0:
+		return ""
+	case a.Rows() > 0: // each row has a limit of its own
+		return sizing.ProcessorAdvice(b, 0, sizing.CureByProperty)
+	}
+	return sizing.ProcessorAdvice(b, a.Limits.CPUMillis, sizing.CureByFlag)
 }
 
 func undelivered(declared []string, m *build.Manifest) (missing []string) {

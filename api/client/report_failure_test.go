@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	reapi "gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/errorlines"
 	"gavel/raftfsm/build"
@@ -15,6 +16,29 @@ func TestUndeliveredOutputs(t *testing.T) {
 	m := &build.Manifest{Outputs: []build.Output{{Path: "one"}, {Path: "dir"}, {Path: "dir/file"}}}
 	if got := undelivered([]string{"dir", "dir/file", "dir/other", "one", "two"}, m); !slices.Equal(got, []string{"dir/other", "two"}) {
 		t.Errorf("missing are %q", got)
+	}
+}
+
+func TestProcessorAdviceFollowsTheAction(t *testing.T) {
+	b := &gavelv1.Build{Attempts: []*gavelv1.Attempt{
+		{Worker: "ann", Round: "first", Result: []byte{1}, CpuMillis: 1000},
+		{Worker: "ben", Round: "first", Result: []byte{2}, CpuMillis: 4000},
+		{Worker: "ann", Round: "recheck", Result: []byte{1}, CpuMillis: 1000},
+	}}
+	limited := &reapi.Action{Argv: []string{"nproc"}}
+	limited.Limits.CPUMillis = 1000
+	for name, c := range map[string]struct {
+		action *reapi.Action
+		want   string
+	}{
+		"no limit":      {&reapi.Action{Argv: []string{"nproc"}}, "1 on ann; 4 on ben. If the result depends on that number, set --cpus 1"},
+		"a shift":       {&reapi.Action{Argv: []string{"gavel-shift", "2"}}, "set the platform property cpus to 1"},
+		"one processor": {limited, ""},
+		"deleted":       {&reapi.Action{}, ""},
+	} {
+		if got := processorAdvice(b, c.action); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: the advice is %q, want %q", name, got, c.want)
+		}
 	}
 }
 

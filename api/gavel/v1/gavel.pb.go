@@ -2793,6 +2793,7 @@ type Attempt struct {
 	WorkedMillis    int64                  `protobuf:"varint,150,opt,name=worked_millis,json=workedMillis,proto3" json:"worked_millis,omitempty"`      // how long it says that its run took; after the verdict
 	PaidMillis      int64                  `protobuf:"varint,151,opt,name=paid_millis,json=paidMillis,proto3" json:"paid_millis,omitempty"`            // in a rate pool: the time by which it is paid; after the verdict
 	GaveUp          string                 `protobuf:"bytes,500,opt,name=gave_up,json=gaveUp,proto3" json:"gave_up,omitempty"`                         // why, in its worker's own words; only for the requester and the admin, and not in lists
+	CpuMillis       uint32                 `protobuf:"varint,790,opt,name=cpu_millis,json=cpuMillis,proto3" json:"cpu_millis,omitempty"`               // the processors that its worker states now, in thousandths; 0 if unknown. It decides nothing
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -3028,6 +3029,13 @@ func (x *Attempt) GetGaveUp() string {
 		return x.GaveUp
 	}
 	return ""
+}
+
+func (x *Attempt) GetCpuMillis() uint32 {
+	if x != nil {
+		return x.CpuMillis
+	}
+	return 0
 }
 
 type Transfer struct {
@@ -8652,7 +8660,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tdefaulted\x18\x05 \x01(\bR\tdefaulted\x12\x1a\n" +
 	"\x05score\x18\xb4\x01 \x01(\x03H\x00R\x05score\x88\x01\x01\x12\x19\n" +
 	"\askipped\x18\x8c\x06 \x01(\bR\askippedB\b\n" +
-	"\x06_score\"\xbf\x06\n" +
+	"\x06_score\"\xdf\x06\n" +
 	"\aAttempt\x12\x14\n" +
 	"\x05round\x18\x01 \x01(\tR\x05round\x12\x12\n" +
 	"\x04seat\x18\x02 \x01(\rR\x04seat\x12\x16\n" +
@@ -8687,7 +8695,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\rworked_millis\x18\x96\x01 \x01(\x03R\fworkedMillis\x12 \n" +
 	"\vpaid_millis\x18\x97\x01 \x01(\x03R\n" +
 	"paidMillis\x12\x18\n" +
-	"\agave_up\x18\xf4\x03 \x01(\tR\x06gaveUp\"p\n" +
+	"\agave_up\x18\xf4\x03 \x01(\tR\x06gaveUp\x12\x1e\n" +
+	"\n" +
+	"cpu_millis\x18\x96\x06 \x01(\rR\tcpuMillis\"p\n" +
 	"\bTransfer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x18\n" +
 	"\apurpose\x18\x02 \x01(\tR\apurpose\x12\x12\n" +

@@ -46,7 +46,7 @@ func saySuspended(term *cli.Terminal, workers []*client.Worker) {
 				cli.Visible(w.Name), words.Count(w.OutvotedShifts, "build"), w.LastOutvotedShift)
 		}
 		if w.Suspended && w.State != client.WorkerRemoved {
-			term.Say("%s is suspended for wrong results, last in build %.12s. It works only where a verdict needs it. Other tools than the rest, as during an upgrade, also cause this: gavel diff, with the key that submitted the build, shows how the results differ. The admin lets it back with: %s",
+			term.Say("%s is suspended for wrong results, last in build %.12s. It works only where a verdict needs it. Other tools than the rest, as during an upgrade, also cause this, and so does another number of processors in a build without --cpus: gavel diff, with the key that submitted the build, shows how the results differ. The admin lets it back with: %s",
 				cli.Visible(w.Name), w.PenaltyBuild, cli.Visible(w.Reinstate))
 		}
 	}

@@ -233,6 +233,10 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 		code = codes.Unavailable
 	case build.Cancelled.String():
 		code = codes.Canceled
+	case build.Unverified.String():
+		if advice := sizing.ProcessorAdvice(b, 0, sizing.CureByProperty); advice != "" {
+			hint = "; " + advice
+		}
 	}
 	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, gaveup.Reason(b), hint)
 }

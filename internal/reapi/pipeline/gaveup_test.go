@@ -24,3 +24,14 @@ func TestAnErrorQuotesWorkersThatGaveUp(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorOfATieNamesTheProcessors(t *testing.T) {
+	b := &gavelv1.Build{Verdict: "unverified", Attempts: []*gavelv1.Attempt{
+		{Worker: "ann", Round: "first", Result: []byte{1}, CpuMillis: 2000},
+		{Worker: "ben", Round: "first", Result: []byte{2}, CpuMillis: 4000},
+		{Worker: "ann", Round: "recheck", Result: []byte{1}, CpuMillis: 2000},
+	}}
+	if err := deliverable(b, assurance.Order{}); err == nil || !strings.Contains(err.Error(), "2 on ann; 4 on ben") || !strings.Contains(err.Error(), "property cpus to 2") {
+		t.Errorf("Bazel is told: %v", err)
+	}
+}
