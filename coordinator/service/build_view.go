@@ -16,6 +16,7 @@ import (
 type directory interface {
 	Name(build.ID) string
 	Worker(build.ID) (*build.Worker, bool)
+	Sandbox(worker build.ID) build.Sandbox
 	PoolOf(*build.Build) *build.Pool
 	Withdrawn(build build.ID) (raftfsm.Withdrawal, bool)
 }
@@ -174,6 +175,7 @@ func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who accessLevel
 		if w, ok := d.Worker(a.Worker); ok {
 			s.Operator, s.Machine = w.Operator, w.Machine
 		}
+		s.CpuMillis = d.Sandbox(a.Worker).Room.CPUMillis
 		if a.Commitment != (build.ID{}) {
 			s.Commitment = idBytes(a.Commitment)
 		}

@@ -29,6 +29,7 @@ func (p phonebook) Name(id build.ID) string {
 func (p phonebook) Worker(id build.ID) (*build.Worker, bool) {
 	return &build.Worker{ID: id, Operator: "o", Machine: "m"}, true
 }
+func (p phonebook) Sandbox(build.ID) build.Sandbox { return build.Sandbox{} }
 func (p phonebook) PoolOf(b *build.Build) *build.Pool {
 	return &build.Pool{Name: b.Terms.Pool, Lane: p.lane, Domain: build.DomainOperator}
 }
