@@ -65,6 +65,7 @@ habits() {
 	[[ -z ${BUCKET:-} ]] || habit coordinator with_bucket
 	habit first_worker as_root
 	habit first_worker in_shell 'umask 077'
+	habit second_worker one_processor
 	habit third_worker earlier_release
 	habit docker_worker as_root
 	habit docker_worker own_engine
@@ -88,6 +89,7 @@ all() { :; }
 coordinator() { grep -qx "$1" <<<"$(running coordinator)"; }
 no_coordinator() { ! grep -qx "$1" <<<"$(running 'coordinator|up')"; }
 first_worker() { [[ $(running 'worker --config' | sed -n 1p) == "$1" ]]; }
+second_worker() { [[ $(running 'worker --config' | sed -n 2p) == "$1" ]]; }
 third_worker() { [[ $(running 'worker --config' | sed -n 3p) == "$1" ]]; }
 docker_worker() { grep -qx "$1" <<<"$(running 'worker join .*--sandbox docker')"; }
 user() { ! grep -qx "$1" <<<"$(running 'coordinator|worker --config')"; }
@@ -99,6 +101,9 @@ habit() { ! "$1" "$name" || "$2" "$name" "${@:3}"; }
 in_shell() { echo "$2" >>"$WORK/$1/srv/habits"; }
 
 as_root() { uid[$1]=0; }
+
+# one_processor MACHINE: its programs run on the first of the processors that this script has.
+one_processor() { in_shell "$1" "taskset -pc $(taskset -pc $$ | sed 's/.*: //; s/[-,].*//') \$\$ >/dev/null"; }
 
 # earlier_release MACHINE: make long gives OLD. CI has no time to build it. An earlier release states no sandbox profile.
 # As the second worker it would leave the choice to root's worker, and later workers without root would get no builds with an image.
