@@ -1,9 +1,15 @@
 package raftfsm
 
 import (
+	"cmp"
+
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
+
+// maxCeilingRate limits the rate of a spot pool's ceiling. The validators' rate of a rate pool has the same limit.
+const maxCeilingRate = escrow.Credits(1) << 36
 
 // poolChange holds the admin's changes to a pool. The original pool is kept unchanged, for the builds that began under
 // it.
@@ -57,6 +63,11 @@ func (s *State) setPool(m *build.SetPool) build.Outcome {
 	}
 	x, params := s.markets.changesOf(m.Name), &s.genesis.Params
 	x.Closed = (x.Closed || m.Close) && !m.Open
+	prices, ceilingRate := m.Prices, escrow.Credits(0)
+	if pool.Lane == build.LaneSpot && s.Rules().Has(build.RuleSizedCeiling) {
+		ceilingRate = cmp.Or(prices.ValidatorRate, x.Prices.ValidatorRate) // 0 keeps the rate, because older programs send 0
+		prices.ValidatorRate = 0
+	}
 	switch err := m.Prices.In(pool).Validate(); {
 	case m.Close && m.Open:
 		return build.Refuse(build.CodeMalformed, "a pool cannot be closed and opened at once")
@@ -64,7 +75,9 @@ func (s *State) setPool(m *build.SetPool) build.Outcome {
 		return build.Refuse(build.CodeNotAllowed, "pool %q sells leases or tickets, whose holders have paid for its rules: it cannot change", m.Name)
 	case err != nil:
 		return build.Refuse(build.CodeRefused, "%v", err)
-	case m.Prices.Set && params.Prices(m.Prices.In(pool)) != m.Prices:
+	case ceilingRate < 0 || ceilingRate > maxCeilingRate:
+		return build.Refuse(build.CodeRefused, "the ceiling's rate is %s credits, want at most %s", ceilingRate, maxCeilingRate)
+	case prices.Set && params.Prices(prices.In(pool)) != prices:
 		return build.Refuse(build.CodeRefused, "a rate pool has only a validators' rate, and any other pool has only fees")
 	case m.Default && x.Closed:
 		return build.Refuse(build.CodeWrongState, "pool %q is closed, so it cannot become the default", m.Name)
@@ -75,8 +88,12 @@ func (s *State) setPool(m *build.SetPool) build.Outcome {
 		}
 		s.chooseProfile(pool, m.Profile, true)
 	}
-	if old := params.Prices(pool); m.Prices.Set && m.Prices != old {
-		x.Prices, x.Ceilings = m.Prices, s.orders.ceilings(x.Ceilings, old)
+	if old := params.Prices(pool); prices.Set && prices != old {
+		x.Prices, x.Ceilings = prices, s.orders.ceilings(x.Ceilings, old)
+	}
+	if prices.Set && ceilingRate > 0 {
+		x.Prices = prices
+		x.Prices.ValidatorRate = ceilingRate
 	}
 	x.Default = x.Default || m.Default
 	return build.Outcome{Subject: s.markets.setChange(m.Name, &x)}

@@ -118,7 +118,7 @@ func TestChangesOfPoolsAreRefused(t *testing.T) {
 		{build.LaneSpot, build.SetPool{Name: "none", Close: true}, "no pool"},
 		{build.LaneSpot, build.SetPool{Close: true, Open: true}, "at once"},
 		{build.LaneSpot, build.SetPool{Prices: pricesTimes(build.LaneSpot, -1, 1)}, "out of range"},
-		{build.LaneSpot, build.SetPool{Prices: pricesTimes(build.LaneRate, 1, 1)}, "only fees"},
+		{build.LaneBatch, build.SetPool{Prices: pricesTimes(build.LaneRate, 1, 1)}, "only fees"},
 		{build.LaneRate, build.SetPool{Prices: fees}, "validators' rate"},
 		{build.LaneHouse, build.SetPool{Prices: fees}, "private pool"},
 		{build.LaneLease, build.SetPool{Prices: fees}, "cannot change"},

@@ -66,6 +66,19 @@ func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarte
 	return c, err
 }
 
+const (
+	// lastQuietAuction is the number of a build's fourth auction, after which a build without bids ends.
+	lastQuietAuction = 3
+	// maxBid is the highest price that the farm lets a bidder open. It would fine the bidder of a higher one.
+	maxBid = escrow.Credits(1) << 55
+)
+
+// wantsDearBid reports whether the worker bids a price above the build's maximum. Such a bid cannot win, but it tells
+// the requester what the build would cost.
+func (c call) wantsDearBid(price escrow.Credits) bool {
+	return c.rules.Has(build.RuleDearBidsInform) && c.auction == build.AuctionID(c.build, lastQuietAuction) && price <= maxBid
+}
+
 // bid places the worker's bid, or passes.
 func (b *bidder) bid(ctx context.Context, c call) error {
 	var r bidRecord
@@ -144,7 +157,7 @@ func (b *bidder) decide(c call, r *bidRecord) (why string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if price > c.reserve {
+	if price > c.reserve && !c.wantsDearBid(price) {
 		return fmt.Sprintf("the price of %s credits exceeds the reserve of %s", price, c.reserve), nil
 	}
 	*r = bidRecord{

@@ -312,3 +312,22 @@ func TestAFullWorkerBidsWhereAnAuctionCanCloseEarly(t *testing.T) {
 		}
 	}
 }
+
+// All workers passed, so the requester could only guess which maximum price would do.
+func TestWorkerNamesItsPriceOnlyInTheLastAuction(t *testing.T) {
+	for _, c := range []struct {
+		rules  build.Rules
+		number uint32
+		bids   int
+	}{{build.RulesSized, 2, 0}, {build.RulesSized, 3, 1}, {build.RulesSized, 4, 0}, {build.RulesFair, 3, 0}} {
+		b, a := newBench(t, nil), auction("a")
+		auctionID := build.AuctionID(build.ID(a.Build), c.number)
+		a.Auction, a.Rules, a.Reserve = auctionID[:], uint32(c.rules), 1
+		if err := b.bid(a, 0); err != nil {
+			t.Fatal(err)
+		}
+		if bids := len(b.farm.of(build.TypeBid)); bids != c.bids {
+			t.Errorf("%+v: %d bids", c, bids)
+		}
+	}
+}

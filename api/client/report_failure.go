@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
@@ -195,6 +196,12 @@ func noBidAdvice(b *gavelv1.Build) string {
 	}
 	if b.GetScoring().GetFalls() {
 		return fmt.Sprintf("you offered a builder %v credits, and the offer falls each minute: offer more with --max-price, or give a smaller --worth-per-minute", escrow.Credits(b.MaximumPrice))
+	}
+	if len(b.Opened) > 0 {
+		lowest := slices.MinFunc(b.Opened, func(x, y *gavelv1.Bid) int { return cmp.Compare(x.Price, y.Price) }).Price
+		if lowest > b.MaximumPrice {
+			return fmt.Sprintf("you offered a builder at most %v credits, and the lowest bid was %[2]v: give --max-price %[2]v or more", escrow.Credits(b.MaximumPrice), escrow.Credits(lowest))
+		}
 	}
 	return fmt.Sprintf("you offered a builder at most %v credits: offer more with --max-price", escrow.Credits(b.MaximumPrice))
 }

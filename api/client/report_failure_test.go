@@ -48,6 +48,10 @@ func TestNobodyBid(t *testing.T) {
 	if text := noBidAdvice(b); !strings.Contains(text, "0.5") || !strings.Contains(text, "--max-price") {
 		t.Errorf("it says %q", text)
 	}
+	b.Opened = []*gavelv1.Bid{{Price: 1_300_000}, {Price: 1_100_000}}
+	if text := noBidAdvice(b); !strings.Contains(text, "give --max-price 1.1 or more") {
+		t.Errorf("with bids above the maximum price it says %q", text)
+	}
 	b.House = true
 	if text := noBidAdvice(b); text != "" {
 		t.Errorf("a pool without prices: %q", text)

@@ -24,6 +24,8 @@ func waitReasons(st *raftfsm.State, b *build.Build, caller build.ID) *gavelv1.Wa
 	pool := st.PoolOf(b)
 	switch {
 	case pool == nil || b.State == build.Settled:
+	case isPricedOut(b, st.Now()) && accessLevelOf(st, caller, b) == insider: // a rival must not read the bid
+		out.Reasons = whyPricedOut(b)
 	case b.State == build.Queued:
 		out.Reasons = whyQueued(st, pool, b, seatVisibilityOf(st, caller))
 	case b.State.Delivering():
@@ -32,6 +34,23 @@ func waitReasons(st *raftfsm.State, b *build.Build, caller build.ID) *gavelv1.Wa
 		out.Reasons = whyUnstarted(st, b)
 	}
 	return out
+}
+
+// isPricedOut reports whether a ceiling holds a build back. If the queue has not begun the next auction for a while, the
+// build waits for another reason.
+func isPricedOut(b *build.Build, now int64) bool {
+	stalled := b.State == build.Queued && now > b.NotBefore+beginsWithinMillis && !b.Dispatched && b.NotBefore > 0
+	return b.PricedOut.Bid > 0 && now < b.PricedOut.Until && !stalled
+}
+
+// whyPricedOut names the amount that a build needs, and the ceiling that forbids it.
+func whyPricedOut(b *build.Build) []string {
+	p := b.PricedOut
+	patience := (p.Until - b.SubmittedAt + 999) / 1000 * 1000
+	return []string{
+		fmt.Sprintf("the cheapest free worker asks %s credits, but few workers are free, so the price has a ceiling of %s", p.Bid, p.Ceiling),
+		fmt.Sprintf("the build starts when a cheaper worker is free, or when the ceiling ends, %s after its submission", words.LastingMillis(patience)),
+	}
 }
 
 // whyUnstarted describes the build's assignments that have not started because their workers are busy

@@ -94,3 +94,31 @@ func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
 		}
 	})
 }
+
+// A build waited for ten minutes under a ceiling, and its requester read only "waiting for its turn".
+func TestPricedOutBuildNamesTheAmountToItsRequester(t *testing.T) {
+	f, id, _ := validating(t)
+	f.fsm.Read(func(st *raftfsm.State) {
+		running, _ := st.Build(id)
+		for _, c := range []struct {
+			state  build.State
+			caller build.ID
+			left   int64
+			named  bool
+		}{
+			{build.Queued, f.requester.id(), 600_000, true},
+			{build.Bidding, f.requester.id(), 600_000, true},
+			{build.Queued, f.stranger.id(), 600_000, false},
+			{build.Queued, f.requester.id(), 0, false},
+		} {
+			b := &build.Build{
+				State: c.state, Requester: running.Requester, SubmittedAt: st.Now(), NotBefore: st.Now(), Terms: running.Terms,
+				PricedOut: build.PricedOut{Bid: 3_600_000, Ceiling: 2_000_000, Until: st.Now() + c.left},
+			}
+			got := strings.Join(waitReasons(st, b, c.caller).Reasons, "; ")
+			if named := strings.Contains(got, "asks 3.6 credits") && strings.Contains(got, "a ceiling of 2;"); named != c.named {
+				t.Errorf("%s reads %q of a build that is %v, with %d ms left", st.Name(c.caller), got, c.state, c.left)
+			}
+		}
+	})
+}

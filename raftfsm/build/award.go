@@ -66,6 +66,7 @@ func (b *Build) bidOf(worker ID) int {
 // engageWinner records the award and assigns the build to the winner.
 func (b *Build) engageWinner(e *Env, worker ID, domain string, hold escrow.TransferID) {
 	b.State, b.AwardedAt, b.Deadline = Awarded, e.Now, 0
+	b.PricedOut = PricedOut{}
 	if b.FirstAwardedAt == 0 || b.FirstAwardedAt < b.OpenedAt { // replace the time of an award from an earlier auction
 		b.FirstAwardedAt = e.Now
 	}

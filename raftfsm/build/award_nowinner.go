@@ -31,8 +31,12 @@ func (b *Build) noBids(e *Env, why string) {
 // unawarded ends an auction without a winner. The build returns to the queue if a bidder was skipped only because it is
 // busy, or if a bidder did not answer in time and may get another try.
 func (b *Build) unawarded(e *Env, busy bool) {
-	if busy || b.leasedWorkerCanBuild(e) || b.bidderWasSilent(e) {
+	if busy || b.leasedWorkerCanBuild(e) || b.bidderWasSilent(e) || b.awaitsBusyNonBidder(e) {
+		pricedOut := b.pricedOut(e)
 		b.retryBusy(e)
+		if b.State == Queued {
+			b.PricedOut = pricedOut
+		}
 		return
 	}
 	for i := range b.Bids {
@@ -44,6 +48,19 @@ func (b *Build) unawarded(e *Env, busy bool) {
 		return
 	}
 	b.conclude(e, NoBids, "no bid was at or below what the build is worth")
+}
+
+// awaitsBusyNonBidder reports whether the last of the quietAuctions is repeated for a busy worker that has not bid. In
+// that auction, workers bid even above the maximum price, so that the requester learns what the build would cost. Such
+// bids must not end a build that would have waited without them.
+func (b *Build) awaitsBusyNonBidder(e *Env) bool {
+	if !b.Rules.Has(RuleDearBidsInform) || b.AuctionNumber+1 != quietAuctions || len(b.Penalties) > 0 {
+		return false
+	}
+	return slices.ContainsFunc(b.Eligible, func(c Candidate) bool {
+		w := e.Peek(c.Worker)
+		return w != nil && w.Engaged > 0 && w.Serves(b.Requester) && !b.hasBid(c.Worker)
+	})
 }
 
 // requeue returns the build to the queue, and removes this auction's finished transfers from the ledger. After too many
@@ -78,6 +95,7 @@ func (b *Build) requeue(e *Env) {
 	b.Posted, b.Allotted, b.Epoch, b.Priced, b.Share = false, ID{}, 0, false, 0
 	b.Winner, b.Price, b.Reference, b.Ceiling = 0, 0, 0, 0
 	b.Draws = nil
+	b.PricedOut = PricedOut{}
 }
 
 // payPenalties makes each earlier winner that abandoned the build compensate the requester for the extra cost of a new

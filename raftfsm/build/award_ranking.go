@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"math"
 
 	"gavel/raftfsm/auction"
@@ -155,9 +156,56 @@ func (b *Build) setCeilingIfCrowded(e *Env) {
 	if !b.Rules.Has(RuleCeiling) || b.Ceiling > 0 || b.OpenedAt >= b.overdueAt() || !b.crowded(e) {
 		return
 	}
-	if ceiling := ceilingTimes * e.goingPrice(); ceiling < b.Terms.Reserve {
+	if ceiling := max(ceilingTimes*e.goingPrice(), b.sizedCeiling()); ceiling < b.Terms.Reserve {
 		b.Ceiling = ceiling
 	}
+}
+
+// defaultCeilingRate is the price of a core-second that a ceiling allows, unless the admin has set another. It equals
+// the highest rate that a new rate pool pays.
+const defaultCeilingRate escrow.Credits = 20_000
+
+// sizedCeiling returns the lowest ceiling for a build of this size: the declared core-seconds times the admin's rate. It
+// is 0 if the build declares no size, and before RuleSizedCeiling. The rate is not learned from sales, because sellers
+// could raise it by buying from themselves.
+func (b *Build) sizedCeiling() escrow.Credits {
+	if !b.Rules.Has(RuleSizedCeiling) {
+		return 0
+	}
+	s := b.Terms.Size
+	ceiling, err := cmp.Or(b.Prices.ValidatorRate, defaultCeilingRate).MulDivCeil(max(1000, int64(s.CPUMillis))*s.Millis, 1_000_000)
+	if err != nil {
+		return maxAmount
+	}
+	return ceiling
+}
+
+// PricedOut describes an auction that had no winner because of its ceiling. The zero value describes none.
+type PricedOut struct {
+	Bid     escrow.Credits // the lowest bid that only the ceiling kept from winning
+	Ceiling escrow.Credits
+	Until   int64 // the farm time from which the build's auctions have no ceiling
+}
+
+func (p *PricedOut) code(c *wire.Coder) {
+	p.Bid.Code(c)
+	p.Ceiling.Code(c)
+	c.I64(&p.Until)
+}
+
+// pricedOut returns the lowest bid of a free worker that the requester would pay, but the ceiling forbids.
+func (b *Build) pricedOut(e *Env) (p PricedOut) {
+	if !b.Rules.Has(RuleSizedCeiling) {
+		return p
+	}
+	for i := range b.Bids {
+		bid := &b.Bids[i]
+		above := bid.Revealed && !bid.Defaulted && bid.Price > b.capped(bid.Price)
+		if above && b.Score(bid) >= 0 && b.free(e, bid.Worker, b.Stake) && (p.Bid == 0 || bid.Price < p.Bid) {
+			p = PricedOut{Bid: bid.Price, Ceiling: b.Ceiling, Until: b.overdueAt()}
+		}
+	}
+	return p
 }
 
 // crowded reports whether too few workers are free for a fair second price, which needs two honest bids.

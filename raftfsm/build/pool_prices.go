@@ -12,7 +12,8 @@ import (
 const TypeSetPool Type = 104
 
 // Prices are the settings of a pool that the admin can change: the validators' rate in a rate pool, and the fees in any
-// other pool.
+// other pool. Under RuleSizedCeiling a spot pool has a rate too: its ValidatorRate is the price of a core-second that
+// an auction's ceiling allows, and 0 stands for the default. No validator is paid that rate.
 type Prices struct {
 	Set                                    bool // false stands for those with which the pool was made
 	AuctioneerFee, ValidatorFee, UploadFee escrow.Credits

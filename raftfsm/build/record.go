@@ -226,6 +226,9 @@ type Build struct {
 	// true if validators were drawn because the builder did not upload its outputs. Both are set only under RulesGuarded.
 	Ceiling  escrow.Credits
 	KeptBack bool
+	// PricedOut explains to the requester why the last auction had no winner. It is set only under RuleSizedCeiling, and
+	// only until the award or the verdict, so it is no part of a transcript.
+	PricedOut PricedOut
 	// Suspended lists the eligible workers that were suspended when Eligible was fixed, in the order of Eligible. The list
 	// is never modified in place. It is set only under RuleSuspension.
 	Suspended []ID
@@ -322,6 +325,9 @@ func (b *Build) Code(c *wire.Coder) {
 	if b.Rules.Has(RuleCeiling) {
 		b.Ceiling.Code(c)
 		c.Bool(&b.KeptBack)
+	}
+	if b.Rules.Has(RuleSizedCeiling) && b.Verdict == 0 {
+		b.PricedOut.code(c)
 	}
 	if b.Rules.Has(RuleStandingOrders) {
 		b.codeOrder(c)

@@ -203,6 +203,9 @@ const (
 
 	RuleRemainingAsked = Rule(RulesSized) // a private pool without a panel asks its remaining machines before it outvotes a repeated result
 	RuleSharedDissent  = Rule(RulesSized) // without a panel, an outvoted result that two machines share gives no penalty points
+
+	RuleSizedCeiling   = Rule(RulesSized) // a ceiling is at least the build's size times the admin's rate, and a build records the bid that it keeps out
+	RuleDearBidsInform = Rule(RulesSized) // bids above the maximum price in the fourth auction do not end the wait for a busy worker
 )
 
 // Has reports whether a version has a rule.

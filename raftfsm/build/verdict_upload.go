@@ -12,6 +12,7 @@ import (
 func (b *Build) conclude(e *Env, verdict State, reason string) {
 	b.Verdict, b.Reason, b.VerdictAt = verdict, reason, e.Now
 	b.Delivers = false
+	b.PricedOut = PricedOut{}
 	b.settle(e)
 }
 

@@ -2,6 +2,7 @@ package transcript
 
 import (
 	"fmt"
+	"math"
 	"math/big"
 
 	"gavel/raftfsm/build"
@@ -25,12 +26,30 @@ func (j *judge) checkCeiling() {
 	case b.Ceiling == 0:
 	case !j.priced(build.RuleCeiling) || !auctioned || b.OpenedAt-b.SubmittedAt >= patience:
 		expect(j, "Build.Ceiling", 0, b.Ceiling)
-	case j.between("Build.Ceiling", int64(b.Ceiling), max(1, 2*int64(j.t.Params.ValidatorFee)), int64(b.Terms.Reserve)-1):
+	case j.between("Build.Ceiling", int64(b.Ceiling), max(1, 2*int64(j.t.Params.ValidatorFee), j.sizedCeiling()), int64(b.Terms.Reserve)-1):
 		if j.attempts.winner != nil && b.Price > b.Ceiling {
 			j.deviate("Build.Price", fmt.Sprintf("at most the ceiling of %v", b.Ceiling), show(b.Price))
 		}
-		j.notChecked("that few workers were free, and that the price ceiling of %v is twice the pool's recent median price (or twice the validator fee, if that is higher)", b.Ceiling)
+		j.notChecked("that few workers were free, and that the price ceiling of %v is twice the pool's recent median price (or the lowest allowed ceiling, if that is higher)", b.Ceiling)
 	}
+}
+
+// sizedCeiling returns the least ceiling that the build's declared size allows (PROTOCOL 7.4).
+func (j *judge) sizedCeiling() int64 {
+	if !j.has(build.RuleSizedCeiling) {
+		return 0
+	}
+	rate, size := int64(20_000), j.b.Terms.Size
+	if j.b.Prices.ValidatorRate > 0 {
+		rate = int64(j.b.Prices.ValidatorRate)
+	}
+	least := big.NewInt(rate)
+	least.Mul(least, big.NewInt(size.Millis)).Mul(least, big.NewInt(max(1_000, int64(size.CPUMillis))))
+	least.Add(least, big.NewInt(999_999)).Div(least, big.NewInt(1_000_000))
+	if !least.IsInt64() {
+		return math.MaxInt64
+	}
+	return least.Int64()
 }
 
 // checkKeptBack checks Build.KeptBack, which says that the builder did not deliver. It may be set only if the sampling draw skipped the build.

@@ -53,7 +53,9 @@ func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte
 			showLog(w.id)
 		}
 		pulse.Show(b)
-		reasons.noteProgress(w.id)
+		if last := reasons.id.Load(); last == nil || *last != w.id || b.Winner != "" { // an auction without a winner is no progress
+			reasons.noteProgress(w.id)
+		}
 		for _, line := range narrator.newEvents(b) {
 			term.Detail("%s%s", prefix, line)
 		}

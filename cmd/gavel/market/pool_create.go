@@ -45,7 +45,7 @@ var laneFlags = map[string][]build.Lane{
 	"period": {build.LaneLease}, "opening": {build.LaneLease}, "ending": {build.LaneLease}, "samples": {build.LaneLease}, "slots": {build.LaneLease}, "deposit": {build.LaneLease},
 	"ticket": {build.LaneLottery}, "rule": {build.LaneLottery}, "lookahead": {build.LaneLottery}, "slot": {build.LaneLottery},
 	"validator-rate": {build.LaneRate}, "fixed": {build.LaneRate}, "multiple": {build.LaneRate}, "floor": {build.LaneRate}, "core-memory": {build.LaneRate},
-	"auctioneer-fee": feeLanes, "validator-fee": feeLanes, "upload-fee": feeLanes,
+	"auctioneer-fee": feeLanes, "validator-fee": feeLanes, "upload-fee": feeLanes, "ceiling-rate": {build.LaneSpot},
 	"bidding": {build.LaneSpot, build.LaneLease, build.LaneBatch, build.LaneRate}, "chance": {build.LaneSpot, build.LaneLease, build.LaneRate},
 }
 

@@ -165,6 +165,7 @@ func poolSetCommand() *cobra.Command {
 		{flag: "validator-fee", usage: "spot, batch: what a build pays each validator", high: maxFee, into: &m.Prices.ValidatorFee},
 		{flag: "upload-fee", usage: "spot, batch: what a validator earns that uploads in place of the builder", high: maxFee, into: &m.Prices.UploadFee},
 		{flag: "validator-rate", usage: "rate: what validators earn for a core-second; a worker that asks more gets no work", low: 1, high: maxRate, into: &m.Prices.ValidatorRate},
+		{flag: "ceiling-rate", usage: "spot: the price of a core-second that a build may pay while few workers are free (default: 0.02)", low: 1, high: maxRate, into: &m.Prices.ValidatorRate},
 	}
 	c := connect.Command(&cobra.Command{
 		Use:   "set NAME",
@@ -205,7 +206,7 @@ give is refused. Builds that are under way keep theirs.`,
 		case m.Close && (m.Open || m.Default):
 			return cli.Usage("--close cannot be used with --open or --default")
 		case !priced && !m.Close && !m.Open && !m.Default && profile == "":
-			return cli.Usage("nothing to change: give a fee, --validator-rate, --sandbox-profile, --close, --open or --default")
+			return cli.Usage("nothing to change: give a fee, --validator-rate, --ceiling-rate, --sandbox-profile, --close, --open or --default")
 		}
 		farm, err := call.Connect(ctx)
 		if err != nil {
@@ -220,6 +221,10 @@ give is refused. Builds that are under way keep theirs.`,
 		}
 		if profile != "" && !build.Rules(info.Rules).Has(build.RuleOneProfile) {
 			return cli.Refused(fmt.Errorf("nothing was changed: pools have a sandbox profile since rules %d, but the farm has rules %d. The admin can switch with gavel cluster rules newest", build.RuleOneProfile.Since(), info.Rules))
+		}
+		ceiling := prices[len(prices)-1].amount
+		if ceiling.Given && !build.Rules(info.Rules).Has(build.RuleSizedCeiling) {
+			return cli.Refused(fmt.Errorf("nothing was changed: a ceiling has a rate since rules %d, but the farm has rules %d. The admin can switch with gavel cluster rules newest", build.RuleSizedCeiling.Since(), info.Rules))
 		}
 		views, err := ReadPools(ctx, farm, m.Name)
 		if err != nil {
@@ -239,6 +244,9 @@ give is refused. Builds that are under way keep theirs.`,
 		}
 		if _, err := farm.Do(ctx, build.TypeSetPool, &m); err != nil {
 			return cli.NotDone("nothing was changed", err)
+		}
+		if ceiling.Given {
+			call.Term.Say("the ceiling of later builds is at least %s credits for each declared core-second", ceiling.Value)
 		}
 		if m.Open {
 			admission.OpenedToCustomers(call.Term, info, pool)
