@@ -117,6 +117,8 @@ type workshop struct {
 	logs       *logStore
 	log        *slog.Logger
 	metrics    metrics
+
+	guessedMillis int64 // the time that the worker bids for if a build declares none; 0 for the time limit
 }
 
 // serve builds an assignment and commits to the result. If an earlier call or an earlier worker process has finished the

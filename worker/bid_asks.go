@@ -85,7 +85,11 @@ func (b *bidder) minUnitPrice(d *gavelv1.AskDuty) (escrow.Credits, bool, error) 
 	if b.price == nil {
 		return 0, false, nil
 	}
-	price, err := b.price.Price(1000)
+	millis := int64(1000)
+	if !d.Metered { // the ask is for a whole build of unknown length
+		millis = max(millis, guessedMillis(b.price))
+	}
+	price, err := b.price.Price(millis, 0)
 	return max(0, price), err == nil, err
 }
 

@@ -45,7 +45,8 @@ type call struct {
 	account                  string
 	rules                    build.Rules
 	timeoutMillis            int64
-	declaredMillis           int64 // 0 if the terms declare no size
+	declaredMillis           int64  // 0 if the terms declare no size
+	cpuMillis                uint32 // likewise
 	inputBytes               uint64
 	reserve, bond, stake     escrow.Credits // bond is 0 from rules version 8 on, so a worker can bid even with no free stake
 	farmMillis, openedMillis int64
@@ -58,7 +59,7 @@ func callOf(a *gavelv1.Auction, farmMillis int64, stake escrow.Credits, unstarte
 	c := call{
 		platform: a.Platform, timeoutMillis: a.TimeoutMillis, inputBytes: a.InputBytes, reserve: escrow.Credits(a.Reserve), bond: escrow.Credits(a.Bond),
 		account: string(a.Account), rules: build.Rules(a.Rules), declaredMillis: min(a.Size.GetMillis(), a.TimeoutMillis),
-		stake: stake, farmMillis: farmMillis, openedMillis: a.OpenedMillis, unstarted: unstarted, slots: slots,
+		cpuMillis: a.Size.GetCpuMillis(), stake: stake, farmMillis: farmMillis, openedMillis: a.OpenedMillis, unstarted: unstarted, slots: slots,
 	}
 	var err error
 	c.profile, err = build.ParseProfile(a.SandboxProfile)

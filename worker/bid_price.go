@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -28,7 +29,7 @@ func (b *bidder) priceAndTime(c call, sells bool) (price escrow.Credits, millis 
 	if err != nil {
 		return 0, 0, err
 	}
-	price, err = b.price.Price(priced)
+	price, err = b.price.Price(priced, c.cpuMillis)
 	if !c.rules.Has(build.RuleNegativePrices) {
 		price = max(0, price)
 	}
@@ -37,20 +38,56 @@ func (b *bidder) priceAndTime(c call, sells bool) (price escrow.Credits, millis 
 
 // pricer sets the price of a bid.
 type pricer interface {
-	Price(millis int64) (escrow.Credits, error)
+	Price(millis int64, cpuMillis uint32) (escrow.Credits, error)
+}
+
+// pricer returns the worker's price for auctions, or nil if it has none. A price that the owner chose for auctions comes
+// before the rate. The configuration must be valid.
+func (c *Config) pricer() pricer {
+	switch {
+	case c.Price != nil:
+		return flatPrice(*c.Price)
+	case c.PricePerSecond != nil:
+		return secondPrice(*c.PricePerSecond)
+	case c.Rate != nil || c.MachineCost != nil:
+		return ratePrice(*c.rate())
+	}
+	return nil
+}
+
+// ratePrice is a price for each core-second.
+type ratePrice escrow.Credits
+
+// Price implements pricer; it rounds up, so that a bid covers its cost.
+func (p ratePrice) Price(millis int64, cpuMillis uint32) (escrow.Credits, error) {
+	c, err := escrow.Credits(p).MulDivCeil(sizing.CoreMillis(millis, cpuMillis), 1_000_000)
+	if err != nil {
+		return 0, fmt.Errorf("pricing %d ms at %s credits a core-second: %w", millis, escrow.Credits(p), err)
+	}
+	return c, nil
+}
+
+// guessedMillis returns the time that p charges for if a build declares none, or 0 if it charges for the time limit.
+// A rate counts a guess, because the default time limit would make a bid ten times as high. The guess is guarded like a
+// declared time: see noteOverrun.
+func guessedMillis(p pricer) int64 {
+	if _, ok := p.(ratePrice); ok {
+		return sizing.FirstGuess.Milliseconds()
+	}
+	return 0
 }
 
 // flatPrice is a price that is the same for every build.
 type flatPrice escrow.Credits
 
 // Price implements pricer.
-func (p flatPrice) Price(int64) (escrow.Credits, error) { return escrow.Credits(p), nil }
+func (p flatPrice) Price(int64, uint32) (escrow.Credits, error) { return escrow.Credits(p), nil }
 
 // secondPrice is a price for each second of build time. It has nothing to do with the second price of an auction.
 type secondPrice escrow.Credits
 
 // Price implements pricer; it rounds up, so that a bid covers its cost.
-func (p secondPrice) Price(millis int64) (escrow.Credits, error) {
+func (p secondPrice) Price(millis int64, _ uint32) (escrow.Credits, error) {
 	c, err := escrow.Credits(p).MulDivCeil(millis, 1000)
 	if err != nil {
 		return 0, fmt.Errorf("pricing %d ms at %s credits a second: %w", millis, escrow.Credits(p), err)
@@ -58,13 +95,8 @@ func (p secondPrice) Price(millis int64) (escrow.Credits, error) {
 	return c, nil
 }
 
-const (
-	// defaultRate is the price of a core-second in a rate pool for a worker that has only a flat price. It
-	// is three quarters of the validators' default rate.
-	defaultRate escrow.Credits = 15_000
-	// defaultUsePercent is the percentage of time that a machine is assumed to spend on paid work.
-	defaultUsePercent = 50
-)
+// defaultUsePercent is the percentage of time that a machine is assumed to spend on paid work.
+const defaultUsePercent = 50
 
 // Machine describes the cost of a machine. The worker computes its rate from this cost.
 type Machine struct {
@@ -106,7 +138,7 @@ func (c *Config) rate() *escrow.Credits {
 		return (*escrow.Credits)(own)
 	}
 	if c.Price != nil || c.Ask != nil {
-		return new(defaultRate)
+		return new(sizing.DefaultRate)
 	}
 	return nil
 }
@@ -146,8 +178,11 @@ func (r *overrunRecord) written() time.Time { return time.UnixMilli(r.WallMillis
 func accountKey(account string) build.ID { return wire.NewHasher("overrun").Text(account).Sum() }
 
 // noteOverrun remembers an account if the worker priced its build by the
-// declared time and the build took far longer.
+// declared or guessed time and the build took far longer.
 func (w *workshop) noteOverrun(l assignment, p *Product) {
+	if fixedPay := l.sealTo != nil && l.allowance.millis == 0; l.builder && fixedPay { // not in a private pool or a rate pool
+		l.bidMillis = cmp.Or(l.bidMillis, w.guessedMillis)
+	}
 	if l.bidMillis <= 0 || p.ran-p.Lost < max(overrunLeast, overrunMultiple*time.Duration(l.bidMillis)*time.Millisecond) {
 		return
 	}
@@ -159,13 +194,14 @@ func (w *workshop) noteOverrun(l assignment, p *Product) {
 }
 
 // pricedMillis returns the build time for which the worker charges, if its price is per second. That is normally the
-// time that the requester declared. It is the build's time limit if no time was declared, or if a recent build of the
-// same account took far longer than declared.
+// time that the requester declared. If no time was declared, see guessedMillis. It is the build's time limit if a recent
+// build of the same account took far longer than declared.
 func (b *bidder) pricedMillis(c call) (int64, error) {
 	var r overrunRecord
 	found, err := b.stateDB.Get(bucketOverruns, accountKey(c.account), &r)
-	if c.declaredMillis <= 0 || found && time.Since(r.written()) < overrunAge {
+	millis := cmp.Or(c.declaredMillis, min(guessedMillis(b.price), c.timeoutMillis))
+	if millis <= 0 || found && time.Since(r.written()) < overrunAge {
 		return c.timeoutMillis, err
 	}
-	return c.declaredMillis, err
+	return millis, err
 }

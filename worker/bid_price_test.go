@@ -107,3 +107,42 @@ func TestRateFollowsTheConfiguration(t *testing.T) {
 		})
 	}
 }
+
+// A seller with a rate of 0.015 once sold 50 minutes on two processors for 1.1 credits.
+func TestRateHoldsInAuctions(t *testing.T) {
+	b := newBench(t, func(c *Config) { c.Price, c.Rate = nil, new(Amount(15_000)) })
+	check := func(name string, size *gavelv1.Size, want escrow.Credits) {
+		t.Helper()
+		a := auction(name)
+		a.Account, a.Size, a.TimeoutMillis, a.Reserve = []byte("ann"), size, 3_600_000, int64(100*escrow.One)
+		if got := b.bidOn(a).Price; got != want {
+			t.Errorf("%s: it bids %v, want %v", name, got, want)
+		}
+	}
+	check("two cores", &gavelv1.Size{Millis: 3_000_000, CpuMillis: 2000}, 90*escrow.One)
+	check("half a core", &gavelv1.Size{Millis: 10_000, CpuMillis: 500}, 150_000)
+	check("no size", nil, 900_000)
+	l := assignment{builder: true, account: "ann"}
+	b.w.workshop.noteOverrun(l, &Product{ran: time.Hour})
+	check("after a long private build", nil, 900_000)
+	l.sealTo = new(build.ID)
+	b.w.workshop.noteOverrun(l, &Product{ran: 4 * time.Minute})
+	check("after an overrun of the guess", nil, 54*escrow.One)
+}
+
+func TestOneCostHoldsInBatchPoolsUnlessAPriceIsStored(t *testing.T) {
+	cost := func(c *Config) {
+		c.Price, c.MachineCost = nil, &Machine{CostPerHour: Amount(72 * escrow.One), Cores: 8}
+	}
+	stored := func(c *Config) { c.Rate = new(Amount(5000)) }
+	for _, c := range []struct {
+		config  func(*Config)
+		metered bool
+		want    escrow.Credits
+	}{{cost, true, 5000}, {cost, false, 300_000}, {stored, false, 2 * escrow.One}} {
+		got, known, err := newBench(t, c.config).w.bidder.minUnitPrice(&gavelv1.AskDuty{Metered: c.metered})
+		if got != c.want || !known || err != nil {
+			t.Errorf("metered %t: it asks %v (%t, %v), want %v", c.metered, got, known, err, c.want)
+		}
+	}
+}

@@ -92,12 +92,14 @@ type Config struct {
 	// declared time, or else by the build's time limit. Do not set both Price and PricePerSecond. A
 	// private pool needs neither.
 	PricePerSecond *Amount `json:"price_per_second,omitempty"`
-	// Ask is the price of an action in a batch pool, in credits. Unless set, it is Price, or PricePerSecond for one second.
+	// Ask is the price of an action in a batch pool, in credits. Unless set, it is Price, or PricePerSecond for one second,
+	// or Rate for one minute.
 	Ask *Amount `json:"ask,omitempty"`
-	// AskPerSecond is the price of a core-second in a metered batch pool. Unless set, it is Price or PricePerSecond.
+	// AskPerSecond is the price of a core-second in a metered batch pool. Unless set, it is Price, PricePerSecond or Rate.
 	AskPerSecond *Amount `json:"ask_per_second,omitempty"`
-	// Rate is the price of a core-second in rate pools. Unless set, it is computed from MachineCost. Without
-	// MachineCost, the default is AskPerSecond or PricePerSecond, or 0.015 credits for a worker with only a flat
+	// Rate is the price of a core-second. Without Price and PricePerSecond, a bid in an auction is this rate times
+	// the build's cores and declared time, or one minute if it declares none. Unless set, it is computed from MachineCost. Without
+	// MachineCost, the default in rate pools is AskPerSecond or PricePerSecond, or 0.015 credits for a worker with only a flat
 	// price.
 	Rate *Amount `json:"rate,omitempty"`
 	// MachineCost is the hourly cost of the machine. Set it instead of Rate.

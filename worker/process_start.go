@@ -282,13 +282,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		}
 	}
 	own.inlines = p.Executor == Executor(own)
-	var price pricer
-	switch {
-	case c.Price != nil:
-		price = flatPrice(*c.Price)
-	case c.PricePerSecond != nil:
-		price = secondPrice(*c.PricePerSecond)
-	}
+	price := c.pricer()
 	w.disk.Dir, w.disk.Spare = c.Dir, diskSpareBytes
 	w.cluster = p.Farm
 	w.uploader = &deliverer{cluster: p.Farm, disk: &w.disk, stateDB: rs, blobs: from, kept: w.kept, slots: newSlots(uploadsAtOnce), log: w.log}
@@ -308,6 +302,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		estimates: estimates, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(c.answerBytes()), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}
+	w.workshop.guessedMillis = guessedMillis(price)
 	w.workshop.idle = newIdleTime(beside.machine, w.workshop.slots, c.Slots)
 	return nil
 }

@@ -388,6 +388,9 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	}
 	t.ValueAtRisk, t.Priority = amountOrZero(o.ValueAtRisk), amountOrZero(o.Priority)
 	rules, caps := sizing.Rules(pool), sizing.Caps{Price: o.MaxPrice, Budget: o.Budget}
+	if rules.Lane.Auctions() {
+		e = o.guessForBidders(e)
+	}
 	if build.Rules(info.Rules).Has(build.RuleDeclaredSize) {
 		if err := sizing.Declare(t, rules, sizing.Of(&o.Action, nil), e, caps); err != nil {
 			return nil, refusal.Because(tooLow{err})

@@ -95,6 +95,20 @@ func (o *Order) estimateOr(otherwise sizing.Estimate) sizing.Estimate {
 	return otherwise
 }
 
+// guessForBidders returns the estimate to declare in a pool with auctions. A guess is normally not declared there, and
+// sellers with a rate then bid for firstGuess on one core. If the build is larger, the guess is declared, so that
+// sellers see its cores. It is cut to the time that the default maximum price buys, since no guess should price a build
+// out. A requester who pays for speed declares no guess, because sellers would promise that time.
+func (o *Order) guessForBidders(e sizing.Estimate) sizing.Estimate {
+	cpuMillis, usual := sizing.Of(&o.Action, nil).CPUMillis, firstGuess.Milliseconds()
+	millis := max(e.Millis, usual)
+	if !e.Guess || o.WorthPerMinute != nil || sizing.CoreMillis(millis, cpuMillis) == sizing.CoreMillis(usual, 0) {
+		return e
+	}
+	affordable := int64(DefaultMaxPrice/build.DefaultRateRules().ValidatorRate) * 1_000_000 / sizing.CoreMillis(1, cpuMillis)
+	return sizing.Estimate{Millis: min(millis, affordable)}
+}
+
 // estimate predicts how long a draft's command will run. It uses only the farm's record of earlier builds, so all
 // machines of an account get the same estimate.
 func (f *Farm) estimate(ctx context.Context, d *draft) error {

@@ -48,3 +48,19 @@ func TestTermsFitTheBalance(t *testing.T) {
 		}
 	}
 }
+
+// A new command declared no size in a spot pool, so sellers could not charge for its processors.
+func TestNewCommandDeclaresItsCoresToBidders(t *testing.T) {
+	pool := &gavelv1.Pool{Lane: build.LaneSpot.String(), Rules: wire.Encode(&build.Pool{Lane: build.LaneSpot})}
+	for cpuMillis, want := range map[int64]build.Size{0: {}, 2000: {Millis: 60_000, CPUMillis: 2000}, 20_000: {Millis: 25_000, CPUMillis: 20_000}} {
+		o, err := NewOrder(t.TempDir(), []string{"true"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.Action.Limits.CPUMillis = cpuMillis
+		terms, err := o.terms(&gavelv1.InfoResponse{Rules: uint32(build.NewestRules)}, pool, sizing.Estimate{Millis: firstGuess.Milliseconds(), Guess: true})
+		if err != nil || terms.Size != want {
+			t.Errorf("%d thousandths of a core: %+v, %v; want %+v", cpuMillis, terms, err, want)
+		}
+	}
+}

@@ -161,7 +161,7 @@ func secretInJSON(head []byte) Kind {
 	switch {
 	case every("salt", "commitment", "command") && bytes.Contains(fields["type"], []byte("gavel.withheld/")):
 		return Opening
-	case every("key_file", "operator", "machine") && slices.ContainsFunc([]string{"price", "price_per_second", "ask", "ask_per_second", "finished_price", "min_fee"}, has):
+	case every("key_file", "operator", "machine") && slices.ContainsFunc([]string{"price", "price_per_second", "rate", "machine_cost", "ask", "ask_per_second", "finished_price", "min_fee"}, has):
 		return Configuration
 	}
 	return None

@@ -144,7 +144,7 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
 	flags.StringArrayVar(&f.Env, "env", nil, "set an environment variable, as `K=V`; repeat it for more")
 	flags.String("memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
-	flags.Duration("expect-time", 0, "how long you expect the command to run; this time affects the bids, and the price in a rate pool (default: the time of your earlier builds)")
+	flags.Duration("expect-time", 0, "how long you expect the command to run; sellers charge for this time (default: the time of your earlier builds)")
 	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: all, but 1 in a rate pool)")
 }
 

@@ -28,6 +28,7 @@ import (
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/node/budget"
 	"gavel/internal/protocol/profiles"
+	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -100,7 +101,7 @@ one machine. Attestations then say that they share a machine.`,
 	f.StringVar(&n.machine, "machine", "", "the machine's `NAME`; give the same to all workers on one machine (default: the worker's name)")
 	f.StringVar(&n.storeSize, "store-size", "", "the `SIZE` of the worker's caches and images together, such as 100GB (default "+diskShare+" of its disk)")
 	f.StringVar(&n.sandbox, "sandbox", "", "the `KIND` of sandbox: native, or as root docker or oci (default native)")
-	f.Var(&n.price, "price", "the price of a build, in credits (default: 1; none in a private pool)")
+	f.Var(&n.price, "price", "a flat price for every build, in credits (default: a rate of 0.015 for each core-second)")
 	return c
 }
 
@@ -166,8 +167,10 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	} else if joined {
 		term.Say("%s has joined before, and nothing was changed. Another worker needs another --dir", c.Name)
 	} else {
-		if !private {
-			c.Price = new(worker.Amount(*cmp.Or(n.price.Asked(), new(escrow.One))))
+		if !private && n.price.Given {
+			c.Price = new(worker.Amount(n.price.Value))
+		} else if !private {
+			c.Rate = new(worker.Amount(sizing.DefaultRate))
 		} else if n.price.Given {
 			term.Say("pool %s is private, so --price has no effect", v.Pool)
 		}

@@ -15,6 +15,7 @@ import (
 	"gavel/cmd/gavel/joining"
 	"gavel/daemon"
 	"gavel/internal/base/format"
+	"gavel/internal/protocol/sizing"
 	"gavel/internal/testkit/cheat"
 	"gavel/verify/typed"
 	"gavel/worker"
@@ -56,12 +57,13 @@ count from the file's directory. Flags override the file. Some keys have no
 flag, such as memory_bytes and max_stake. All keys are in
 docs/spec/CONFIGURATION.md.
 
-In a rate pool the worker asks one rate for a core-second. gavel worker rate
+The worker asks one rate for a core-second, in every lane. gavel worker rate
 computes it from what the machine costs an hour. Without rate and machine_cost
-it is ask_per_second, price_per_second, or else 0.015.
+a rate pool gets ask_per_second, price_per_second, or else 0.015.
 
-In an auction, price_per_second counts for the time that the build declares, or
-else for its time limit.
+In an auction the worker bids its rate times the build's cores and declared
+time, unless it has a price or a price_per_second. The latter counts for the
+declared time, or else for the build's time limit.
 
 In a batch pool the cheapest worker gets work first, up to its capacity, then
 the next one. A worker that asks for more than the pool's reserve gets none.
@@ -150,7 +152,7 @@ func (w *workerFlags) add(c *cobra.Command) {
 	f.StringVar(&w.Runtime, "runtime", "", "the OCI runtime: with --sandbox docker one that the Docker engine knows, with --sandbox oci a program such as crun or runc")
 	f.Var(&w.price, "price", "the price of a build, however long it takes, in credits; it may be below 0")
 	f.Var(&w.pricePerSecond, "price-per-second", "the price of a second of building, in credits")
-	f.Var(&w.rate, "rate", "the price of a core-second in rate pools, in credits (default: --price-per-second, or 0.015)")
+	f.Var(&w.rate, "rate", "the price of a core-second, in credits; in auctions --price and --price-per-second come first")
 	w.cost.add(c)
 	f.Var(&w.stake, "stake", "the stake that it pays when it registers, in credits")
 	f.Var(&w.minFee, "min-fee", "the lowest fee for which it works as a validator, in credits")
@@ -215,6 +217,9 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 	}
 	if w.pricePerSecond.Given {
 		cfg.Price, cfg.PricePerSecond = nil, w.pricePerSecond.Amount()
+		if cfg.Rate != nil && *cfg.Rate == worker.Amount(sizing.DefaultRate) { // gavel worker join wrote it, so the flag holds in rate pools too
+			cfg.Rate = nil
+		}
 	}
 	if w.rate.Given && w.cost.perHour.Given {
 		return cli.Usage("--rate and --cost-per-hour cannot be used together")

@@ -67,9 +67,9 @@ no farm and changes nothing.
 
   gavel worker rate --cost-per-hour 180 --cores 8 --use-percent 50
 
-Ask your true cost. In a rate pool your own rate decides only whether you get a
-build; the rate of the next operator decides what you are paid. A worker that
-asks more than the pool's validators' rate gets no work there (gavel pool list).
+Ask your true cost. It holds in every lane. Your own rate decides only whether
+you get a build; the next operator's decides what you are paid. A worker that
+asks more than a rate pool's validators' rate gets no work in that pool.
 
 gavel worker takes the same flags, or the result as --rate. A worker runs one
 build in each slot, so give it enough --slots to use its cores.`,

@@ -21,6 +21,16 @@ const FlatPrice = 10 * escrow.One
 // because a rate pool stops a build that runs far longer than declared, and the whole run is then wasted.
 const FirstGuess = time.Minute
 
+// DefaultRate is the price of a core-second of a worker whose owner has chosen none. It is three quarters of the
+// validators' default rate.
+const DefaultRate credits = 15_000
+
+// CoreMillis returns the amount of work that an auction's bid is for, in millionths of a core-second. A build counts as
+// at least one core, because it occupies a slot.
+func CoreMillis(millis int64, cpuMillis uint32) int64 {
+	return millis * int64(min(max(oneCore, cpuMillis), build.MaxCPUMillis))
+}
+
 // Caps are a user's limits on the price and the budget of one build. If a field is nil, that amount is derived from the
 // build's size.
 type Caps struct{ Price, Budget *credits }
