@@ -208,6 +208,7 @@ func cleanPaths(flag string, list []string) ([]string, error) {
 
 // Submit uploads the inputs, submits the build and returns the build's id. Without a Journal, each call submits a new
 // build, even for the same order. If too few workers are online for the build, Submit waits up to two minutes for absent ones to return.
+// If the account's other builds hold the credits that this build needs, Submit waits until they have settled.
 func (f *Farm) Submit(ctx context.Context, o *Order) ([32]byte, error) {
 	placed, err := f.Place(ctx, o)
 	if err != nil {
@@ -248,15 +249,10 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 	if resumed, err := f.resume(ctx, d); resumed != nil || err != nil {
 		return resumed, err
 	}
-	send := func() (*gavelv1.Receipt, error) { return f.sendTerms(ctx, d) }
-	receipt, err := f.submit(ctx, d.terms, d.pool, send)
-	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeFunds && f.fitToBalance(ctx, d) {
-		receipt, err = f.submit(ctx, d.terms, d.pool, send)
-	} else {
-		fees := terms.Budget - terms.Reserve
-		if ok && refused.Code == build.CodeFunds && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && sizing.DefaultPool(d.info.Pools) != "" {
-			err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, give --pool %s", err, fees, sizing.DefaultPool(d.info.Pools))
-		}
+	receipt, err := f.submitFunded(ctx, d)
+	if lacksFunds(err) && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && sizing.DefaultPool(d.info.Pools) != "" {
+		fees := d.terms.Budget - d.terms.Reserve
+		err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, give --pool %s", err, fees, sizing.DefaultPool(d.info.Pools))
 	}
 	if err != nil {
 		return nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))

@@ -2,30 +2,22 @@ package client
 
 import (
 	"context"
-	"slices"
 	"sort"
 
-	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
-// fitToBalance changes a draft (a build about to be submitted) so that the account's balance covers it, and tells the user.
+// fitToBalance changes a draft (a build about to be submitted) so that the given balance covers it, and tells the user.
 // It is called after the farm has refused the build for lack of credits. It returns false if the draft cannot be made
 // cheap enough.
-func (f *Farm) fitToBalance(ctx context.Context, d *draft) bool {
-	me, err := f.self.account(ctx)
-	if err != nil {
+func (f *Farm) fitToBalance(ctx context.Context, d *draft, balance escrow.Credits) bool {
+	if d.order.MaxPrice != nil || d.order.Budget != nil || d.terms.Budget+d.terms.Priority <= balance {
 		return false
 	}
-	all, err := f.Farm().Accounts(ctx, &gavelv1.AccountsRequest{})
-	i := slices.IndexFunc(all.GetAccounts(), func(a *gavelv1.Account) bool { return me.is(a.Id) })
-	if err != nil || i < 0 || d.order.MaxPrice != nil || d.order.Budget != nil {
-		return false
-	}
-	balance, fitted := escrow.Credits(all.Accounts[i].Available), *d
+	fitted := *d
 	t := fitted.termsWithin(balance)
 	if other := sizing.DefaultPool(d.info.Pools); t == nil && d.order.Pool == "" && other != "" && other != d.pool.Name {
 		fitted.pool, _ = choosePool(d.info.Pools, other)

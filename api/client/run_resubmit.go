@@ -78,22 +78,27 @@ func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte,
 			}
 		}
 	}
-	info, err := f.Info(ctx)
-	if err != nil {
-		return id, err
-	}
-	t, pool, err := nextTerms(ended, info)
-	if err != nil {
-		return id, err
-	}
 	request := wire.NewHasher("replace").Var(ended.Id).Sum() // derived from the ended build, so that two concurrent callers create only one build
-	receipt, err := f.submit(ctx, t, pool, func() (*gavelv1.Receipt, error) {
-		return f.DoAs(ctx, [16]byte(request[:]), build.TypeSubmit, &build.Submit{Terms: *t})
-	})
-	if err != nil {
-		return id, err
+	waiter := f.newEscrowWaiter(f.Farm())
+	for {
+		info, err := f.Info(ctx)
+		if err != nil {
+			return id, err
+		}
+		t, pool, err := nextTerms(ended, info)
+		if err != nil {
+			return id, err
+		}
+		receipt, err := f.submit(ctx, t, pool, func() (*gavelv1.Receipt, error) {
+			return f.DoAs(ctx, [16]byte(request[:]), build.TypeSubmit, &build.Submit{Terms: *t})
+		})
+		if err == nil {
+			return [32]byte(receipt.Subject), nil
+		}
+		if !lacksFunds(err) || !waiter.await(ctx, t.Budget+t.Priority) {
+			return id, err
+		}
 	}
-	return [32]byte(receipt.Subject), nil
 }
 
 // nextTerms returns the terms and the pool for a build that replaces one that was interrupted, or stopped for running
