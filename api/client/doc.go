@@ -37,6 +37,7 @@
 //	          order_warmdirs.go           directories that workers keep between builds (--warm)
 //	          order_withheldcommand.go    the command is kept out of the attestations
 //	price     price_quote.go              the estimated cost of an order
+//	          price_sellers.go            what each seller will bid for a build of another size
 //	          price_bill.go               the itemised cost of a settled build in a rate pool
 //	run       run.go                      Run and Finish: whether a build is tried again
 //	          run_resubmit.go             a refused submission is repeated; the terms of a replacement build

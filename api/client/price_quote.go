@@ -17,6 +17,9 @@ import (
 // salesAsked is how many of a pool's most recent paid builds are used to estimate a builder's price.
 const salesAsked = 5
 
+// feeMillis is the run time that one validator's fee covers (docs/spec/PROTOCOL.md, 9.1).
+const feeMillis = 600_000
+
 // Quote is the estimated cost of a build. Amounts are micro-credits, and all are 0 in a private pool.
 type Quote struct {
 	Pool string `json:"pool"`
@@ -129,7 +132,16 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 	case d.rules.Lane == build.LaneLottery:
 		q.Builder, q.PriceKnown = int64(min(params.ValidatorFee, params.UploadFee)), true
 	default:
-		if own := slices.DeleteFunc(slices.Clone(d.earlier), unpaid); len(own) > 0 { // prefer this command's last price: bids may depend on its size
+		own := slices.DeleteFunc(slices.Clone(d.earlier), unpaid)
+		sellers, err := f.sellersOf(ctx, d, slices.Concat(sales, own))
+		if err != nil {
+			return err
+		}
+		if len(sellers) > 0 {
+			q.Builder, q.PriceKnown = int64(auctionPrice(sellers, t, d.rules.Settings.Chance)), true
+			break
+		}
+		if len(own) > 0 { // without bids, this command's last price is the best guide
 			sales = own[:1]
 		}
 		q.Builder = int64(usual((*gavelv1.Build).GetPayment, t.Reserve))
@@ -141,7 +153,9 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 	if t.Vary != 0 {
 		runs *= 2
 	}
+	runs *= max(1, (q.ExpectedMillis+feeMillis-1)/feeMillis)
 	validators, err := params.ValidatorFee.MulDivFloor(runs*int64(t.SamplePPM), draw.PPM)
-	q.Validators, q.Most = int64(validators), int64(t.MinBudget(params))
+	q.Validators = min(int64(validators), int64(t.Budget)-q.Builder-q.Fees) // further fees are paid only from the rest of the budget
+	q.Most = max(int64(t.MinBudget(params)), q.Builder+q.Validators+q.Fees)
 	return err
 }

@@ -27,8 +27,8 @@ submits nothing, and costs nothing.
 
 It prints three amounts:
   expected  what you will probably pay. The time is that of your earlier builds
-            of COMMAND, and the price that of the pool's open asks or newest
-            builds
+            of COMMAND. The price follows from the pool's open asks, or from the
+            newest bids, scaled to this build's cores and time
   at most   what the build costs if every run takes until its limit, and a panel
             must decide
   escrow    what is taken from your account until the build has settled
