@@ -5,7 +5,10 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
+	"gavel/coordinator/internal/buildindex"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 // nowPage is the data of the front page, which shows the farm's current state.
@@ -22,6 +25,14 @@ type nowPage struct {
 	Builds                        []listedBuild // those that settled last
 	Market                        bool
 	Slots, Engaged                uint32
+	Credits                       *ownCredits // nil without a login, and on a farm without prices
+}
+
+// ownCredits are the credits of the account that has logged in.
+type ownCredits struct {
+	Balance, Escrow escrow.Credits
+	Seller          *buildindex.Worker // nil unless the account is a worker's
+	Current         bool               // Seller counts all settled builds
 }
 
 // stage is one column of the front page: a stage of a build's life, with the oldest builds in that stage.
@@ -44,12 +55,34 @@ func (w *Window) now(v *visit) (_ *view, err error) {
 	if p.Info, err = w.Farm.Info(v.Context(), &gavelv1.InfoRequest{}); err != nil {
 		return nil, err
 	}
-	for _, fill := range []func(*visit, *nowPage) error{w.fillRuns, w.fillStages, w.fillRecent, w.fillMachines} {
+	for _, fill := range []func(*visit, *nowPage) error{w.fillCredits, w.fillRuns, w.fillStages, w.fillRecent, w.fillMachines} {
 		if err := fill(v, p); err != nil {
 			return nil, err
 		}
 	}
 	return &view{Template: "now", Title: "Now", Tab: "Now", Live: true, Data: p}, nil
+}
+
+func (w *Window) fillCredits(v *visit, p *nowPage) (err error) {
+	if v.Reader.Name == "" || !p.Market {
+		return nil
+	}
+	p.Credits = new(ownCredits)
+	w.Farm.FSM.Read(func(st *raftfsm.State) {
+		account, _ := st.Ledger().Account(v.Reader.Account)
+		p.Credits.Balance = account.Available
+		for _, b := range st.Live() {
+			if b.Requester == v.Reader.Account {
+				held, _ := st.Ledger().Account(build.EscrowID(b.ID))
+				p.Credits.Escrow += held.Available
+			}
+		}
+	})
+	if v.Reader.Role == escrow.Worker.String() {
+		p.Credits.Current = w.Builds.Current(v.Context())
+		p.Credits.Seller, err = w.Builds.Worker(v.Reader.Account)
+	}
+	return err
 }
 
 func (w *Window) fillRuns(v *visit, p *nowPage) error {

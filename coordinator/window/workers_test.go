@@ -1,11 +1,18 @@
 package window
 
 import (
+	"cmp"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/internal/buildindex"
+	"gavel/internal/testkit/audittest"
+	"gavel/internal/testkit/kvtest"
+	"gavel/raftfsm"
+	"gavel/raftfsm/escrow"
 )
 
 func TestWrongDirectAnswersAreRejectedResults(t *testing.T) {
@@ -32,5 +39,34 @@ func TestTheFrontPageSaysWhyAPoolCannotBuild(t *testing.T) {
 	text := rendered(t, "now", "main", &nowPage{Info: &gavelv1.InfoResponse{Ready: true}, Cluster: new(gavelv1.ClusterResponse), Pools: pools})
 	if !strings.Contains(text, "pool a · can build") || !strings.Contains(text, "Pool b cannot build: too &lt;few&gt;.") {
 		t.Errorf("the front page:\n%s", text)
+	}
+}
+
+func TestTheFrontPageShowsTheReadersCredits(t *testing.T) {
+	world, err := audittest.New(audittest.Options{Builds: 12, Seed: 7})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := historyOf(t, world, 0)
+	h.index(buildindex.Config{DB: kvtest.Open(t)})
+	h.awaitIndex()
+	var balance escrow.Credits
+	h.Farm.FSM.Read(func(st *raftfsm.State) {
+		account, _ := st.Ledger().Account(world.Requesters[0].ID)
+		balance = account.Available
+	})
+	if page := h.read("/", http.StatusOK); !strings.Contains(page, "Your balance</dt><dd>"+balance.String()+" ") || strings.Contains(page, "You have earned") {
+		t.Errorf("a buyer with %v credits reads:\n%s", balance, page)
+	}
+	records, err := h.Builds.Workers(t.Context())
+	h.must(err)
+	seller := slices.MaxFunc(records, func(a, b *buildindex.Worker) int { return cmp.Compare(a.Earned, b.Earned) })
+	h.logIn(&audittest.Party{ID: seller.ID})
+	if page := h.read("/", http.StatusOK); seller.Earned == 0 || !strings.Contains(page, "You have earned</dt><dd>"+seller.Earned.String()+"<") {
+		t.Errorf("a seller that has earned %v reads:\n%s", seller.Earned, page)
+	}
+	h.cookie = ""
+	if page := h.read("/", http.StatusOK); strings.Contains(page, "Your balance") {
+		t.Error("a reader without a login sees a balance")
 	}
 }
