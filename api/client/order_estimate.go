@@ -97,15 +97,16 @@ func (o *Order) estimateOr(otherwise sizing.Estimate) sizing.Estimate {
 
 // guessForBidders returns the estimate to declare in a pool with auctions. A guess is normally not declared there, and
 // sellers with a rate then bid for firstGuess on one core. If the build is larger, the guess is declared, so that
-// sellers see its cores. It is cut to the time that the default maximum price buys, since no guess should price a build
+// sellers and the farm see its size. It is cut to the time that the default maximum price buys, since no guess should price a build
 // out. A requester who pays for speed declares no guess, because sellers would promise that time.
 func (o *Order) guessForBidders(e sizing.Estimate) sizing.Estimate {
-	cpuMillis, usual := sizing.Of(&o.Action, nil).CPUMillis, firstGuess.Milliseconds()
+	size := sizing.Of(&o.Action, nil)
+	usual := firstGuess.Milliseconds()
 	millis := max(e.Millis, usual)
-	if !e.Guess || o.WorthPerMinute != nil || sizing.CoreMillis(millis, cpuMillis) == sizing.CoreMillis(usual, 0) {
+	if !e.Guess || o.WorthPerMinute != nil || millis == usual && size.Need() == (build.Need{}) {
 		return e
 	}
-	affordable := int64(DefaultMaxPrice/build.DefaultRateRules().ValidatorRate) * 1_000_000 / sizing.CoreMillis(1, cpuMillis)
+	affordable := int64(DefaultMaxPrice/build.DefaultRateRules().ValidatorRate) * 1_000_000 / sizing.CoreMillis(1, size.CPUMillis)
 	return sizing.Estimate{Millis: min(millis, affordable)}
 }
 
