@@ -189,6 +189,9 @@ func (s *State) cached(requester ID, t *build.Terms) (*build.Build, bool) {
 	}
 	b, ok := s.builds.lookUpCached(requester, t)
 	ok = ok && b.Answers(t, pool.Lane == build.LaneHouse) && !b.Stopped(pool)
+	if ok && s.Rules().Has(build.RuleLimitsNotCached) && endedByLimit(b) {
+		return nil, false
+	}
 	if !ok || !s.Rules().Has(build.RuleCacheKnowsTools) {
 		return b, ok
 	}

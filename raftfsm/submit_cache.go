@@ -16,6 +16,17 @@ func (bs *builds) lookUpCached(requester ID, t *build.Terms) (*build.Build, bool
 	return b, ok
 }
 
+// endedByLimit reports whether a time or memory limit ended the runs with the delivered result. Such a result depends
+// on the load of the machines, so the same action may pass the next time.
+func endedByLimit(b *build.Build) bool {
+	for i := range b.Attempts {
+		if a := &b.Attempts[i]; a.State == build.AttemptOpened && a.Result() == b.Delivered {
+			return a.Opening.Summary.Status.ResourceLimit()
+		}
+	}
+	return false
+}
+
 // removeFromCache removes a build from the result cache, because its result was withdrawn.
 func (bs *builds) removeFromCache(id ID) {
 	old := bs.byID[id]

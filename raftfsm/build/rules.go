@@ -206,6 +206,8 @@ const (
 
 	RuleSizedCeiling   = Rule(RulesSized) // a ceiling is at least the build's size times the admin's rate, and a build records the bid that it keeps out
 	RuleDearBidsInform = Rule(RulesSized) // bids above the maximum price in the fourth auction do not end the wait for a busy worker
+
+	RuleLimitsNotCached = Rule(RulesSized) // a result that a time or memory limit ended answers no later submission
 )
 
 // Has reports whether a version has a rule.
