@@ -167,9 +167,8 @@ func (s *State) adaptPoolProfiles(newcomer bool) {
 	}
 }
 
-// chooseProfile sets a pool's sandbox profile. If the old profile was not fixed, the builds that are dispatched but
-// have no eligible workers yet get the new profile too. Builds that are not dispatched yet keep the profile under which
-// they were submitted.
+// chooseProfile sets a pool's sandbox profile. If the old profile was not fixed, the queued builds that have no
+// eligible workers yet get the new profile too. Before build.RuleQueueFollowsProfile only the dispatched builds get it.
 func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
 	was := s.poolProfile(pool.Name)
 	k, _ := s.markets.market(pool.Name)
@@ -177,7 +176,11 @@ func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
 	if was.Fixed || was.Profile == p {
 		return
 	}
-	for _, b := range slices.Clone(s.builds.underWay()) {
+	builds := slices.Clone(s.builds.underWay())
+	if s.Rules().Has(build.RuleQueueFollowsProfile) {
+		builds = append(builds, s.builds.waiting(pool.Name)...)
+	}
+	for _, b := range builds {
 		if b.State == build.Queued && b.Terms.Pool == pool.Name && b.Profile.Number != 0 && len(b.Eligible) == 0 && b.Allotted == (ID{}) {
 			b.Profile = p
 			s.changed(b)

@@ -143,6 +143,25 @@ func TestWaitingBuildTakesTheProfileOfTheFirstWorkers(t *testing.T) {
 	}
 }
 
+// The first build of an empty pool expired beside the workers without root that came for it.
+func TestBuildInAnEmptyPoolTakesTheProfileOfWorkersThatComeLater(t *testing.T) {
+	for rules, want := range map[build.Rules]build.Profile{build.RulesFair: owners1, build.NewestRules: oneUser1} {
+		f := newFarm(t, farmOptions{lane: build.LaneHouse, replicas: 2, under: rules})
+		v := f.reusable(0, 3, 0)
+		terms := f.terms(build.LaneHouse)
+		inImage(&terms)
+		id := f.submit(0, terms)
+		for n := range 3 {
+			f.must(f.statement(f.comes(n, v), 'u'))
+		}
+		f.duties()
+		if b := f.build(id); b.Profile != want || (b.Builder() != nil) != (want == oneUser1) {
+			t.Errorf("rules %d: the build is %v, with the profile %v", rules, b.State, b.Profile)
+		}
+		f.same()
+	}
+}
+
 func TestAdminSetsTheProfile(t *testing.T) {
 	f := profiledFarm(t, build.LaneSpot, "rrrrrrrr")
 	before := f.awarded()

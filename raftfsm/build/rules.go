@@ -208,6 +208,8 @@ const (
 	RuleDearBidsInform = Rule(RulesSized) // bids above the maximum price in the fourth auction do not end the wait for a busy worker
 
 	RuleLimitsNotCached = Rule(RulesSized) // a result that a time or memory limit ended answers no later submission
+
+	RuleQueueFollowsProfile = Rule(RulesSized) // every build that waits in the queue follows its pool's open profile
 )
 
 // Has reports whether a version has a rule.
