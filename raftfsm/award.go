@@ -58,7 +58,8 @@ func (s *State) requestBatchDraw(pool *build.Pool) {
 }
 
 // dispatchPool starts one queued build for each idle worker that no running auction needs. Builds with a higher priority fee
-// start first, and then older builds. A batch pool instead matches all builds to the workers' price offers at once.
+// start first, and then older builds. In a private pool the accounts take turns.
+// A batch pool instead matches all builds to the workers' price offers at once.
 func (s *State) dispatchPool(pool *build.Pool) {
 	if pool.Lane == build.LaneBatch {
 		s.dispatchBatch(pool)
@@ -89,6 +90,10 @@ func (s *State) dispatchPool(pool *build.Pool) {
 	waiting = slices.DeleteFunc(slices.Clone(waiting), func(b *build.Build) bool { return b.NotBefore > s.now || b.AwaitsWorkers(e) })
 	waiting = build.WithRoom(e, waiting)
 	switch pool.Lane {
+	case build.LaneHouse:
+		if s.Rules().Has(build.RuleAccountsTakeTurns) {
+			waiting = s.inTurns(pool, waiting)
+		}
 	case build.LaneLease:
 		waiting = e.Market.Leased(e, waiting)
 	case build.LaneLottery:

@@ -13,6 +13,7 @@
 //	submit   submit.go                a build is accepted, or an earlier result answers it
 //	         submit_cache.go          the results that later builds can reuse
 //	         submit_queue.go          the order in which builds wait
+//	         submit_turns.go          accounts take turns in a private pool
 //	         submit_standingorder.go  a coordinator submits for an account
 //	bid      bid.go                   bids, passes and reveals reach their auction; the auctioneer's duties
 //	         bid_asks.go              a batch pool or a rate pool wants a worker's ask

@@ -210,6 +210,8 @@ const (
 	RuleLimitsNotCached = Rule(RulesSized) // a result that a time or memory limit ended answers no later submission
 
 	RuleQueueFollowsProfile = Rule(RulesSized) // every build that waits in the queue follows its pool's open profile
+
+	RuleAccountsTakeTurns = Rule(RulesSized) // the accounts with waiting builds take turns in a private pool
 )
 
 // Has reports whether a version has a rule.
