@@ -117,7 +117,7 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		Kind:      s.participants.kindLookup(),
 		Suspended: s.participants.suspended, Gone: s.attendance.hasLeft,
 		Sickness:  s.attendance.sickness,
-		Outlook:   s.attendance.outlook(pool, s.invitationValid),
+		Outlook:   s.attendance.outlook(pool, s.Rules(), s.invitationValid),
 		Defer:     s.builds.nextDeferralDeadline,
 		Sold:      func(x build.Sale) { s.markets.recordSale(pool.Name, x) },
 		Sales:     func() []build.Sale { return s.markets.salesOfSharingPools(pool) },

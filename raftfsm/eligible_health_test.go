@@ -74,7 +74,7 @@ func TestABuildWaitsAMinuteForASickWorker(t *testing.T) {
 	}
 
 	f.must(f.reports(0, build.SickDisk))
-	f.must(f.manages(1, build.ManageDrain))
+	f.must(f.command(f.workers[1], build.TypeUpdate, &build.Update{Draining: true})) // removed
 	why := f.refused(build.CodeTooFew, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneHouse)}))
 	if !strings.Contains(why, f.worker(0).Name+" is sick: its disk") {
 		t.Errorf("the refusal says %q", why)

@@ -58,7 +58,9 @@ func TestTheLastWorkersOfALargePoolCount(t *testing.T) {
 	if out := f.state().CheckSubmit(requester, &terms); out.Code != build.Done {
 		t.Errorf("with just enough workers: %s", out.Detail)
 	}
-	drain(all[needed])
+	for _, w := range all[:needed+1] { // without platforms they are removed, so that no build waits for them
+		drain(&build.Worker{ID: w.ID})
+	}
 	if f.state().CheckSubmit(requester, &terms).Code != build.CodeTooFew {
 		t.Error("a build is taken with one worker too few")
 	}

@@ -294,8 +294,53 @@ func TestStoppedWorkersAreAwaitedAndWantedWhole(t *testing.T) {
 	if !f.state().Awaits(build.AccountID(f.requesters[0]), "pool") || f.state().Awaits(build.AccountID(f.requesters[1]), "pool") {
 		t.Error("only an account with a build under way may add to the figure")
 	}
-	f.must(f.manages(0, build.ManageDrain))
-	f.refused(build.CodeTooFew, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneHouse)}))
+}
+
+// A drain of ten seconds failed the builds of a team with three machines.
+func TestBuildWaitsForADrainedWorker(t *testing.T) {
+	update := func(f *farm, m build.Update) build.Command { return f.command(f.workers[0], build.TypeUpdate, &m) }
+	submit := func(f *farm) build.Command {
+		return f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneHouse)})
+	}
+	for _, byAdmin := range []bool{false, true} {
+		drained := func(rules build.Rules) *farm {
+			f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 3, replicas: 2, under: rules})
+			terms, d := f.terms(build.LaneHouse), build.Departure{Worker: f.worker(0).ID, Returns: true}
+			foretold := f.state().ProspectAfter(d, &terms)
+			if byAdmin {
+				f.must(f.manages(0, build.ManageDrain))
+			} else {
+				f.drain(0)
+			}
+			if p := f.state().Prospect(&terms); p != foretold {
+				t.Errorf("rules %d: the prospect is %+v, but %+v was foretold", rules, p, foretold)
+			}
+			return f
+		}
+		f := drained(build.RulesFair)
+		f.refused(build.CodeTooFew, submit(f))
+
+		f = drained(build.NewestRules)
+		late := f.must(submit(f))
+		f.passes(defaultWaitMillis - 5000)
+		soon := f.must(submit(f))
+		f.passes(5000)
+		if b := f.build(late); b.Reason != build.ReasonNoWorkers {
+			t.Errorf("after its time the build is %v", b.State)
+		}
+		if byAdmin {
+			f.must(f.manages(0, build.ManageUndrain))
+		} else {
+			f.must(update(f, build.Update{Platforms: []string{build.PlatformHost}}))
+		}
+		f.duties()
+		if b := f.build(soon); b.Builder() == nil {
+			t.Errorf("after the drain the build is %v", b.State)
+		}
+		f.must(update(f, build.Update{Draining: true})) // removed
+		f.refused(build.CodeTooFew, submit(f))
+		f.same()
+	}
 }
 
 func TestEarlierRulesKnowNoAttendance(t *testing.T) {

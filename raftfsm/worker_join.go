@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"cmp"
+	"slices"
 
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -87,7 +88,7 @@ const (
 	maxReusable = 1024
 	// defaultWaitMillis is how long a build waits for stopped workers to come back. If the pool has reusable
 	// invitations, their WaitMillis is used instead.
-	defaultWaitMillis = 10 * 60_000
+	defaultWaitMillis = build.DefaultWaitMillis
 	// sickWaitMillis is how long a build waits for workers if the only ones that may come back are sick. A container engine
 	// restarts within that time. A longer failure needs a person's attention, so the requester should be told. If the pool
 	// has reusable invitations that set WaitMillis, that time is used instead.
@@ -219,12 +220,17 @@ func (s *State) admitsAt(wall int64, id ID, v *build.JoinInvitation) bool {
 
 // outlook returns the function for build.Env.Outlook, which lists the workers that pool may still get:
 // stopped workers that may restart, sick ones that may recover, and new workers that reusable invitations may
-// admit. outlook returns nil if the farm has none of these.
-func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvitation) bool) func() build.Outlook {
-	if len(at.away)+len(at.sick)+len(at.reusable) == 0 {
+// admit. Under build.RuleDrainedAwaited it also lists drained workers. outlook may return nil if the farm has none of
+// these.
+func (at *attendance) outlook(pool *build.Pool, rules build.Rules, valid func(ID, *build.JoinInvitation) bool) func() build.Outlook {
+	onlyDrained, awaitsDrained := len(at.away)+len(at.sick)+len(at.reusable) == 0, rules.Has(build.RuleDrainedAwaited)
+	if onlyDrained && !awaitsDrained {
 		return nil
 	}
 	return func() build.Outlook {
+		if onlyDrained && !slices.ContainsFunc(at.participants.everyWorker(), func(w *build.Worker) bool { return w.Draining }) {
+			return build.Outlook{}
+		}
 		o, registered := build.Outlook{Empty: true}, map[ID]int{} // registered counts workers by invitation; a worker that has joined but not registered is still expected
 		var sick []*build.Worker
 		for _, w := range at.participants.workersOfPool(pool) {
@@ -236,6 +242,9 @@ func (at *attendance) outlook(pool *build.Pool, valid func(ID, *build.JoinInvita
 			o.Empty = false
 			switch {
 			case p.Drains || p.Held:
+				if awaitsDrained && len(w.Platforms) > 0 { // a worker that its owner has removed offers nothing
+					o.Away = append(o.Away, w)
+				}
 			case at.away[w.ID] || w.Absent && p.Invitation != ID{}:
 				o.Away = append(o.Away, w)
 			case at.sick[w.ID]:

@@ -116,8 +116,18 @@ func awaitedWorkers(st *raftfsm.State, b *build.Build) []string {
 	}
 	pool, _ := st.Pool(b.Terms.Pool)
 	left := (max(0, b.Deadline-st.Now()) + 999) / 1000 * 1000
-	return []string{fmt.Sprintf("it waits for workers of pool %s to come, for at most %s more: it needs %s",
-		pool.Name, words.LastingMillis(left), words.Count(pool.LeastDomains(b.Terms.Validators), pool.Domain.String()))}
+	why := fmt.Sprintf("it waits for workers of pool %s to come, for at most %s more: it needs %s",
+		pool.Name, words.LastingMillis(left), words.Count(pool.LeastDomains(b.Terms.Validators), pool.Domain.String()))
+	var drained []string
+	for _, w := range st.Workers() {
+		if w.In(pool) && w.Offers(b.Terms.Platform) && ability.Drained(st, w) {
+			drained = append(drained, w.Name)
+		}
+	}
+	if len(drained) > 0 {
+		why += ". Drained: " + someOf(drained) + " (gavel worker drain NAME --undo)"
+	}
+	return []string{why}
 }
 
 // whyNoWorker explains why the workers of a build's pool do not take it.

@@ -7,6 +7,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/protocol/poolsize"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -56,6 +57,22 @@ func TestASickWorkerIsNotRemovedAndARemovedOneIsNotSick(t *testing.T) {
 	if w := f.listed(0); w.Sick != "" {
 		t.Errorf("the removed worker is listed as %v", w)
 	}
+}
+
+func TestStatusAndAWaitingBuildNameTheDrainedWorkers(t *testing.T) {
+	f := newFarmUnder(t, build.NewestRules)
+	for i := 1; i < f.size(); i++ {
+		f.send(i, build.TypeUpdate, &build.Update{Platforms: []string{build.PlatformHost}, Draining: true})
+	}
+	if a := f.server.Abilities("house")[0]; a.CanBuild != poolsize.Waits || !strings.Contains(a.Why, "workers are drained") {
+		t.Errorf("the pool's answer is %v", a)
+	}
+	f.submit(newProject(t, "source"), "house")
+	f.server.FSM.Read(func(st *raftfsm.State) {
+		if why := awaitedWorkers(st, st.Live()[0]); len(why) != 1 || !strings.Contains(why[0], "Drained: "+workerName(1)) {
+			t.Errorf("the build waits with the reasons %q", why)
+		}
+	})
 }
 
 func TestAbilityWithImagesAndWithoutALeader(t *testing.T) {

@@ -212,6 +212,8 @@ const (
 	RuleQueueFollowsProfile = Rule(RulesSized) // every build that waits in the queue follows its pool's open profile
 
 	RuleAccountsTakeTurns = Rule(RulesSized) // the accounts with waiting builds take turns in a private pool
+
+	RuleDrainedAwaited = Rule(RulesSized) // a build waits for a drained worker as for a stopped one
 )
 
 // Has reports whether a version has a rule.

@@ -33,6 +33,8 @@ type Departure struct {
 	// Unstaked is the amount of stake that the worker would withdraw. If it is 0, the worker would stop taking work
 	// instead.
 	Unstaked escrow.Credits
+	// Returns is true if the worker would only be drained, and not removed. It matters under RuleDrainedAwaited.
+	Returns bool
 }
 
 // Suppose modifies the read-only Env e, so that it shows the farm as it would be after the departure. The farm state is
@@ -48,7 +50,24 @@ func (d Departure) Suppose(e *Env) {
 		}
 	} else if d.Worker != (ID{}) {
 		e.Workers, e.ByDomain = d.drained(e.Workers), d.drained(e.ByDomain)
+		if w := e.Peek(d.Worker); w != nil && d.Returns && e.Rules.Has(RuleDrainedAwaited) {
+			e.Outlook = awaiting(e.Outlook, w)
+		}
 	}
+}
+
+// DefaultWaitMillis is how long a build waits for stopped or drained workers to come back. If the pool has reusable
+// invitations, their WaitMillis is used instead.
+const DefaultWaitMillis = 10 * 60_000
+
+// awaiting returns an Env.Outlook that also lists w among the workers that may come back.
+func awaiting(outlook func() Outlook, w *Worker) func() Outlook {
+	o := outlook()
+	o.Away = append(o.Away, w)
+	if len(o.Places) == 0 {
+		o.WaitMillis = DefaultWaitMillis
+	}
+	return func() Outlook { return o }
 }
 
 // drained wraps a function that lists workers, so that the departing worker appears as draining. The real worker is not

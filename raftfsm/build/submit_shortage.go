@@ -13,7 +13,7 @@ const ReasonNoWorkers = "too few workers came in time: start some (gavel worker 
 
 // Outlook describes the workers that may still join a pool or return to it.
 type Outlook struct {
-	Away       []*Worker // that have stopped or are sick, and may come back
+	Away       []*Worker // that have stopped, are sick or are drained, and may come back
 	Places     []Places  // that reusable invitations have beside them
 	Empty      bool      // the pool has no worker on record, so nobody knows which platforms will come
 	WaitMillis int64     // how long a build waits for them
@@ -77,6 +77,9 @@ func (e *Env) waitForWorkersMillis(t *Terms, operator string, refusal Outcome) i
 // time for more.
 func (b *Build) awaitWorkers(e *Env) {
 	if e.Outlook == nil || b.State != Queued {
+		return
+	}
+	if o := e.Outlook(); len(o.Away)+len(o.Places) == 0 {
 		return
 	}
 	out := e.servable(&b.Terms, b.Requester, b.Operator)

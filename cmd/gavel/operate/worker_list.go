@@ -144,7 +144,7 @@ Give the key of another worker with --key.
 The admin's key works too. Then only the admin can undo the drain.
 
 If a pool falls below its minimum without the worker, the command first prints a
-warning. It drains the worker all the same.`,
+warning. It drains the worker all the same, and new builds wait for its return.`,
 		Args: cli.Wants("NAME"),
 	}, workerRole, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		if stake.Given && !undo {

@@ -110,6 +110,7 @@ type census struct {
 	host     bool           // some worker runs builds without an image
 	offering map[string]int // workers, by image
 	members  int
+	drained  []string // the workers that builds wait for until their drain is undone
 	silent   []string // the sick workers that the state machine does not know as such
 }
 
@@ -120,6 +121,9 @@ func takeCensus(st *raftfsm.State, pool *build.Pool) *census {
 			continue
 		}
 		p := st.Presence(w.ID)
+		if Drained(st, w) {
+			c.drained = append(c.drained, w.Name)
+		}
 		if p.Drains || p.Held || Removed(st, w) {
 			continue
 		}
@@ -162,6 +166,11 @@ func (c *census) explain(obstacle build.Outcome) string {
 		return "it has no workers, or only drained ones"
 	case obstacle.Code == build.CodePlatform: // the refusal would advise another platform
 		why = "no worker offers a platform"
+	}
+	if len(c.drained) == 1 {
+		why += ". Worker " + c.drained[0] + " is drained"
+	} else if len(c.drained) > 1 {
+		why += ". " + words.Count(len(c.drained), "worker") + " are drained"
 	}
 	switch len(c.silent) {
 	case 0:

@@ -37,7 +37,9 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 			continue
 		}
 		if lost++; lost == 1 {
-			lostPlatform, loss = platform, describeBlocked(after)
+			drain := d
+			drain.Returns = true
+			lostPlatform, loss = platform, describeBlocked(after, st.ProspectAfter(drain, t))
 		}
 	}
 	switch {
@@ -49,8 +51,12 @@ func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
 	return fmt.Sprintf("pool %s %s", pool.Name, loss)
 }
 
-// describeBlocked describes whether a build that cannot start would wait or be refused, and why.
-func describeBlocked(p build.Prospect) string {
+// describeBlocked describes whether a build that cannot start would wait or be refused, and why. p is the prospect
+// after the worker's removal, and `drained` is the prospect after its drain.
+func describeBlocked(p, drained build.Prospect) string {
+	if p.WaitMillis == 0 && drained.WaitMillis > 0 {
+		return fmt.Sprintf("falls below its minimum. New builds wait for up to %s if the worker is drained, and are refused if it is removed or revoked: %s", words.LastingMillis(drained.WaitMillis), p.Obstacle.Detail)
+	}
 	if p.WaitMillis > 0 {
 		return fmt.Sprintf("falls below its minimum, and new builds wait for up to %s: %s", words.LastingMillis(p.WaitMillis), p.Obstacle.Detail)
 	}

@@ -14,6 +14,12 @@ func Removed(st *raftfsm.State, w *build.Worker) bool {
 	return p.Drains && len(w.Platforms) == 0 || p.Expired || st.KeyRevoked(w.ID)
 }
 
+// Drained reports whether builds wait for a worker because its owner or the admin has drained it.
+func Drained(st *raftfsm.State, w *build.Worker) bool {
+	p := st.Presence(w.ID)
+	return (p.Drains || p.Held) && !Removed(st, w) && st.Rules().Has(build.RuleDrainedAwaited)
+}
+
 // Sick names the part of a worker that has failed. It returns "" for a healthy worker, and for a worker that has gone
 // or was removed.
 func Sick(st *raftfsm.State, w *build.Worker) string {

@@ -159,7 +159,8 @@ func (p *patient) addStake(amount escrow.Credits) {
 // ail does one random harm to the worker, and returns its name.
 func (p *patient) ail() string {
 	c := p.clinic
-	harms := []string{"sickness", "sickness", "stop", "stop", "drain", "admin's drain", "tools", "profile", "images only"}
+	// Builds wait for sick, stopped and drained workers. The last four harms are there to get builds refused.
+	harms := []string{"sickness", "sickness", "stop", "stop", "drain", "admin's drain", "tools", "profile", "profile", "images only", "images only"}
 	if p.pool == poolMarket {
 		harms = append(harms, "stake", "stake")
 	}
