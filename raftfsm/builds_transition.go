@@ -116,14 +116,15 @@ func (s *State) env(pool *build.Pool) (e *build.Env, done func()) {
 		Accepts:   s.participants.stakeLimitOf,
 		Kind:      s.participants.kindLookup(),
 		Suspended: s.participants.suspended, Gone: s.attendance.hasLeft,
-		Sickness:  s.attendance.sickness,
-		Outlook:   s.attendance.outlook(pool, s.Rules(), s.invitationValid),
-		Defer:     s.builds.nextDeferralDeadline,
-		Sold:      func(x build.Sale) { s.markets.recordSale(pool.Name, x) },
-		Sales:     func() []build.Sale { return s.markets.salesOfSharingPools(pool) },
-		Reserved:  s.markets.leasedWorkers,
-		Waiting:   func() []*build.Build { return slices.Clone(s.builds.waiting(pool.Name)) },
-		Committed: func() []*build.Build { return slices.Clone(s.builds.committed(pool.Name)) },
+		Architecture: s.Architecture,
+		Sickness:     s.attendance.sickness,
+		Outlook:      s.attendance.outlook(pool, s.Rules(), s.invitationValid),
+		Defer:        s.builds.nextDeferralDeadline,
+		Sold:         func(x build.Sale) { s.markets.recordSale(pool.Name, x) },
+		Sales:        func() []build.Sale { return s.markets.salesOfSharingPools(pool) },
+		Reserved:     s.markets.leasedWorkers,
+		Waiting:      func() []*build.Build { return slices.Clone(s.builds.waiting(pool.Name)) },
+		Committed:    func() []*build.Build { return slices.Clone(s.builds.committed(pool.Name)) },
 		BuildsOf: func(worker ID) []*build.Build { // the agenda lacks the changes of this transition
 			unchanged := slices.DeleteFunc(slices.Clone(s.builds.agendaOf(worker)), func(b *build.Build) bool { return known[b.ID] })
 			return append(unchanged, others...)

@@ -38,7 +38,7 @@
 //	builds.go, builds_*.go            live and retained builds, their deadlines, and how one of them changes
 //	account.go, account_*.go          accounts, operators, teams, CI jobs, invitations and keys
 //	worker.go, worker_*.go            how workers join, attend and leave; their machines, stake and loans
-//	pool.go, pool_*.go                pools and their markets, profiles and platforms
+//	pool.go, pool_*.go                pools and their markets, profiles, platforms and architectures
 //	money_*.go                        the treasury, deposits, transfers and payouts
 //	coordinator.go, coordinator_*.go  the members of the cluster, their group key, handovers and recovery
 //	log_*.go                          an entry's records for the transparency log, and their replay by auditors

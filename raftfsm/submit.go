@@ -72,7 +72,7 @@ func (s *State) checkSubmit(requester ID, t *build.Terms, grace bool) build.Outc
 		// Older releases refuse such terms as malformed. This check comes first so that all releases give the same code.
 		return build.Refuse(build.CodeMalformed, "builds with provisional results need rules %d or newer (gavel cluster rules)", build.RuleIdleRebuilds.Since())
 	}
-	if t.Kind != "" && (!s.Rules().Has(build.RulePlatforms) || !ValidName(t.Kind)) { // the same refusal code as in older releases
+	if t.Kind != "" && (!s.Rules().Has(build.RulePlatforms) || !s.validKind(t.Kind)) { // the same refusal code as in older releases
 		return build.Refuse(build.CodeMalformed, `a machine kind in a build's terms needs rules %d or newer, and must have 1 to 64 letters, digits, ".", "_" or "-"`, build.RulePlatforms.Since())
 	}
 	if len(t.Warm) > 0 && !s.Rules().Has(build.RuleWarmBuilds) || t.Once && !s.Rules().Has(build.RuleBuildsOnce) { // the same refusal code as in older releases

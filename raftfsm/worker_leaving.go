@@ -42,6 +42,11 @@ func (s *State) register(id ID, m *build.Register) build.Outcome {
 		return out
 	}
 	newcomer := s.participants.peek(id) == nil && s.participants.admitted(id, m.Operator, m.Machine)
+	if newcomer {
+		if out := s.checkArchitecture(m); out.Code != build.Done {
+			return out
+		}
+	}
 	s.adaptPoolProfiles(newcomer) // their time may be over, and then this worker is not among them
 	out := s.participants.register(id, m, s.Rules())
 	if out.Code == build.Done {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"runtime"
 
 	"github.com/opencontainers/go-digest"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -61,6 +62,9 @@ func (i Image) Validate(architecture string) error {
 		return refuse("the image's config is not a valid OCI image configuration: %v", err)
 	}
 	if c.OS != "linux" || c.Architecture != architecture {
+		if architecture != runtime.GOARCH {
+			return refuse("the image is for %s/%s, but linux/%s is wanted", c.OS, c.Architecture, architecture)
+		}
 		return refuse("the image is for %s/%s, but this machine runs linux/%s", c.OS, c.Architecture, architecture)
 	}
 	if len(i.Layers) > MaxImageLayers {

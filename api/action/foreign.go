@@ -33,7 +33,7 @@ type Place struct {
 	// TimeoutMillis is the default time limit of an action. MaxTimeoutMillis is the longest limit allowed.
 	TimeoutMillis, MaxTimeoutMillis int64
 	Silo                            string   // a cache namespace; actions in different silos do not share results
-	Pool, Kind                      string   // the required pool and machine kind; by default the pool of the client's order, and any kind
+	Pool, Kind                      string   // the required pool and build.Terms.Kind; by default the pool of the client's order, and any kind
 	Warnings                        []string // warnings for the client about ignored properties
 }
 

@@ -8,6 +8,7 @@ import (
 	"gavel/api/client/upload"
 	"gavel/api/refusal"
 	"gavel/cas"
+	"gavel/internal/protocol/poolsize"
 	"gavel/internal/protocol/trial"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
@@ -35,7 +36,7 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 	if o.Upload != nil {
 		return o.Upload(ctx, store)
 	}
-	brought, err := f.fetchPackages(ctx, o, rules)
+	brought, err := f.fetchPackages(ctx, o, rules, poolsize.Processor(d.info, o.Pool))
 	if err != nil {
 		return 0, err
 	}

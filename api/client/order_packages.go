@@ -31,7 +31,8 @@ type extraInputs struct {
 }
 
 // fetchPackages downloads the packages in an order's lock files, and the files in its Fetch list. It returns nil if there is nothing to download.
-func (f *Farm) fetchPackages(ctx context.Context, o *Order, rules build.Rules) (*extraInputs, error) {
+// processor is that of the workers, or "" if it is unknown.
+func (f *Farm) fetchPackages(ctx context.Context, o *Order, rules build.Rules, processor string) (*extraInputs, error) {
 	locks, found, err := o.lockFiles(f.Tell)
 	toolchain := ""
 	if !o.Whole && (found || len(locks) > 0) {
@@ -48,6 +49,7 @@ func (f *Farm) fetchPackages(ctx context.Context, o *Order, rules build.Rules) (
 		return nil, refusal.Unsubmitted(fmt.Errorf("the cache directory for downloaded packages cannot be used: %w", err))
 	}
 	web := fetch.New(dir)
+	web.Processor = processor
 	observer := deps.Observer{Say: f.Tell, Moving: func(p fetch.Progress) {
 		f.Moved(upload.Downloading, "packages", tree.Progress{Blobs: p.Files, MovedBlobs: p.Done, BlobBytes: p.Bytes, MovedBlobBytes: p.DoneBytes})
 	}}

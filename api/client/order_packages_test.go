@@ -52,7 +52,7 @@ func TestCommitsUnderOlderRules(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.Action.Root, o.Locks, o.Action.Source = c.root, c.locks, "git+https://example.org/p.git@0123456789abcdef0123456789abcdef01234567"
-		got, err := new(Farm).fetchPackages(t.Context(), o, c.rules)
+		got, err := new(Farm).fetchPackages(t.Context(), o, c.rules, "")
 		if c.says == "" && err != nil || c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says)) {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -103,7 +103,7 @@ func TestFoundLocksDoNoHarm(t *testing.T) {
 		o.NeedPackages = c.needed
 		var said strings.Builder
 		f := &Farm{Observer: upload.Observer{Say: func(format string, args ...any) { fmt.Fprintf(&said, format+"\n", args...) }}}
-		got, err := f.fetchPackages(t.Context(), o, build.RulesDependencies)
+		got, err := f.fetchPackages(t.Context(), o, build.RulesDependencies, "")
 		if got != nil || (err != nil) != c.fails || !strings.Contains(said.String(), c.says) || strings.Contains(said.String(), "Nothing was submitted") {
 			t.Errorf("%s: %+v, %v, said %s", name, got, err, &said)
 		}

@@ -135,6 +135,7 @@ func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *seat
 	market, _ := st.Market(pool.Name)
 	var order []hindrance
 	census := st.Census(pool)
+	architecture := st.Architecture(pool)
 	names, free := map[hindrance][]string{}, 0
 	onlyLarge := takesOnlyLargeMachines(st, pool, b)
 	for _, w := range st.Workers() {
@@ -147,6 +148,9 @@ func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *seat
 		}
 		if kind := st.Kind(w.ID); kind != "" && b.Terms.Reserve > 0 && census.Domains[kind] < census.Needed() && !why.named {
 			why = hindrance{"of a kind of machine that is too rare for staked work (gavel worker list)", true}
+		}
+		if !why.named && !w.Runs(b.Terms.Platform, architecture) {
+			why = hindrance{"not of the architecture " + architecture, true}
 		}
 		if why.text == "" {
 			free++
@@ -216,6 +220,7 @@ func hindranceOf(st *raftfsm.State, pool *build.Pool, market *build.Market, b *b
 	account, _ := st.Ledger().Account(w.ID)
 	stake := max(b.Stake, b.Terms.Reserve, 1) // a build's stake is at least its maximum price
 	sick := ability.Sick(st, w)
+	architecture, kind := build.SplitKind(b.Terms.Kind)
 	switch {
 	case w.Absent || st.Presence(w.ID).Gone:
 		return hindrance{"absent, not answering the farm", true}
@@ -233,8 +238,10 @@ func hindranceOf(st *raftfsm.State, pool *build.Pool, market *build.Market, b *b
 		return hindrance{"without the sandbox profile " + b.Profile.String() + " (gavel worker list)", true}
 	case !private && st.Sandbox(w.ID).Room.TooSmall(b.Terms.Platform, b.Terms.InputBytes):
 		return hindrance{"without room for the build's inputs (--store-size)", true}
-	case b.Terms.Kind != "" && st.Kind(w.ID) != b.Terms.Kind:
-		return hindrance{"not of the kind " + b.Terms.Kind, true}
+	case kind != "" && st.Kind(w.ID) != kind:
+		return hindrance{"not of the kind " + kind, true}
+	case architecture != "" && build.ArchitectureOf(w.Class) != architecture:
+		return hindrance{"not of the architecture " + architecture, true}
 	case b.Operator != "" && b.Operator == w.Operator:
 		return hindrance{"owned by the requester's own operator", true}
 	case !w.Serves(b.Requester):

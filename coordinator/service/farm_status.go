@@ -84,8 +84,8 @@ func (s *Server) addressOf(coordinator build.ID) string {
 	return ""
 }
 
-// showMachines adds two facts about a pool to out: how many domains have each kind of machine, and how large
-// the machines are. It skips the workers that take no work.
+// showMachines adds two facts about a pool to out: how many domains have each kind of machine and each architecture, and
+// how large the machines are. It skips the workers that take no work.
 func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 	out.KindDomains = map[string]uint32{}
 	sizes := domainSizes{}
@@ -94,9 +94,16 @@ func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 		if !works(w) {
 			continue
 		}
-		if pair := [2]string{st.Kind(w.ID), w.DomainIn(p)}; pair[0] != "" && !counted[pair] {
-			counted[pair] = true
-			out.KindDomains[pair[0]]++
+		architecture, kind := build.ArchitectureOf(w.Class), st.Kind(w.ID)
+		both := ""
+		if architecture != "" && kind != "" {
+			both = architecture + "/" + kind
+		}
+		for _, asked := range []string{kind, architecture, both} { // as build.Terms.Kind names them
+			if pair := [2]string{asked, w.DomainIn(p)}; asked != "" && !counted[pair] {
+				counted[pair] = true
+				out.KindDomains[asked]++
+			}
 		}
 		if memory := st.Memory(w.ID); memory > 0 {
 			out.LeastMemoryBytes, out.MostMemoryBytes = min(cmp.Or(out.LeastMemoryBytes, memory), memory), max(out.MostMemoryBytes, memory)

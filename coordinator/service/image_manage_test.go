@@ -203,6 +203,28 @@ func TestImagesThatAreNotWhatTheySay(t *testing.T) {
 	}
 }
 
+// One arm64 worker made the farm refuse every build with an image.
+func TestWorkerOfAnotherArchitectureStopsNoImage(t *testing.T) {
+	f := newFarmUnder(t, build.NewestRules)
+	var w build.Worker
+	var key []byte
+	f.fsm.Read(func(st *raftfsm.State) {
+		first, _ := st.Worker(f.workers[0].id())
+		w = *first
+		a, _ := st.Account(w.ID)
+		key = a.Key
+	})
+	f.send(0, build.TypeRegister, &build.Register{
+		Key: key, Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: "linux/arm64/v8", Platforms: []string{build.PlatformImages}, Slots: 1,
+	})
+	q := imageRequest(t, f.requester, "base", "layer")
+	_, err := f.requester.Farm().PutImage(t.Context(), q)
+	check(t, err)
+	if _, out, err := f.server.resolveImage(t.Context(), &build.Terms{Pool: w.Pool, Platform: q.Digest}); err != nil || out.Code != build.Done {
+		t.Errorf("the image is refused: %+v, %v", out, err)
+	}
+}
+
 // An image that workers would fetch must be complete in the store and fit their machines.
 // Otherwise the submission is refused before it costs anything.
 func TestImagesNobodyCouldRunAreRefused(t *testing.T) {

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/scope"
 	"gavel/coordinator/images"
+	"gavel/coordinator/internal/ability"
 	"gavel/internal/protocol/assured"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -126,8 +128,8 @@ func (s *Server) readOwnedAction(ctx context.Context, account build.ID, digest c
 
 // resolveImage finds the image for a build, and protects the image from garbage collection until the build is in the
 // farm state. It refuses the build if some worker of the pool would have to fetch the image, and the farm's
-// store lacks the image or the image is for another platform. The returned image is nil if the store lacks the
-// image or the build uses no image.
+// store lacks the image or the image is for another platform. Under build.RuleArchitectures only the workers of the
+// pool's architecture count. The returned image is nil if the store lacks the image or the build uses no image.
 func (s *Server) resolveImage(ctx context.Context, t *build.Terms) (*images.Image, build.Outcome, error) {
 	if !strings.HasPrefix(t.Platform, "sha256:") {
 		return nil, build.Outcome{}, nil
@@ -151,10 +153,17 @@ func (s *Server) resolveImage(ctx context.Context, t *build.Terms) (*images.Imag
 	var outcome build.Outcome
 	s.FSM.Read(func(st *raftfsm.State) {
 		pool, _ := st.Pool(t.Pool)
-		empty := true
+		empty, architecture := true, ""
+		if pool != nil {
+			architecture = st.Architecture(pool)
+		}
+		if img != nil && architecture != "" && img.Platform != architecture && !namedByAWorker(st, pool, t.Platform) {
+			outcome = build.Refuse(build.CodePlatform, "image %s is for %s, but pool %s is for %s: name a pool of the image's architecture (gavel pool list), or add the image with --arch %s",
+				t.Platform, img.Platform, pool.Name, architecture, path.Base(architecture))
+		}
 		for _, w := range st.Workers() {
 			empty = empty && (pool == nil || !w.In(pool) || st.Presence(w.ID).Expired)
-			if outcome.Code == build.Done && pool != nil && w.In(pool) && w.Offers(t.Platform) && !slices.Contains(w.Platforms, t.Platform) {
+			if outcome.Code == build.Done && pool != nil && w.In(pool) && w.Runs(t.Platform, architecture) && !ability.Removed(st, w) && !slices.Contains(w.Platforms, t.Platform) {
 				outcome = checkFetchable(img, t.Platform, w)
 			}
 		}
@@ -163,6 +172,11 @@ func (s *Server) resolveImage(ctx context.Context, t *build.Terms) (*images.Imag
 		}
 	})
 	return img, outcome, nil
+}
+
+// namedByAWorker reports whether a worker of the pool has an image in its own container engine.
+func namedByAWorker(st *raftfsm.State, pool *build.Pool, root string) bool {
+	return slices.ContainsFunc(st.Workers(), func(w *build.Worker) bool { return w.In(pool) && slices.Contains(w.Platforms, root) })
 }
 
 // checkFetchable returns a refusal if a worker could not fetch or run an image of the store.

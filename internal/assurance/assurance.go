@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Verdict says what checking a result has shown, for example that other machines reproduced it, or that nobody built it
@@ -91,7 +92,8 @@ type Order struct {
 
 // For returns the requirement for one action. pool and kind come from the action's platform, and may be empty.
 func (o Order) For(test bool, pool, kind string) Order {
-	if o.Fitted && (kind != "" || pool != "" && pool != o.Pool) {
+	assigned := kind != "" && strings.Count(kind, "/") != 1 // an architecture alone, such as linux/amd64, is the whole pool
+	if o.Fitted && (assigned || pool != "" && pool != o.Pool) {
 		o.Validators = min(o.Validators, 1)
 	}
 	if test && o.TestsOnce {

@@ -68,7 +68,7 @@
 //
 //	lifecycle.go                the states, the transitions and their deadlines
 //	record.go, record_*.go      a build's record, its parts in the state hash, and its transcript in the log
-//	eligible.go, eligible_*.go  which workers may bid and be drawn: stake, tools, kinds, profile, room, size, health
+//	eligible.go, eligible_*.go  which workers may bid and be drawn: stake, tools, kinds, profile, room, size, health, architecture
 //	pool.go, pool_*.go          a pool, its settings, its prices and its market
 //	lane_*.go                   the ways to sell work without an auction for each build: batch, rate, lease, lottery, resale
 //	command.go, command_*.go    the commands and their encodings

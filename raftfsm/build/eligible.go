@@ -1,6 +1,7 @@
 package build
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -84,15 +85,16 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 		workers = e.ByDomain
 	}
 	all := workers()
-	if t.Kind != "" {
-		if all = slices.DeleteFunc(slices.Clone(all), func(w *Worker) bool { return !e.ofKind(w, t.Kind) }); len(all) == 0 {
-			return Field{}, Refuse(CodePlatform, "no worker of pool %q is of the kind %q: the admin assigns kinds with gavel worker kind WORKER... %[2]s", e.Pool.Name, t.Kind)
+	architecture, assigned := SplitKind(t.Kind) // an architecture is a worker's own claim, so it does not change the odds
+	if assigned != "" {
+		if all = slices.DeleteFunc(slices.Clone(all), func(w *Worker) bool { return !e.ofKind(w, assigned) }); len(all) == 0 {
+			return Field{}, Refuse(CodePlatform, "no worker of pool %q is of the kind %q: the admin assigns kinds with gavel worker kind WORKER... %[2]s", e.Pool.Name, assigned)
 		}
 	}
 	members := make([]*Worker, 0, len(all)) // those that may serve the build
 	var otherSandbox []*Worker
 	for _, w := range all {
-		if !w.Offers(t.Platform) {
+		if !e.runs(w, t.Platform) || !w.hasArchitecture(t.Kind) {
 			continue
 		}
 		offered = true
@@ -106,8 +108,11 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 		}
 		members = append(members, w)
 	}
-	if !offered && t.Kind != "" {
-		return Field{}, Refuse(CodePlatform, "no worker of the kind %q in pool %q offers %s", t.Kind, e.Pool.Name, t.Platform)
+	if architecture != "" && !slices.ContainsFunc(all, func(w *Worker) bool { return w.hasArchitecture(t.Kind) }) {
+		return Field{}, Refuse(CodePlatform, "the build is for %s, but no worker of pool %q has that architecture: name a pool of such workers, in Bazel with the property Pool (gavel pool list shows the pools)", architecture, e.Pool.Name)
+	}
+	if !offered && assigned != "" {
+		return Field{}, Refuse(CodePlatform, "no worker of the kind %q in pool %q offers %s", assigned, e.Pool.Name, t.Platform)
 	}
 	if !offered {
 		return Field{}, Refuse(CodePlatform, "no worker of pool %q offers %s; the workers offer: %s%s", e.Pool.Name, t.Platform, e.offers(), e.platformHint(t.Platform))
@@ -137,8 +142,13 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 	if out.Code == CodeTooFew && small > 0 {
 		out.Detail += fmt.Sprintf(". Workers without room for the %d MiB of inputs and image count as having no stake: there are %d. Upload less, or give them a larger --store-size", t.InputBytes>>20, small)
 	}
-	if out.Code == CodeTooFew && t.Kind != "" {
-		out.Detail += ". Only workers of the kind " + t.Kind + " count (gavel worker kind)"
+	if out.Code == CodeTooFew && assigned != "" {
+		out.Detail += ". Only workers of the kind " + assigned + " count (gavel worker kind)"
+	}
+	if out.Code == CodeTooFew && slices.ContainsFunc(all, func(w *Worker) bool {
+		return w.Offers(t.Platform) && !(e.runs(w, t.Platform) && w.hasArchitecture(t.Kind))
+	}) {
+		out.Detail += ". Only workers of the architecture " + cmp.Or(architecture, e.poolArchitecture()) + " count"
 	}
 	if out.Code == CodeTooFew && e.Pool.Lane == LaneRate && slices.ContainsFunc(all, e.declinesFee) {
 		out.Detail += fmt.Sprintf(". Workers that ask more than the validators' rate of %s do not count (gavel pool show %s)", e.Pool.Rate.ValidatorRate, e.Pool.Name)

@@ -42,9 +42,11 @@ func codeKind(c *wire.Coder, kind *string) {
 	}
 }
 
-// ofKind reports whether a worker has the given machine kind. An empty kind matches every worker.
+// ofKind reports whether a worker has the machine kind and the architecture that a build's Terms.Kind names. An empty
+// kind matches every worker.
 func (e *Env) ofKind(w *Worker, kind string) bool {
-	return kind == "" || e.Kind != nil && e.Kind(w.ID) == kind
+	_, assigned := SplitKind(kind)
+	return w.hasArchitecture(kind) && (assigned == "" || e.Kind != nil && e.Kind(w.ID) == assigned)
 }
 
 // Kinds records the machine kinds of a build's eligible workers. It is set together with the eligible workers, and its

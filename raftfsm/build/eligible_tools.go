@@ -233,11 +233,11 @@ func (b *Build) classOf(c Candidate) (class string, ok bool) {
 	return b.Classes.Of[i], true
 }
 
-// changedMachine reports whether a worker no longer has the tool class that the build recorded for it, or does not
-// support the build's sandbox profile.
+// changedMachine reports whether a worker no longer has the tool class that the build recorded for it, lacks the
+// architecture that the terms name, or does not support the build's sandbox profile.
 func (b *Build) changedMachine(e *Env, w *Worker) bool {
 	class, ok := b.classOf(Candidate{Domain: w.DomainIn(e.Pool), Worker: w.ID})
-	return ok && class != ToolClass(w.Class) || !e.supportsProfile(w, b.Profile, b.Terms.Platform)
+	return ok && class != ToolClass(w.Class) || !w.hasArchitecture(b.Terms.Kind) || !e.supportsProfile(w, b.Profile, b.Terms.Platform)
 }
 
 // peers returns the eligible workers that may validate the builder's result. These are the workers of the builder's

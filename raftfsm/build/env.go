@@ -59,6 +59,10 @@ type Env struct {
 	Accepts func(worker ID) escrow.Credits
 	// Kind returns a worker's machine kind, or "". A nil function means that the farm has no machine kinds.
 	Kind func(worker ID) string
+	// Architecture returns a pool's architecture, or "" if it has none. A nil function means that no pool has one. The
+	// result for Pool is cached in architecture.
+	Architecture func(*Pool) string
+	architecture *string
 	// Suspended reports whether a worker is suspended from work in private pools. A nil function means that no worker is
 	// suspended.
 	Suspended func(worker ID) bool

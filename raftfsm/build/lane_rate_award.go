@@ -123,7 +123,7 @@ func (f *freeWorkers) mostStake(e *Env, b *Build) escrow.Credits {
 	if !ok {
 		most = -1
 		for _, w := range f.all {
-			if w.Idle() && w.Offers(n.platform) && e.ofKind(w, n.kind) && w.Serves(n.holder) && (n.operator == "" || w.Operator != n.operator) {
+			if w.Idle() && e.runs(w, n.platform) && e.ofKind(w, n.kind) && w.Serves(n.holder) && (n.operator == "" || w.Operator != n.operator) {
 				most = max(most, min(e.FreeStake(w), e.stakeLimit(w.ID)))
 			}
 		}

@@ -213,9 +213,12 @@ const (
 
 // Offers reports whether the worker can run builds for the given platform.
 func (w *Worker) Offers(platform string) bool {
+	return w.names(platform) || w.names(PlatformImages) && strings.HasPrefix(platform, "sha256:")
+}
+
+func (w *Worker) names(platform string) bool {
 	_, named := slices.BinarySearch(w.Platforms, platform)
-	_, images := slices.BinarySearch(w.Platforms, PlatformImages)
-	return named || images && strings.HasPrefix(platform, "sha256:")
+	return named
 }
 
 // These constants are the range of the worker timeout. It cannot be very short, because a worker sends three heartbeats

@@ -198,22 +198,17 @@ const (
 	RuleLotsOnlyIfNeeded = Rule(RulesFair) // an auction needs the beacon's second signature only for a tie or for equal chances
 	RuleJointAnswers     = Rule(RulesFair) // one command may have a worker's answers to several auctions
 
-	RuleThirdTranscript = Rule(RulesSized) // a transcript has version 3, and its claim ends with that number
-	RuleMachineSizes    = Rule(RulesSized) // a worker states its processors, and a build goes to machines that have room for its size
-
-	RuleRemainingAsked = Rule(RulesSized) // a private pool without a panel asks its remaining machines before it outvotes a repeated result
-	RuleSharedDissent  = Rule(RulesSized) // without a panel, an outvoted result that two machines share gives no penalty points
-
-	RuleSizedCeiling   = Rule(RulesSized) // a ceiling is at least the build's size times the admin's rate, and a build records the bid that it keeps out
-	RuleDearBidsInform = Rule(RulesSized) // bids above the maximum price in the fourth auction do not end the wait for a busy worker
-
-	RuleLimitsNotCached = Rule(RulesSized) // a result that a time or memory limit ended answers no later submission
-
+	RuleThirdTranscript     = Rule(RulesSized) // a transcript has version 3, and its claim ends with that number
+	RuleMachineSizes        = Rule(RulesSized) // a worker states its processors, and a build goes to machines that have room for its size
+	RuleRemainingAsked      = Rule(RulesSized) // a private pool without a panel asks its remaining machines before it outvotes a repeated result
+	RuleSharedDissent       = Rule(RulesSized) // without a panel, an outvoted result that two machines share gives no penalty points
+	RuleSizedCeiling        = Rule(RulesSized) // a ceiling is at least the build's size times the admin's rate, and a build records the bid that it keeps out
+	RuleDearBidsInform      = Rule(RulesSized) // bids above the maximum price in the fourth auction do not end the wait for a busy worker
+	RuleLimitsNotCached     = Rule(RulesSized) // a result that a time or memory limit ended answers no later submission
 	RuleQueueFollowsProfile = Rule(RulesSized) // every build that waits in the queue follows its pool's open profile
-
-	RuleAccountsTakeTurns = Rule(RulesSized) // the accounts with waiting builds take turns in a private pool
-
-	RuleDrainedAwaited = Rule(RulesSized) // a build waits for a drained worker as for a stopped one
+	RuleAccountsTakeTurns   = Rule(RulesSized) // the accounts with waiting builds take turns in a private pool
+	RuleDrainedAwaited      = Rule(RulesSized) // a build waits for a drained worker as for a stopped one
+	RuleArchitectures       = Rule(RulesSized) // a pool has one architecture, which its images run on, and terms may name an architecture
 )
 
 // Has reports whether a version has a rule.

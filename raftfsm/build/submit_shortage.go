@@ -31,7 +31,7 @@ func (e *Env) fits(w *Worker, t *Terms, operator string) bool {
 	if n := needOf(e.Rules, t); n != (Need{}) && !e.house() && !e.Sandbox(w.ID).Room.Holds(n) {
 		return false
 	}
-	return w.Offers(t.Platform) && e.ofKind(w, t.Kind) && (operator == "" || w.Operator != operator)
+	return e.runs(w, t.Platform) && e.ofKind(w, t.Kind) && (operator == "" || w.Operator != operator)
 }
 
 // waitForWorkersMillis returns how long a build may wait for more workers to arrive. The argument `refusal` says why
@@ -58,9 +58,11 @@ func (e *Env) waitForWorkersMillis(t *Terms, operator string, refusal Outcome) i
 		return 0
 	}
 	add(o.Away)
+	architecture, assigned := SplitKind(t.Kind)
+	foreign := architecture != "" && e.poolArchitecture() != "" && architecture != e.poolArchitecture()
 	for _, p := range o.Places {
 		switch {
-		case t.Kind != "" || p.Operator == operator || refusal.Code == CodePlatform && !o.Empty:
+		case assigned != "" || foreign || p.Operator == operator || refusal.Code == CodePlatform && !o.Empty:
 		case e.Pool.Domain == DomainMachine:
 			more += p.Free
 		default:

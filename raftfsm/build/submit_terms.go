@@ -47,7 +47,7 @@ type Terms struct {
 	// becomes the builder without a draw. It is allowed only with Provisional, under RuleDirectBuilder.
 	Builder ID
 	// Kind, unless empty, is the machine kind that the builder, the validators and all panel members must have. It is
-	// allowed under RulePlatforms.
+	// allowed under RulePlatforms. Under RuleArchitectures it may be or begin with an architecture (see SplitKind).
 	Kind string
 	// Size is the time and resources that the requester expects the build to need. A rate pool requires it. It is allowed
 	// under RuleDeclaredSize.

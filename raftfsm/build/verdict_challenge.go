@@ -99,7 +99,7 @@ func (e *Env) contestField(m *Claim, requester ID, operator string) (f Field, su
 		serves := w.Serves(requester) || e.Rules.Has(RuleLeasedValidateForAll)
 		small := e.Rules.Has(RuleRoom) && !e.house() && e.Sandbox(w.ID).Room.TooSmall(m.Platform, m.InputBytes)
 		small = small || e.Rules.Has(RuleMachineSizes) && !e.Sandbox(w.ID).Room.Holds(m.Size.Need()) // only a rate pool's claim has a size
-		if e.takesWork(w) && !small && w.Offers(m.Platform) && e.supportsProfile(w, profile, m.Platform) && e.ofKind(w, m.Kind) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.stakeLimit(w.ID) >= m.Stake {
+		if e.takesWork(w) && !small && e.runs(w, m.Platform) && e.supportsProfile(w, profile, m.Platform) && e.ofKind(w, m.Kind) && serves && alike && !took && !mine && e.wholeStake(w) >= m.Stake && e.stakeLimit(w.ID) >= m.Stake {
 			members = append(members, w)
 		}
 	}

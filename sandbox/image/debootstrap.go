@@ -91,6 +91,9 @@ func openDebootstrap(ctx context.Context, r *reader, rest string) error {
 	if err != nil {
 		return err
 	}
+	if r.arch() != runtime.GOARCH {
+		return refuse("debootstrap makes a root for this machine, which is linux/%s, but linux/%s is wanted: run this command on such a machine, or take the image from a registry", runtime.GOARCH, r.arch())
+	}
 	tool, err := exec.LookPath("debootstrap")
 	if err != nil {
 		return errors.New("debootstrap is not installed: run apt-get install debootstrap, or create the image on another machine and give it as an archive")

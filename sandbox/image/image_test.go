@@ -228,6 +228,25 @@ func TestSources(t *testing.T) {
 }
 
 // Old archives link equal layers to each other.
+// An x86-64 machine could not add an image for the farm's arm64 workers.
+func TestImageIsReadForTheWantedProcessor(t *testing.T) {
+	img, layers := twoLayers(t)
+	both := tree{}
+	both.index(t, on(both.image(t, img.Config, imagespec.MediaTypeImageLayer, layers...), "linux", runtime.GOARCH),
+		on(both.image(t, foreignConfig(img), imagespec.MediaTypeImageLayer, layers...), "linux", otherArchitecture()))
+	s, err := Open(t.Context(), "oci:"+both.write(t, t.TempDir()), Options{Arch: otherArchitecture()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if !bytes.Equal(s.Image.Config, foreignConfig(img)) || len(s.Manifests) == 0 {
+		t.Errorf("the image has %d manifests, and the config %s", len(s.Manifests), s.Image.Config)
+	}
+	if err := rootfs.Unpack(t.Context(), s.Image, t.TempDir()+"/root", rootfs.Options{Arch: otherArchitecture()}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestLinkedLayers(t *testing.T) {
 	layer := sandboxtest.Archive(t, file("f", "x"))
 	img := sandboxtest.Image(t, layer, layer)

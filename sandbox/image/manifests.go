@@ -2,7 +2,6 @@ package image
 
 import (
 	"context"
-	"runtime"
 
 	"github.com/opencontainers/go-digest"
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -35,7 +34,7 @@ func (r *reader) note(document []byte) {
 
 // manifests returns the recorded manifests and indexes whose digests identify the image that was read.
 func (r *reader) manifests() [][]byte {
-	all := ociimage.Naming(digest.FromBytes(r.source.Image.Config), runtime.GOARCH, r.noted)
+	all := ociimage.Naming(digest.FromBytes(r.source.Image.Config), r.arch(), r.noted)
 	return all[max(0, len(all)-ociimage.MaxManifests):] // manifests are read after their indexes
 }
 

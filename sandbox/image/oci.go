@@ -98,7 +98,7 @@ func (r *reader) pickIn(ctx context.Context, l *layout, chosen digest.Digest) (n
 	if err := json.Unmarshal(b, &index); err != nil {
 		return none, refuse("the image's %s is not a valid OCI index: %v", ociIndex, err)
 	}
-	p := &picker{from: recordingBlobs{l, r}, chosen: chosen, seen: map[digest.Digest]bool{}}
+	p := &picker{from: recordingBlobs{l, r}, arch: r.arch(), chosen: chosen, seen: map[digest.Digest]bool{}}
 	if err := p.walk(ctx, index.Manifests, 1); err != nil {
 		return none, err
 	}

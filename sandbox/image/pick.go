@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -35,10 +34,11 @@ func isForeign(d imagespec.Descriptor) bool {
 	return len(d.URLs) > 0 || strings.Contains(d.MediaType, "nondistributable") || strings.Contains(d.MediaType, ".foreign.")
 }
 
-// picker searches an index, and the indexes inside it, for the one image that is for this
-// machine.
+// picker searches an index, and the indexes inside it, for the one image that is for the
+// processor arch.
 type picker struct {
 	from   blobs
+	arch   string
 	chosen digest.Digest // if not empty, the digest of the image's config or manifest, or of the index that contains it
 
 	looked int
@@ -99,7 +99,7 @@ func (p *picker) look(ctx context.Context, d imagespec.Descriptor, depth int) er
 		}
 	}
 	p.note(d, platform.OS+"/"+platform.Architecture+platform.Variant)
-	if platform.OS == "linux" && platform.Architecture == runtime.GOARCH && (p.chosen == "" || p.chosen == d.Digest || p.hasChosenConfig(ctx, d)) {
+	if platform.OS == "linux" && platform.Architecture == p.arch && (p.chosen == "" || p.chosen == d.Digest || p.hasChosenConfig(ctx, d)) {
 		p.fit = append(p.fit, d)
 	}
 	return nil
@@ -142,7 +142,7 @@ func (p *picker) note(d imagespec.Descriptor, what string) {
 	}
 }
 
-// pick returns the one image that matches this machine. If several match, the error includes `choose`, which tells the
+// pick returns the one image that is for p.arch. If several match, the error includes `choose`, which tells the
 // user how to select one.
 func (p *picker) pick(choose string) (imagespec.Descriptor, error) {
 	there := "nothing"
@@ -154,9 +154,9 @@ func (p *picker) pick(choose string) (imagespec.Descriptor, error) {
 	case len(p.fit) == 1:
 		return p.fit[0], nil
 	case len(p.fit) > 1:
-		return imagespec.Descriptor{}, refuse("the index has %d images for linux/%s; %s. The index lists: %s", len(p.fit), runtime.GOARCH, choose, there)
+		return imagespec.Descriptor{}, refuse("the index has %d images for linux/%s; %s. The index lists: %s", len(p.fit), p.arch, choose, there)
 	case p.chosen != "":
-		return imagespec.Descriptor{}, refuse("the index has no image %s for linux/%s. The index lists: %s", p.chosen, runtime.GOARCH, there)
+		return imagespec.Descriptor{}, refuse("the index has no image %s for linux/%s. The index lists: %s", p.chosen, p.arch, there)
 	}
-	return imagespec.Descriptor{}, refuse("the index has no image for linux/%s. The index lists: %s", runtime.GOARCH, there)
+	return imagespec.Descriptor{}, refuse("the index has no image for linux/%s. The index lists: %s", p.arch, there)
 }

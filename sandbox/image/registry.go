@@ -108,7 +108,7 @@ func openRegistry(ctx context.Context, r *reader, source string) error {
 	if isManifest[top.MediaType] {
 		return r.readManifest(ctx, from, top)
 	}
-	p := &picker{from: from, seen: map[digest.Digest]bool{}}
+	p := &picker{from: from, arch: r.arch(), seen: map[digest.Digest]bool{}}
 	if err := p.walk(ctx, []imagespec.Descriptor{top}, 0); err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -53,7 +52,7 @@ func openDir(ctx context.Context, r *reader, dir string) error {
 	}
 	config, err := json.Marshal(imagespec.Image{
 		Created:  &epoch,
-		Platform: imagespec.Platform{Architecture: runtime.GOARCH, OS: "linux"},
+		Platform: imagespec.Platform{Architecture: r.arch(), OS: "linux"},
 		RootFS:   imagespec.RootFS{Type: "layers", DiffIDs: []digest.Digest{layer.digest}},
 		History:  []imagespec.History{{Created: &epoch, CreatedBy: "gavel"}},
 	})

@@ -1,6 +1,7 @@
 package image
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type Options struct {
 	// Progress, if set, is called with a sentence about each slow step, and about files of
 	// a directory that are left out.
 	Progress func(string)
+	// Arch is the processor that the image must be for, as Go names it. If it is empty, this machine's is used.
+	Arch string
 }
 
 // Source is an image that was opened, with its files.
@@ -66,7 +69,7 @@ func (s *Source) Close() error {
 }
 
 // Open opens the image that source names in one of Forms, and reads enough to know its
-// layers. The image is for this machine's platform.
+// layers. The image is for Linux on opts.Arch.
 func Open(ctx context.Context, source string, opts Options) (*Source, error) {
 	open, err := opener(source)
 	if err != nil {
@@ -81,13 +84,13 @@ func openWith(ctx context.Context, source string, opts Options, open func(contex
 		return nil, fmt.Errorf("creating a directory for the image's temporary files: %w", err)
 	}
 	s := &Source{temp: temp}
-	r := &reader{source: s, progress: opts.Progress, left: sandbox.MaxImageBytes}
+	r := &reader{source: s, progress: opts.Progress, left: sandbox.MaxImageBytes, wanted: opts.Arch}
 	if r.progress == nil {
 		r.progress = func(string) {}
 	}
 	err = open(ctx, r)
 	if err == nil {
-		err = s.Image.Validate(runtime.GOARCH)
+		err = s.Image.Validate(r.arch())
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("reading image %s: %w", source, err), s.Close())
@@ -115,7 +118,10 @@ type reader struct {
 	transport  http.RoundTripper // to registries; nil is the usual one
 	noted      [][]byte          // manifests and indexes that were read
 	notedBytes int
+	wanted     string // Options.Arch
 }
+
+func (r *reader) arch() string { return cmp.Or(r.wanted, runtime.GOARCH) }
 
 // opener returns the function that opens source. If source has no explicit form, opener
 // looks at the file.

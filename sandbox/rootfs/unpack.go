@@ -1,6 +1,7 @@
 package rootfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,8 @@ type Options struct {
 	Shift int
 	// Note, if set, is called with a sentence about files that were left out.
 	Note func(string)
+	// Arch is the processor that the image must be for, as Go names it. If it is empty, this machine's is used.
+	Arch string
 }
 
 // stagingPrefix begins the names of directories with incomplete roots.
@@ -139,7 +142,7 @@ func Sweep(parent string) error {
 
 // unpackStaged unpacks the root of img in st.
 func unpackStaged(ctx context.Context, img sandbox.Image, st *staging, opts Options) error {
-	if err := img.Validate(runtime.GOARCH); err != nil {
+	if err := img.Validate(cmp.Or(opts.Arch, runtime.GOARCH)); err != nil {
 		return err
 	}
 	if opts.Shift < 0 || opts.Shift > maxShift {

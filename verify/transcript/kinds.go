@@ -3,6 +3,7 @@ package transcript
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"gavel/internal/base/plural"
 	"gavel/raftfsm/build"
@@ -34,7 +35,7 @@ func (j *judge) readKinds() {
 		j.between("Build.Kinds.Colluders", int64(k.Colluders), int64(j.colluders(int(b.Domains))), build.MaxWorkers)
 		j.notChecked("that the kinds of %s are right, and that %d independent parties of the pool are assumed to collude: only an audit of the log can check the admin's commands", plural.Of(len(j.kinds), "worker", "workers"), k.Colluders)
 	}
-	if asked := b.Terms.Kind; asked != "" {
+	if asked := j.checkArchitecture(); asked != "" {
 		if slices.ContainsFunc(k.Of, func(kind string) bool { return kind != asked }) || b.Stake > 0 && len(k.Of) != len(b.Eligible) {
 			j.deviate("Build.Kinds.Of", "only the kind "+show(asked)+", which the build asks for", "another kind, or none")
 		}
@@ -45,6 +46,22 @@ func (j *judge) readKinds() {
 			j.deviate(fmt.Sprintf("Build.Kinds.LeftOut[%d]", i), "a sorted list of kinds that no eligible worker has (an empty list in a build without a stake)", show(kind))
 		}
 	}
+}
+
+// checkArchitecture checks that each run had the architecture that the terms name, if they name one (PROTOCOL 5.7). A
+// recheck is left out, because its worker may have changed since. It returns the rest of the terms' kind.
+func (j *judge) checkArchitecture() (kind string) {
+	parts := strings.SplitN(j.b.Terms.Kind, "/", 3)
+	if len(parts) < 2 || !j.has(build.RuleArchitectures) {
+		return j.b.Terms.Kind
+	}
+	asked := parts[0] + "/" + parts[1]
+	for i := range j.b.Attempts {
+		if a := &j.b.Attempts[i]; a.State == build.AttemptOpened && a.Round != build.RoundRecheck && !strings.HasPrefix(a.Class+"/", asked+"/") {
+			j.deviate(attemptField(i, "Class"), "the architecture "+show(asked)+", which the build asks for", show(a.Class))
+		}
+	}
+	return strings.Join(parts[2:], "")
 }
 
 // panelFee returns the fee of an extra validator in a dispute, given the normal validator fee f. It is f, or twice f if

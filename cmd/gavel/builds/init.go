@@ -26,6 +26,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
+	"gavel/internal/protocol/poolsize"
 	"gavel/internal/protocol/trial"
 	"gavel/internal/release/drafting"
 	"gavel/internal/release/jobfile"
@@ -366,7 +367,7 @@ func (f *InitFlags) fetchOffer(ctx context.Context) (farmOffer, error) {
 		o.here = false
 	}
 	for _, i := range list.Images {
-		if i.Platform == "linux/"+hostos.WorkerArch() {
+		if i.Platform == "linux/"+cmp.Or(poolsize.Processor(info, ""), hostos.WorkerArch()) {
 			o.images = append(o.images, project.Image{Names: i.Names, Source: i.Source})
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"github.com/kballard/go-shellquote"
@@ -27,6 +28,7 @@ import (
 	"gavel/internal/base/format"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/node/budget"
+	"gavel/internal/protocol/poolsize"
 	"gavel/internal/protocol/profiles"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm"
@@ -156,6 +158,14 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	defer f.Close()
 	self, err := f.Farm().Self(ctx, &gavelv1.SelfRequest{})
 	lost := joined && err == nil && !self.Known
+	if info, err := f.Info(ctx); err == nil && !joined { // without an answer, the registration is checked later
+		advice, refused := poolsize.Misfit(info, v.Pool, v.Operator, runtime.GOOS+"/"+runtime.GOARCH)
+		if refused {
+			return cli.Refused(fmt.Errorf("the worker has not joined: %s", advice))
+		} else if advice != "" {
+			term.Say("warning: %s", advice)
+		}
+	}
 	private, err := f.JoinWorker(ctx, v, c.Name, c.Machine)
 	if err != nil {
 		return cli.NotDone("the worker has not joined", err)

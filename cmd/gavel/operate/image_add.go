@@ -3,6 +3,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/ociimage"
+	"gavel/internal/protocol/poolsize"
 	"gavel/internal/protocol/trial"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
@@ -25,7 +27,8 @@ import (
 )
 
 func imageAddCommand() *cobra.Command {
-	return connect.Command(&cobra.Command{
+	var arch string
+	c := connect.Command(&cobra.Command{
 		Use:   "add NAME SOURCE",
 		Short: "add an image to the farm and name it",
 		Long: `Reads an image from SOURCE, uploads the parts that the farm does not have, and
@@ -65,10 +68,17 @@ The digest is the image's own, as docker image inspect prints it. The digest of
 a directory depends only on its files: the same files have the same digest on
 every machine. --json prints {"name","digest","size"}.`,
 		Args: cli.Wants("NAME", "SOURCE"),
-	}, connect.Requester, "print the result as JSON; progress goes to standard error", addImage)
+	}, connect.Requester, "print the result as JSON; progress goes to standard error", func(ctx context.Context, call *connect.Call) error {
+		return addImage(ctx, call, arch)
+	})
+	c.Flags().StringVar(&arch, "arch", "", "the `PROCESSOR` that the image is for, amd64 or arm64 (default: that of the default pool's workers)")
+	return c
 }
 
-func addImage(ctx context.Context, call *connect.Call) error {
+func addImage(ctx context.Context, call *connect.Call, arch string) error {
+	if arch != "" && arch != "amd64" && arch != "arm64" {
+		return cli.Usage("--arch is %q, want amd64 or arm64", arch)
+	}
 	term, name, source := call.Term, call.Args[0], call.Args[1]
 	if err := ociimage.CheckName(name); err != nil {
 		return cli.Usage("%v", err)
@@ -80,13 +90,16 @@ func addImage(ctx context.Context, call *connect.Call) error {
 	if err != nil {
 		return err
 	}
-	if info, err := farm.Info(ctx); err != nil {
+	info, err := farm.Info(ctx)
+	if err != nil {
 		return err
-	} else if trial.Farm(info) {
+	}
+	if trial.Farm(info) {
 		return cli.Refused(trial.Lacks("images"))
 	}
+	arch = cmp.Or(arch, poolsize.Processor(info, ""))
 	stop := term.During(ctx, "reading and packing the image")
-	src, err := image.Open(ctx, source, image.Options{Progress: func(line string) { term.Say("%s", line) }})
+	src, err := image.Open(ctx, source, image.Options{Arch: arch, Progress: func(line string) { term.Say("%s", line) }})
 	stop()
 	if err != nil {
 		return cli.Refused(fmt.Errorf("reading the image: %w. Nothing was added", err))
@@ -94,7 +107,7 @@ func addImage(ctx context.Context, call *connect.Call) error {
 	defer src.Close()
 	term.Say("unpacking the image once, to check that workers can")
 	stop = term.During(ctx, "unpacking the image")
-	err = tryUnpacking(ctx, src.Image)
+	err = tryUnpacking(ctx, src.Image, arch)
 	stop()
 	if err != nil {
 		return cli.Refused(fmt.Errorf("the image cannot be unpacked: %w. Nothing was added", err))
@@ -118,12 +131,12 @@ func addImage(ctx context.Context, call *connect.Call) error {
 
 // tryUnpacking unpacks an image once. If this fails, no worker could use the image, so it is
 // not added.
-func tryUnpacking(ctx context.Context, img sandbox.Image) error {
+func tryUnpacking(ctx context.Context, img sandbox.Image, arch string) error {
 	dir, err := os.MkdirTemp("", "gavel-image-")
 	if err != nil {
 		return err
 	}
-	return errors.Join(rootfs.Unpack(ctx, img, filepath.Join(dir, "root"), rootfs.Options{}), rootfs.Remove(dir))
+	return errors.Join(rootfs.Unpack(ctx, img, filepath.Join(dir, "root"), rootfs.Options{Arch: arch}), rootfs.Remove(dir))
 }
 
 // describeSurroundings prints which of an image's environment variables builds get, and which of its settings, such as

@@ -72,7 +72,13 @@ func (s *Server) Keep(ctx context.Context, q Query, prepared *pipeline.Prepared,
 // checkBuiltOn returns nil if a build ran in the pool and on the kind of machine that its action's platform requires. The
 // check is needed because the requester chose the build's terms, and may have left those requirements out.
 func checkBuiltOn(b *build.Build, at action.Place) error {
-	if at.Pool != "" && at.Pool != b.Terms.Pool || at.Kind != "" && at.Kind != b.Terms.Kind {
+	architecture, kind := build.SplitKind(at.Kind)
+	_, ordered := build.SplitKind(b.Terms.Kind)
+	// The runs show the architecture, because a proxy of an earlier release leaves it out of the terms.
+	foreign := architecture != "" && slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool {
+		return a.State == build.AttemptOpened && build.ArchitectureOf(a.Class) != architecture
+	})
+	if at.Pool != "" && at.Pool != b.Terms.Pool || kind != "" && kind != ordered || foreign {
 		return errors.New("the build that the result refers to ran on machines that do not match the action's platform")
 	}
 	return nil

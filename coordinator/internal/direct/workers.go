@@ -151,6 +151,10 @@ func (d *Workers) find(pool string, account build.ID, root string, need build.Ne
 			return
 		}
 		profile, _ := st.Profile(pool)
+		architecture := ""
+		if known && root != build.PlatformHost {
+			architecture = st.Architecture(p)
+		}
 		for _, h := range d.hands {
 			w, registered := st.Worker(h.worker)
 			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.Distrusts(h.worker) || st.KeyRevoked(h.worker) || st.Suspended(h.worker) {
@@ -160,7 +164,7 @@ func (d *Workers) find(pool string, account build.ID, root string, need build.Ne
 				continue
 			}
 			// A worker that has not fetched the image yet declines, because that takes long.
-			if a, has := st.Account(h.worker); has && w.In(p) && w.Idle() && w.Serves(account) && w.Offers(root) && st.Sandbox(w.ID).Gives(profile, root, p.Lane) &&
+			if a, has := st.Account(h.worker); has && w.In(p) && w.Idle() && w.Serves(account) && w.Runs(root, architecture) && st.Sandbox(w.ID).Gives(profile, root, p.Lane) &&
 				(root != build.PlatformHost || st.HasPeers(p, w, validators)) {
 				found, ok, h.busy = candidate{h, w.Name, a.Key, profile}, true, take
 				return

@@ -1,6 +1,6 @@
 // Package poolsize describes in words whether a pool can build, and how a pool of a given size resolves differing
-// results. It also reports whether absent workers are worth waiting for. It never decides a build itself. Commands and
-// pages use the same texts.
+// results. It also reports whether absent workers are worth waiting for, and which architecture a pool has. It never
+// decides a build itself. Commands and pages use the same texts.
 package poolsize
 
 import (

@@ -48,6 +48,9 @@ func refuse(why, properties string) []build.PlatformRow {
 	return rows(build.PlatformRow{Means: build.MeansRefuse, Why: why}, properties)
 }
 
+// usualArchitecture is the architecture whose platform properties are ignored before build.RuleArchitectures.
+const usualArchitecture = "linux/amd64"
+
 // defaults holds the built-in entries of the platform table, which says what each platform property of an action means
 // to the farm. The entries cover the properties that clients send to other build farms. A property that is only a hint
 // is ignored. A property that asks for something that most actions can do without causes a warning. A property is
@@ -83,10 +86,12 @@ var defaults = slices.Concat(
 	// The machine.
 	mean(build.MeansIgnore, "OSFamily=linux OS=linux platform=linux*"),
 	refuse("this farm's table knows only Linux", "OSFamily OS platform"),
-	mean(build.MeansIgnore, `ISA=x86-64 ISA=x86_64 ISA=amd64 Arch=x86-64 Arch=x86_64 Arch=amd64
+	rows(build.PlatformRow{Means: build.MeansKind, To: usualArchitecture}, `ISA=x86-64 ISA=x86_64 ISA=amd64 Arch=x86-64 Arch=x86_64 Arch=amd64
 		cpu_arch=x86-64 cpu_arch=x86_64 cpu_arch=amd64`),
+	rows(build.PlatformRow{Means: build.MeansKind, To: "linux/arm64"}, `ISA=arm-a64 ISA=arm64 ISA=aarch64 Arch=arm64 Arch=aarch64
+		cpu_arch=arm64 cpu_arch=aarch64`),
 	warn("gavel does not check the extensions of a worker's processor", "ISA=x86-*"),
-	refuse("this farm's table knows only x86-64", "ISA Arch cpu_arch"),
+	refuse("this farm's table knows only x86-64 and arm64", "ISA Arch cpu_arch"),
 	mean(build.MeansIgnore, "gpu=0 gpu=false gpu_count=0"),
 	refuse("the farm's table does not say which workers have it", "gpu gpu_count gpu_model cpu_vendor cpu_model kernel_version choose-queue resources:*"),
 

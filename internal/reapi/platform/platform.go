@@ -6,7 +6,9 @@ package platform
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -90,6 +92,7 @@ type propertyParser struct {
 	at            action.Place
 	amounts       amounts
 	images, silos []string
+	architecture  string
 }
 
 // read applies all properties, and sets every field of r.at except the image.
@@ -103,9 +106,19 @@ func (r *propertyParser) read(properties []*repb.Platform_Property) error {
 		}
 	}
 	// The route is part of the silo, so that no result of other machines answers the action.
+	// The usual architecture is left out, so that proxies of earlier releases make the same action.
+	if r.architecture != "" && r.architecture != usualArchitecture {
+		r.silos = append(r.silos, r.architecture)
+	}
 	if len(r.silos) > 0 || r.at.Routed() {
 		slices.Sort(r.silos)
 		r.at.Silo = fmt.Sprintf("%q %q %q", r.at.Pool, r.at.Kind, slices.Compact(r.silos))
+	}
+	if r.architecture != "" {
+		r.at.Kind = path.Join(r.architecture, r.at.Kind)
+		if len(r.at.Kind) > build.MaxNameBytes {
+			return fmt.Errorf("the architecture and the kind of worker, %q, are longer than the limit of %d bytes", r.at.Kind, build.MaxNameBytes)
+		}
 	}
 	return r.amounts.applyTo(Limits(r.Settings.Limits), &r.at)
 }
@@ -143,7 +156,7 @@ func (r *propertyParser) applyProperty(name, value string) (err error) {
 		}
 		err = route(&r.at.Pool, r.Pools[i], "pool")
 	case build.MeansKind:
-		err = route(&r.at.Kind, to, "kind of worker")
+		err = r.takeKind(to)
 	default:
 		err = r.amounts.take(row, to)
 	}
@@ -151,6 +164,25 @@ func (r *propertyParser) applyProperty(name, value string) (err error) {
 		return fmt.Errorf("the platform property %.100q: %w", property, err)
 	}
 	return nil
+}
+
+// takeKind applies a property that asks for a kind of worker, for an architecture, or for both.
+func (r *propertyParser) takeKind(to string) error {
+	architecture, kind := build.SplitKind(to)
+	if kind != "" {
+		if err := route(&r.at.Kind, kind, "kind of worker"); err != nil {
+			return err
+		}
+	}
+	switch {
+	case architecture == "":
+		return nil
+	case r.Rules.Has(build.RuleArchitectures):
+		return route(&r.architecture, architecture, "architecture")
+	case architecture == usualArchitecture:
+		return nil
+	}
+	return errors.New("this farm's rules know only x86-64. Leave it out, or the farm's admin runs: gavel cluster rules newest")
 }
 
 // route stores in *set the name of the pool or the machine kind that a platform property asks for. The argument `to` is

@@ -72,7 +72,7 @@ func TestHintsChangeNothing(t *testing.T) {
 	want := action.Place{Root: "host", TimeoutMillis: action.ForeignTimeout, MaxTimeoutMillis: build.MaxTimeoutMillis}
 	for hint := range strings.FieldsSeq(`min-cores=1 cpu_count=16 EstimatedCPU=500m EstimatedMemory=1GB min-mem=0 memory_kb=1000 EstimatedFreeDiskBytes=1GB
 		recycle-runner=true dockerPrivileged=False dockerReuse=True dockerRunAsRoot=false dockerNetwork=off label:action_default=1 LABEL:x=y
-		persistentWorkerKey=ab12 workload-isolation-type=firecracker OSFamily=Linux osfamily= ISA=x86-64 cpu_arch=x86_64 Arch=amd64 gpu_count=0
+		persistentWorkerKey=ab12 workload-isolation-type=firecracker OSFamily=Linux osfamily= gpu_count=0
 		Pool=default Pool= container-image= container-image=none root=host cache-silo-key= memory= max-cores=0 platform=linux-remote-execution`) {
 		for _, f := range []Farm{usual, Of(&gavelv1.InfoResponse{Rules: uint32(build.RulesGuarded)}, nil)} {
 			if got := placed(t, f, hint); !reflect.DeepEqual(got, want) {
@@ -80,6 +80,23 @@ func TestHintsChangeNothing(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Arch=amd64 was ignored, and its actions also ran on arm64 workers.
+func TestArchitectureChoosesTheWorkers(t *testing.T) {
+	f := farmWith(build.PlatformLimits{}, own("Pool=gpu", build.MeansKind, "big"))
+	older := Farm{Rules: build.RulesFair}
+	for properties, want := range map[string]string{
+		"ISA=x86-64 cpu_arch=x86_64 Arch=amd64": "linux/amd64", "arch=AARCH64 ISA=arm-a64": "linux/arm64", "Arch=arm64 Pool=gpu": "linux/arm64/big",
+	} {
+		if at := placed(t, f, properties); at.Kind != want || (at.Silo == "") != (want == "linux/amd64") {
+			t.Errorf("%s: %+v", properties, at)
+		}
+	}
+	if at := placed(t, older, "Arch=amd64"); at.Routed() || at.Silo != "" {
+		t.Errorf("under older rules: %+v", at)
+	}
+	refused(t, older, "Arch=arm64", "gavel cluster rules newest")
 }
 
 func TestLimits(t *testing.T) {
@@ -116,7 +133,8 @@ func TestRefusals(t *testing.T) {
 		"Pool=mine Pool=big":         "leave one out",
 		"dockerPrivileged=true":      "no privileges",
 		"OSFamily=Windows":           "only Linux",
-		"ISA=x86-64 ISA=arm-a64":     "only x86-64",
+		"ISA=x86-64 ISA=arm-a64":     "leave one out",
+		"Arch=riscv64":               "only x86-64 and arm64",
 		"gpu_count=1":                "which workers have it",
 		"env-var:A=b":                "adds nothing",
 		"memory=lots":                "such as 512MiB",

@@ -96,7 +96,9 @@ type Client struct {
 	// retry. That time doubles with each further retry, up to a limit. A Pause of zero selects package httpretry's default.
 	Patience, Pause time.Duration
 	// Release is set only if the client fetches the packages of a release.
-	Release    *Release
+	Release *Release
+	// Processor is that of the workers, as a GOARCH value. It is empty if it is unknown. Release.Arch overrides it.
+	Processor  string
 	transports transports
 }
 

@@ -35,6 +35,9 @@ func (c *Client) Arch() string {
 	if c != nil && c.Release != nil && c.Release.Arch != "" {
 		return c.Release.Arch
 	}
+	if c != nil && c.Processor != "" {
+		return c.Processor
+	}
 	return hostos.WorkerArch()
 }
 
