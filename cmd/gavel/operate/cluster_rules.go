@@ -83,7 +83,9 @@ for each result with any bytes, because it sends no salted digest.
   rules 12 Workers cannot choose a build's validators by the tools, images or
            sizes that they claim. A private pool draws more validators if few
            machines can take a build.
-  rules 13 The machines of a pool may differ in processors and memory.`,
+  rules 13 The machines of a pool may differ in processors and memory. A build
+           goes to one that has room for it, and waits for a drained worker. A
+           pool has one architecture, and accounts take turns in a private one.`,
 		Args: cobra.MaximumNArgs(1),
 	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if !build.ValidReason(reason) {
