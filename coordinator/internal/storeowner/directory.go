@@ -39,6 +39,8 @@ func (d Directory) inspect() (marked bool, err error) {
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("reading the owner of the store %s: %w", d.Path, err)
+	case m != nil && m.Farm != idText(d.Farm) && d.Used: // a changed digit of the id is valid too
+		return false, fmt.Errorf("%w. But if this farm has always used the directory, only its file %s is damaged: delete that file", refuseMarked(d.Path, "directory", m), MarkName)
 	case m != nil && m.Farm != idText(d.Farm):
 		return false, refuseMarked(d.Path, "directory", m)
 	case m == nil && filled && !d.Used:

@@ -56,6 +56,7 @@ var fileKinds = []fileKind{
 	{name: "seal-key", pattern: `keys/coordinator-1-seal`, own: true},
 	{name: "cluster-key", pattern: `keys/cluster`, own: true},
 	{name: "data-format", pattern: `(` + victim + `|` + victim + `tlog/|` + victimStore + `)data-format`, own: true, as: "data format"},
+	{name: "store-owner", pattern: victimStore + `owner\.json`, own: true},
 	{name: "certificate", pattern: victim + `self-signed\.(crt|key)`},
 	{name: "share", pattern: victim + `beacon-share\.pem`},
 	{name: "no-content", pattern: victim + `(log|output|needs-known|uptime|\.reserve)|` + victimStore + `(engine/LOCK|images/lock|sweep\.lock|\.reserve)`},
