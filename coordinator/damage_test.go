@@ -34,7 +34,9 @@ func withKept(t *testing.T, c *Config, use func(*disk.Store)) {
 // filledCluster has three stores with keptBlob in a table. flip damages such a table.
 func filledCluster(t *testing.T) (c *cluster, flip func(node int) (table string)) {
 	c = newCluster(t, 3)
+	c.own(c.configs[0].Store)
 	for i := range c.configs {
+		c.own(c.configs[i].StoreDir())
 		withKept(t, &c.configs[i], func(s *disk.Store) { check(t, s.Put(t.Context(), cas.Of(keptBlob), bytes.NewReader(keptBlob))) })
 	}
 	return c, func(node int) string {

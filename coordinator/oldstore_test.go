@@ -19,6 +19,7 @@ import (
 func TestTheSharedStoreGoesWhenAllHaveMoved(t *testing.T) {
 	c := newCluster(t, 3)
 	dir := c.configs[0].Store
+	c.own(dir)
 	store := func(content string) cas.Digest {
 		d := cas.Of([]byte(content))
 		for _, name := range []string{"blobs/blobs/" + d.Hash[:2] + "/" + d.Hash, "logs/" + content} {
