@@ -64,7 +64,7 @@ func (m *Claim) Code(c *wire.Coder) {
 	c.Bytes32(&m.Result)
 	c.Strings(&m.Classes, MaxAttempts, MaxClassBytes)
 	c.Strings(&m.Took, MaxAttempts, MaxNameBytes)
-	if !m.beforeRows && c.More(m.LeftOut != "" || m.Kind != "" || m.Size.Declared() || m.hasProfile()) {
+	if !m.beforeRows && c.More(m.LeftOut != "" || m.Kind != "" || m.Size.Declared() || m.Profile.Number > 0) {
 		m.codeEnd(c)
 	}
 }
@@ -73,16 +73,17 @@ func (m *Claim) Code(c *wire.Coder) {
 // end are omitted.
 func (m *Claim) codeEnd(c *wire.Coder) {
 	m.LeftOut.Code(c)
-	if !c.More(m.Kind != "" || m.Size.Declared() || m.hasProfile()) {
+	if !c.More(m.Kind != "" || m.Size.Declared() || m.Profile.Number > 0) {
 		if c.Err() == nil && m.LeftOut == "" {
 			c.Refuse("an empty list of skipped rows must be omitted")
 		}
 	} else {
 		c.String(&m.Kind, MaxNameBytes)
-		if c.More(m.Size.Declared() || m.hasProfile()) {
+		if c.More(m.Size.Declared() || m.Profile.Number > 0) {
 			m.Size.codeFields(c)
-			if !m.beforeProfiles && c.More(m.hasProfile()) {
-				m.codeProfile(c)
+			if !m.beforeProfiles && c.More(m.Profile.Number > 0) {
+				m.Profile.Code(c)
+				m.codeVersion(c)
 			} else {
 				m.Size.refuseEmpty(c)
 			}
@@ -92,15 +93,9 @@ func (m *Claim) codeEnd(c *wire.Coder) {
 	}
 }
 
-// hasProfile reports whether the encoding goes on to the profile. A version comes behind the profile, even an empty one.
-func (m *Claim) hasProfile() bool { return m.Profile.Number > 0 || m.Version > 0 }
-
-func (m *Claim) codeProfile(c *wire.Coder) {
-	m.Profile.codeFields(c)
+// codeVersion encodes or decodes the transcript's version, which follows the profile.
+func (m *Claim) codeVersion(c *wire.Coder) {
 	if m.beforeVersions || !c.More(m.Version > 0) {
-		if c.Err() == nil && m.Profile.Number == 0 {
-			c.Refuse("sandbox profiles are numbered from 1")
-		}
 		return
 	}
 	c.U8(&m.Version)
