@@ -166,7 +166,8 @@ func TestSilentFourthDoesNotBlock(t *testing.T) {
 				}
 				f.duties()
 				for _, a := range f.build(id).Clone().Attempts {
-					if w := f.workerIndex(a.Worker); a.Active() && a.Round != build.RoundPanel {
+					if a.Active() && a.Round != build.RoundPanel {
+						w := f.workerIndex(a.Worker)
 						f.must(f.command(f.workers[w], build.TypeStart, &build.LeaseRef{Build: id, Lease: a.Lease(id)}))
 						f.must(f.commitCommand(w, id, a.Lease(id), result("faa"[a.Seat:][:1], build.StatusExited)))
 					}
