@@ -19,14 +19,14 @@ PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + 2))
 # so that something else is compiled meanwhile.
 WAITING     = ./coordinator/consensus ./raftfsm/... ./coordinator ./verify/... ./coordinator/publish ./sandbox/... ./cas/... ./cmd/gavel/commands ./api/... ./worker/...
 
-# make demo and make test give Go only a tag, so they share all packages that do not import Pebble with a plain go test.
-# Without that tag a C compiler would compile a zstd for Pebble, which the store does not use.
+# make demo and make test give Go only this tag, so they share all packages that do not import Pebble with a plain go test.
+# Without it a C compiler would compile a zstd for Pebble, which the store does not use. It is not in GOFLAGS, because the
+# programs that tests compile would get it too.
+NO_C_ZSTD = -tags pebblegozstd
 # All other targets compile as a release does: statically, and without paths or debuggers' tables.
 ifneq ($(filter-out demo test,$(or $(MAKECMDGOALS),build)),)
 export CGO_ENABLED = 0
 export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS 2>/dev/null)) -trimpath -gcflags=all=-dwarf=false
-else
-export GOFLAGS := -tags=pebblegozstd $(shell $(GO) env GOFLAGS 2>/dev/null)
 endif
 # The compiler then collects its garbage less often. What it writes is the same.
 export GOGC ?= 400
