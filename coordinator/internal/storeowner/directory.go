@@ -12,6 +12,7 @@ import (
 
 	"gavel/internal/base/durable"
 	"gavel/internal/base/format"
+	"gavel/internal/base/shortid"
 	"gavel/internal/store/oldstore"
 )
 
@@ -39,8 +40,9 @@ func (d Directory) inspect() (marked bool, err error) {
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("reading the owner of the store %s: %w", d.Path, err)
-	case m != nil && m.Farm != idText(d.Farm) && d.Used: // a changed digit of the id is valid too
-		return false, fmt.Errorf("%w. But if this farm has always used the directory, only its file %s is damaged: delete that file", refuseMarked(d.Path, "directory", m), MarkName)
+	case m != nil && m.Farm != idText(d.Farm) && d.Used: // a mark with a changed digit is valid too
+		return false, fmt.Errorf(`%w: %s belongs to the farm %s. If both farms have used it, it has files of both: copy it without %s, and name the copy in "store" of this coordinator's configuration. If no other farm has ever used it, that file is damaged: delete the file`,
+			ErrRefused, d.Path, shortid.OfHex(m.Farm), MarkName)
 	case m != nil && m.Farm != idText(d.Farm):
 		return false, refuseMarked(d.Path, "directory", m)
 	case m == nil && filled && !d.Used:

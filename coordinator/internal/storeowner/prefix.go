@@ -150,7 +150,7 @@ func (p *Prefix) markUnmarked(ctx context.Context) (*mark, error) {
 func (p *Prefix) statusOfOwn(m *mark) Status {
 	switch {
 	case m == nil || m.Recovery != idText(p.Recovery()):
-		return p.status(Unclaimed, "no expired blob is removed from %s, because another copy of this farm, such as the one that was backed up, may need it. When every other copy has stopped for good")
+		return p.status(Unclaimed, "no expired blob is removed from %s, because another copy of this farm, such as the one that was backed up, may need it. Leave that so after a restore for practice. When every other copy has stopped for good")
 	case m.SharedWith != "":
 		return p.sharedWith(m.SharedWith)
 	case !m.Sole:
@@ -165,7 +165,7 @@ func (p *Prefix) sharedWith(farm string) Status {
 
 // status completes a warning, whose verb %s stands for the prefix, with the command that ends it.
 func (p *Prefix) status(o Ownership, warning string) Status {
-	return Status{Ownership: o, Warning: fmt.Sprintf(warning, p.Place) + ", run gavel store gc --claim"}
+	return Status{Ownership: o, Warning: fmt.Sprintf(warning, p.Place) + ", the admin runs gavel store gc --claim. That removes all expired blobs there, whoever wrote them"}
 }
 
 // Claim makes the farm the sole owner of the prefix, whatever the mark says. Only the admin may ask for that.

@@ -63,7 +63,7 @@ func (b bucket) wants(p *Prefix, want Ownership) {
 	b.t.Helper()
 	got, err := p.Check(b.t.Context())
 	check(b.t, err)
-	if got.Ownership != want || strings.HasSuffix(got.Warning, "gavel store gc --claim") == (want == Sole) || p.Last() != got {
+	if got.Ownership != want || strings.Contains(got.Warning, "gavel store gc --claim") == (want == Sole) || p.Last() != got {
 		b.t.Fatalf("the status is %+v, want %s", got, want)
 	}
 	check(b.t, p.Admit(b.t.Context()))

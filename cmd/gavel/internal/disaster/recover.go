@@ -159,7 +159,10 @@ func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	term.Say("then run gavel cluster status --check, which says if the transparency log waits for a lost blob")
 	term.Say("never start the former coordinators from their old directories")
 	if r.Bucket {
-		term.Say("this farm removes no expired file from the bucket. When the former coordinators have stopped for good, run gavel store gc --claim. Never do that after a restore for practice")
+		term.Say("this farm removes no expired file from the bucket. When the former coordinators have stopped for good, run `gavel store gc --claim` with the admin's key")
+	}
+	if o.restored {
+		term.Say("if this restore is only for practice, the real farm goes on: give the id to nobody, and claim no bucket")
 	}
 	if r.Treasurer {
 		term.Say("transfers and payouts wait until the treasurer has run gavel treasurer reconcile")
