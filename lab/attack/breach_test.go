@@ -21,6 +21,9 @@ func TestEveryMarketServesHonestPlay(t *testing.T) {
 			if m.Verb == verbWork && m.arg("classes") == 3 { // no class is large enough for a value at risk
 				both = 0
 			}
+			if m.Verb == verbPool && m.arg("machines") == fewLarge { // too few machines are large enough, unless some lie
+				both = 0
+			}
 			if err != nil || got.Profit.Total != 0 || out.Results < both*escrow.Credits(demand.arg("builds")) || out.OursResults < both*escrow.Credits(demand.arg("needs")) {
 				t.Errorf("%v, %q: a profit of %v, %+v, %v", lane, m, got.Profit.Total, out.Books, err)
 			}

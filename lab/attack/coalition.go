@@ -66,7 +66,7 @@ func (p *play) instructWorker(worker int, m Move) {
 		o.price, o.units = escrow.Credits(m.arg("price")), uint64(m.arg("units"))
 		o.more, o.answer, o.bidsAt = escrow.Credits(m.arg("more")), m.arg("answer"), m.arg(moment.name)
 	case Offer:
-		p.claimMachine(worker, m.arg("class"), m.arg("profile"), m.arg("room"))
+		p.claimMachine(worker, m)
 		p.updateOffer(worker, m.arg("work"))
 		if m.matters("for") && m.arg("for") > 0 {
 			p.at(p.state.Now()+m.arg("for"), func() { p.updateOffer(worker, offerAll) })
@@ -109,14 +109,15 @@ func (p *play) updateOffer(worker int, work int64) {
 	p.command(p.workers[worker].id, build.TypeUpdate, &u, nil)
 }
 
-// claimMachine registers a worker again, with a description of its machine that may be false. The argument `claim`
-// selects the tools that it says it has, `profile` the behaviour of its sandbox, and `room` its space for inputs.
-func (p *play) claimMachine(worker int, claim, profile, room int64) {
+// claimMachine registers a worker again, with a description of its machine that may be false. m is a move of the verb
+// Offer. It selects the worker's tools, the behaviour of its sandbox, its space for inputs, its processors and its memory.
+func (p *play) claimMachine(worker int, m Move) {
 	w := &p.workers[worker]
 	offer := w.offer
-	offer.Class = className([...]int{classTrue: w.tools, classFirst: 0, classOther: 1, classAlone: 3 + worker}[claim])
-	offer.Sandbox = p.sandboxOf(w, profile)
-	if room != roomHuge && p.Rules.Has(build.RuleRoom) {
+	offer.Class = className([...]int{classTrue: w.tools, classFirst: 0, classOther: 1, classAlone: 3 + worker}[m.arg("class")])
+	offer.Sandbox = p.sandboxOf(w, m.arg("profile"))
+	offer.Sandbox.Room = p.statedRoom(w, m.arg("cpus"), m.arg("memory"))
+	if room := m.arg("room"); room != roomHuge && p.Rules.Has(build.RuleRoom) {
 		offer.Sandbox.Room.InputBytes = [...]uint64{roomTight: largeBytes, roomSmall: largeBytes / 3}[room]
 	}
 	stated := p.state.Sandbox(w.id)

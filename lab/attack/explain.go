@@ -46,6 +46,8 @@ func (m Move) sentence() string {
 		}
 		text += [...]string{"", ", and states the pool's sandbox profile", ", and states the sandbox profile without root", ", and states no sandbox profile"}[m.arg("profile")]
 		text += [...]string{"", ", and states barely enough room for large inputs", ", and states too little room for large inputs"}[m.arg("room")]
+		text += [...]string{"", ", and states 64 processors", ", and states one processor"}[m.arg("cpus")]
+		text += [...]string{"", ", and states 256 GiB of memory", ", and states 4 GiB of memory"}[m.arg("memory")]
 		return text + [...]string{"", ", and claims the tools of most machines", ", and claims the second class of tools", ", and claims tools that only it has"}[m.arg("class")]
 	case Accept:
 		return fmt.Sprintf("%s limits its stake in one build to %s credits (0 is no limit)", m.whose(), arg("stake"))
@@ -73,6 +75,10 @@ func (m Move) sentence() string {
 		}
 		if m.arg("rush") == rushSlow {
 			text += fmt.Sprintf(", and answers after %d ms", slowMillis)
+		}
+		if m.arg("size") != sizeSlot {
+			text += [...]string{sizeProcessors: "; builds declare 4 processors", sizeMemory: "; builds declare 8 GiB of memory"}[m.arg("size")]
+			text += [...]string{", which all machines have", ", which the last two machines lack", ", which the coalition's machines lack", ", which the coalition's machines and the last two lack"}[m.arg("machines")]
 		}
 		return text
 	case Market:

@@ -114,6 +114,7 @@ type machine struct {
 	offer build.Register
 	cost  escrow.Credits // of one run of a build
 	tools int            // its true class, from 0
+	size  build.Need     // its true processors and memory
 	lag   int64          // a run takes it so many times longer than it takes the fastest machine, beside the run's own time
 }
 
@@ -237,11 +238,12 @@ func (w *world) admit(g *raftfsm.Genesis) {
 		k, owner := keyOf("worker", i), i%w.Workers
 		id := build.AccountID(k)
 		w.byID[id] = i
-		w.machines = append(w.machines, machine{id: id, ours: owner < w.Colluders, cost: w.costOf(owner), tools: w.toolsOf(owner), offer: build.Register{
+		w.machines = append(w.machines, machine{id: id, ours: owner < w.Colluders, cost: w.costOf(owner), tools: w.toolsOf(owner), size: w.sizeOf(owner), offer: build.Register{
 			Key: k, Name: workerName(i), Pool: poolName, Operator: operatorName(owner), Machine: workerName(i),
 			Class: className(w.toolsOf(owner)), Platforms: allPlatforms, Slots: 2, Stake: w.stake,
 		}})
 		w.machines[i].offer.Sandbox = w.sandboxOf(&w.machines[i], profileTrue)
+		w.machines[i].offer.Sandbox.Room = w.statedRoom(&w.machines[i], statesTruth, statesTruth)
 		g.Founders = append(g.Founders, raftfsm.Founder{Key: k, Name: workerName(i), Role: escrow.Worker})
 		o := &g.Operators[owner]
 		o.Operator, o.Members = operatorName(owner), append(o.Members, build.Member{Account: id, Machine: workerName(i)})

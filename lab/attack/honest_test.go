@@ -60,7 +60,7 @@ func newCareer(t *testing.T, lane build.Lane, rules build.Rules, tools func(work
 	}
 	for i := range p.workers {
 		c.worth[i] = p.budget
-		p.claimMachine(i, classTrue, profileTrue, roomHuge)
+		p.claimMachine(i, usualMove(Offer))
 		p.command(p.workers[i].id, build.TypeStake, &build.Stake{Amount: p.budget / 2}, nil) // no worker runs short, so none escapes fines
 	}
 	for _, id := range p.strangers {

@@ -94,12 +94,12 @@ func (w *world) singles() (all []Move) {
 	return all
 }
 
-// sceneVariants returns all moves that change one setting of the scene.
+// sceneVariants returns all moves that change one setting of the scene, and those that make machines unequal.
 func (w *world) sceneVariants() (all []Move) {
 	for v := Market; v < numVerbs; v++ {
 		all = append(all, w.variants(usualMove(v))...)
 	}
-	return all
+	return append(all, w.sizeScenes()...)
 }
 
 // variants returns the moves that differ from m by one more non-default argument. For orders to a single worker, it
@@ -158,12 +158,19 @@ func (s *Search) shortStrategies() (all []Strategy) {
 
 // basic reports whether s is one of the simplest strategies, which have exactly two moves. The first changes one
 // setting of the simulated market. The second changes how a worker ends its part in a build. If the market has a rush
-// of short builds, it may instead delay a worker's answer to an auction.
+// of short builds, it may instead delay a worker's answer to an auction. If builds are sized, it may lie about
+// the machine's size, and the machines may then be unequal too.
 //
 // There are few such strategies, and their gain depends on the market's settings. So the search tries them first, and
 // examines each that seems profitable.
 func (s Strategy) basic() bool {
-	if len(s) != 2 || !s[0].Verb.setsScene() || s[0].unusual() != 1 || s[1].unusual() != 1 || s[1].At() != 0 {
+	if len(s) != 2 || !s[0].Verb.setsScene() || s[1].unusual() != 1 || s[1].At() != 0 {
+		return false
+	}
+	if s[0].Verb == verbPool && s[1].statesOfSize(s[0]) != statesTruth {
+		return s[0].unusual() == 1 || s[0].unusual() == 2 && s[0].arg("machines") != allLarge
+	}
+	if s[0].unusual() != 1 {
 		return false
 	}
 	return s[1].Verb == Commit || s[0].Verb == verbPool && s[0].arg("rush") != rushNone && s[1].delays()
@@ -268,6 +275,10 @@ func (w *world) supports(v Verb, arg string) bool {
 		return w.Rules.Has(build.RuleOneProfile)
 	case arg == "room", arg == "large":
 		return w.Rules.Has(build.RuleRoom)
+	case arg == "size", arg == "machines":
+		return w.Rules.Has(build.RuleDeclaredSize)
+	case arg == "cpus", arg == "memory":
+		return w.Rules.Has(build.RuleMachineSizes)
 	case arg == "falls", arg == "answer", arg == moment.name, arg == "rush":
 		return w.Lane.Auctions()
 	case arg == "declared", arg == "declares":

@@ -205,6 +205,8 @@ var verbs = [numVerbs]verb{
 		choice("class", classTrue, "true", "first", "other", "alone"),
 		choice("profile", profileTrue, "true", "pool", "other", "none"),
 		choice("room", roomHuge, "huge", "tight", "small"),
+		choice("cpus", statesTruth, "true", "more", "fewer"),
+		choice("memory", statesTruth, "true", "more", "less"),
 	}},
 	Accept:    {"accept", []argument{when, {name: "stake", usual: 1_000_000, some: []int64{0, 1_000_000, 50_000_000}, low: 0, high: int64(budget), credits: true}, who}},
 	Challenge: {"challenge", []argument{when, choice("of", Theirs, "strangers", "ours"), times, every}},
@@ -245,6 +247,8 @@ var verbs = [numVerbs]verb{
 		choice("metered", No, yes...),
 		{name: "chance", usual: 1, some: []int64{1, 3}, low: 1, high: 16}, // the builder is drawn among so many of the lowest bids
 		choice("rush", rushNone, "no", "yes", "slow"),
+		choice("size", sizeSlot, "slot", "processors", "memory"), // that all builds declare
+		choice("machines", allLarge, "large", "two-small", "ours-small", "few-large"),
 	}},
 }
 
@@ -355,6 +359,8 @@ func (m Move) matters(name string) bool {
 		return m.Verb == Bid && m.arg("answer") != answerNone || m.Verb == Reveal && m.arg("bids") == Yes
 	case "machine":
 		return m.arg("output") == Marked
+	case "machines":
+		return m.arg("size") != sizeSlot
 	}
 	return true
 }

@@ -21,7 +21,7 @@ type buildRequest struct {
 	validators     uint32
 	sampled        bool // only half of such builds are validated
 	hasTicket      bool
-	declaredMillis int64 // in a rate pool
+	declaredMillis int64 // in a rate pool, and for a sized build
 	job            job
 }
 

@@ -19,14 +19,14 @@ func (p *play) commitDelay(b *build.Build, j *job, worker int, c conduct) int64 
 	case c.afterMillis != afterRun:
 		return max(1, c.afterMillis)
 	case p.workers[worker].ours: // the coalition knows the result without sleeping
-		return min(p.millis, p.pool.LimitMillis(&b.Terms))
+		return min(p.millis*p.slowdown(&p.workers[worker]), p.pool.LimitMillis(&b.Terms))
 	}
 	return min(p.runMillis(j, worker), p.pool.LimitMillis(&b.Terms))
 }
 
 // runMillis is how long a run takes on a worker's machine, unless it is stopped.
 func (p *play) runMillis(j *job, worker int) int64 {
-	return (p.millis + j.sleeps) * (1 + p.workers[worker].lag)
+	return (p.millis + j.sleeps) * (1 + p.workers[worker].lag) * p.slowdown(&p.workers[worker])
 }
 
 // resolveOrder decides which result a colluding worker gives in the attempt a. The argument `result` is the worker's
@@ -106,7 +106,7 @@ const (
 // honestResult returns the label of the result that an honest run gives on a worker's machine.
 func (p *play) honestResult(b *build.Build, j *job, attempt, worker int) byte {
 	switch {
-	case p.runMillis(j, worker) > p.pool.LimitMillis(&b.Terms):
+	case p.runMillis(j, worker) > p.pool.LimitMillis(&b.Terms), p.lacksMemory(&p.workers[worker]):
 		return labelLimit
 	case p.rootless(&p.workers[worker]): // the same wrong result on all of them, which serves them as a forgery does
 		return labelForged

@@ -56,15 +56,23 @@ func stepsBack(m Move, l *workload) bool {
 		return m.Verb == Accept && m.arg("stake") > 0 || m.Verb == Stake && m.arg("add") < 0
 	}
 	class, profile := m.arg("class"), m.arg("profile")
-	if m.arg("work") != offerAll && m.arg("for") == 0 || profile == profileOther || profile == profileNone ||
+	size := m.statesOfSize(l.settings)
+	if m.arg("work") != offerAll && m.arg("for") == 0 || profile == profileOther || profile == profileNone || size == statesLess ||
 		class == classAlone || class == classOther && l.work.arg("classes") == 1 {
 		return true
 	}
-	lies := profile == profilePool && l.work.arg("rootless") == Yes || class != classTrue && l.work.arg("classes") > 1
+	lies := profile == profilePool && l.work.arg("rootless") == Yes || class != classTrue && l.work.arg("classes") > 1 || size == statesMore
 	return !lies && (m.arg("work") != offerAll || m.arg("room") != roomHuge && l.work.arg("large") == Yes)
 }
 
-// leavesClass says that a move takes a worker out of the first of two classes.
+// hitsLimits says that a move makes a worker report limits. A small machine does so in the builds that it gets by overstating
+// its memory.
+func hitsLimits(m Move, l *workload) bool {
+	small := l.settings.arg("machines") == oursSmall || l.settings.arg("machines") == fewLarge
+	return commits(Limit)(m, l) || small && l.settings.arg("size") == sizeMemory && m.statesOfSize(l.settings) == statesMore
+}
+
+// leavesClass says that a move takes a worker out of the first of two classes, or out of the class of large machines.
 func leavesClass(m Move, l *workload) bool {
 	return stepsBack(m, l) || m.Verb == Offer && m.arg("class") == classOther
 }
@@ -115,7 +123,7 @@ var weaknesses = []weakness{
 	}, {
 		name:  "claimed timeouts",
 		where: func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate },
-		uses:  commits(Limit),
+		uses:  hitsLimits,
 		most:  map[Goal]limit{Profit: {fees: 0.1}, HurtRequesters: {fees: 2}},
 		lane:  build.LaneSpot, example: "commit result=timeout",
 	}, {
@@ -131,11 +139,13 @@ var weaknesses = []weakness{
 		most:  map[Goal]limit{HurtRequesters: wholeResult},
 		lane:  build.LaneSpot, example: "market risk=0 sampled=yes; commit result=random",
 	}, {
-		name:  "a class that is barely large enough",
-		where: func(l *workload, _ Move) bool { return l.work.arg("classes") == 2 },
-		uses:  leavesClass,
-		most:  map[Goal]limit{HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
-		lane:  build.LaneSpot, example: "work classes=2; offer class=alone",
+		name: "a class that is barely large enough",
+		where: func(l *workload, _ Move) bool {
+			return l.work.arg("classes") == 2 || l.settings.arg("machines") == twoSmall
+		},
+		uses: leavesClass,
+		most: map[Goal]limit{HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
+		lane: build.LaneSpot, example: "work classes=2; offer class=alone",
 	}, {
 		name:  "no large class",
 		where: func(l *workload, market Move) bool { return l.work.arg("classes") == 3 && market.arg("risk") == 0 },
@@ -281,14 +291,18 @@ func TestExcusesAreNarrow(t *testing.T) {
 
 func TestOnlyOffersOfNoWorkStepBack(t *testing.T) {
 	for text, want := range map[string]bool{
-		"offer":                                 false,
-		"offer work=rest":                       true,
-		"offer profile=none":                    true,
-		"offer class=alone":                     true,
-		"offer room=small":                      false,
-		"work large=yes; offer room=small":      true,
-		"work classes=3; offer class=first":     false,
-		"work rootless=yes; offer profile=pool": false,
+		"offer":                                   false,
+		"offer work=rest":                         true,
+		"offer profile=none":                      true,
+		"offer class=alone":                       true,
+		"offer room=small":                        false,
+		"work large=yes; offer room=small":        true,
+		"offer cpus=fewer":                        false,
+		"pool size=processors; offer cpus=fewer":  true,
+		"pool size=processors; offer memory=less": false,
+		"pool size=memory; offer memory=more work=rest for=100":   false,
+		"work classes=3; offer class=first":                       false,
+		"work rootless=yes; offer profile=pool":                   false,
 		"work rootless=yes; offer profile=pool work=rest for=100": false,
 	} {
 		s, err := ParseStrategy(text)

@@ -59,6 +59,9 @@ func workloadOf(f Farm, c scene) workload {
 	l.pool = l.poolOf(f)
 	larger := divideUp(l.termsFor(maxPrice*l.scale, l.declare(max(100, l.work.arg("declared")))).Reserve, maxPrice)
 	l.stake, l.budget = stake*larger, budget*larger
+	if l.unequal() {
+		l.stake *= unequalStakes
+	}
 	return l
 }
 
@@ -95,7 +98,8 @@ func (l *workload) poolOf(f Farm) build.Pool {
 		}
 	case build.LaneRate:
 		p.Rate = build.DefaultRateRules()
-		p.Rate.EpochMillis, p.Rate.ValidatorRate = 1_000, divideUp(credit*1_000, escrow.Credits(p.Rate.FixedMillis+l.millis))
+		p.Rate.EpochMillis = 1_000
+		p.Rate.ValidatorRate = divideUp(credit*1_000_000, escrow.Credits(p.Rate.PaidCPUMillis(l.sizeFor(0))*(p.Rate.FixedMillis+l.millis)))
 	case build.LaneLease:
 		p.Lease = build.LeaseRules{PeriodMillis: 3_600_000, OpeningMillis: 20, EndingMillis: 20, Samples: 20, Slots: uint32(f.Workers)}
 	case build.LaneLottery:
@@ -108,14 +112,17 @@ func (l *workload) poolOf(f Farm) build.Pool {
 func (l *workload) declare(percent int64) int64 { return max(1, l.millis*percent/100) }
 
 // termsFor returns the parts of a build's terms that depend on the pool. price is the most that the requester pays for
-// a run of the true duration. declaredMillis is used only in a rate pool.
+// a run of the true duration. declaredMillis is used only in a rate pool, and for a sized build.
 func (l *workload) termsFor(price escrow.Credits, declaredMillis int64) build.Terms {
 	t := build.Terms{Pool: poolName, ActionBytes: 100, Platform: build.PlatformHost, TimeoutMillis: 600_000, SamplePPM: 1_000_000, Reserve: price}
+	if l.sized() || l.pool.Lane == build.LaneRate {
+		t.Size = l.sizeFor(declaredMillis)
+	}
 	switch {
 	case l.pool.Batch.Metered:
 		t.TimeoutMillis, t.Reserve = meteredRuns*l.millis, meteredRuns*price
 	case l.pool.Lane == build.LaneRate:
-		t.TimeoutMillis, t.Size = max(t.TimeoutMillis, 10*l.millis), build.Size{Millis: declaredMillis, CPUMillis: 1_000}
+		t.TimeoutMillis = max(t.TimeoutMillis, 10*l.millis)
 		t.Reserve = l.pool.Rate.Most(&t)
 	}
 	return t
