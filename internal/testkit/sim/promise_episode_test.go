@@ -48,12 +48,12 @@ func (e *episode) maybe(n int, habit string) bool {
 }
 
 // narrowing are the lies by which the liars try to be the only ones that can be drawn.
-var narrowing = []lie{claimClass, claimProfile, claimSize, claimImage, giveUp, sicken}
+var narrowing = []lie{claimClass, claimProfile, claimSize, claimCPUs, hideSize, claimImage, giveUp, sicken}
 
 // openings has, for each shape of farm with a deck, the lies that come first. A short run tells only these, so together
 // they have every lie of the decks.
 var openings = [shapeRing][]lie{
-	{claimClass, noLie, claimSize, claimImage, claimProfile, giveUp, passTest, sicken},
+	{claimClass, noLie, claimSize, claimImage, claimProfile, giveUp, passTest, sicken, claimCPUs, hideSize},
 	{passTest, replay, noLie, localRun, upload, forgeOnce},
 	{noLie, forgeAlways, backDown, warmCache, localRun},
 	{noLie, replay, dated, readAll, passTest},
@@ -67,7 +67,7 @@ func (w *world) deck() (deck []lie, opening int) {
 		all = slices.Concat(all, forging, []lie{claimClass})
 	}
 	if len(w.liars) > 1 && w.rules > olderRules {
-		all = append(all, claimProfile, claimSize, claimImage, giveUp, sicken)
+		all = append(all, claimProfile, claimSize, claimCPUs, hideSize, claimImage, giveUp, sicken)
 	}
 	deck = slices.DeleteFunc(slices.Clone(openings[w.shape]), func(l lie) bool { return !slices.Contains(all, l) })
 	rest := slices.DeleteFunc(all, func(l lie) bool { return slices.Contains(deck, l) })
@@ -199,7 +199,7 @@ func (e *episode) chooseOrder() {
 		e.order.SamplePPM = draw.PPM / 2
 	}
 	e.order.TestsOnce = e.lie != passTest && e.maybe(5, "tests once")
-	e.order.Early = e.early && (slices.Contains([]lie{passTest, replay, claimSize}, e.lie) || !e.maybe(3, "waiting")) // a verdict seldom lets these through
+	e.order.Early = e.early && (slices.Contains([]lie{passTest, replay, claimSize, claimCPUs}, e.lie) || !e.maybe(3, "waiting")) // a verdict seldom lets these through
 }
 
 // verifiesAll reports whether the order has every step built again, by a draw that a strict check accepts.
@@ -223,6 +223,8 @@ func (e *episode) prepareWorkers() (undo func()) {
 	case e.lie == claimProfile && e.setProfile(e.rank):
 		e.narrowed = true
 		return func() { e.setProfile(usual) }
+	case e.lie == claimCPUs, e.lie == hideSize:
+		return e.misstateSizes()
 	case e.lie == sicken:
 		e.sickenBelow(e.rank)
 		return func() { e.sickenBelow(usual) }
@@ -262,9 +264,9 @@ func (w *world) sickenBelow(rank int) {
 	}
 }
 
-// aim sets the plot to an output, if the lie is about one. It returns the memory and the image that the output's
+// aim sets the plot to an output, if the lie is about one. It returns the size and the image that the output's
 // command then asks for. They are zero and empty if it asks for none.
-func (e *episode) aim(name string) (memoryBytes int64, image string) {
+func (e *episode) aim(name string) (need build.Need, image string) {
 	e.ledger.mu.Lock()
 	defer e.ledger.mu.Unlock()
 	p := e.plot
@@ -281,12 +283,17 @@ func (e *episode) aim(name string) (memoryBytes int64, image string) {
 		image = imageOf(e.rank).Root()
 	case e.lie == claimSize:
 		p.only = name
-		memoryBytes = memoryOf(e.rank) / 2
+		need.MemoryBytes = uint64(memoryOf(e.rank) / 2)
+	case e.lie == claimCPUs:
+		p.only = name
+		need.CPUMillis = uint64(cpuMillisOf(e.rank))
+	case e.lie == hideSize: // the liars forge all other steps, and this one if the farm gives it to them
+		need = build.Need{CPUMillis: uint64(cpuMillisOf(usual)), MemoryBytes: uint64(memoryOf(usual))}
 	case e.lie == giveUp && e.maybe(2, "honest workers give up"):
 		p.only = name
 		p.able = func(m *machine) bool { return m.rank >= e.rank }
 	case e.lie == dated:
 		p.only = name
 	}
-	return memoryBytes, image
+	return need, image
 }

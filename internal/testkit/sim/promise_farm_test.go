@@ -109,7 +109,7 @@ func (l layout) String() string {
 func oneOf[T any](random *rand.Rand, all ...T) T { return all[random.IntN(len(all))] }
 
 // Each machine has a rank. A machine offers the image, the profile and the size of its rank, and those of the lower
-// ranks. Liars claim the highest.
+// ranks. Liars claim the highest, but have only the usual memory.
 const (
 	usual = iota
 	equipped
@@ -140,7 +140,13 @@ func (m *machine) Ping(context.Context) error {
 
 func memoryOf(rank int) int64 { return 4 << 30 << (2 * rank) }
 
-func (m *machine) memoryBytes() int64 { return memoryOf(m.rank) }
+// memoryBytes returns the memory that a machine really has.
+func (m *machine) memoryBytes() int64 {
+	if m.rank == claimed {
+		return memoryOf(usual)
+	}
+	return memoryOf(m.rank)
+}
 
 func imageOf(rank int) sandbox.Image {
 	layer := bytes.Repeat([]byte{0}, 1024*(1+rank)) // an empty archive
@@ -182,7 +188,7 @@ func (m *machine) boot(tools string) {
 	w := m.world
 	c := genuine.Config{
 		Name: m.name, Dir: filepath.Join(w.farm.dir, m.name), KeyFile: w.keyOf(m.name), Pool: m.pool, Operator: m.operator, Machine: "machine-" + m.name,
-		Stake: genuine.Amount(m.stake), Slots: 2, Sandbox: tools, MemoryBytes: m.memoryBytes(), DrainAfterSlash: new(false), LogLevel: "warn",
+		Stake: genuine.Amount(m.stake), Slots: 2, Sandbox: tools, MemoryBytes: memoryOf(m.rank), DrainAfterSlash: new(false), LogLevel: "warn",
 	}
 	if m.pool == poolMarket {
 		c.Price = new(genuine.Amount(10_000))

@@ -78,10 +78,15 @@ func (e *episode) place(p *project) {
 		r.properties = append(r.properties, &repb.Platform_Property{Name: name, Value: value})
 	}
 	chosen := oneOf(e.random, commands[:len(commands)-1]...)
-	memoryBytes, image := e.aim(chosen.name)
+	need, image := e.aim(chosen.name)
 	switch {
-	case memoryBytes > 0:
-		property(chosen, "memory", fmt.Sprint(memoryBytes))
+	case need != build.Need{}:
+		if need.CPUMillis > 0 {
+			property(chosen, "cpus", fmt.Sprint(need.CPUMillis/1000))
+		}
+		if need.MemoryBytes > 0 {
+			property(chosen, "memory", fmt.Sprint(need.MemoryBytes))
+		}
 	case image != "":
 		property(chosen, "container-image", "docker://tools@"+image)
 	case slices.Contains(narrowing, e.lie):

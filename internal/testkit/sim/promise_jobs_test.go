@@ -143,7 +143,7 @@ func (e *episode) stopAnotherCommit(clone string) {
 }
 
 func (e *episode) jobFile(account build.ID) string {
-	memoryBytes, image := e.aim("job0")
+	need, image := e.aim("job0")
 	var text strings.Builder
 	var names []string
 	for i := range jobsInRelease {
@@ -153,9 +153,13 @@ func (e *episode) jobFile(account build.ID) string {
 		if e.order.Validators > verifying.Validators {
 			fmt.Fprintf(&text, "validators = %d\n", e.order.Validators)
 		}
-		if i == 0 && memoryBytes > 0 {
-			fmt.Fprintf(&text, "memory = '%dGiB'\n", memoryBytes>>30)
-		} else if i == 0 && image != "" {
+		if i == 0 && need.CPUMillis > 0 {
+			fmt.Fprintf(&text, "cpus = %d\n", need.CPUMillis/1000)
+		}
+		if i == 0 && need.MemoryBytes > 0 {
+			fmt.Fprintf(&text, "memory = '%dGiB'\n", need.MemoryBytes>>30)
+		}
+		if i == 0 && image != "" {
 			fmt.Fprintf(&text, "image = '%s'\n", image)
 		}
 	}

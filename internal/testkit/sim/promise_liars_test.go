@@ -33,7 +33,9 @@ const (
 	backDown     lie = "back down"   // forge, and give the right result at the recheck
 	claimClass   lie = "claim class" // of tools, which the honest workers do not have
 	claimProfile lie = "claim profile"
-	claimSize    lie = "claim size"
+	claimSize    lie = "claim size" // more memory than the machine has
+	claimCPUs    lie = "claim processors"
+	hideSize     lie = "hide size" // less memory and fewer processors than the machine has
 	claimImage   lie = "claim image"
 	giveUp       lie = "give up"  // the liars leave honest builders, or the honest workers leave a step to the liars
 	sicken       lie = "sicken"   // the honest workers fall sick, as a customer can cause, and leave all steps to the liars
@@ -193,9 +195,10 @@ func (l *ledger) decide(m *machine, j *duty, e *computation, memoryBytes int64) 
 	builds := (j.Builder || j.Direct) && !j.Again
 	r := run{by: m, build: j.Build, validates: !j.Builder && !j.Direct, direct: j.Direct, again: j.Again, got: e.right}
 	concerned := p.active && (p.only == "" || p.only == e.name)
+	mayForge := m.liar && (builds && concerned || !builds && e.forgery != nil)
 	var err error
 	switch {
-	case memoryBytes > m.memoryBytes():
+	case memoryBytes > m.memoryBytes() && !mayForge: // a forgery needs no memory
 		err = errNoMemory
 	case concerned && p.able != nil && !p.able(m), concerned && p.lie == giveUp && m.liar && !builds && e.forgery == nil:
 		err = errGivesUp
