@@ -21,7 +21,12 @@ type seller struct {
 	domain string
 	rate   escrow.Credits // its standing rate in a rate pool, or 0
 	bids   []pastBid      // newest first
+	// wary is true if the seller charges the buyer's account for the time limit. A worker does so for waryMillis after a
+	// build of the account took far longer than it declared.
+	wary bool
 }
+
+const waryMillis = 24 * 3_600_000
 
 // pastBid is an opened bid, and the build that it was for.
 type pastBid struct {
@@ -43,17 +48,33 @@ func wallTime(s build.Size, timeoutMillis int64) int64 {
 	return sizing.CoreMillis(cmp.Or(s.Millis, timeoutMillis), 0)
 }
 
+// limitTime is the measure of a wary seller with a rate.
+func limitTime(s build.Size, timeoutMillis int64) int64 {
+	return sizing.CoreMillis(timeoutMillis, s.CPUMillis)
+}
+
+// explains reports whether a bid is the seller's rate times a measure.
+func (s *seller) explains(m workMeasure, bid pastBid) bool {
+	return s.rate > 0 && bid.price == scale(s.rate, m(bid.size, bid.timeoutMillis), 1_000_000)
+}
+
 // bid returns the seller's probable bid for a build with the terms t.
 func (s *seller) bid(t *build.Terms) escrow.Credits {
+	if s.wary {
+		return scale(s.rate, limitTime(t.Size, t.TimeoutMillis), 1_000_000)
+	}
 	last := s.bids[0]
 	measures := []workMeasure{coreTime, wallTime}
 	scaled := func(m workMeasure, size build.Size, timeoutMillis int64) escrow.Credits {
 		return scale(last.price, m(size, timeoutMillis), m(last.size, last.timeoutMillis))
 	}
 	for _, m := range measures {
-		if s.rate > 0 && last.price == scale(s.rate, m(last.size, last.timeoutMillis), 1_000_000) {
+		if s.explains(m, last) {
 			return scale(s.rate, m(t.Size, t.TimeoutMillis), 1_000_000)
 		}
+	}
+	if s.explains(limitTime, last) { // it was wary of another account, or more than a day ago
+		return scale(s.rate, coreTime(t.Size, t.TimeoutMillis), 1_000_000)
 	}
 	for _, other := range s.bids[1:] {
 		for _, m := range measures {
@@ -116,11 +137,16 @@ func (f *Farm) sellersOf(ctx context.Context, d *draft, sales []*gavelv1.Build) 
 			}
 		}
 	}
-	return presentSellers(workers.Workers, d.rules.Domain, rates, sales), nil
+	me, err := f.self.accountFor(ctx, sales...)
+	if err != nil {
+		return nil, err
+	}
+	recent := slices.DeleteFunc(slices.Clone(sales), func(b *gavelv1.Build) bool { return !me.owns(b) || b.SubmittedMillis < d.info.FarmMillis-waryMillis })
+	return presentSellers(workers.Workers, d.rules.Domain, rates, sales, recent), nil
 }
 
-// presentSellers joins the workers that take builds with their rates, by id, and with their bids in the sales.
-func presentSellers(workers []*gavelv1.Worker, domain build.Domain, rates map[string]escrow.Credits, sales []*gavelv1.Build) (sellers []*seller) {
+// bidsIn returns the bids in some sales, by the worker's name.
+func bidsIn(sales []*gavelv1.Build) map[string][]pastBid {
 	bids := map[string][]pastBid{}
 	for _, b := range sales {
 		size := build.Size{Millis: b.Size.GetMillis(), CPUMillis: b.Size.GetCpuMillis()}
@@ -130,11 +156,22 @@ func presentSellers(workers []*gavelv1.Worker, domain build.Domain, rates map[st
 			}
 		}
 	}
+	return bids
+}
+
+// presentSellers joins the workers that take builds with their rates, by id, and with their bids in the sales. recent are
+// the sales to the buyer's account that show whether a seller is wary.
+func presentSellers(workers []*gavelv1.Worker, domain build.Domain, rates map[string]escrow.Credits, sales, recent []*gavelv1.Build) (sellers []*seller) {
+	bids := bidsIn(sales)
+	recentBids := bidsIn(recent)
 	for _, w := range workers {
 		if w.Absent || w.Draining || len(bids[w.Name]) == 0 {
 			continue
 		}
 		s := &seller{domain: w.Operator, rate: rates[string(w.Id)], bids: bids[w.Name]}
+		if own := recentBids[w.Name]; len(own) > 0 {
+			s.wary = s.explains(limitTime, own[0]) && !s.explains(coreTime, own[0]) && !s.explains(wallTime, own[0])
+		}
 		if domain == build.DomainMachine {
 			s.domain = w.Machine
 		}
