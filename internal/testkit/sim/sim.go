@@ -10,6 +10,7 @@
 // honest workers make of its action, and the same when it asks again at the end.
 //
 // The files promise_*_test.go run real workers, some of which lie, and hold every checker to the truth.
+// The files week_*test.go run honest workers on machines that differ, and measure waits, fines and quotes.
 package sim
 
 import (

@@ -1,0 +1,319 @@
+package sim
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"gavel/api"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/protocol/overview"
+	"gavel/internal/testkit/part"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// mostBurstRatio is how many times as long as with the naive scheduler a burst may take.
+const mostBurstRatio = 1.25
+
+// unsizedRules are the last rules that give out slots, whatever a machine's size.
+const unsizedRules = build.RulesSized - 1
+
+var laneOfPool = map[string]string{poolHouse: "private", poolMarket: "spot", poolRate: "rate"}
+
+// TestUnequalWeek sends bursts of builds to honest machines that differ in size, speed and price. It prints the same
+// figures for the rules before machines had sizes. See "The unequal week" in docs/CONTRIBUTING.md.
+func TestUnequalWeek(t *testing.T) {
+	part.Slow(t)
+	for _, pool := range []string{poolHouse, poolMarket, poolRate} {
+		for _, rules := range []build.Rules{unsizedRules, build.NewestRules} {
+			t.Run(fmt.Sprintf("%s-%d", laneOfPool[pool], rules), func(t *testing.T) {
+				t.Parallel()
+				if ranApart(t) {
+					return
+				}
+				seed := part.Seed(t)
+				inBubble(t, func(t *testing.T, dir string) {
+					w := playWeek(t, dir, seed, pool, rules)
+					t.Logf("%s pool, rules %d: %v", laneOfPool[pool], rules, w)
+					if rules.Has(build.RuleMachineSizes) {
+						w.check(t)
+					}
+				})
+			})
+		}
+	}
+}
+
+// burst is what happens in one day. The hours in which the farm would be idle are left out.
+type burst struct {
+	chores  []chore
+	drained absence
+}
+
+// A burst has burstBuilds builds, one every submitEvery. Their runs need the farm's slots more than four times over.
+const (
+	burstBuilds = 48
+	submitEvery = 50 * time.Millisecond
+)
+
+// newWeek returns the days of a week. The short week has only the first day. Only one day has builds of up to an hour,
+// because each simulated second costs processor time.
+func newWeek(random *rand.Rand) (days []burst) {
+	longestMinutes := []time.Duration{3, 1, 5, 60, 2, 10, 5}
+	if !part.Whole() {
+		longestMinutes = longestMinutes[:1]
+	}
+	for day, minutes := range longestMinutes {
+		longest := minutes * time.Minute
+		from := time.Duration(random.Int64N(int64(burstBuilds * submitEvery)))
+		days = append(days, burst{
+			chores:  newChores(random, fmt.Sprint("day", day+1), burstBuilds, longest),
+			drained: absence{random.IntN(len(fleetProcessors)), from, from + 10*time.Second + time.Duration(random.Int64N(int64(longest/2)))},
+		})
+	}
+	return days
+}
+
+// week is a farm, and the figures of what has happened in it.
+type week struct {
+	*unequalFarm
+	fleet []hardware
+	lots  *rand.Rand // of the naive scheduler
+
+	mu sync.Mutex // guards what follows
+	// These lists have a line for each case.
+	failed, fined, slashed, lacking []string
+	finedInQueue                    []string // see lapsedInQueue; these fines are not in fined
+	queueFines                      escrow.Credits
+	suspended                       map[string]bool
+	orders, stopped                 int
+	lostStake                       escrow.Credits
+	longestWait                     time.Duration // for a builder
+	// These lists have the time of each burst: in the farm, with the naive scheduler, and with that scheduler's worst luck.
+	took, naive, unlucky []time.Duration
+}
+
+func playWeek(t *testing.T, dir string, seed uint64, pool string, rules build.Rules) *week {
+	random := rand.New(rand.NewPCG(seed, 0))
+	w := &week{fleet: newFleet(random), lots: rand.New(rand.NewPCG(seed, 1)), suspended: map[string]bool{}}
+	inUnequalFarm(t, dir, pool, rules, w.fleet, func() float64 { return 1 }, func(f *unequalFarm) {
+		w.unequalFarm = f
+		for _, day := range newWeek(random) {
+			w.play(day)
+		}
+		w.askTooMuch()
+		for _, s := range f.sellers {
+			if pool != poolHouse {
+				f.read(func(state *raftfsm.State) { w.lostStake += fleetStake - state.WholeStake(s.signer.ID) })
+			}
+		}
+	})
+	return w
+}
+
+// play submits a burst from all accounts in turn, and compares its time with the naive scheduler's.
+func (w *week) play(day burst) {
+	began := time.Now()
+	var draining, building sync.WaitGroup
+	draining.Go(func() {
+		name := w.sellers[day.drained.machine].name
+		time.Sleep(day.drained.from)
+		w.mustRun("worker", "drain", name, "--detach", "--key", w.keyOf(name))
+		time.Sleep(day.drained.until - time.Since(began))
+		w.mustRun("worker", "drain", name, "--undo", "--key", w.keyOf(name))
+	})
+	var errands []*errand
+	for i, c := range day.chores {
+		e := &errand{chore: c, arrives: time.Duration(i) * submitEvery}
+		errands = append(errands, e)
+		building.Go(func() {
+			time.Sleep(e.arrives)
+			if err := w.build(i%len(w.buyers), e); err != nil {
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				w.failed = append(w.failed, fmt.Sprintf("%v is refused: %v", c, err))
+			}
+		})
+	}
+	building.Wait()
+	w.took = append(w.took, time.Since(began))
+	draining.Wait()
+	time.Sleep(30 * time.Second) // the drained machine states its rate again
+	naive := naiveScheduler{fleet: w.fleet, drained: day.drained, choose: cheapest(w.fleet)}
+	if w.pool == poolHouse {
+		naive.choose = byLot(w.lots)
+	}
+	w.naive = append(w.naive, naive.finish(errands))
+	w.unlucky = append(w.unlucky, naive.slowestFinish(w.lots, errands))
+}
+
+// askTooMuch orders as many processors as only the largest machine has. A pool with prices may refuse that, if it names
+// the size that works.
+func (w *week) askTooMuch() {
+	err := w.build(0, &errand{chore: chore{name: "huge", processors: slices.Max(fleetProcessors), work: time.Second}})
+	refused, ok := errors.AsType[*api.RefusedError](err)
+	advised := ok && refused.Code == build.CodeTooFew && strings.Contains(err.Error(), fmt.Sprint("--cpus ", mostProcessors))
+	if err != nil && (!advised || w.pool == poolHouse) {
+		w.failed = append(w.failed, fmt.Sprint("the largest build is refused: ", err))
+	}
+}
+
+// build orders a build, waits for its end, and counts it. It fills in the machines of e. The error is the farm's refusal.
+func (w *week) build(account int, e *errand) error {
+	o := w.order(e.chore)
+	o.ExpectTime = e.usualTime()
+	id, err := w.buyers[account].Submit(w.ctx, o)
+	if err != nil {
+		return err
+	}
+	settled := w.follow(w.buyers[account], id)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.orders++
+	w.stopped += len(settled) - 1
+	if last := settled[len(settled)-1]; !succeeded(last) {
+		w.failed = append(w.failed, fmt.Sprintf("%v ends as %s, %s: %s", e.chore, last.Verdict, last.Status, last.Reason))
+	}
+	w.read(func(state *raftfsm.State) {
+		for _, view := range settled {
+			b, _ := state.Build(build.ID(view.Id))
+			w.count(e.chore, view, b)
+			w.noteMachines(e, b)
+		}
+		for _, s := range w.sellers {
+			if state.Suspended(s.signer.ID) {
+				w.suspended[s.name] = true
+			}
+		}
+	})
+	return nil
+}
+
+// count adds a settled build to the figures.
+func (w *week) count(c chore, view *gavelv1.Build, b *build.Build) {
+	var runs []string
+	var slashed, lacking bool
+	for i := range b.Attempts {
+		a := &b.Attempts[i]
+		s := w.sellers[w.machineOf(a.Worker)]
+		runs = append(runs, fmt.Sprintf("%v run on %d processors of speed %.1f: %v, %v after %v", a.Round, s.processors, s.speed, a.State, a.Opening.Summary.Status,
+			time.Duration(max(0, a.CommittedAt-a.StartedAt))*time.Millisecond))
+		paid := slices.ContainsFunc(b.Transfers, func(t build.Transfer) bool { return t.To == a.Worker && t.Amount > 0 })
+		lacking = lacking || s.processors < c.processors && paid && overview.Cost(view) > 0
+		slashed = slashed || a.Slashed
+	}
+	line := fmt.Sprintf("%v, %v (%s)", c, b.Verdict, strings.Join(runs, "; "))
+	for _, t := range b.Transfers {
+		switch {
+		case w.machineOf(t.From) < 0 || t.To == t.From || t.Amount == 0:
+		case t.Purpose == "silence" && lapsedInQueue(b, t.From):
+			w.finedInQueue = append(w.finedInQueue, line)
+			w.queueFines += t.Amount
+		default:
+			w.fined = append(w.fined, line)
+		}
+	}
+	if slashed {
+		w.slashed = append(w.slashed, line)
+	}
+	if lacking {
+		w.lacking = append(w.lacking, line)
+	}
+	waitedUntil := b.SettledAt
+	if len(b.Attempts) > 0 {
+		waitedUntil = b.Attempts[0].AssignedAt
+	}
+	w.longestWait = max(w.longestWait, time.Duration(waitedUntil-b.SubmittedAt)*time.Millisecond)
+}
+
+// lapsedInQueue reports whether a validator reached its deadline before it could begin, although it sent heartbeats.
+//
+// BUG(week): the farm fines such a worker. Build.engage counts the builds ahead of a validator as if each had the new build's
+// time limit. So a short build lapses while it waits for the slot or the memory of a long one.
+func lapsedInQueue(b *build.Build, worker build.ID) bool {
+	return slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool {
+		return a.Worker == worker && a.Seat > 0 && a.State == build.AttemptSilent && a.GaveUp && a.StartedAt == 0
+	})
+}
+
+// noteMachines gives e the builder and the first validators of b.
+func (w *week) noteMachines(e *errand, b *build.Build) {
+	e.validators = nil
+	for _, a := range b.Round(build.RoundFirst) {
+		if a.Seat == 0 {
+			e.builder = w.machineOf(a.Worker)
+		} else if int(a.Seat) > len(e.validators) {
+			e.validators = append(e.validators, w.machineOf(a.Worker))
+		}
+	}
+}
+
+// ratios returns the time of each burst as a multiple of the naive scheduler's.
+func (w *week) ratios() (each []float64) {
+	for i := range w.took {
+		each = append(each, w.took[i].Seconds()/w.naive[i].Seconds())
+	}
+	return each
+}
+
+func totalTime(times []time.Duration) (sum time.Duration) {
+	for _, d := range times {
+		sum += d
+	}
+	return sum.Round(time.Second)
+}
+
+func (w *week) String() string {
+	return fmt.Sprintf("%d orders, %d without a result, %d stopped and sent again; %d fines, %d of them for a wait in a queue, %d builds with a slash, %v credits of stake lost, "+
+		"%d workers suspended; %d builds paid for processors that a machine lacked; longest wait for a builder %v; "+
+		"the bursts take %v, and %v with the naive scheduler (%v with its worst luck); ratios %.2f",
+		w.orders, len(w.failed), w.stopped, len(w.fined)+len(w.finedInQueue), len(w.finedInQueue), len(w.slashed), w.lostStake, len(w.suspended), len(w.lacking), w.longestWait.Round(time.Second),
+		totalTime(w.took), totalTime(w.naive), totalTime(w.unlucky), w.ratios())
+}
+
+func (w *week) check(t *testing.T) {
+	for what, cases := range map[string][]string{
+		"no result": w.failed, "an honest worker is fined": w.fined, "an honest worker is slashed": w.slashed, "paid for lacking processors": w.lacking,
+	} {
+		for _, line := range cases {
+			t.Errorf("%s: %s", what, line)
+		}
+	}
+	for _, line := range w.finedInQueue {
+		t.Logf("known fault: an honest validator is fined before it could begin: %s", line)
+	}
+	if w.lostStake != w.queueFines || len(w.suspended) > 0 {
+		t.Errorf("honest workers have lost %v credits of stake, %v of them for waits in a queue, and these were suspended: %v", w.lostStake, w.queueFines, w.suspended)
+	}
+	w.checkBursts(t)
+}
+
+// checkBursts holds the bursts to mostBurstRatio. One burst can miss it by luck, because neither scheduler looks at speed
+// and a moment decides which machine is free for the longest build. So such a burst is logged. The test fails if the mean
+// of a whole week misses the ratio, or if one burst takes twice as long as the naive scheduler with its worst luck.
+func (w *week) checkBursts(t *testing.T) {
+	ratios := w.ratios()
+	var sum float64
+	for i, ratio := range ratios {
+		sum += ratio
+		if ratio <= mostBurstRatio {
+			continue
+		}
+		report := t.Logf
+		if w.took[i].Seconds() > 2*w.unlucky[i].Seconds() {
+			report = t.Errorf
+		}
+		report("burst %d misses the ratio of %.2f: it takes %v, which is %.2f times the naive scheduler's %v. With its worst luck, that scheduler takes %v",
+			i+1, mostBurstRatio, w.took[i].Round(time.Second), ratio, w.naive[i].Round(time.Second), w.unlucky[i].Round(time.Second))
+	}
+	if mean := sum / float64(len(ratios)); part.Whole() && mean > mostBurstRatio {
+		t.Errorf("the mean ratio of the bursts is %.2f, want at most %.2f", mean, mostBurstRatio)
+	}
+}
