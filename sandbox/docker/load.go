@@ -55,6 +55,8 @@ var errLoaded = errors.New("the engine has stopped reading the archive")
 
 // send sends an image archive to the engine's load API. The engine reports a failure in the body of its response.
 func (r *Runner) send(ctx context.Context, archive io.Reader) error {
+	// An engine that has restarted has cut the idle connections, and net/http cannot send a stream again.
+	_ = r.engine.Close() // it closes only those connections, and never fails
 	answer, err := r.engine.ImageLoad(ctx, archive)
 	if err != nil {
 		return err
