@@ -93,6 +93,7 @@ func TestAnActionCostsFewRequestsToS3(t *testing.T) {
 	kinds, sum := bucket.Requests()
 	// Probes of the bucket's health follow the clock, and so this machine's load. The listings are those of gc. Only accepted requests count.
 	sum -= min(kinds["HEAD blobs"], coordinators*int(time.Since(began)/(2*time.Second))) + kinds["GET list"] + kinds["PUT again"]
+	sum -= min(kinds["GET farm"], 2*coordinators) // for gc, each coordinator reads the owner's mark before it sweeps and before it reports
 	t.Logf("%d actions: %v", actions, kinds)
 	if sum > 10*actions {
 		t.Errorf("%d actions have cost %d requests, want at most 10 each", actions, sum)
