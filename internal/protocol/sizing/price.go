@@ -38,9 +38,9 @@ type Caps struct{ Price, Budget *credits }
 // Estimate is how long a build is expected to run.
 type Estimate struct {
 	Millis int64
-	// Guess is true if Millis is not backed by a comparable earlier run. A guessed time is not declared to a pool with flat
-	// prices. In a pool that pays by run time, a build with a guessed time always gets validators, unless its sampling rate
-	// is 0. The reason is that a build without validators is charged for its declared time.
+	// Guess is true if Millis is not backed by a comparable earlier run. A pool with flat prices learns a guessed time only
+	// for a build that is larger than a slot. In a pool that pays by run time, a build with a guessed time always gets
+	// validators, unless its sampling rate is 0. The reason is that a build without validators is charged for its declared time.
 	Guess bool
 	// Outran is the time in milliseconds after which an earlier run was stopped, or 0. The next run gets more time.
 	Outran int64
@@ -54,11 +54,13 @@ func After(millis int64) Estimate { return Estimate{Millis: 2 * millis, Guess: t
 //
 // In a pool that pays by run time, it also sets the maximum price and the budget to the lowest values that this size
 // needs. It returns an error if these exceed the user's limits, the argument `caps`. In any other pool with prices, it
-// leaves t unchanged if the run time is only a guess.
+// leaves t unchanged if the run time is only a guess and the build fits into a slot. A larger build always declares its
+// size, so that it goes to a machine that is large enough.
 func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
 	s.Millis = min(max(1, e.Millis), t.TimeoutMillis)
 	if pool.Lane != build.LaneRate {
-		if !e.Guess || pool.Lane == build.LaneHouse { // a private pool has no bids, and its statements need the cores
+		private := pool.Lane == build.LaneHouse // it has no bids, and its statements need the cores
+		if !e.Guess || private || s.Need() != (build.Need{}) {
 			t.Size = s
 		}
 		return nil

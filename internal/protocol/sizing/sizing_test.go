@@ -98,3 +98,21 @@ func TestStoppedBuildsReachTheirTimeout(t *testing.T) {
 		}
 	}
 }
+
+// The first action of a kind from Bazel declared no size in a spot pool, so a machine with too few processors could win it.
+func TestALargeBuildDeclaresItsSizeAlsoWithAGuessedTime(t *testing.T) {
+	for _, lane := range []build.Lane{build.LaneSpot, build.LaneLease, build.LaneBatch, build.LaneLottery} {
+		for size, declared := range map[build.Size]bool{
+			{CPUMillis: 1000}:                       false,
+			{CPUMillis: 1000, MemoryBytes: 2 << 30}: false,
+			{CPUMillis: 2000}:                       true,
+			{CPUMillis: 1000, MemoryBytes: 6 << 30}: true,
+		} {
+			terms := &build.Terms{TimeoutMillis: 60_000}
+			err := Declare(terms, &build.Pool{Lane: lane}, size, Estimate{Millis: 1000, Guess: true}, Caps{})
+			if err != nil || terms.Size.Declared() != declared || terms.Size.Need() != size.Need() {
+				t.Errorf("%v, %+v: the terms declare %+v, %v", lane, size, terms.Size, err)
+			}
+		}
+	}
+}
