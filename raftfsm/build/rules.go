@@ -49,7 +49,7 @@ const fairDraft = 3
 
 // sizedDraft is the number of the draft (the development revision) of RulesSized. Raise it with each change of those
 // rules until they are released.
-const sizedDraft = 1
+const sizedDraft = 2
 
 // Rule is one rule of the market. Its value is the version of the rules that introduced it. Code tests for a rule by
 // name with [Rules.Has]; only this file compares versions.
@@ -200,6 +200,7 @@ const (
 
 	RuleThirdTranscript     = Rule(RulesSized) // a transcript has version 3, and its claim ends with that number
 	RuleMachineSizes        = Rule(RulesSized) // a worker states its processors, and a build goes to machines that have room for its size
+	RuleEarlierRunsAwaited  = Rule(RulesSized) // an assignment that has not started does not run out while its worker runs an earlier one
 	RuleRemainingAsked      = Rule(RulesSized) // a private pool without a panel asks its remaining machines before it outvotes a repeated result
 	RuleSharedDissent       = Rule(RulesSized) // without a panel, an outvoted result that two machines share gives no penalty points
 	RuleSizedCeiling        = Rule(RulesSized) // a ceiling is at least the build's size times the admin's rate, and a build records the bid that it keeps out

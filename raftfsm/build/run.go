@@ -2,6 +2,7 @@ package build
 
 import (
 	"cmp"
+	"slices"
 
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -46,6 +47,9 @@ func (b *Build) engage(e *Env, a *Attempt) {
 		waiting = int64(w.Engaged)
 	}
 	a.LeaseUntil, a.BoundUntil = e.Now+b.Lease(e.Params), e.Now+b.maxAttemptMillis(e, a.Round, a.Seat)*(1+waiting)
+	if waiting > 0 && b.Rules.Has(RuleEarlierRunsAwaited) { // a long worker timeout puts the first heartbeat far off
+		a.BoundUntil += b.lackingMillis(e, a)
+	}
 	e.engage(a.Worker)
 }
 
@@ -94,6 +98,7 @@ func (b *Build) Heartbeat(e *Env, worker, lease ID) Outcome {
 		return out
 	}
 	b.shareTime(e, a)
+	b.waitInLine(e, a)
 	a.LeaseUntil = e.Now + b.Lease(e.Params)
 	return Outcome{Subject: lease}
 }
@@ -230,6 +235,32 @@ func (b *Build) shareTime(e *Env, a *Attempt) {
 		passed := e.Now - (a.LeaseUntil - b.Lease(e.Params))
 		a.BoundUntil += passed * int64(w.Engaged-w.Slots) / int64(w.Engaged)
 	}
+}
+
+// waitInLine extends the time limit of an attempt that has not started, while its worker runs an earlier assignment. A
+// short build may have to wait for the slot or the memory of a long one. It is called at each heartbeat, and applies
+// under RuleEarlierRunsAwaited.
+//
+// A worker may learn of two assignments in either order, so one that came a worker timeout later counts as earlier too.
+// Still later ones do not count, so the wait has an end.
+func (b *Build) waitInLine(e *Env, a *Attempt) {
+	if !b.Rules.Has(RuleEarlierRunsAwaited) || a.State != AttemptAssigned || a.Deferred || b.lackingMillis(e, a) == 0 {
+		return
+	}
+	earlier := func(other Attempt) bool {
+		return other.Worker == a.Worker && other.State == AttemptStarted && other.AssignedAt <= a.AssignedAt+b.Lease(e.Params)
+	}
+	if slices.ContainsFunc(e.BuildsOf(a.Worker), func(other *Build) bool { return slices.ContainsFunc(other.Attempts, earlier) }) {
+		a.BoundUntil += b.lackingMillis(e, a)
+	}
+}
+
+// lackingMillis returns what the time limit of a waiting attempt lacks, if the attempt's own time is to be left at the next
+// heartbeat. The result is a multiple of that own time, which an audit checks.
+func (b *Build) lackingMillis(e *Env, a *Attempt) int64 {
+	own := b.maxAttemptMillis(e, a.Round, a.Seat)
+	lacking := max(0, e.Now+b.Lease(e.Params)+own-a.BoundUntil)
+	return (lacking + own - 1) / own * own
 }
 
 // dismiss ends the build's assignments that are still active, at no cost to their workers.

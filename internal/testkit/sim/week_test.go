@@ -90,8 +90,6 @@ type week struct {
 	mu sync.Mutex // guards what follows
 	// These lists have a line for each case.
 	failed, fined, slashed, lacking []string
-	finedInQueue                    []string // see lapsedInQueue; these fines are not in fined
-	queueFines                      escrow.Credits
 	suspended                       map[string]bool
 	orders, stopped                 int
 	lostStake                       escrow.Credits
@@ -211,12 +209,7 @@ func (w *week) count(c chore, view *gavelv1.Build, b *build.Build) {
 	}
 	line := fmt.Sprintf("%v, %v (%s)", c, b.Verdict, strings.Join(runs, "; "))
 	for _, t := range b.Transfers {
-		switch {
-		case w.machineOf(t.From) < 0 || t.To == t.From || t.Amount == 0:
-		case t.Purpose == "silence" && lapsedInQueue(b, t.From):
-			w.finedInQueue = append(w.finedInQueue, line)
-			w.queueFines += t.Amount
-		default:
+		if w.machineOf(t.From) >= 0 && t.To != t.From && t.Amount != 0 {
 			w.fined = append(w.fined, line)
 		}
 	}
@@ -231,16 +224,6 @@ func (w *week) count(c chore, view *gavelv1.Build, b *build.Build) {
 		waitedUntil = b.Attempts[0].AssignedAt
 	}
 	w.longestWait = max(w.longestWait, time.Duration(waitedUntil-b.SubmittedAt)*time.Millisecond)
-}
-
-// lapsedInQueue reports whether a validator reached its deadline before it could begin, although it sent heartbeats.
-//
-// BUG(week): the farm fines such a worker. Build.engage counts the builds ahead of a validator as if each had the new build's
-// time limit. So a short build lapses while it waits for the slot or the memory of a long one.
-func lapsedInQueue(b *build.Build, worker build.ID) bool {
-	return slices.ContainsFunc(b.Attempts, func(a build.Attempt) bool {
-		return a.Worker == worker && a.Seat > 0 && a.State == build.AttemptSilent && a.GaveUp && a.StartedAt == 0
-	})
 }
 
 // noteMachines gives e the builder and the first validators of b.
@@ -271,10 +254,10 @@ func totalTime(times []time.Duration) (sum time.Duration) {
 }
 
 func (w *week) String() string {
-	return fmt.Sprintf("%d orders, %d without a result, %d stopped and sent again; %d fines, %d of them for a wait in a queue, %d builds with a slash, %v credits of stake lost, "+
+	return fmt.Sprintf("%d orders, %d without a result, %d stopped and sent again; %d fines, %d builds with a slash, %v credits of stake lost, "+
 		"%d workers suspended; %d builds paid for processors that a machine lacked; longest wait for a builder %v; "+
 		"the bursts take %v, and %v with the naive scheduler (%v with its worst luck); ratios %.2f",
-		w.orders, len(w.failed), w.stopped, len(w.fined)+len(w.finedInQueue), len(w.finedInQueue), len(w.slashed), w.lostStake, len(w.suspended), len(w.lacking), w.longestWait.Round(time.Second),
+		w.orders, len(w.failed), w.stopped, len(w.fined), len(w.slashed), w.lostStake, len(w.suspended), len(w.lacking), w.longestWait.Round(time.Second),
 		totalTime(w.took), totalTime(w.naive), totalTime(w.unlucky), w.ratios())
 }
 
@@ -286,11 +269,8 @@ func (w *week) check(t *testing.T) {
 			t.Errorf("%s: %s", what, line)
 		}
 	}
-	for _, line := range w.finedInQueue {
-		t.Logf("known fault: an honest validator is fined before it could begin: %s", line)
-	}
-	if w.lostStake != w.queueFines || len(w.suspended) > 0 {
-		t.Errorf("honest workers have lost %v credits of stake, %v of them for waits in a queue, and these were suspended: %v", w.lostStake, w.queueFines, w.suspended)
+	if w.lostStake != 0 || len(w.suspended) > 0 {
+		t.Errorf("honest workers have lost %v credits of stake, and these were suspended: %v", w.lostStake, w.suspended)
 	}
 	w.checkBursts(t)
 }
