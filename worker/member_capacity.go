@@ -13,6 +13,25 @@ import (
 // machineSize returns the processors, in thousandths, and the memory that the worker's builds can have. The memory is 0
 // if it is unknown.
 func (c *Config) machineSize() (cpuMillis, memoryBytes int64) {
+	cpuMillis, memoryBytes = c.measureMachine()
+	return cpuMillis, cmp.Or(c.MemoryBytes, memoryBytes)
+}
+
+// ownMemoryBytes is the part of a machine's memory that no command gets, so that the worker survives the command.
+const ownMemoryBytes = 128 << 20
+
+// mostCommandBytes returns the highest memory limit that this machine can keep for a command, or 0 if it is unknown.
+// Above it the machine would run out first, and the kernel may then kill the worker in place of the command.
+func (c *Config) mostCommandBytes() int64 {
+	_, machine := c.measureMachine()
+	if machine == 0 {
+		return 0
+	}
+	return max(c.MemoryBytes, machine-ownMemoryBytes, machine/2)
+}
+
+// measureMachine is like machineSize, but ignores the memory that the configuration states.
+func (c *Config) measureMachine() (cpuMillis, memoryBytes int64) {
 	cpuMillis = min(int64(runtime.NumCPU())*1000, build.MaxCPUMillis) // NumCPU follows the affinity
 	memoryBytes, _ = load.Machine{}.TotalBytes()
 	if c.Sandbox != SandboxDocker { // an engine runs the builds in control groups of its own
@@ -20,7 +39,7 @@ func (c *Config) machineSize() (cpuMillis, memoryBytes int64) {
 		cpuMillis = min(cpuMillis, groupMillis)
 		memoryBytes = min(memoryBytes, groupBytes)
 	}
-	return cpuMillis, cmp.Or(c.MemoryBytes, memoryBytes)
+	return cpuMillis, memoryBytes
 }
 
 // measureRoom updates the largest inputs, image, memory and processors that the worker can accept for one build. After a

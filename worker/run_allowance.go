@@ -71,6 +71,7 @@ func (a allowance) limits(of *action.Action) sandbox.Limits {
 type sizedRunner struct {
 	sandbox.Runner
 	allowance allowance
+	mostBytes int64 // see Config.mostCommandBytes
 	profile   sandbox.Profile
 	// heldUp returns how long other load has delayed the job's commands so far. It is set only for a build of many short
 	// actions, which share one time limit.
@@ -86,6 +87,8 @@ type sizedRunner struct {
 func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	own := s.Limits.WithDefaults()
 	s.Limits, s.Profile = r.allowance.narrow(own), r.profile
+	allowedBytes := s.Limits.MemoryBytes
+	s.Limits.MemoryBytes = lower(allowedBytes, r.mostBytes)
 	before := r.delays()
 	var watch *load.Stopwatch
 	if r.allowance.millis > 0 {
@@ -99,7 +102,9 @@ func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, 
 	if watch != nil {
 		res.RunNanos = int64(watch.Stop(time.Duration(res.RunNanos), time.Duration(res.CPUNanos)))
 	}
-	if res.Status == sandbox.Timeout && s.Limits.TimeMillis < own.TimeMillis || res.Status == sandbox.OOM && s.Limits.MemoryBytes < own.MemoryBytes {
+	if res.Status == sandbox.OOM && s.Limits.MemoryBytes < allowedBytes {
+		res.Detail += "; this worker's machine has no more memory"
+	} else if res.Status == sandbox.Timeout && s.Limits.TimeMillis < own.TimeMillis || res.Status == sandbox.OOM && s.Limits.MemoryBytes < own.MemoryBytes {
 		res.Detail += "; this limit follows from the size that the build declares"
 	}
 	if res.Status == sandbox.Timeout && s.Limits.Quota() != own.Quota() {

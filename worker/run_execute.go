@@ -131,8 +131,9 @@ type sandboxExecutor struct {
 	log         *slog.Logger
 	neighbours  *neighbourTracker
 	memory      *memory
-	rowsAtOnce  int // how many rows of a shift run in parallel, if memory allows
-	otherBuilds int // how many other builds may run at the same time, including extra slots
+	mostBytes   int64 // see Config.mostCommandBytes
+	rowsAtOnce  int   // how many rows of a shift run in parallel, if memory allows
+	otherBuilds int   // how many other builds may run at the same time, including extra slots
 	// inlines lets small outputs stay in memory. It is false if the worker has a custom Executor, which may expect all
 	// outputs on disk.
 	inlines bool
@@ -156,7 +157,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	if s.inlines && j.Vary == 0 { // outputs stay on disk if the environment is varied, because they are compared file by file
 		s.runner = &inliningRunner{Runner: s.runner, small: small}
 	}
-	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, profile: sandbox.Profile(j.profile), ran: map[string]time.Duration{}}
+	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, mostBytes: s.mostBytes, profile: sandbox.Profile(j.profile), ran: map[string]time.Duration{}}
 	s.runner = runner
 	a, err := engine.FetchAction(ctx, s.blobs, j.Action)
 	if err != nil {
