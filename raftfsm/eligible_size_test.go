@@ -101,6 +101,42 @@ func TestAPoolWithPricesRefusesASizeThatTooFewHave(t *testing.T) {
 	}
 }
 
+// A rate pool refused --cpus 64 for lack of stake or credits, and named no size. Its advice for a long build did not
+// name the time.
+func TestARatePoolNamesTheSizeBeforeTheStakeAndTheBalance(t *testing.T) {
+	const sellers = "ask for more --validators. Otherwise the sellers need more stake (gavel worker stake)"
+	for _, c := range []struct {
+		under     build.Rules
+		cpuMillis uint32
+		poor      bool
+		code      build.Code
+		has, ends string
+	}{
+		{build.NewestRules, 64_000, false, build.CodeTooFew, "64 processors", "works is --cpus 8"},
+		{build.NewestRules, 64_000, true, build.CodeTooFew, "64 processors", "works is --cpus 8"},
+		{build.NewestRules, 8_000, false, build.CodeTooFew, "require; give a shorter --expect-time", sellers},
+		{build.NewestRules, 8_000, true, build.CodeFunds, "the balance", "add credits"},
+		{build.RulesFair, 64_000, false, build.CodeTooFew, "require; declare a smaller size", "ask for more --validators"},
+		{build.RulesFair, 64_000, true, build.CodeFunds, "the balance", "add credits"},
+	} {
+		f := newTooledFarm(t, build.LaneRate, "aaaaaaaa", c.under)
+		for w := range f.workers {
+			if c.under.Has(build.RuleMachineSizes) {
+				f.must(f.sizeCommand(w, 'L'))
+			}
+			f.must(f.command(f.workers[w], build.TypeStake, &build.Stake{Amount: -19_950 * credit}))
+		}
+		terms := f.sized(60_000, func(t *build.Terms) { t.Size.CPUMillis = c.cpuMillis })
+		if c.poor {
+			terms.Budget = 200_000 * credit
+		}
+		out := f.refused(c.code, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: terms}))
+		if !strings.Contains(out, c.has) || !strings.HasSuffix(out, c.ends) {
+			t.Errorf("%+v: the refusal is %q", c, out)
+		}
+	}
+}
+
 func TestAPrivatePoolPrefersALargeBuilderAndRunsEveryBuild(t *testing.T) {
 	f := newSizedFarm(t, build.LaneHouse, "cccL")
 	for range 5 {

@@ -137,6 +137,9 @@ func (e *Env) fieldUnder(rules Rules, profile Profile, t *Terms, requester ID, o
 		return f, out
 	}
 	if out.Code == CodeTooFew {
+		if refusal, tooLarge := e.tooLargeAtAnyStake(rules, t, members, m); tooLarge {
+			return f, refusal
+		}
 		out.Detail += e.profileHint(profile, t.Platform, otherSandbox) + e.sickHint(all, t.Platform)
 	}
 	if out.Code == CodeTooFew && small > 0 {
@@ -173,11 +176,7 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 	for ; ; f = e.fieldOf(members) {
 		s, out := e.requiredStake(rules, t, f.Domains, m)
 		if out.Code == CodeTooFew && f.Domains < able || rules.Has(RuleStakeWidelyHeld) && e.tooFewHaveStake(t, f.Domains, able) {
-			remedy := "lower --max-price or"
-			if e.Pool.Lane == LaneRate {
-				remedy = "declare a smaller size, sample more builds, lower"
-			}
-			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that the build's price and value at risk require; %s --value-at-risk, or ask for more --validators", able, e.Pool.Domain, f.Domains, needed, remedy)
+			return f, Refuse(CodeTooFew, "too few independent validators: of %d %ss that could serve this build, %d have the stake of %s credits that the build's price and value at risk require; %s", able, e.Pool.Domain, f.Domains, needed, e.stakeAdvice(rules))
 		}
 		if out.Code != Done {
 			return f, out
@@ -198,6 +197,21 @@ func (e *Env) stakedField(rules Rules, t *Terms, members []*Worker, stake stakeO
 		}
 		members = rest
 	}
+}
+
+// stakeAdvice says what helps if too few workers have the stake that a build requires.
+func (e *Env) stakeAdvice(rules Rules) string {
+	advice := "lower --max-price or --value-at-risk, or ask for more --validators"
+	if e.Pool.Lane == LaneRate {
+		advice = "declare a smaller size, sample more builds, lower --value-at-risk, or ask for more --validators"
+	}
+	if !rules.Has(RuleMachineSizes) {
+		return advice
+	}
+	if e.Pool.Lane == LaneRate {
+		advice = "give a shorter --expect-time or --timeout, " + advice
+	}
+	return advice + ". Otherwise the sellers need more stake (gavel worker stake)"
 }
 
 // percent formats parts per million as a percentage.

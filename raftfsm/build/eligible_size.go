@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"gavel/raftfsm/auction"
+	"gavel/raftfsm/escrow"
 )
 
 // A build that declares more processors or memory than a slot has goes to machines that are large enough
@@ -80,6 +81,26 @@ func (e *Env) withinSize(rules Rules, t *Terms, n Need, f Field, stake stakeOf, 
 	}
 	f.Classes = e.classesOf(rules, t.Platform, f.Eligible)
 	return e.largeClasses(rules, t, f, stake, by, small)
+}
+
+// anyStake supposes that a worker has the stake for every build.
+func anyStake(*Worker) escrow.Credits { return escrow.MaxCredits }
+
+// tooLargeAtAnyStake returns the refusal of a build for which too few of the members are large enough, however much stake
+// they have. A rate pool's stake grows with the size, so such a build often lacks the stake too, but more stake would not help.
+func (e *Env) tooLargeAtAnyStake(rules Rules, t *Terms, members []*Worker, by margin) (refusal Outcome, tooLarge bool) {
+	need := needOf(rules, t)
+	if need == (Need{}) || e.house() {
+		return Outcome{}, false
+	}
+	f, out := e.stakedField(rules, t, members, anyStake, by)
+	if out.Code != Done {
+		return Outcome{}, false
+	}
+	if _, ok := e.withinSize(rules, t, need, f, anyStake, by); ok {
+		return Outcome{}, false
+	}
+	return e.sizeRefusal(rules, t, f, anyStake, by), true
 }
 
 // sizeRefusal refuses a build for which too few of the eligible workers f are large enough. It names the largest size

@@ -13,6 +13,11 @@ func Acceptable(e *Env, requester ID, operator string, t *Terms) Outcome {
 	if !ok {
 		return Refuse(CodeUnknownAccount, "the requester has no account")
 	}
+	if a.Available < t.Budget+t.Priority && needOf(e.Rules, t) != (Need{}) { // report missing machines first: credits would not help
+		if _, out := e.Field(t, requester, operator, anyStake); out.Code == CodeTooFew && e.waitForWorkersMillis(t, operator, out) == 0 {
+			return out
+		}
+	}
 	if need := t.Budget + t.Priority; a.Available < need && e.Rules.Has(RuleFinesFollowPay) && t.ValueAtRisk > 0 && t.Budget == t.RiskBudget() {
 		if _, out := e.Field(t, requester, operator, e.wholeStake); out.Code != Done { // report missing workers first: credits would not help
 			return out
