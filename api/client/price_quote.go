@@ -74,39 +74,62 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 		Pool: d.pool.Name, Lane: d.pool.Lane, ExpectedMillis: min(d.estimate.Millis, t.TimeoutMillis), Basis: d.basis,
 		LimitMillis: d.rules.LimitMillis(t), TimeoutMillis: t.TimeoutMillis, SamplePPM: t.SamplePPM, Escrow: int64(t.Budget + t.Priority),
 	}
-	switch d.rules.Lane {
-	case build.LaneHouse:
-		q.PriceKnown = true
-	case build.LaneRate:
-		err = f.quoteRate(ctx, d, &market, q)
-	default:
-		err = f.quoteFlat(ctx, d, q)
-	}
-	if err != nil {
+	if err := f.quotePrices(ctx, d, &market, q); err != nil {
 		return nil, fmt.Errorf("asking for the prices of pool %s: %w", d.pool.Name, refusal.Plain(err))
 	}
 	q.Expected, q.Most = q.Builder+q.Validators+q.Fees, q.Most+int64(t.Priority)
 	return q, nil
 }
 
-// quoteRate estimates a draft's price in a rate pool, from the rates that the available workers currently offer.
-func (f *Farm) quoteRate(ctx context.Context, d *draft, market *build.Market, q *Quote) error {
+// quotePrices fills in the amounts of q, by the rule of the pool's lane.
+func (f *Farm) quotePrices(ctx context.Context, d *draft, market *build.Market, q *Quote) error {
+	if d.rules.Lane == build.LaneHouse {
+		q.PriceKnown = true
+		return nil
+	}
 	list, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
 	if err != nil {
 		return err
 	}
+	large, small := d.splitBySize(list.Workers)
+	if d.rules.Lane == build.LaneRate {
+		quoteRate(d, market, large, q)
+		return nil
+	}
+	return f.quoteFlat(ctx, d, large, small, q)
+}
+
+// splitBySize returns the workers whose machines are large enough for a draft, and the names of the other workers.
+func (d *draft) splitBySize(workers []*gavelv1.Worker) (large []*gavelv1.Worker, small map[string]bool) {
+	if !build.Rules(d.info.Rules).Has(build.RuleMachineSizes) {
+		return workers, nil
+	}
+	small = map[string]bool{}
+	for _, w := range workers {
+		room := build.Room{CPUMillis: w.CpuMillis, MemoryBytes: w.MemoryBytes}
+		if room.Holds(d.terms.Size.Need()) {
+			large = append(large, w)
+		} else {
+			small[w.Name] = true
+		}
+	}
+	return large, small
+}
+
+// quoteRate estimates a draft's price in a rate pool, from the rates that the available workers among large currently offer.
+func quoteRate(d *draft, market *build.Market, large []*gavelv1.Worker, q *Quote) {
 	present := map[string]bool{}
-	for _, w := range list.Workers {
+	for _, w := range large {
 		present[string(w.Id)] = !w.Absent && !w.Draining
 	}
 	e, rules := market.Estimate(d.rules, d.terms, func(worker build.ID) bool { return present[string(worker[:])] }), &d.rules.Rate
 	q.Rate, q.ValidatorRate, q.CPUMillis = int64(e.Rate), int64(rules.ValidatorRate), rules.PaidCPUMillis(d.terms.Size)
 	q.Builder, q.Validators, q.Most, q.PriceKnown = int64(e.Builder), int64(e.Validators), int64(e.Most), len(market.Rates()) > 0
-	return nil
 }
 
 // quoteFlat fills in q for a pool with prices that is not a rate pool. It estimates the builder's price from the pool's newest paid builds.
-func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
+// large and small are the results of splitBySize.
+func (f *Farm) quoteFlat(ctx context.Context, d *draft, large []*gavelv1.Worker, small map[string]bool, q *Quote) error {
 	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: salesAsked, SoldIn: d.pool.Name})
 	if err != nil {
 		return err
@@ -118,7 +141,9 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 	usual := func(figure func(*gavelv1.Build) int64, most escrow.Credits) escrow.Credits {
 		var all []int64
 		for _, b := range sales {
-			all = append(all, figure(b))
+			if !small[b.Winner] {
+				all = append(all, figure(b))
+			}
 		}
 		if q.PriceKnown = len(all) > 0; !q.PriceKnown {
 			return most
@@ -133,7 +158,7 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 		q.Builder, q.PriceKnown = int64(min(params.ValidatorFee, params.UploadFee)), true
 	default:
 		own := slices.DeleteFunc(slices.Clone(d.earlier), unpaid)
-		sellers, err := f.sellersOf(ctx, d, slices.Concat(sales, own))
+		sellers, err := f.sellersOf(ctx, d, large, slices.Concat(sales, own))
 		if err != nil {
 			return err
 		}
@@ -141,6 +166,7 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, q *Quote) error {
 			q.Builder, q.PriceKnown = int64(auctionPrice(sellers, t, d.rules.Settings.Chance)), true
 			break
 		}
+		own = slices.DeleteFunc(own, func(b *gavelv1.Build) bool { return small[b.Winner] })
 		if len(own) > 0 { // without bids, this command's last price is the best guide
 			sales = own[:1]
 		}

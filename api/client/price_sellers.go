@@ -113,15 +113,11 @@ func auctionPrice(sellers []*seller, t *build.Terms, chance uint32) escrow.Credi
 	return max(0, bids[min(max(1, int(chance)), len(bids)-1)])
 }
 
-// sellersOf returns the present workers that have bid in the given sales. It returns none if the draft's price does not
+// sellersOf returns those of the workers that are present and have bid in the given sales. It returns none if the draft's price does not
 // follow from the bids alone.
-func (f *Farm) sellersOf(ctx context.Context, d *draft, sales []*gavelv1.Build) ([]*seller, error) {
+func (f *Farm) sellersOf(ctx context.Context, d *draft, workers []*gavelv1.Worker, sales []*gavelv1.Build) ([]*seller, error) {
 	if d.rules.Lane != build.LaneSpot || len(d.terms.Value.Steps) != 1 || len(sales) == 0 {
 		return nil, nil
-	}
-	workers, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
-	if err != nil {
-		return nil, err
 	}
 	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{ReadsRules: uint32(build.NewestRules)})
 	if err != nil {
@@ -142,7 +138,7 @@ func (f *Farm) sellersOf(ctx context.Context, d *draft, sales []*gavelv1.Build) 
 		return nil, err
 	}
 	recent := slices.DeleteFunc(slices.Clone(sales), func(b *gavelv1.Build) bool { return !me.owns(b) || b.SubmittedMillis < d.info.FarmMillis-waryMillis })
-	return presentSellers(workers.Workers, d.rules.Domain, rates, sales, recent), nil
+	return presentSellers(workers, d.rules.Domain, rates, sales, recent), nil
 }
 
 // bidsIn returns the bids in some sales, by the worker's name.

@@ -1,0 +1,49 @@
+package client
+
+import (
+	"testing"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// A build of two processors was quoted the price of a seller with one, and cost half as much again.
+func TestAQuoteCountsOnlySellersThatAreLargeEnough(t *testing.T) {
+	market, sale := new(build.Market), new(gavelv1.Build)
+	market.Epoch.Last = new(build.Clearing)
+	var workers []*gavelv1.Worker
+	for i, price := range []escrow.Credits{5_000, 8_000, 10_000, 12_000} {
+		id, name := build.ID{byte(i + 1)}, string(rune('a'+i))
+		scale := uint32(1 + i/2)
+		workers = append(workers, &gavelv1.Worker{Id: id[:], Name: name, Operator: name, CpuMillis: scale * 1000, MemoryBytes: uint64(scale) << 32})
+		market.Epoch.Last.Asks = append(market.Epoch.Last.Asks, build.Ask{Worker: id, Operator: id, Price: price})
+		sale.Opened = append(sale.Opened, &gavelv1.Bid{Worker: name, Price: int64(price)})
+	}
+	for _, c := range []struct {
+		rules build.Rules
+		size  build.Size
+		want  escrow.Credits
+	}{
+		{build.NewestRules, build.Size{CPUMillis: 1000}, 8_000},
+		{build.NewestRules, build.Size{CPUMillis: 2000}, 12_000},
+		{build.NewestRules, build.Size{MemoryBytes: 6 << 30}, 12_000},
+		{build.RulesFair, build.Size{MemoryBytes: 6 << 30}, 8_000}, // these rules ignore a machine's size
+	} {
+		d := &draft{
+			info:  &gavelv1.InfoResponse{Rules: uint32(c.rules)},
+			rules: &build.Pool{Lane: build.LaneRate, Rate: build.DefaultRateRules()},
+			terms: &build.Terms{Size: c.size, TimeoutMillis: 600_000, Reserve: escrow.One},
+		}
+		large, small := d.splitBySize(workers)
+		if small["a"] != (c.want == 12_000) || small["d"] {
+			t.Errorf("%+v: too small are %v", c, small)
+		}
+		var q Quote
+		quoteRate(d, market, large, &q)
+		sellers := presentSellers(large, build.DomainOperator, nil, []*gavelv1.Build{sale}, nil)
+		if spot := auctionPrice(sellers, d.terms, 0); spot != c.want || q.Rate != int64(c.want) {
+			t.Errorf("%+v: the auction's price is %d, and the rate is %d", c, spot, q.Rate)
+		}
+	}
+}
