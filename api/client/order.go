@@ -231,7 +231,7 @@ func (f *Farm) Place(ctx context.Context, order *Order) (*Placed, error) {
 		f.Tell("%s", d.guessNotice())
 	}
 	if warning := sizeWarning(d.pool, terms.Size.Need()); warning != "" {
-		f.Tell("%s", warning)
+		f.Tell("warning: %s", warning)
 	}
 	store, err := f.blobs()
 	if err != nil {

@@ -183,5 +183,5 @@ func sizeWarning(pool *gavelv1.Pool, need build.Need) string {
 	if !common.Holds(build.Need{MemoryBytes: need.MemoryBytes}) {
 		has.MemoryBytes = common.MemoryBytes
 	}
-	return fmt.Sprintf("warning: too few machines of pool %s have %s, so a run of this build may get only %s", pool.Name, need, has)
+	return fmt.Sprintf("too few machines of pool %s have %s, so a run of this build may get only %s", pool.Name, need, has)
 }

@@ -15,8 +15,8 @@ func TestAPrivatePoolWarnsOfASizeThatItLacks(t *testing.T) {
 		want string
 	}{
 		{private, build.Need{MemoryBytes: 8 << 30}, ""},
-		{private, build.Need{CPUMillis: 2500, MemoryBytes: 4 << 30}, "warning: too few machines of pool own have 2.5 processors and 4096 MiB of memory, so a run of this build may get only 1 processor"},
-		{private, build.Need{MemoryBytes: 9 << 30}, "warning: too few machines of pool own have 9216 MiB of memory, so a run of this build may get only 8192 MiB of memory"},
+		{private, build.Need{CPUMillis: 2500, MemoryBytes: 4 << 30}, "too few machines of pool own have 2.5 processors and 4096 MiB of memory, so a run of this build may get only 1 processor"},
+		{private, build.Need{MemoryBytes: 9 << 30}, "too few machines of pool own have 9216 MiB of memory, so a run of this build may get only 8192 MiB of memory"},
 		{&gavelv1.Pool{Lane: private.Lane}, build.Need{CPUMillis: 64_000}, ""}, // an earlier release
 		{&gavelv1.Pool{Lane: build.LaneRate.String(), CommonCpuMillis: 1000}, build.Need{CPUMillis: 64_000}, ""},
 	} {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -46,6 +47,9 @@ type Quote struct {
 	LimitMillis    int64  `json:"limit_millis"`         // the time after which a run is stopped
 	TimeoutMillis  int64  `json:"timeout_millis"`
 	SamplePPM      uint32 `json:"sample_ppm"` // the probability of a rebuild, in millionths
+
+	// Warning says why the build would probably be refused, wait, find no builder or get a smaller machine.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Quote estimates the cost of an order, without uploading or submitting anything. It uses only public prices, from
@@ -58,7 +62,11 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	if d.pool.Closed {
 		return nil, refusal.Because(fmt.Errorf("pool %s is closed, so it takes no builds: choose another pool with --pool", d.pool.Name))
 	}
-	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: d.pool.Name, ReadsRules: uint32(build.NewestRules)})
+	t := d.terms
+	if err := t.Validate(sizing.Params(d.info), d.rules); err != nil {
+		return nil, refusal.Because(err)
+	}
+	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: d.pool.Name, ReadsRules: uint32(build.NewestRules), Terms: wire.Encode(t)})
 	if err != nil {
 		return nil, fmt.Errorf("asking for pool %s: %w", d.pool.Name, refusal.Plain(err))
 	}
@@ -66,19 +74,27 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 	if len(pools.Pools) != 1 || wire.Decode(pools.Pools[0].Rules, d.rules) != nil || wire.Decode(pools.Pools[0].Market, &market) != nil {
 		return nil, fmt.Errorf("this gavel release cannot read the rules of pool %s: use the same gavel release as the farm", d.pool.Name)
 	}
-	t := d.terms
-	if err := t.Validate(sizing.Params(d.info), d.rules); err != nil {
-		return nil, refusal.Because(err)
-	}
 	q := &Quote{
 		Pool: d.pool.Name, Lane: d.pool.Lane, ExpectedMillis: min(d.estimate.Millis, t.TimeoutMillis), Basis: d.basis,
 		LimitMillis: d.rules.LimitMillis(t), TimeoutMillis: t.TimeoutMillis, SamplePPM: t.SamplePPM, Escrow: int64(t.Budget + t.Priority),
 	}
+	q.Warning = cmp.Or(obstacleWarning(pools.Obstacle), sizeWarning(d.pool, t.Size.Need()))
 	if err := f.quotePrices(ctx, d, &market, q); err != nil {
 		return nil, fmt.Errorf("asking for the prices of pool %s: %w", d.pool.Name, refusal.Plain(err))
 	}
 	q.Expected, q.Most = q.Builder+q.Validators+q.Fees, q.Most+int64(t.Priority)
 	return q, nil
+}
+
+// obstacleWarning says what the farm would do with a build that cannot begin, and why. It returns "" if o is nil.
+func obstacleWarning(o *gavelv1.Obstacle) string {
+	switch {
+	case o == nil:
+		return ""
+	case o.WaitMillis > 0:
+		return "this build would wait for workers: " + o.Why
+	}
+	return "the farm would refuse this build: " + o.Why
 }
 
 // quotePrices fills in the amounts of q, by the rule of the pool's lane.
@@ -164,6 +180,7 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, large []*gavelv1.Worker,
 		}
 		if len(sellers) > 0 {
 			q.Builder, q.PriceKnown = int64(auctionPrice(sellers, t, d.rules.Settings.Chance)), true
+			q.Warning = cmp.Or(q.Warning, lowPriceWarning(sellers, t))
 			break
 		}
 		own = slices.DeleteFunc(own, func(b *gavelv1.Build) bool { return small[b.Winner] })

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"strings"
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -44,6 +45,34 @@ func TestAQuoteCountsOnlySellersThatAreLargeEnough(t *testing.T) {
 		sellers := presentSellers(large, build.DomainOperator, nil, []*gavelv1.Build{sale}, nil)
 		if spot := auctionPrice(sellers, d.terms, 0); spot != c.want || q.Rate != int64(c.want) {
 			t.Errorf("%+v: the auction's price is %d, and the rate is %d", c, spot, q.Rate)
+		}
+	}
+}
+
+// A build of 50 minutes was quoted "builder 10" without a word, and the lowest bid was 60.
+func TestAQuoteNamesTheMaximumPriceThatABuildNeeds(t *testing.T) {
+	sellers := []*seller{
+		{rate: 12_000, bids: []pastBid{{720_000, build.Size{}, 600_000}}},
+		{rate: 10_000, bids: []pastBid{{600_000, build.Size{}, 600_000}}},
+	}
+	terms := &build.Terms{Reserve: 10 * escrow.One, TimeoutMillis: 3_600_000, Size: build.Size{Millis: 3_000_000, CPUMillis: 2000}}
+	if got := lowPriceWarning(sellers, terms); !strings.HasSuffix(got, "give --max-price 60 or more") {
+		t.Errorf("with too low a price the warning is %q", got)
+	}
+	terms.Reserve = 60 * escrow.One
+	if got := lowPriceWarning(sellers, terms); got != "" {
+		t.Errorf("with the named price the warning is %q", got)
+	}
+}
+
+func TestAQuoteTellsARefusalFromAWait(t *testing.T) {
+	for want, o := range map[string]*gavelv1.Obstacle{
+		"": nil,
+		"the farm would refuse this build: too large": {Why: "too large"},
+		"this build would wait for workers: too few":  {Why: "too few", WaitMillis: 1},
+	} {
+		if got := obstacleWarning(o); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -111,6 +112,16 @@ func auctionPrice(sellers []*seller, t *build.Terms, chance uint32) escrow.Credi
 		return t.Reserve
 	}
 	return max(0, bids[min(max(1, int(chance)), len(bids)-1)])
+}
+
+// lowPriceWarning names the maximum price that a build needs if all sellers will probably ask for more than it offers.
+// Otherwise it returns "".
+func lowPriceWarning(sellers []*seller, t *build.Terms) string {
+	lowest := slices.MinFunc(sellers, func(a, b *seller) int { return cmp.Compare(a.bid(t), b.bid(t)) }).bid(t)
+	if lowest <= t.Reserve {
+		return ""
+	}
+	return fmt.Sprintf("this build would probably find no builder. It offers at most %s credits, and the lowest bid will be about %s: give --max-price %[2]s or more", t.Reserve, lowest)
 }
 
 // sellersOf returns those of the workers that are present and have bid in the given sales. It returns none if the draft's price does not

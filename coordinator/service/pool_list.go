@@ -6,6 +6,9 @@ import (
 	"encoding/hex"
 	"slices"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/internal/ability"
 	"gavel/internal/protocol/poolsize"
@@ -31,6 +34,11 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 			return nil, err
 		}
 	}
+	if len(r.Terms) > 0 {
+		if out.Obstacle, err = s.obstacleTo(caller, r.Terms); err != nil {
+			return nil, err
+		}
+	}
 	older := !build.Rules(r.ReadsRules).Has(build.RuleRates)
 	s.FSM.Read(func(st *raftfsm.State) {
 		out.FarmMillis = s.Clock.Now(st)
@@ -42,6 +50,24 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 		}
 	})
 	return out, nil
+}
+
+// obstacleTo returns the reason why a build with the encoded terms could not begin now, or nil if it could. A
+// stranger to a private farm is told nothing.
+func (s *Server) obstacleTo(caller build.ID, encoded []byte) (*gavelv1.Obstacle, error) {
+	if s.refuseStranger(caller) != nil {
+		return nil, nil
+	}
+	var t build.Terms
+	if err := wire.Decode(encoded, &t); err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "reading the build's terms: %v", err)
+	}
+	var p build.Prospect
+	s.FSM.Read(func(st *raftfsm.State) { p = st.Prospect(&t) })
+	if p.Obstacle.Code == build.Done {
+		return nil, nil
+	}
+	return &gavelv1.Obstacle{Why: p.Obstacle.Detail, WaitMillis: p.WaitMillis}, nil
 }
 
 // Abilities reports whether the named pool can run a default build. If the name is "", it reports on all pools, the

@@ -78,7 +78,7 @@ func (x VouchRequest_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VouchRequest_Kind.Descriptor instead.
 func (VouchRequest_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{95, 0}
 }
 
 type LoggedBuildsRequest struct {
@@ -1006,6 +1006,7 @@ type PoolsRequest struct {
 	ReadsRules    uint32     `protobuf:"varint,2,opt,name=reads_rules,json=readsRules,proto3" json:"reads_rules,omitempty"`
 	SlotsWanted   bool       `protobuf:"varint,240,opt,name=slots_wanted,json=slotsWanted,proto3" json:"slots_wanted,omitempty"` // also count these, for which all coordinators are asked
 	Departure     *Departure `protobuf:"bytes,880,opt,name=departure,proto3" json:"departure,omitempty"`                         // also say what this would do to the pools; nothing is changed
+	Terms         []byte     `protobuf:"bytes,881,opt,name=terms,proto3" json:"terms,omitempty"`                                 // canonical build.Terms: also say what would hinder such a build; nothing is submitted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1068,6 +1069,66 @@ func (x *PoolsRequest) GetDeparture() *Departure {
 	return nil
 }
 
+func (x *PoolsRequest) GetTerms() []byte {
+	if x != nil {
+		return x.Terms
+	}
+	return nil
+}
+
+// Obstacle says why a build could not begin now, even if its requester has the credits.
+type Obstacle struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Why           string                 `protobuf:"bytes,1,opt,name=why,proto3" json:"why,omitempty"`                                  // for people
+	WaitMillis    int64                  `protobuf:"varint,2,opt,name=wait_millis,json=waitMillis,proto3" json:"wait_millis,omitempty"` // how long the build would wait for workers; 0 if it would be refused
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Obstacle) Reset() {
+	*x = Obstacle{}
+	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Obstacle) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Obstacle) ProtoMessage() {}
+
+func (x *Obstacle) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Obstacle.ProtoReflect.Descriptor instead.
+func (*Obstacle) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Obstacle) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *Obstacle) GetWaitMillis() int64 {
+	if x != nil {
+		return x.WaitMillis
+	}
+	return 0
+}
+
 // Departure is a change that takes a worker out of its pools.
 type Departure struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1080,7 +1141,7 @@ type Departure struct {
 
 func (x *Departure) Reset() {
 	*x = Departure{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1153,7 @@ func (x *Departure) String() string {
 func (*Departure) ProtoMessage() {}
 
 func (x *Departure) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[12]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1166,7 @@ func (x *Departure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Departure.ProtoReflect.Descriptor instead.
 func (*Departure) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{12}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Departure) GetWorker() []byte {
@@ -1132,7 +1193,7 @@ type DepartureForecast struct {
 
 func (x *DepartureForecast) Reset() {
 	*x = DepartureForecast{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1144,7 +1205,7 @@ func (x *DepartureForecast) String() string {
 func (*DepartureForecast) ProtoMessage() {}
 
 func (x *DepartureForecast) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[13]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1157,7 +1218,7 @@ func (x *DepartureForecast) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DepartureForecast.ProtoReflect.Descriptor instead.
 func (*DepartureForecast) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{13}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DepartureForecast) GetWarnings() []string {
@@ -1172,13 +1233,14 @@ type PoolsResponse struct {
 	Pools         []*PoolView            `protobuf:"bytes,1,rep,name=pools,proto3" json:"pools,omitempty"` // sorted by name
 	FarmMillis    int64                  `protobuf:"varint,2,opt,name=farm_millis,json=farmMillis,proto3" json:"farm_millis,omitempty"`
 	Forecast      *DepartureForecast     `protobuf:"bytes,880,opt,name=forecast,proto3" json:"forecast,omitempty"` // if a departure was given; earlier releases leave it out
+	Obstacle      *Obstacle              `protobuf:"bytes,881,opt,name=obstacle,proto3" json:"obstacle,omitempty"` // if terms were given and something hinders them; earlier releases leave it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PoolsResponse) Reset() {
 	*x = PoolsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1252,7 @@ func (x *PoolsResponse) String() string {
 func (*PoolsResponse) ProtoMessage() {}
 
 func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[14]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1265,7 @@ func (x *PoolsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolsResponse.ProtoReflect.Descriptor instead.
 func (*PoolsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{14}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PoolsResponse) GetPools() []*PoolView {
@@ -1227,6 +1289,13 @@ func (x *PoolsResponse) GetForecast() *DepartureForecast {
 	return nil
 }
 
+func (x *PoolsResponse) GetObstacle() *Obstacle {
+	if x != nil {
+		return x.Obstacle
+	}
+	return nil
+}
+
 // PoolView is a pool as anybody may see it: what an epoch under way was asked
 // is not in it.
 type PoolView struct {
@@ -1244,7 +1313,7 @@ type PoolView struct {
 
 func (x *PoolView) Reset() {
 	*x = PoolView{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1256,7 +1325,7 @@ func (x *PoolView) String() string {
 func (*PoolView) ProtoMessage() {}
 
 func (x *PoolView) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[15]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1269,7 +1338,7 @@ func (x *PoolView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolView.ProtoReflect.Descriptor instead.
 func (*PoolView) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{15}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PoolView) GetIsDefault() bool {
@@ -1334,7 +1403,7 @@ type Coordinator struct {
 
 func (x *Coordinator) Reset() {
 	*x = Coordinator{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1415,7 @@ func (x *Coordinator) String() string {
 func (*Coordinator) ProtoMessage() {}
 
 func (x *Coordinator) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[16]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1428,7 @@ func (x *Coordinator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Coordinator.ProtoReflect.Descriptor instead.
 func (*Coordinator) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{16}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Coordinator) GetName() string {
@@ -1406,7 +1475,7 @@ type SendRequest struct {
 
 func (x *SendRequest) Reset() {
 	*x = SendRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1487,7 @@ func (x *SendRequest) String() string {
 func (*SendRequest) ProtoMessage() {}
 
 func (x *SendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[17]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1500,7 @@ func (x *SendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendRequest.ProtoReflect.Descriptor instead.
 func (*SendRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{17}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SendRequest) GetCommand() []byte {
@@ -1458,7 +1527,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1470,7 +1539,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[18]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1483,7 +1552,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{18}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Receipt) GetCommandDigest() []byte {
@@ -1544,7 +1613,7 @@ type GetBuildRequest struct {
 
 func (x *GetBuildRequest) Reset() {
 	*x = GetBuildRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1556,7 +1625,7 @@ func (x *GetBuildRequest) String() string {
 func (*GetBuildRequest) ProtoMessage() {}
 
 func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[19]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1569,7 +1638,7 @@ func (x *GetBuildRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBuildRequest.ProtoReflect.Descriptor instead.
 func (*GetBuildRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{19}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetBuildRequest) GetBuild() []byte {
@@ -1675,7 +1744,7 @@ type Build struct {
 
 func (x *Build) Reset() {
 	*x = Build{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1687,7 +1756,7 @@ func (x *Build) String() string {
 func (*Build) ProtoMessage() {}
 
 func (x *Build) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[20]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1700,7 +1769,7 @@ func (x *Build) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Build.ProtoReflect.Descriptor instead.
 func (*Build) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{20}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Build) GetId() []byte {
@@ -2330,7 +2399,7 @@ type Scoring struct {
 
 func (x *Scoring) Reset() {
 	*x = Scoring{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2342,7 +2411,7 @@ func (x *Scoring) String() string {
 func (*Scoring) ProtoMessage() {}
 
 func (x *Scoring) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[21]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2355,7 +2424,7 @@ func (x *Scoring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scoring.ProtoReflect.Descriptor instead.
 func (*Scoring) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{21}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Scoring) GetFalls() bool {
@@ -2389,7 +2458,7 @@ type Waiting struct {
 
 func (x *Waiting) Reset() {
 	*x = Waiting{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2401,7 +2470,7 @@ func (x *Waiting) String() string {
 func (*Waiting) ProtoMessage() {}
 
 func (x *Waiting) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[22]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2414,7 +2483,7 @@ func (x *Waiting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Waiting.ProtoReflect.Descriptor instead.
 func (*Waiting) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{22}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Waiting) GetReasons() []string {
@@ -2434,7 +2503,7 @@ type RowChecks struct {
 
 func (x *RowChecks) Reset() {
 	*x = RowChecks{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2446,7 +2515,7 @@ func (x *RowChecks) String() string {
 func (*RowChecks) ProtoMessage() {}
 
 func (x *RowChecks) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[23]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2459,7 +2528,7 @@ func (x *RowChecks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks.ProtoReflect.Descriptor instead.
 func (*RowChecks) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RowChecks) GetRows() []*RowChecks_Row {
@@ -2484,7 +2553,7 @@ type Contest struct {
 
 func (x *Contest) Reset() {
 	*x = Contest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2496,7 +2565,7 @@ func (x *Contest) String() string {
 func (*Contest) ProtoMessage() {}
 
 func (x *Contest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[24]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2509,7 +2578,7 @@ func (x *Contest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contest.ProtoReflect.Descriptor instead.
 func (*Contest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Contest) GetBuild() []byte {
@@ -2566,7 +2635,7 @@ type Dependence struct {
 
 func (x *Dependence) Reset() {
 	*x = Dependence{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2578,7 +2647,7 @@ func (x *Dependence) String() string {
 func (*Dependence) ProtoMessage() {}
 
 func (x *Dependence) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[25]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2591,7 +2660,7 @@ func (x *Dependence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dependence.ProtoReflect.Descriptor instead.
 func (*Dependence) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{25}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Dependence) GetDimension() string {
@@ -2626,7 +2695,7 @@ type Expected struct {
 
 func (x *Expected) Reset() {
 	*x = Expected{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2638,7 +2707,7 @@ func (x *Expected) String() string {
 func (*Expected) ProtoMessage() {}
 
 func (x *Expected) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[26]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2651,7 +2720,7 @@ func (x *Expected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expected.ProtoReflect.Descriptor instead.
 func (*Expected) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{26}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Expected) GetPath() string {
@@ -2684,7 +2753,7 @@ type Bid struct {
 
 func (x *Bid) Reset() {
 	*x = Bid{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +2765,7 @@ func (x *Bid) String() string {
 func (*Bid) ProtoMessage() {}
 
 func (x *Bid) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[27]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +2778,7 @@ func (x *Bid) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bid.ProtoReflect.Descriptor instead.
 func (*Bid) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{27}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Bid) GetWorker() string {
@@ -2800,7 +2869,7 @@ type Attempt struct {
 
 func (x *Attempt) Reset() {
 	*x = Attempt{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2812,7 +2881,7 @@ func (x *Attempt) String() string {
 func (*Attempt) ProtoMessage() {}
 
 func (x *Attempt) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[28]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2825,7 +2894,7 @@ func (x *Attempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempt.ProtoReflect.Descriptor instead.
 func (*Attempt) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{28}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Attempt) GetRound() string {
@@ -3051,7 +3120,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3063,7 +3132,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[29]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3076,7 +3145,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{29}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Transfer) GetId() []byte {
@@ -3126,7 +3195,7 @@ type ListBuildsRequest struct {
 
 func (x *ListBuildsRequest) Reset() {
 	*x = ListBuildsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3138,7 +3207,7 @@ func (x *ListBuildsRequest) String() string {
 func (*ListBuildsRequest) ProtoMessage() {}
 
 func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[30]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3151,7 +3220,7 @@ func (x *ListBuildsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsRequest.ProtoReflect.Descriptor instead.
 func (*ListBuildsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{30}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListBuildsRequest) GetLimit() uint32 {
@@ -3191,7 +3260,7 @@ type ListBuildsResponse struct {
 
 func (x *ListBuildsResponse) Reset() {
 	*x = ListBuildsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3203,7 +3272,7 @@ func (x *ListBuildsResponse) String() string {
 func (*ListBuildsResponse) ProtoMessage() {}
 
 func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[31]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3216,7 +3285,7 @@ func (x *ListBuildsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBuildsResponse.ProtoReflect.Descriptor instead.
 func (*ListBuildsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{31}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListBuildsResponse) GetBuilds() []*Build {
@@ -3235,7 +3304,7 @@ type AccountsRequest struct {
 
 func (x *AccountsRequest) Reset() {
 	*x = AccountsRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3247,7 +3316,7 @@ func (x *AccountsRequest) String() string {
 func (*AccountsRequest) ProtoMessage() {}
 
 func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[32]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3260,7 +3329,7 @@ func (x *AccountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsRequest.ProtoReflect.Descriptor instead.
 func (*AccountsRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{32}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AccountsRequest) GetAdmissions() bool {
@@ -3286,7 +3355,7 @@ type AccountsResponse struct {
 
 func (x *AccountsResponse) Reset() {
 	*x = AccountsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3298,7 +3367,7 @@ func (x *AccountsResponse) String() string {
 func (*AccountsResponse) ProtoMessage() {}
 
 func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[33]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3311,7 +3380,7 @@ func (x *AccountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountsResponse.ProtoReflect.Descriptor instead.
 func (*AccountsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{33}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AccountsResponse) GetAccounts() []*Account {
@@ -3381,7 +3450,7 @@ type Admissions struct {
 
 func (x *Admissions) Reset() {
 	*x = Admissions{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3393,7 +3462,7 @@ func (x *Admissions) String() string {
 func (*Admissions) ProtoMessage() {}
 
 func (x *Admissions) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[34]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3406,7 +3475,7 @@ func (x *Admissions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admissions.ProtoReflect.Descriptor instead.
 func (*Admissions) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{34}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Admissions) GetOperators() [][]byte {
@@ -3441,7 +3510,7 @@ type UnlistedWorker struct {
 
 func (x *UnlistedWorker) Reset() {
 	*x = UnlistedWorker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3453,7 +3522,7 @@ func (x *UnlistedWorker) String() string {
 func (*UnlistedWorker) ProtoMessage() {}
 
 func (x *UnlistedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[35]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3466,7 +3535,7 @@ func (x *UnlistedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnlistedWorker.ProtoReflect.Descriptor instead.
 func (*UnlistedWorker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{35}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *UnlistedWorker) GetName() string {
@@ -3503,7 +3572,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3515,7 +3584,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[36]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3528,7 +3597,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{36}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Account) GetId() []byte {
@@ -3616,7 +3685,7 @@ type SelfRequest struct {
 
 func (x *SelfRequest) Reset() {
 	*x = SelfRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3628,7 +3697,7 @@ func (x *SelfRequest) String() string {
 func (*SelfRequest) ProtoMessage() {}
 
 func (x *SelfRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[37]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3641,7 +3710,7 @@ func (x *SelfRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfRequest.ProtoReflect.Descriptor instead.
 func (*SelfRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{37}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
 }
 
 type SelfResponse struct {
@@ -3657,7 +3726,7 @@ type SelfResponse struct {
 
 func (x *SelfResponse) Reset() {
 	*x = SelfResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3669,7 +3738,7 @@ func (x *SelfResponse) String() string {
 func (*SelfResponse) ProtoMessage() {}
 
 func (x *SelfResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[38]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3682,7 +3751,7 @@ func (x *SelfResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SelfResponse.ProtoReflect.Descriptor instead.
 func (*SelfResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SelfResponse) GetAccount() []byte {
@@ -3729,7 +3798,7 @@ type KeysRequest struct {
 
 func (x *KeysRequest) Reset() {
 	*x = KeysRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3741,7 +3810,7 @@ func (x *KeysRequest) String() string {
 func (*KeysRequest) ProtoMessage() {}
 
 func (x *KeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[39]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3754,7 +3823,7 @@ func (x *KeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysRequest.ProtoReflect.Descriptor instead.
 func (*KeysRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{39}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *KeysRequest) GetName() string {
@@ -3773,7 +3842,7 @@ type KeysResponse struct {
 
 func (x *KeysResponse) Reset() {
 	*x = KeysResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3785,7 +3854,7 @@ func (x *KeysResponse) String() string {
 func (*KeysResponse) ProtoMessage() {}
 
 func (x *KeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[40]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3798,7 +3867,7 @@ func (x *KeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeysResponse.ProtoReflect.Descriptor instead.
 func (*KeysResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{40}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *KeysResponse) GetKeys() []*KeyHistory {
@@ -3822,7 +3891,7 @@ type KeyHistory struct {
 
 func (x *KeyHistory) Reset() {
 	*x = KeyHistory{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3834,7 +3903,7 @@ func (x *KeyHistory) String() string {
 func (*KeyHistory) ProtoMessage() {}
 
 func (x *KeyHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[41]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3847,7 +3916,7 @@ func (x *KeyHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyHistory.ProtoReflect.Descriptor instead.
 func (*KeyHistory) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{41}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeyHistory) GetAccount() []byte {
@@ -3908,7 +3977,7 @@ type KeyEvent struct {
 
 func (x *KeyEvent) Reset() {
 	*x = KeyEvent{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +3989,7 @@ func (x *KeyEvent) String() string {
 func (*KeyEvent) ProtoMessage() {}
 
 func (x *KeyEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[42]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +4002,7 @@ func (x *KeyEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyEvent.ProtoReflect.Descriptor instead.
 func (*KeyEvent) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{42}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KeyEvent) GetOldKey() []byte {
@@ -4002,7 +4071,7 @@ type ClusterRequest struct {
 
 func (x *ClusterRequest) Reset() {
 	*x = ClusterRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4014,7 +4083,7 @@ func (x *ClusterRequest) String() string {
 func (*ClusterRequest) ProtoMessage() {}
 
 func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[43]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4027,7 +4096,7 @@ func (x *ClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{43}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ClusterRequest) GetAbilities() bool {
@@ -4057,7 +4126,7 @@ type ClusterResponse struct {
 
 func (x *ClusterResponse) Reset() {
 	*x = ClusterResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4138,7 @@ func (x *ClusterResponse) String() string {
 func (*ClusterResponse) ProtoMessage() {}
 
 func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[44]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4151,7 @@ func (x *ClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterResponse.ProtoReflect.Descriptor instead.
 func (*ClusterResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{44}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ClusterResponse) GetLeader() string {
@@ -4134,7 +4203,7 @@ type Unadmitted struct {
 
 func (x *Unadmitted) Reset() {
 	*x = Unadmitted{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4146,7 +4215,7 @@ func (x *Unadmitted) String() string {
 func (*Unadmitted) ProtoMessage() {}
 
 func (x *Unadmitted) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[45]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4159,7 +4228,7 @@ func (x *Unadmitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unadmitted.ProtoReflect.Descriptor instead.
 func (*Unadmitted) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{45}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Unadmitted) GetStrangers() []string {
@@ -4216,7 +4285,7 @@ type PoolAbility struct {
 
 func (x *PoolAbility) Reset() {
 	*x = PoolAbility{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4297,7 @@ func (x *PoolAbility) String() string {
 func (*PoolAbility) ProtoMessage() {}
 
 func (x *PoolAbility) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[46]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4310,7 @@ func (x *PoolAbility) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PoolAbility.ProtoReflect.Descriptor instead.
 func (*PoolAbility) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{46}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PoolAbility) GetPool() string {
@@ -4304,7 +4373,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4316,7 +4385,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[47]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4329,7 +4398,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{47}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StatusRequest) GetConnected() bool {
@@ -4378,7 +4447,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4390,7 +4459,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[48]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4403,7 +4472,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{48}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *NodeStatus) GetName() string {
@@ -4568,7 +4637,7 @@ type WorkersRequest struct {
 
 func (x *WorkersRequest) Reset() {
 	*x = WorkersRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4580,7 +4649,7 @@ func (x *WorkersRequest) String() string {
 func (*WorkersRequest) ProtoMessage() {}
 
 func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[49]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4593,7 +4662,7 @@ func (x *WorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersRequest.ProtoReflect.Descriptor instead.
 func (*WorkersRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{49}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
 }
 
 type WorkersResponse struct {
@@ -4605,7 +4674,7 @@ type WorkersResponse struct {
 
 func (x *WorkersResponse) Reset() {
 	*x = WorkersResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4617,7 +4686,7 @@ func (x *WorkersResponse) String() string {
 func (*WorkersResponse) ProtoMessage() {}
 
 func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[50]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4630,7 +4699,7 @@ func (x *WorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkersResponse.ProtoReflect.Descriptor instead.
 func (*WorkersResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{50}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WorkersResponse) GetWorkers() []*Worker {
@@ -4682,7 +4751,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4694,7 +4763,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[51]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4707,7 +4776,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{51}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Worker) GetId() []byte {
@@ -4959,7 +5028,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4971,7 +5040,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[52]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4984,7 +5053,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{52}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Sandbox) GetProfiles() []string {
@@ -5014,7 +5083,7 @@ type SmallKind struct {
 
 func (x *SmallKind) Reset() {
 	*x = SmallKind{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5026,7 +5095,7 @@ func (x *SmallKind) String() string {
 func (*SmallKind) ProtoMessage() {}
 
 func (x *SmallKind) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[53]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5039,7 +5108,7 @@ func (x *SmallKind) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SmallKind.ProtoReflect.Descriptor instead.
 func (*SmallKind) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{53}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SmallKind) GetPool() string {
@@ -5080,7 +5149,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5092,7 +5161,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[54]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5105,7 +5174,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{54}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *WorkRequest) GetTakesInputs() bool {
@@ -5151,7 +5220,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5163,7 +5232,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[55]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5176,7 +5245,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{55}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Assignments) GetFarmMillis() int64 {
@@ -5322,7 +5391,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5334,7 +5403,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[56]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5347,7 +5416,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{56}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Standing) GetIndex() uint64 {
@@ -5425,7 +5494,7 @@ type Loss struct {
 
 func (x *Loss) Reset() {
 	*x = Loss{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5437,7 +5506,7 @@ func (x *Loss) String() string {
 func (*Loss) ProtoMessage() {}
 
 func (x *Loss) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[57]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5450,7 +5519,7 @@ func (x *Loss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loss.ProtoReflect.Descriptor instead.
 func (*Loss) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{57}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Loss) GetIndex() uint64 {
@@ -5538,7 +5607,7 @@ type Attendance struct {
 
 func (x *Attendance) Reset() {
 	*x = Attendance{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5550,7 +5619,7 @@ func (x *Attendance) String() string {
 func (*Attendance) ProtoMessage() {}
 
 func (x *Attendance) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[58]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5563,7 +5632,7 @@ func (x *Attendance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attendance.ProtoReflect.Descriptor instead.
 func (*Attendance) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{58}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Attendance) GetProcess() []byte {
@@ -5627,7 +5696,7 @@ type AskDuty struct {
 
 func (x *AskDuty) Reset() {
 	*x = AskDuty{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5639,7 +5708,7 @@ func (x *AskDuty) String() string {
 func (*AskDuty) ProtoMessage() {}
 
 func (x *AskDuty) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[59]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5652,7 +5721,7 @@ func (x *AskDuty) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskDuty.ProtoReflect.Descriptor instead.
 func (*AskDuty) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{59}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *AskDuty) GetPool() string {
@@ -5750,7 +5819,7 @@ type Auction struct {
 
 func (x *Auction) Reset() {
 	*x = Auction{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5762,7 +5831,7 @@ func (x *Auction) String() string {
 func (*Auction) ProtoMessage() {}
 
 func (x *Auction) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[60]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5775,7 +5844,7 @@ func (x *Auction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Auction.ProtoReflect.Descriptor instead.
 func (*Auction) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{60}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Auction) GetAuction() []byte {
@@ -5907,7 +5976,7 @@ type ValueStep struct {
 
 func (x *ValueStep) Reset() {
 	*x = ValueStep{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5919,7 +5988,7 @@ func (x *ValueStep) String() string {
 func (*ValueStep) ProtoMessage() {}
 
 func (x *ValueStep) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[61]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5932,7 +6001,7 @@ func (x *ValueStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValueStep.ProtoReflect.Descriptor instead.
 func (*ValueStep) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{61}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ValueStep) GetFromMillis() int64 {
@@ -5989,7 +6058,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6001,7 +6070,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[62]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6014,7 +6083,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{62}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Lease) GetLease() []byte {
@@ -6255,7 +6324,7 @@ type Upload struct {
 
 func (x *Upload) Reset() {
 	*x = Upload{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6267,7 +6336,7 @@ func (x *Upload) String() string {
 func (*Upload) ProtoMessage() {}
 
 func (x *Upload) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[63]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6280,7 +6349,7 @@ func (x *Upload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Upload.ProtoReflect.Descriptor instead.
 func (*Upload) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{63}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *Upload) GetBuild() []byte {
@@ -6330,7 +6399,7 @@ type AppendLogRequest struct {
 
 func (x *AppendLogRequest) Reset() {
 	*x = AppendLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6342,7 +6411,7 @@ func (x *AppendLogRequest) String() string {
 func (*AppendLogRequest) ProtoMessage() {}
 
 func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[64]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6355,7 +6424,7 @@ func (x *AppendLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogRequest.ProtoReflect.Descriptor instead.
 func (*AppendLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{64}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AppendLogRequest) GetBuild() []byte {
@@ -6395,7 +6464,7 @@ type AppendLogResponse struct {
 
 func (x *AppendLogResponse) Reset() {
 	*x = AppendLogResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6407,7 +6476,7 @@ func (x *AppendLogResponse) String() string {
 func (*AppendLogResponse) ProtoMessage() {}
 
 func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[65]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6420,7 +6489,7 @@ func (x *AppendLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendLogResponse.ProtoReflect.Descriptor instead.
 func (*AppendLogResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{65}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AppendLogResponse) GetChunks() uint64 {
@@ -6441,7 +6510,7 @@ type GiveReasonRequest struct {
 
 func (x *GiveReasonRequest) Reset() {
 	*x = GiveReasonRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6453,7 +6522,7 @@ func (x *GiveReasonRequest) String() string {
 func (*GiveReasonRequest) ProtoMessage() {}
 
 func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[66]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6466,7 +6535,7 @@ func (x *GiveReasonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonRequest.ProtoReflect.Descriptor instead.
 func (*GiveReasonRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{66}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GiveReasonRequest) GetBuild() []byte {
@@ -6498,7 +6567,7 @@ type GiveReasonResponse struct {
 
 func (x *GiveReasonResponse) Reset() {
 	*x = GiveReasonResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6510,7 +6579,7 @@ func (x *GiveReasonResponse) String() string {
 func (*GiveReasonResponse) ProtoMessage() {}
 
 func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[67]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6523,7 +6592,7 @@ func (x *GiveReasonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveReasonResponse.ProtoReflect.Descriptor instead.
 func (*GiveReasonResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{67}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
 }
 
 type ReadLogRequest struct {
@@ -6537,7 +6606,7 @@ type ReadLogRequest struct {
 
 func (x *ReadLogRequest) Reset() {
 	*x = ReadLogRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6549,7 +6618,7 @@ func (x *ReadLogRequest) String() string {
 func (*ReadLogRequest) ProtoMessage() {}
 
 func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[68]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6562,7 +6631,7 @@ func (x *ReadLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLogRequest.ProtoReflect.Descriptor instead.
 func (*ReadLogRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{68}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ReadLogRequest) GetBuild() []byte {
@@ -6599,7 +6668,7 @@ type LogChunk struct {
 
 func (x *LogChunk) Reset() {
 	*x = LogChunk{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6611,7 +6680,7 @@ func (x *LogChunk) String() string {
 func (*LogChunk) ProtoMessage() {}
 
 func (x *LogChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[69]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6624,7 +6693,7 @@ func (x *LogChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogChunk.ProtoReflect.Descriptor instead.
 func (*LogChunk) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{69}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *LogChunk) GetOffset() uint64 {
@@ -6675,7 +6744,7 @@ type DeliverRequest struct {
 
 func (x *DeliverRequest) Reset() {
 	*x = DeliverRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6687,7 +6756,7 @@ func (x *DeliverRequest) String() string {
 func (*DeliverRequest) ProtoMessage() {}
 
 func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[70]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6700,7 +6769,7 @@ func (x *DeliverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverRequest.ProtoReflect.Descriptor instead.
 func (*DeliverRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{70}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DeliverRequest) GetBuild() []byte {
@@ -6747,7 +6816,7 @@ type DeliverResponse struct {
 
 func (x *DeliverResponse) Reset() {
 	*x = DeliverResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6759,7 +6828,7 @@ func (x *DeliverResponse) String() string {
 func (*DeliverResponse) ProtoMessage() {}
 
 func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[71]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6772,7 +6841,7 @@ func (x *DeliverResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverResponse.ProtoReflect.Descriptor instead.
 func (*DeliverResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{71}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DeliverResponse) GetStored() bool {
@@ -6796,7 +6865,7 @@ type DeliverEarlyRequest struct {
 
 func (x *DeliverEarlyRequest) Reset() {
 	*x = DeliverEarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6808,7 +6877,7 @@ func (x *DeliverEarlyRequest) String() string {
 func (*DeliverEarlyRequest) ProtoMessage() {}
 
 func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[72]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6821,7 +6890,7 @@ func (x *DeliverEarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyRequest.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{72}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DeliverEarlyRequest) GetBuild() []byte {
@@ -6875,7 +6944,7 @@ type DeliverEarlyResponse struct {
 
 func (x *DeliverEarlyResponse) Reset() {
 	*x = DeliverEarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6887,7 +6956,7 @@ func (x *DeliverEarlyResponse) String() string {
 func (*DeliverEarlyResponse) ProtoMessage() {}
 
 func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[73]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6900,7 +6969,7 @@ func (x *DeliverEarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeliverEarlyResponse.ProtoReflect.Descriptor instead.
 func (*DeliverEarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{73}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *DeliverEarlyResponse) GetDelivered() bool {
@@ -6921,7 +6990,7 @@ type EarlyRequest struct {
 
 func (x *EarlyRequest) Reset() {
 	*x = EarlyRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6933,7 +7002,7 @@ func (x *EarlyRequest) String() string {
 func (*EarlyRequest) ProtoMessage() {}
 
 func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[74]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6946,7 +7015,7 @@ func (x *EarlyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyRequest.ProtoReflect.Descriptor instead.
 func (*EarlyRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{74}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *EarlyRequest) GetBuild() []byte {
@@ -6978,7 +7047,7 @@ type EarlyResponse struct {
 
 func (x *EarlyResponse) Reset() {
 	*x = EarlyResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6990,7 +7059,7 @@ func (x *EarlyResponse) String() string {
 func (*EarlyResponse) ProtoMessage() {}
 
 func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[75]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7003,7 +7072,7 @@ func (x *EarlyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EarlyResponse.ProtoReflect.Descriptor instead.
 func (*EarlyResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{75}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
 }
 
 type AttestationsResponse struct {
@@ -7026,7 +7095,7 @@ type AttestationsResponse struct {
 
 func (x *AttestationsResponse) Reset() {
 	*x = AttestationsResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7038,7 +7107,7 @@ func (x *AttestationsResponse) String() string {
 func (*AttestationsResponse) ProtoMessage() {}
 
 func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[76]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7051,7 +7120,7 @@ func (x *AttestationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttestationsResponse.ProtoReflect.Descriptor instead.
 func (*AttestationsResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{76}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AttestationsResponse) GetAttestations() []*Attestation {
@@ -7137,7 +7206,7 @@ type Attestation struct {
 
 func (x *Attestation) Reset() {
 	*x = Attestation{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7149,7 +7218,7 @@ func (x *Attestation) String() string {
 func (*Attestation) ProtoMessage() {}
 
 func (x *Attestation) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[77]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7162,7 +7231,7 @@ func (x *Attestation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attestation.ProtoReflect.Descriptor instead.
 func (*Attestation) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{77}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *Attestation) GetName() string {
@@ -7224,7 +7293,7 @@ type Image struct {
 
 func (x *Image) Reset() {
 	*x = Image{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7236,7 +7305,7 @@ func (x *Image) String() string {
 func (*Image) ProtoMessage() {}
 
 func (x *Image) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[78]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7249,7 +7318,7 @@ func (x *Image) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Image.ProtoReflect.Descriptor instead.
 func (*Image) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{78}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Image) GetNames() []string {
@@ -7353,7 +7422,7 @@ type ImageLayer struct {
 
 func (x *ImageLayer) Reset() {
 	*x = ImageLayer{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7365,7 +7434,7 @@ func (x *ImageLayer) String() string {
 func (*ImageLayer) ProtoMessage() {}
 
 func (x *ImageLayer) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[79]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7378,7 +7447,7 @@ func (x *ImageLayer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImageLayer.ProtoReflect.Descriptor instead.
 func (*ImageLayer) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{79}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ImageLayer) GetDigest() []byte {
@@ -7409,7 +7478,7 @@ type PutImageRequest struct {
 
 func (x *PutImageRequest) Reset() {
 	*x = PutImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7421,7 +7490,7 @@ func (x *PutImageRequest) String() string {
 func (*PutImageRequest) ProtoMessage() {}
 
 func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[80]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7434,7 +7503,7 @@ func (x *PutImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageRequest.ProtoReflect.Descriptor instead.
 func (*PutImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{80}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *PutImageRequest) GetName() string {
@@ -7488,7 +7557,7 @@ type ImagesRequest struct {
 
 func (x *ImagesRequest) Reset() {
 	*x = ImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7500,7 +7569,7 @@ func (x *ImagesRequest) String() string {
 func (*ImagesRequest) ProtoMessage() {}
 
 func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[81]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7513,7 +7582,7 @@ func (x *ImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesRequest.ProtoReflect.Descriptor instead.
 func (*ImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{81}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ImagesRequest) GetImage() string {
@@ -7532,7 +7601,7 @@ type ImagesResponse struct {
 
 func (x *ImagesResponse) Reset() {
 	*x = ImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7544,7 +7613,7 @@ func (x *ImagesResponse) String() string {
 func (*ImagesResponse) ProtoMessage() {}
 
 func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[82]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7557,7 +7626,7 @@ func (x *ImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImagesResponse.ProtoReflect.Descriptor instead.
 func (*ImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{82}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ImagesResponse) GetImages() []*Image {
@@ -7576,7 +7645,7 @@ type RemoveImageRequest struct {
 
 func (x *RemoveImageRequest) Reset() {
 	*x = RemoveImageRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7588,7 +7657,7 @@ func (x *RemoveImageRequest) String() string {
 func (*RemoveImageRequest) ProtoMessage() {}
 
 func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[83]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7601,7 +7670,7 @@ func (x *RemoveImageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageRequest.ProtoReflect.Descriptor instead.
 func (*RemoveImageRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{83}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RemoveImageRequest) GetName() string {
@@ -7620,7 +7689,7 @@ type RemoveImageResponse struct {
 
 func (x *RemoveImageResponse) Reset() {
 	*x = RemoveImageResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7632,7 +7701,7 @@ func (x *RemoveImageResponse) String() string {
 func (*RemoveImageResponse) ProtoMessage() {}
 
 func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[84]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7645,7 +7714,7 @@ func (x *RemoveImageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveImageResponse.ProtoReflect.Descriptor instead.
 func (*RemoveImageResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{84}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RemoveImageResponse) GetDigest() string {
@@ -7668,7 +7737,7 @@ type RenameRequest struct {
 
 func (x *RenameRequest) Reset() {
 	*x = RenameRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7680,7 +7749,7 @@ func (x *RenameRequest) String() string {
 func (*RenameRequest) ProtoMessage() {}
 
 func (x *RenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[85]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7693,7 +7762,7 @@ func (x *RenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameRequest.ProtoReflect.Descriptor instead.
 func (*RenameRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{85}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RenameRequest) GetAction() string {
@@ -7722,7 +7791,7 @@ type RenameResponse struct {
 
 func (x *RenameResponse) Reset() {
 	*x = RenameResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7734,7 +7803,7 @@ func (x *RenameResponse) String() string {
 func (*RenameResponse) ProtoMessage() {}
 
 func (x *RenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[86]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7747,7 +7816,7 @@ func (x *RenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameResponse.ProtoReflect.Descriptor instead.
 func (*RenameResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{86}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RenameResponse) GetAction() string {
@@ -7773,7 +7842,7 @@ type CollectImagesRequest struct {
 
 func (x *CollectImagesRequest) Reset() {
 	*x = CollectImagesRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7785,7 +7854,7 @@ func (x *CollectImagesRequest) String() string {
 func (*CollectImagesRequest) ProtoMessage() {}
 
 func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[87]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7798,7 +7867,7 @@ func (x *CollectImagesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesRequest.ProtoReflect.Descriptor instead.
 func (*CollectImagesRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{87}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *CollectImagesRequest) GetDryRun() bool {
@@ -7819,7 +7888,7 @@ type CollectImagesResponse struct {
 
 func (x *CollectImagesResponse) Reset() {
 	*x = CollectImagesResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7831,7 +7900,7 @@ func (x *CollectImagesResponse) String() string {
 func (*CollectImagesResponse) ProtoMessage() {}
 
 func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[88]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7844,7 +7913,7 @@ func (x *CollectImagesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectImagesResponse.ProtoReflect.Descriptor instead.
 func (*CollectImagesResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{88}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *CollectImagesResponse) GetImages() []*Image {
@@ -7877,7 +7946,7 @@ type ProposeRequest struct {
 
 func (x *ProposeRequest) Reset() {
 	*x = ProposeRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7889,7 +7958,7 @@ func (x *ProposeRequest) String() string {
 func (*ProposeRequest) ProtoMessage() {}
 
 func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[89]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7902,7 +7971,7 @@ func (x *ProposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeRequest.ProtoReflect.Descriptor instead.
 func (*ProposeRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{89}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ProposeRequest) GetCommands() [][]byte {
@@ -7922,7 +7991,7 @@ type ProposeResponse struct {
 
 func (x *ProposeResponse) Reset() {
 	*x = ProposeResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7934,7 +8003,7 @@ func (x *ProposeResponse) String() string {
 func (*ProposeResponse) ProtoMessage() {}
 
 func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[90]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7947,7 +8016,7 @@ func (x *ProposeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeResponse.ProtoReflect.Descriptor instead.
 func (*ProposeResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{90}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ProposeResponse) GetOutcomes() []*Outcome {
@@ -7976,7 +8045,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7988,7 +8057,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[91]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8001,7 +8070,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{91}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Outcome) GetCode() uint32 {
@@ -8045,7 +8114,7 @@ type PartialRequest struct {
 
 func (x *PartialRequest) Reset() {
 	*x = PartialRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8057,7 +8126,7 @@ func (x *PartialRequest) String() string {
 func (*PartialRequest) ProtoMessage() {}
 
 func (x *PartialRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[92]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8070,7 +8139,7 @@ func (x *PartialRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialRequest.ProtoReflect.Descriptor instead.
 func (*PartialRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{92}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PartialRequest) GetPurpose() string {
@@ -8116,7 +8185,7 @@ type PartialResponse struct {
 
 func (x *PartialResponse) Reset() {
 	*x = PartialResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8128,7 +8197,7 @@ func (x *PartialResponse) String() string {
 func (*PartialResponse) ProtoMessage() {}
 
 func (x *PartialResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[93]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8141,7 +8210,7 @@ func (x *PartialResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartialResponse.ProtoReflect.Descriptor instead.
 func (*PartialResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{93}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94}
 }
 
 type VouchRequest struct {
@@ -8157,7 +8226,7 @@ type VouchRequest struct {
 
 func (x *VouchRequest) Reset() {
 	*x = VouchRequest{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8169,7 +8238,7 @@ func (x *VouchRequest) String() string {
 func (*VouchRequest) ProtoMessage() {}
 
 func (x *VouchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[94]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8182,7 +8251,7 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
 func (*VouchRequest) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{94}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *VouchRequest) GetKind() VouchRequest_Kind {
@@ -8231,7 +8300,7 @@ type VouchResponse struct {
 
 func (x *VouchResponse) Reset() {
 	*x = VouchResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8243,7 +8312,7 @@ func (x *VouchResponse) String() string {
 func (*VouchResponse) ProtoMessage() {}
 
 func (x *VouchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[95]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8256,7 +8325,7 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
 func (*VouchResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{95}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *VouchResponse) GetCoordinator() []byte {
@@ -8289,7 +8358,7 @@ type ArchivedResponse struct {
 
 func (x *ArchivedResponse) Reset() {
 	*x = ArchivedResponse{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8301,7 +8370,7 @@ func (x *ArchivedResponse) String() string {
 func (*ArchivedResponse) ProtoMessage() {}
 
 func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[96]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8314,7 +8383,7 @@ func (x *ArchivedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchivedResponse.ProtoReflect.Descriptor instead.
 func (*ArchivedResponse) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{96}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ArchivedResponse) GetRecord() []byte {
@@ -8335,7 +8404,7 @@ type RowChecks_Row struct {
 
 func (x *RowChecks_Row) Reset() {
 	*x = RowChecks_Row{}
-	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8347,7 +8416,7 @@ func (x *RowChecks_Row) String() string {
 func (*RowChecks_Row) ProtoMessage() {}
 
 func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
-	mi := &file_gavel_v1_gavel_proto_msgTypes[99]
+	mi := &file_gavel_v1_gavel_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8360,7 +8429,7 @@ func (x *RowChecks_Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChecks_Row.ProtoReflect.Descriptor instead.
 func (*RowChecks_Row) Descriptor() ([]byte, []int) {
-	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{23, 0}
+	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{24, 0}
 }
 
 func (x *RowChecks_Row) GetVerdict() uint32 {
@@ -8474,23 +8543,29 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\n" +
 	"cpu_millis\x18\x02 \x01(\rR\tcpuMillis\x12!\n" +
 	"\fmemory_bytes\x18\x03 \x01(\x04R\vmemoryBytes\x12\x12\n" +
-	"\x04rows\x18\x04 \x01(\rR\x04rows\"\x9b\x01\n" +
+	"\x04rows\x18\x04 \x01(\rR\x04rows\"\xb2\x01\n" +
 	"\fPoolsRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vreads_rules\x18\x02 \x01(\rR\n" +
 	"readsRules\x12\"\n" +
 	"\fslots_wanted\x18\xf0\x01 \x01(\bR\vslotsWanted\x122\n" +
-	"\tdeparture\x18\xf0\x06 \x01(\v2\x13.gavel.v1.DepartureR\tdeparture\"?\n" +
+	"\tdeparture\x18\xf0\x06 \x01(\v2\x13.gavel.v1.DepartureR\tdeparture\x12\x15\n" +
+	"\x05terms\x18\xf1\x06 \x01(\fR\x05terms\"=\n" +
+	"\bObstacle\x12\x10\n" +
+	"\x03why\x18\x01 \x01(\tR\x03why\x12\x1f\n" +
+	"\vwait_millis\x18\x02 \x01(\x03R\n" +
+	"waitMillis\"?\n" +
 	"\tDeparture\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\fR\x06worker\x12\x1a\n" +
 	"\bunstaked\x18\x02 \x01(\x03R\bunstaked\"/\n" +
 	"\x11DepartureForecast\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\x94\x01\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xc5\x01\n" +
 	"\rPoolsResponse\x12(\n" +
 	"\x05pools\x18\x01 \x03(\v2\x12.gavel.v1.PoolViewR\x05pools\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
 	"farmMillis\x128\n" +
-	"\bforecast\x18\xf0\x06 \x01(\v2\x1b.gavel.v1.DepartureForecastR\bforecast\"\xb8\x02\n" +
+	"\bforecast\x18\xf0\x06 \x01(\v2\x1b.gavel.v1.DepartureForecastR\bforecast\x12/\n" +
+	"\bobstacle\x18\xf1\x06 \x01(\v2\x12.gavel.v1.ObstacleR\bobstacle\"\xb8\x02\n" +
 	"\bPoolView\x12\x1e\n" +
 	"\n" +
 	"is_default\x18\x97\x01 \x01(\bR\tisDefault\x12\"\n" +
@@ -9227,7 +9302,7 @@ func file_gavel_v1_gavel_proto_rawDescGZIP() []byte {
 }
 
 var file_gavel_v1_gavel_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
+var file_gavel_v1_gavel_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
 var file_gavel_v1_gavel_proto_goTypes = []any{
 	(VouchRequest_Kind)(0),        // 0: gavel.v1.VouchRequest.Kind
 	(*LoggedBuildsRequest)(nil),   // 1: gavel.v1.LoggedBuildsRequest
@@ -9242,226 +9317,228 @@ var file_gavel_v1_gavel_proto_goTypes = []any{
 	(*Pool)(nil),                  // 10: gavel.v1.Pool
 	(*Size)(nil),                  // 11: gavel.v1.Size
 	(*PoolsRequest)(nil),          // 12: gavel.v1.PoolsRequest
-	(*Departure)(nil),             // 13: gavel.v1.Departure
-	(*DepartureForecast)(nil),     // 14: gavel.v1.DepartureForecast
-	(*PoolsResponse)(nil),         // 15: gavel.v1.PoolsResponse
-	(*PoolView)(nil),              // 16: gavel.v1.PoolView
-	(*Coordinator)(nil),           // 17: gavel.v1.Coordinator
-	(*SendRequest)(nil),           // 18: gavel.v1.SendRequest
-	(*Receipt)(nil),               // 19: gavel.v1.Receipt
-	(*GetBuildRequest)(nil),       // 20: gavel.v1.GetBuildRequest
-	(*Build)(nil),                 // 21: gavel.v1.Build
-	(*Scoring)(nil),               // 22: gavel.v1.Scoring
-	(*Waiting)(nil),               // 23: gavel.v1.Waiting
-	(*RowChecks)(nil),             // 24: gavel.v1.RowChecks
-	(*Contest)(nil),               // 25: gavel.v1.Contest
-	(*Dependence)(nil),            // 26: gavel.v1.Dependence
-	(*Expected)(nil),              // 27: gavel.v1.Expected
-	(*Bid)(nil),                   // 28: gavel.v1.Bid
-	(*Attempt)(nil),               // 29: gavel.v1.Attempt
-	(*Transfer)(nil),              // 30: gavel.v1.Transfer
-	(*ListBuildsRequest)(nil),     // 31: gavel.v1.ListBuildsRequest
-	(*ListBuildsResponse)(nil),    // 32: gavel.v1.ListBuildsResponse
-	(*AccountsRequest)(nil),       // 33: gavel.v1.AccountsRequest
-	(*AccountsResponse)(nil),      // 34: gavel.v1.AccountsResponse
-	(*Admissions)(nil),            // 35: gavel.v1.Admissions
-	(*UnlistedWorker)(nil),        // 36: gavel.v1.UnlistedWorker
-	(*Account)(nil),               // 37: gavel.v1.Account
-	(*SelfRequest)(nil),           // 38: gavel.v1.SelfRequest
-	(*SelfResponse)(nil),          // 39: gavel.v1.SelfResponse
-	(*KeysRequest)(nil),           // 40: gavel.v1.KeysRequest
-	(*KeysResponse)(nil),          // 41: gavel.v1.KeysResponse
-	(*KeyHistory)(nil),            // 42: gavel.v1.KeyHistory
-	(*KeyEvent)(nil),              // 43: gavel.v1.KeyEvent
-	(*ClusterRequest)(nil),        // 44: gavel.v1.ClusterRequest
-	(*ClusterResponse)(nil),       // 45: gavel.v1.ClusterResponse
-	(*Unadmitted)(nil),            // 46: gavel.v1.Unadmitted
-	(*PoolAbility)(nil),           // 47: gavel.v1.PoolAbility
-	(*StatusRequest)(nil),         // 48: gavel.v1.StatusRequest
-	(*NodeStatus)(nil),            // 49: gavel.v1.NodeStatus
-	(*WorkersRequest)(nil),        // 50: gavel.v1.WorkersRequest
-	(*WorkersResponse)(nil),       // 51: gavel.v1.WorkersResponse
-	(*Worker)(nil),                // 52: gavel.v1.Worker
-	(*Sandbox)(nil),               // 53: gavel.v1.Sandbox
-	(*SmallKind)(nil),             // 54: gavel.v1.SmallKind
-	(*WorkRequest)(nil),           // 55: gavel.v1.WorkRequest
-	(*Assignments)(nil),           // 56: gavel.v1.Assignments
-	(*Standing)(nil),              // 57: gavel.v1.Standing
-	(*Loss)(nil),                  // 58: gavel.v1.Loss
-	(*Attendance)(nil),            // 59: gavel.v1.Attendance
-	(*AskDuty)(nil),               // 60: gavel.v1.AskDuty
-	(*Auction)(nil),               // 61: gavel.v1.Auction
-	(*ValueStep)(nil),             // 62: gavel.v1.ValueStep
-	(*Lease)(nil),                 // 63: gavel.v1.Lease
-	(*Upload)(nil),                // 64: gavel.v1.Upload
-	(*AppendLogRequest)(nil),      // 65: gavel.v1.AppendLogRequest
-	(*AppendLogResponse)(nil),     // 66: gavel.v1.AppendLogResponse
-	(*GiveReasonRequest)(nil),     // 67: gavel.v1.GiveReasonRequest
-	(*GiveReasonResponse)(nil),    // 68: gavel.v1.GiveReasonResponse
-	(*ReadLogRequest)(nil),        // 69: gavel.v1.ReadLogRequest
-	(*LogChunk)(nil),              // 70: gavel.v1.LogChunk
-	(*DeliverRequest)(nil),        // 71: gavel.v1.DeliverRequest
-	(*DeliverResponse)(nil),       // 72: gavel.v1.DeliverResponse
-	(*DeliverEarlyRequest)(nil),   // 73: gavel.v1.DeliverEarlyRequest
-	(*DeliverEarlyResponse)(nil),  // 74: gavel.v1.DeliverEarlyResponse
-	(*EarlyRequest)(nil),          // 75: gavel.v1.EarlyRequest
-	(*EarlyResponse)(nil),         // 76: gavel.v1.EarlyResponse
-	(*AttestationsResponse)(nil),  // 77: gavel.v1.AttestationsResponse
-	(*Attestation)(nil),           // 78: gavel.v1.Attestation
-	(*Image)(nil),                 // 79: gavel.v1.Image
-	(*ImageLayer)(nil),            // 80: gavel.v1.ImageLayer
-	(*PutImageRequest)(nil),       // 81: gavel.v1.PutImageRequest
-	(*ImagesRequest)(nil),         // 82: gavel.v1.ImagesRequest
-	(*ImagesResponse)(nil),        // 83: gavel.v1.ImagesResponse
-	(*RemoveImageRequest)(nil),    // 84: gavel.v1.RemoveImageRequest
-	(*RemoveImageResponse)(nil),   // 85: gavel.v1.RemoveImageResponse
-	(*RenameRequest)(nil),         // 86: gavel.v1.RenameRequest
-	(*RenameResponse)(nil),        // 87: gavel.v1.RenameResponse
-	(*CollectImagesRequest)(nil),  // 88: gavel.v1.CollectImagesRequest
-	(*CollectImagesResponse)(nil), // 89: gavel.v1.CollectImagesResponse
-	(*ProposeRequest)(nil),        // 90: gavel.v1.ProposeRequest
-	(*ProposeResponse)(nil),       // 91: gavel.v1.ProposeResponse
-	(*Outcome)(nil),               // 92: gavel.v1.Outcome
-	(*PartialRequest)(nil),        // 93: gavel.v1.PartialRequest
-	(*PartialResponse)(nil),       // 94: gavel.v1.PartialResponse
-	(*VouchRequest)(nil),          // 95: gavel.v1.VouchRequest
-	(*VouchResponse)(nil),         // 96: gavel.v1.VouchResponse
-	(*ArchivedResponse)(nil),      // 97: gavel.v1.ArchivedResponse
-	nil,                           // 98: gavel.v1.Pool.KindDomainsEntry
-	nil,                           // 99: gavel.v1.PoolView.NamesEntry
-	(*RowChecks_Row)(nil),         // 100: gavel.v1.RowChecks.Row
-	nil,                           // 101: gavel.v1.NodeStatus.QueuedEntry
-	nil,                           // 102: gavel.v1.NodeStatus.SandboxesEntry
-	(*ValidatorDraw)(nil),         // 103: gavel.v1.ValidatorDraw
+	(*Obstacle)(nil),              // 13: gavel.v1.Obstacle
+	(*Departure)(nil),             // 14: gavel.v1.Departure
+	(*DepartureForecast)(nil),     // 15: gavel.v1.DepartureForecast
+	(*PoolsResponse)(nil),         // 16: gavel.v1.PoolsResponse
+	(*PoolView)(nil),              // 17: gavel.v1.PoolView
+	(*Coordinator)(nil),           // 18: gavel.v1.Coordinator
+	(*SendRequest)(nil),           // 19: gavel.v1.SendRequest
+	(*Receipt)(nil),               // 20: gavel.v1.Receipt
+	(*GetBuildRequest)(nil),       // 21: gavel.v1.GetBuildRequest
+	(*Build)(nil),                 // 22: gavel.v1.Build
+	(*Scoring)(nil),               // 23: gavel.v1.Scoring
+	(*Waiting)(nil),               // 24: gavel.v1.Waiting
+	(*RowChecks)(nil),             // 25: gavel.v1.RowChecks
+	(*Contest)(nil),               // 26: gavel.v1.Contest
+	(*Dependence)(nil),            // 27: gavel.v1.Dependence
+	(*Expected)(nil),              // 28: gavel.v1.Expected
+	(*Bid)(nil),                   // 29: gavel.v1.Bid
+	(*Attempt)(nil),               // 30: gavel.v1.Attempt
+	(*Transfer)(nil),              // 31: gavel.v1.Transfer
+	(*ListBuildsRequest)(nil),     // 32: gavel.v1.ListBuildsRequest
+	(*ListBuildsResponse)(nil),    // 33: gavel.v1.ListBuildsResponse
+	(*AccountsRequest)(nil),       // 34: gavel.v1.AccountsRequest
+	(*AccountsResponse)(nil),      // 35: gavel.v1.AccountsResponse
+	(*Admissions)(nil),            // 36: gavel.v1.Admissions
+	(*UnlistedWorker)(nil),        // 37: gavel.v1.UnlistedWorker
+	(*Account)(nil),               // 38: gavel.v1.Account
+	(*SelfRequest)(nil),           // 39: gavel.v1.SelfRequest
+	(*SelfResponse)(nil),          // 40: gavel.v1.SelfResponse
+	(*KeysRequest)(nil),           // 41: gavel.v1.KeysRequest
+	(*KeysResponse)(nil),          // 42: gavel.v1.KeysResponse
+	(*KeyHistory)(nil),            // 43: gavel.v1.KeyHistory
+	(*KeyEvent)(nil),              // 44: gavel.v1.KeyEvent
+	(*ClusterRequest)(nil),        // 45: gavel.v1.ClusterRequest
+	(*ClusterResponse)(nil),       // 46: gavel.v1.ClusterResponse
+	(*Unadmitted)(nil),            // 47: gavel.v1.Unadmitted
+	(*PoolAbility)(nil),           // 48: gavel.v1.PoolAbility
+	(*StatusRequest)(nil),         // 49: gavel.v1.StatusRequest
+	(*NodeStatus)(nil),            // 50: gavel.v1.NodeStatus
+	(*WorkersRequest)(nil),        // 51: gavel.v1.WorkersRequest
+	(*WorkersResponse)(nil),       // 52: gavel.v1.WorkersResponse
+	(*Worker)(nil),                // 53: gavel.v1.Worker
+	(*Sandbox)(nil),               // 54: gavel.v1.Sandbox
+	(*SmallKind)(nil),             // 55: gavel.v1.SmallKind
+	(*WorkRequest)(nil),           // 56: gavel.v1.WorkRequest
+	(*Assignments)(nil),           // 57: gavel.v1.Assignments
+	(*Standing)(nil),              // 58: gavel.v1.Standing
+	(*Loss)(nil),                  // 59: gavel.v1.Loss
+	(*Attendance)(nil),            // 60: gavel.v1.Attendance
+	(*AskDuty)(nil),               // 61: gavel.v1.AskDuty
+	(*Auction)(nil),               // 62: gavel.v1.Auction
+	(*ValueStep)(nil),             // 63: gavel.v1.ValueStep
+	(*Lease)(nil),                 // 64: gavel.v1.Lease
+	(*Upload)(nil),                // 65: gavel.v1.Upload
+	(*AppendLogRequest)(nil),      // 66: gavel.v1.AppendLogRequest
+	(*AppendLogResponse)(nil),     // 67: gavel.v1.AppendLogResponse
+	(*GiveReasonRequest)(nil),     // 68: gavel.v1.GiveReasonRequest
+	(*GiveReasonResponse)(nil),    // 69: gavel.v1.GiveReasonResponse
+	(*ReadLogRequest)(nil),        // 70: gavel.v1.ReadLogRequest
+	(*LogChunk)(nil),              // 71: gavel.v1.LogChunk
+	(*DeliverRequest)(nil),        // 72: gavel.v1.DeliverRequest
+	(*DeliverResponse)(nil),       // 73: gavel.v1.DeliverResponse
+	(*DeliverEarlyRequest)(nil),   // 74: gavel.v1.DeliverEarlyRequest
+	(*DeliverEarlyResponse)(nil),  // 75: gavel.v1.DeliverEarlyResponse
+	(*EarlyRequest)(nil),          // 76: gavel.v1.EarlyRequest
+	(*EarlyResponse)(nil),         // 77: gavel.v1.EarlyResponse
+	(*AttestationsResponse)(nil),  // 78: gavel.v1.AttestationsResponse
+	(*Attestation)(nil),           // 79: gavel.v1.Attestation
+	(*Image)(nil),                 // 80: gavel.v1.Image
+	(*ImageLayer)(nil),            // 81: gavel.v1.ImageLayer
+	(*PutImageRequest)(nil),       // 82: gavel.v1.PutImageRequest
+	(*ImagesRequest)(nil),         // 83: gavel.v1.ImagesRequest
+	(*ImagesResponse)(nil),        // 84: gavel.v1.ImagesResponse
+	(*RemoveImageRequest)(nil),    // 85: gavel.v1.RemoveImageRequest
+	(*RemoveImageResponse)(nil),   // 86: gavel.v1.RemoveImageResponse
+	(*RenameRequest)(nil),         // 87: gavel.v1.RenameRequest
+	(*RenameResponse)(nil),        // 88: gavel.v1.RenameResponse
+	(*CollectImagesRequest)(nil),  // 89: gavel.v1.CollectImagesRequest
+	(*CollectImagesResponse)(nil), // 90: gavel.v1.CollectImagesResponse
+	(*ProposeRequest)(nil),        // 91: gavel.v1.ProposeRequest
+	(*ProposeResponse)(nil),       // 92: gavel.v1.ProposeResponse
+	(*Outcome)(nil),               // 93: gavel.v1.Outcome
+	(*PartialRequest)(nil),        // 94: gavel.v1.PartialRequest
+	(*PartialResponse)(nil),       // 95: gavel.v1.PartialResponse
+	(*VouchRequest)(nil),          // 96: gavel.v1.VouchRequest
+	(*VouchResponse)(nil),         // 97: gavel.v1.VouchResponse
+	(*ArchivedResponse)(nil),      // 98: gavel.v1.ArchivedResponse
+	nil,                           // 99: gavel.v1.Pool.KindDomainsEntry
+	nil,                           // 100: gavel.v1.PoolView.NamesEntry
+	(*RowChecks_Row)(nil),         // 101: gavel.v1.RowChecks.Row
+	nil,                           // 102: gavel.v1.NodeStatus.QueuedEntry
+	nil,                           // 103: gavel.v1.NodeStatus.SandboxesEntry
+	(*ValidatorDraw)(nil),         // 104: gavel.v1.ValidatorDraw
 }
 var file_gavel_v1_gavel_proto_depIdxs = []int32{
 	3,   // 0: gavel.v1.LoggedBuildsResponse.builds:type_name -> gavel.v1.LoggedBuild
 	10,  // 1: gavel.v1.InfoResponse.pools:type_name -> gavel.v1.Pool
-	17,  // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
-	98,  // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
-	13,  // 4: gavel.v1.PoolsRequest.departure:type_name -> gavel.v1.Departure
-	16,  // 5: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
-	14,  // 6: gavel.v1.PoolsResponse.forecast:type_name -> gavel.v1.DepartureForecast
-	10,  // 7: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
-	99,  // 8: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
-	29,  // 9: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
-	30,  // 10: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
-	28,  // 11: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
-	26,  // 12: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
-	27,  // 13: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
-	25,  // 14: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
-	24,  // 15: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
-	11,  // 16: gavel.v1.Build.size:type_name -> gavel.v1.Size
-	23,  // 17: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
-	22,  // 18: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
-	103, // 19: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
-	62,  // 20: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
-	100, // 21: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
-	21,  // 22: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
-	37,  // 23: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
-	35,  // 24: gavel.v1.AccountsResponse.admissions:type_name -> gavel.v1.Admissions
-	36,  // 25: gavel.v1.Admissions.unlisted_workers:type_name -> gavel.v1.UnlistedWorker
-	42,  // 26: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
-	43,  // 27: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
-	49,  // 28: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
-	47,  // 29: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
-	46,  // 30: gavel.v1.ClusterResponse.unadmitted:type_name -> gavel.v1.Unadmitted
-	36,  // 31: gavel.v1.Unadmitted.workers:type_name -> gavel.v1.UnlistedWorker
-	101, // 32: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
-	102, // 33: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
-	52,  // 34: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
-	54,  // 35: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
-	58,  // 36: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
-	53,  // 37: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
-	53,  // 38: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
-	61,  // 39: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
-	63,  // 40: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
-	64,  // 41: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
-	60,  // 42: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
-	59,  // 43: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
-	53,  // 44: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
-	57,  // 45: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
-	58,  // 46: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
-	62,  // 47: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
-	11,  // 48: gavel.v1.Auction.size:type_name -> gavel.v1.Size
-	11,  // 49: gavel.v1.Lease.size:type_name -> gavel.v1.Size
-	78,  // 50: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
-	80,  // 51: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
-	80,  // 52: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
-	79,  // 53: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
-	79,  // 54: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
-	92,  // 55: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
-	0,   // 56: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
-	53,  // 57: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
-	8,   // 58: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
-	18,  // 59: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
-	20,  // 60: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
-	20,  // 61: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
-	31,  // 62: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
-	33,  // 63: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
-	44,  // 64: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
-	50,  // 65: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
-	12,  // 66: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
-	55,  // 67: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
-	65,  // 68: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
-	69,  // 69: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
-	71,  // 70: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
-	73,  // 71: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
-	67,  // 72: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
-	38,  // 73: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
-	40,  // 74: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
-	20,  // 75: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
-	81,  // 76: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
-	82,  // 77: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
-	84,  // 78: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
-	86,  // 79: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
-	88,  // 80: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
-	90,  // 81: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
-	93,  // 82: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
-	95,  // 83: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
-	75,  // 84: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
-	48,  // 85: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
-	20,  // 86: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
-	4,   // 87: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
-	6,   // 88: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
-	1,   // 89: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
-	9,   // 90: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
-	19,  // 91: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
-	21,  // 92: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
-	21,  // 93: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
-	32,  // 94: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
-	34,  // 95: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
-	45,  // 96: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
-	51,  // 97: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
-	15,  // 98: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
-	56,  // 99: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
-	66,  // 100: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
-	70,  // 101: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
-	72,  // 102: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
-	74,  // 103: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
-	68,  // 104: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
-	39,  // 105: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
-	41,  // 106: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
-	77,  // 107: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
-	79,  // 108: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
-	83,  // 109: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
-	85,  // 110: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
-	87,  // 111: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
-	89,  // 112: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
-	91,  // 113: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
-	94,  // 114: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
-	96,  // 115: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
-	76,  // 116: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
-	49,  // 117: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
-	97,  // 118: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
-	5,   // 119: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
-	7,   // 120: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
-	2,   // 121: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
-	90,  // [90:122] is the sub-list for method output_type
-	58,  // [58:90] is the sub-list for method input_type
-	58,  // [58:58] is the sub-list for extension type_name
-	58,  // [58:58] is the sub-list for extension extendee
-	0,   // [0:58] is the sub-list for field type_name
+	18,  // 2: gavel.v1.InfoResponse.coordinators:type_name -> gavel.v1.Coordinator
+	99,  // 3: gavel.v1.Pool.kind_domains:type_name -> gavel.v1.Pool.KindDomainsEntry
+	14,  // 4: gavel.v1.PoolsRequest.departure:type_name -> gavel.v1.Departure
+	17,  // 5: gavel.v1.PoolsResponse.pools:type_name -> gavel.v1.PoolView
+	15,  // 6: gavel.v1.PoolsResponse.forecast:type_name -> gavel.v1.DepartureForecast
+	13,  // 7: gavel.v1.PoolsResponse.obstacle:type_name -> gavel.v1.Obstacle
+	10,  // 8: gavel.v1.PoolView.pool:type_name -> gavel.v1.Pool
+	100, // 9: gavel.v1.PoolView.names:type_name -> gavel.v1.PoolView.NamesEntry
+	30,  // 10: gavel.v1.Build.attempts:type_name -> gavel.v1.Attempt
+	31,  // 11: gavel.v1.Build.transfers:type_name -> gavel.v1.Transfer
+	29,  // 12: gavel.v1.Build.opened:type_name -> gavel.v1.Bid
+	27,  // 13: gavel.v1.Build.dependences:type_name -> gavel.v1.Dependence
+	28,  // 14: gavel.v1.Build.expected:type_name -> gavel.v1.Expected
+	26,  // 15: gavel.v1.Build.contest:type_name -> gavel.v1.Contest
+	25,  // 16: gavel.v1.Build.row_checks:type_name -> gavel.v1.RowChecks
+	11,  // 17: gavel.v1.Build.size:type_name -> gavel.v1.Size
+	24,  // 18: gavel.v1.Build.waiting:type_name -> gavel.v1.Waiting
+	23,  // 19: gavel.v1.Build.scoring:type_name -> gavel.v1.Scoring
+	104, // 20: gavel.v1.Build.draw:type_name -> gavel.v1.ValidatorDraw
+	63,  // 21: gavel.v1.Scoring.finish:type_name -> gavel.v1.ValueStep
+	101, // 22: gavel.v1.RowChecks.rows:type_name -> gavel.v1.RowChecks.Row
+	22,  // 23: gavel.v1.ListBuildsResponse.builds:type_name -> gavel.v1.Build
+	38,  // 24: gavel.v1.AccountsResponse.accounts:type_name -> gavel.v1.Account
+	36,  // 25: gavel.v1.AccountsResponse.admissions:type_name -> gavel.v1.Admissions
+	37,  // 26: gavel.v1.Admissions.unlisted_workers:type_name -> gavel.v1.UnlistedWorker
+	43,  // 27: gavel.v1.KeysResponse.keys:type_name -> gavel.v1.KeyHistory
+	44,  // 28: gavel.v1.KeyHistory.events:type_name -> gavel.v1.KeyEvent
+	50,  // 29: gavel.v1.ClusterResponse.nodes:type_name -> gavel.v1.NodeStatus
+	48,  // 30: gavel.v1.ClusterResponse.abilities:type_name -> gavel.v1.PoolAbility
+	47,  // 31: gavel.v1.ClusterResponse.unadmitted:type_name -> gavel.v1.Unadmitted
+	37,  // 32: gavel.v1.Unadmitted.workers:type_name -> gavel.v1.UnlistedWorker
+	102, // 33: gavel.v1.NodeStatus.queued:type_name -> gavel.v1.NodeStatus.QueuedEntry
+	103, // 34: gavel.v1.NodeStatus.sandboxes:type_name -> gavel.v1.NodeStatus.SandboxesEntry
+	53,  // 35: gavel.v1.WorkersResponse.workers:type_name -> gavel.v1.Worker
+	55,  // 36: gavel.v1.Worker.kind_too_small:type_name -> gavel.v1.SmallKind
+	59,  // 37: gavel.v1.Worker.slashes:type_name -> gavel.v1.Loss
+	54,  // 38: gavel.v1.Worker.sandbox:type_name -> gavel.v1.Sandbox
+	54,  // 39: gavel.v1.WorkRequest.sandbox:type_name -> gavel.v1.Sandbox
+	62,  // 40: gavel.v1.Assignments.auctions:type_name -> gavel.v1.Auction
+	64,  // 41: gavel.v1.Assignments.leases:type_name -> gavel.v1.Lease
+	65,  // 42: gavel.v1.Assignments.uploads:type_name -> gavel.v1.Upload
+	61,  // 43: gavel.v1.Assignments.asks:type_name -> gavel.v1.AskDuty
+	60,  // 44: gavel.v1.Assignments.attendance:type_name -> gavel.v1.Attendance
+	54,  // 45: gavel.v1.Assignments.sandbox:type_name -> gavel.v1.Sandbox
+	58,  // 46: gavel.v1.Assignments.standing:type_name -> gavel.v1.Standing
+	59,  // 47: gavel.v1.Standing.losses:type_name -> gavel.v1.Loss
+	63,  // 48: gavel.v1.Auction.value:type_name -> gavel.v1.ValueStep
+	11,  // 49: gavel.v1.Auction.size:type_name -> gavel.v1.Size
+	11,  // 50: gavel.v1.Lease.size:type_name -> gavel.v1.Size
+	79,  // 51: gavel.v1.AttestationsResponse.attestations:type_name -> gavel.v1.Attestation
+	81,  // 52: gavel.v1.Image.layers:type_name -> gavel.v1.ImageLayer
+	81,  // 53: gavel.v1.PutImageRequest.layers:type_name -> gavel.v1.ImageLayer
+	80,  // 54: gavel.v1.ImagesResponse.images:type_name -> gavel.v1.Image
+	80,  // 55: gavel.v1.CollectImagesResponse.images:type_name -> gavel.v1.Image
+	93,  // 56: gavel.v1.ProposeResponse.outcomes:type_name -> gavel.v1.Outcome
+	0,   // 57: gavel.v1.VouchRequest.kind:type_name -> gavel.v1.VouchRequest.Kind
+	54,  // 58: gavel.v1.NodeStatus.SandboxesEntry.value:type_name -> gavel.v1.Sandbox
+	8,   // 59: gavel.v1.Farm.Info:input_type -> gavel.v1.InfoRequest
+	19,  // 60: gavel.v1.Farm.Send:input_type -> gavel.v1.SendRequest
+	21,  // 61: gavel.v1.Farm.GetBuild:input_type -> gavel.v1.GetBuildRequest
+	21,  // 62: gavel.v1.Farm.WatchBuild:input_type -> gavel.v1.GetBuildRequest
+	32,  // 63: gavel.v1.Farm.ListBuilds:input_type -> gavel.v1.ListBuildsRequest
+	34,  // 64: gavel.v1.Farm.Accounts:input_type -> gavel.v1.AccountsRequest
+	45,  // 65: gavel.v1.Farm.Cluster:input_type -> gavel.v1.ClusterRequest
+	51,  // 66: gavel.v1.Farm.Workers:input_type -> gavel.v1.WorkersRequest
+	12,  // 67: gavel.v1.Farm.Pools:input_type -> gavel.v1.PoolsRequest
+	56,  // 68: gavel.v1.Farm.Work:input_type -> gavel.v1.WorkRequest
+	66,  // 69: gavel.v1.Farm.AppendLog:input_type -> gavel.v1.AppendLogRequest
+	70,  // 70: gavel.v1.Farm.ReadLog:input_type -> gavel.v1.ReadLogRequest
+	72,  // 71: gavel.v1.Farm.Deliver:input_type -> gavel.v1.DeliverRequest
+	74,  // 72: gavel.v1.Farm.DeliverEarly:input_type -> gavel.v1.DeliverEarlyRequest
+	68,  // 73: gavel.v1.Farm.GiveReason:input_type -> gavel.v1.GiveReasonRequest
+	39,  // 74: gavel.v1.Farm.Self:input_type -> gavel.v1.SelfRequest
+	41,  // 75: gavel.v1.Farm.Keys:input_type -> gavel.v1.KeysRequest
+	21,  // 76: gavel.v1.Farm.Attestations:input_type -> gavel.v1.GetBuildRequest
+	82,  // 77: gavel.v1.Farm.PutImage:input_type -> gavel.v1.PutImageRequest
+	83,  // 78: gavel.v1.Farm.Images:input_type -> gavel.v1.ImagesRequest
+	85,  // 79: gavel.v1.Farm.RemoveImage:input_type -> gavel.v1.RemoveImageRequest
+	87,  // 80: gavel.v1.Farm.Rename:input_type -> gavel.v1.RenameRequest
+	89,  // 81: gavel.v1.Farm.CollectImages:input_type -> gavel.v1.CollectImagesRequest
+	91,  // 82: gavel.v1.Node.Propose:input_type -> gavel.v1.ProposeRequest
+	94,  // 83: gavel.v1.Node.Partial:input_type -> gavel.v1.PartialRequest
+	96,  // 84: gavel.v1.Node.Vouch:input_type -> gavel.v1.VouchRequest
+	76,  // 85: gavel.v1.Node.Early:input_type -> gavel.v1.EarlyRequest
+	49,  // 86: gavel.v1.Node.Status:input_type -> gavel.v1.StatusRequest
+	21,  // 87: gavel.v1.Node.Archived:input_type -> gavel.v1.GetBuildRequest
+	4,   // 88: gavel.v1.Node.Cosign:input_type -> gavel.v1.CosignRequest
+	6,   // 89: gavel.v1.Node.ReadLogFile:input_type -> gavel.v1.ReadLogFileRequest
+	1,   // 90: gavel.v1.Node.LoggedBuilds:input_type -> gavel.v1.LoggedBuildsRequest
+	9,   // 91: gavel.v1.Farm.Info:output_type -> gavel.v1.InfoResponse
+	20,  // 92: gavel.v1.Farm.Send:output_type -> gavel.v1.Receipt
+	22,  // 93: gavel.v1.Farm.GetBuild:output_type -> gavel.v1.Build
+	22,  // 94: gavel.v1.Farm.WatchBuild:output_type -> gavel.v1.Build
+	33,  // 95: gavel.v1.Farm.ListBuilds:output_type -> gavel.v1.ListBuildsResponse
+	35,  // 96: gavel.v1.Farm.Accounts:output_type -> gavel.v1.AccountsResponse
+	46,  // 97: gavel.v1.Farm.Cluster:output_type -> gavel.v1.ClusterResponse
+	52,  // 98: gavel.v1.Farm.Workers:output_type -> gavel.v1.WorkersResponse
+	16,  // 99: gavel.v1.Farm.Pools:output_type -> gavel.v1.PoolsResponse
+	57,  // 100: gavel.v1.Farm.Work:output_type -> gavel.v1.Assignments
+	67,  // 101: gavel.v1.Farm.AppendLog:output_type -> gavel.v1.AppendLogResponse
+	71,  // 102: gavel.v1.Farm.ReadLog:output_type -> gavel.v1.LogChunk
+	73,  // 103: gavel.v1.Farm.Deliver:output_type -> gavel.v1.DeliverResponse
+	75,  // 104: gavel.v1.Farm.DeliverEarly:output_type -> gavel.v1.DeliverEarlyResponse
+	69,  // 105: gavel.v1.Farm.GiveReason:output_type -> gavel.v1.GiveReasonResponse
+	40,  // 106: gavel.v1.Farm.Self:output_type -> gavel.v1.SelfResponse
+	42,  // 107: gavel.v1.Farm.Keys:output_type -> gavel.v1.KeysResponse
+	78,  // 108: gavel.v1.Farm.Attestations:output_type -> gavel.v1.AttestationsResponse
+	80,  // 109: gavel.v1.Farm.PutImage:output_type -> gavel.v1.Image
+	84,  // 110: gavel.v1.Farm.Images:output_type -> gavel.v1.ImagesResponse
+	86,  // 111: gavel.v1.Farm.RemoveImage:output_type -> gavel.v1.RemoveImageResponse
+	88,  // 112: gavel.v1.Farm.Rename:output_type -> gavel.v1.RenameResponse
+	90,  // 113: gavel.v1.Farm.CollectImages:output_type -> gavel.v1.CollectImagesResponse
+	92,  // 114: gavel.v1.Node.Propose:output_type -> gavel.v1.ProposeResponse
+	95,  // 115: gavel.v1.Node.Partial:output_type -> gavel.v1.PartialResponse
+	97,  // 116: gavel.v1.Node.Vouch:output_type -> gavel.v1.VouchResponse
+	77,  // 117: gavel.v1.Node.Early:output_type -> gavel.v1.EarlyResponse
+	50,  // 118: gavel.v1.Node.Status:output_type -> gavel.v1.NodeStatus
+	98,  // 119: gavel.v1.Node.Archived:output_type -> gavel.v1.ArchivedResponse
+	5,   // 120: gavel.v1.Node.Cosign:output_type -> gavel.v1.CosignResponse
+	7,   // 121: gavel.v1.Node.ReadLogFile:output_type -> gavel.v1.LogFilePart
+	2,   // 122: gavel.v1.Node.LoggedBuilds:output_type -> gavel.v1.LoggedBuildsResponse
+	91,  // [91:123] is the sub-list for method output_type
+	59,  // [59:91] is the sub-list for method input_type
+	59,  // [59:59] is the sub-list for extension type_name
+	59,  // [59:59] is the sub-list for extension extendee
+	0,   // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_gavel_proto_init() }
@@ -9470,15 +9547,15 @@ func file_gavel_v1_gavel_proto_init() {
 		return
 	}
 	file_gavel_v1_draw_proto_init()
-	file_gavel_v1_gavel_proto_msgTypes[27].OneofWrappers = []any{}
-	file_gavel_v1_gavel_proto_msgTypes[59].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[28].OneofWrappers = []any{}
+	file_gavel_v1_gavel_proto_msgTypes[60].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_gavel_proto_rawDesc), len(file_gavel_v1_gavel_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   102,
+			NumMessages:   103,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

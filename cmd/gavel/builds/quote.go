@@ -33,6 +33,9 @@ It prints three amounts:
             must decide
   escrow    what is taken from your account until the build has settled
 
+It warns if the pool would refuse the build, if the build would wait for
+workers, or if --max-price is below the bids that it expects.
+
 With --json the amounts are micro-credits.`,
 	}, (*SubmitFlags).quote)
 }
@@ -42,6 +45,9 @@ func (f *SubmitFlags) quote(ctx context.Context, term *cli.Terminal, farm *clien
 	q, err := farm.Quote(ctx, order)
 	if err != nil {
 		return RefusedAs("there is no quote", err)
+	}
+	if q.Warning != "" {
+		term.Say("warning: %s", cli.Visible(q.Warning))
 	}
 	if f.JSON {
 		return term.JSON(q)
