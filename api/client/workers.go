@@ -36,7 +36,13 @@ type Worker struct {
 	Busy      uint32   `json:"busy"` // the number of assignments for which the worker has not sent a result yet
 	Slots     uint32   `json:"slots"`
 	Platforms []string `json:"platforms"`
-	// SeatsHidden says that the fields State and Busy are incomplete. They then omit the runs in which the worker validates
+	// CPUMillis and MemoryBytes are the machine's size, as its worker states it. They are 0 if it has not. UsedCPUMillis and
+	// UsedMemoryBytes are the sums that its running builds have declared. Processors are counted in thousandths.
+	CPUMillis       uint32 `json:"cpu_millis,omitempty"`
+	MemoryBytes     uint64 `json:"memory_bytes,omitempty"`
+	UsedCPUMillis   uint64 `json:"used_cpu_millis,omitempty"`
+	UsedMemoryBytes uint64 `json:"used_memory_bytes,omitempty"`
+	// SeatsHidden says that the fields State, Busy, UsedCPUMillis and UsedMemoryBytes are incomplete. They then omit the runs in which the worker validates
 	// other accounts' builds.
 	SeatsHidden bool `json:"seats_hidden,omitempty"`
 	// Kind is the worker's machine kind, a label that the admin gives to similar machines. KindTooSmall lists the pools in
@@ -136,29 +142,34 @@ func (f *Farm) Workers(ctx context.Context) ([]*Worker, error) {
 	}
 	out := []*Worker{}
 	for _, w := range answer.Workers {
-		var small []SmallKind
-		for _, s := range w.KindTooSmall {
-			small = append(small, SmallKind{Pool: s.Pool, Domain: s.Domain, Domains: s.Domains, Needed: s.Needed})
-		}
-		out = append(out, &Worker{
-			ID: hex.EncodeToString(w.Id), Name: w.Name, Operator: w.Operator, Machine: w.Machine, Pool: w.Pool, Class: w.Class,
-			State: workerState(w), Sick: failedPart(w), Busy: w.Engaged, SeatsHidden: w.SeatsHidden, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
-			Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
-			OutvotedShifts: w.OutvotedShifts, LastOutvotedShift: hex.EncodeToString(w.LastOutvotedShift),
-			DrainedByAdmin: w.Held, TwinWallMillis: w.TwinWallMillis, needing: int(w.Needing),
-			Release: w.Sandbox.GetRelease(), Profiles: w.Sandbox.GetProfiles(), LeftOut: w.LeftOut,
-			Stake: w.Stake, StakeNeeded: w.StakeNeeded, Understaked: w.StakeNeeded > 0 && w.Stake < w.StakeNeeded,
-		})
-		for _, l := range w.Slashes {
-			shown := out[len(out)-1]
-			shown.Slashes = append(shown.Slashes, Slash{Build: hex.EncodeToString(l.Build), Requester: l.Requester, Amount: l.Amount, WallMillis: l.WallMillis})
-		}
-		if w.Suspended {
-			out[len(out)-1].Reinstate = "gavel worker reinstate " + w.Name
-		}
+		out = append(out, workerOf(w))
 	}
 	slices.SortFunc(out, func(a, b *Worker) int { return byNumber(a.Name, b.Name) })
 	return out, nil
+}
+
+func workerOf(w *gavelv1.Worker) *Worker {
+	var small []SmallKind
+	for _, s := range w.KindTooSmall {
+		small = append(small, SmallKind{Pool: s.Pool, Domain: s.Domain, Domains: s.Domains, Needed: s.Needed})
+	}
+	shown := &Worker{
+		ID: hex.EncodeToString(w.Id), Name: w.Name, Operator: w.Operator, Machine: w.Machine, Pool: w.Pool, Class: w.Class,
+		State: workerState(w), Sick: failedPart(w), Busy: w.Engaged, SeatsHidden: w.SeatsHidden, Slots: w.Slots, Platforms: w.Platforms, minFee: w.MinFee,
+		Kind: w.Kind, KindTooSmall: small, Suspended: w.Suspended, PenaltyPoints: w.PenaltyPoints, PenaltyBuild: hex.EncodeToString(w.PenaltyBuild),
+		OutvotedShifts: w.OutvotedShifts, LastOutvotedShift: hex.EncodeToString(w.LastOutvotedShift),
+		DrainedByAdmin: w.Held, TwinWallMillis: w.TwinWallMillis, needing: int(w.Needing),
+		Release: w.Sandbox.GetRelease(), Profiles: w.Sandbox.GetProfiles(), LeftOut: w.LeftOut,
+		CPUMillis: w.CpuMillis, MemoryBytes: w.MemoryBytes, UsedCPUMillis: w.UsedCpuMillis, UsedMemoryBytes: w.UsedMemoryBytes,
+		Stake: w.Stake, StakeNeeded: w.StakeNeeded, Understaked: w.StakeNeeded > 0 && w.Stake < w.StakeNeeded,
+	}
+	for _, l := range w.Slashes {
+		shown.Slashes = append(shown.Slashes, Slash{Build: hex.EncodeToString(l.Build), Requester: l.Requester, Amount: l.Amount, WallMillis: l.WallMillis})
+	}
+	if w.Suspended {
+		shown.Reinstate = "gavel worker reinstate " + w.Name
+	}
+	return shown
 }
 
 // withoutWorkers replaces the refusal "no worker offers the platform" with a clearer one if the farm has no workers at

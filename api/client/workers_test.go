@@ -1,6 +1,8 @@
 package client
 
 import (
+	"encoding/json"
+	"strings"
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
@@ -29,5 +31,13 @@ func TestStatesOfSickWorkers(t *testing.T) {
 func TestUndoingTheDrainOfASickWorkerIsNoError(t *testing.T) {
 	if err := new(Farm).Drain(t.Context(), &Worker{Name: "sam", State: WorkerSick, Sick: "unknown"}, false); err != nil {
 		t.Error(err)
+	}
+}
+
+// gavel worker list --json had no sizes, although the farm sent them.
+func TestAListedWorkerHasItsSize(t *testing.T) {
+	raw, err := json.Marshal(workerOf(&gavelv1.Worker{CpuMillis: 2000, MemoryBytes: 8192, UsedCpuMillis: 1500, UsedMemoryBytes: 2048}))
+	if err != nil || !strings.Contains(string(raw), `"cpu_millis":2000,"memory_bytes":8192,"used_cpu_millis":1500,"used_memory_bytes":2048`) {
+		t.Errorf("%s, %v", raw, err)
 	}
 }

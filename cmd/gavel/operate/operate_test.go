@@ -79,3 +79,14 @@ func TestCanBuildPassesOnlyOnTheFarmsWord(t *testing.T) {
 		}
 	}
 }
+
+func TestTheListShowsAWorkersSizeInUse(t *testing.T) {
+	for want, w := range map[string]*client.Worker{
+		"1.5/8cpus 2048/16384MiB": {CPUMillis: 8000, UsedCPUMillis: 1500, MemoryBytes: 16 << 30, UsedMemoryBytes: 2 << 30},
+		"- -":                     {UsedCPUMillis: 1000},
+	} {
+		if processors, memory := sizeInUse(w); processors+" "+memory != want {
+			t.Errorf("got %s %s, want %s", processors, memory, want)
+		}
+	}
+}

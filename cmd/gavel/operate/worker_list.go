@@ -45,7 +45,8 @@ what they do: idle, busy, draining (it takes no new work), absent (stopped, or
 silent), sick (its disk, engine or sandbox has failed), suspended (it sent wrong
 results: see gavel worker reinstate) or understaked (it lacks the stake for a
 build with default terms: see gavel worker stake). "1/2" means that one of its
-two slots is busy.
+two slots is busy. "1/8cpus" and "2048/16384MiB" are the processors and memory
+that its running builds have declared, and those that it has.
 Since rules 11 a worker states its sandbox profiles and its release. Lines below
 the list say who lacks the profile of a pool. The last column is its kind of
 machine, if it has one.
@@ -70,8 +71,10 @@ operator and the build's requester see that work here.
 		if call.JSON {
 			return term.JSON(shown)
 		}
-		t := table.New("worker", "state", "busy", "pool", "operator", "machine", "profiles", "release", "kind")
-		t.Bare = true
+		t := &table.Table{Bare: true, Columns: []table.Column{
+			{Title: "worker"}, {Title: "state"}, {Title: "busy"}, {Title: "pool"}, {Title: "operator"}, {Title: "machine", Optional: true},
+			{Title: "profiles", Optional: true}, {Title: "release"}, {Title: "cpus"}, {Title: "memory"}, {Title: "kind"},
+		}}
 		for _, x := range shown {
 			state := table.Cell{Text: x.State}
 			if x.Understaked && x.State == client.WorkerIdle {
@@ -85,7 +88,8 @@ operator and the build's requester see that work here.
 			} else if state.Text != client.WorkerIdle && x.State != client.WorkerBusy {
 				state.Colour = cli.Yellow
 			}
-			t.Row(x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, cmp.Or(strings.Join(x.Profiles, ","), "-"), cmp.Or(x.Release, "-"), x.Kind)
+			processors, memory := sizeInUse(x)
+			t.Row(x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, cmp.Or(strings.Join(x.Profiles, ","), "-"), cmp.Or(x.Release, "-"), processors, memory, x.Kind)
 		}
 		err = t.Print(term)
 		if slices.ContainsFunc(shown, func(x *client.Worker) bool { return x.SeatsHidden }) {
@@ -114,6 +118,18 @@ operator and the build's requester see that work here.
 	}))
 	c.Flags().BoolVar(&all, "all", false, "also list removed workers")
 	return c
+}
+
+// sizeInUse formats how much of a worker's processors and memory is in use. A size that the worker has not stated is "-".
+func sizeInUse(w *client.Worker) (processors, memory string) {
+	processors, memory = "-", "-"
+	if w.CPUMillis > 0 {
+		processors = fmt.Sprintf("%g/%gcpus", float64(w.UsedCPUMillis)/1000, float64(w.CPUMillis)/1000)
+	}
+	if w.MemoryBytes > 0 {
+		memory = fmt.Sprintf("%d/%dMiB", w.UsedMemoryBytes>>20, w.MemoryBytes>>20)
+	}
+	return processors, memory
 }
 
 // sickLine returns a message that explains why a sick (faulty) worker takes no work, and how it recovers.
