@@ -302,3 +302,22 @@ func TestReportListsCommitments(t *testing.T) {
 		t.Errorf("after a mismatch:\n%s", got)
 	}
 }
+
+// Two machines stood against two, and the report said "another result" of the one that had the builder's. And where a
+// private pool outvoted the builder, its validators had "the same result".
+func TestValidatorsAreComparedWithTheBuilder(t *testing.T) {
+	for verdict, other := range map[string]string{"unverified": "another result", "judged": "the delivered result"} {
+		b := &gavelv1.Build{Id: samples.ID(1), State: "settled", Verdict: verdict, Winner: "worker-1", House: true, Attempts: []*gavelv1.Attempt{
+			samples.Attempt(build.RoundFirst, 0, "1", 2), samples.Attempt(build.RoundFirst, 1, "2", 2), samples.Attempt(build.RoundFirst, 2, "3", 1),
+		}}
+		for _, a := range b.Attempts {
+			a.Commitment = samples.ID(9)
+			a.Agreed = a.Agreed && verdict == "judged"
+		}
+		var out bytes.Buffer
+		err := reportPrinter{client.NewReport(b)}.write(&cli.Terminal{Out: &out})
+		if err != nil || !strings.Contains(out.String(), "(operator-2): the same result") || !strings.Contains(out.String(), "(operator-3): "+other) {
+			t.Errorf("%v\n%s", err, &out)
+		}
+	}
+}

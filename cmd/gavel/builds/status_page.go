@@ -252,8 +252,10 @@ func (r reportPrinter) writeSideOutputs(term *cli.Terminal) {
 }
 
 func (r reportPrinter) writeSeats(term *cli.Terminal, title string, seats []client.Seat) {
+	built := r.buildersResult()
 	for _, s := range seats {
 		word := "no result"
+		likeBuilder := built != "" && string(s.Digest) == built
 		switch {
 		case s.Agreed && r.Stopped():
 			word = "it was stopped too"
@@ -261,9 +263,9 @@ func (r reportPrinter) writeSeats(term *cli.Terminal, title string, seats []clie
 			word = "it had only the digest, and confirms nothing"
 		case s.Agreed && r.Failed():
 			word = "it failed in the same way"
-		case s.Agreed && r.outvoted():
+		case s.Agreed && (r.outvoted() || built != "" && !likeBuilder):
 			word = "the delivered result"
-		case s.Agreed:
+		case s.Agreed || likeBuilder:
 			word = "the same result"
 		case s.Digest != "":
 			word = "another result"
@@ -277,6 +279,17 @@ func (r reportPrinter) writeSeats(term *cli.Terminal, title string, seats []clie
 		}
 		term.Print("  %s %s (%s): %s", role, s.Worker, whose, word)
 	}
+}
+
+// buildersResult returns the digest of the first result that the builder revealed, or "". An unverified build delivers no
+// result, so its validators can only be compared with the builder.
+func (r reportPrinter) buildersResult() string {
+	for _, c := range r.Commitments {
+		if c.Worker == r.Winner && len(c.Result) > 0 {
+			return string(client.SHA256(c.Result))
+		}
+	}
+	return ""
 }
 
 // writeCommitments prints each worker's commitment and the result that it revealed. It prints nothing unless the
