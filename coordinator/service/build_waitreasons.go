@@ -118,9 +118,14 @@ func awaitedWorkers(st *raftfsm.State, b *build.Build) []string {
 	left := (max(0, b.Deadline-st.Now()) + 999) / 1000 * 1000
 	why := fmt.Sprintf("it waits for workers of pool %s to come, for at most %s more: it needs %s",
 		pool.Name, words.LastingMillis(left), words.Count(pool.LeastDomains(b.Terms.Validators), pool.Domain.String()))
+	var need build.Need
+	if pool.Lane != build.LaneHouse && takesOnlyLargeMachines(st, pool, b) { // a private pool also takes small machines
+		need = b.Terms.Size.Need()
+		why += " with " + need.String()
+	}
 	var drained []string
 	for _, w := range st.Workers() {
-		if w.In(pool) && w.Offers(b.Terms.Platform) && ability.Drained(st, w) {
+		if w.In(pool) && w.Offers(b.Terms.Platform) && ability.Drained(st, w) && st.Sandbox(w.ID).Room.Holds(need) {
 			drained = append(drained, w.Name)
 		}
 	}
@@ -192,6 +197,8 @@ func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *seat
 		return []string{fmt.Sprintf("%s, and the queue has %s before it", able, words.Count(before, "build"))}
 	case st.Now() > b.SubmittedAt+beginsWithinMillis && accessLevelOf(st, seen.caller, b) == outsider:
 		return append([]string{able + " as far as this key sees; its requester and the admin are told more"}, out...)
+	case st.Now() > b.SubmittedAt+beginsWithinMillis && pool.Lane == build.LaneHouse:
+		return append([]string{able + ", but too few of the others can validate it"}, out...)
 	case st.Now() > b.SubmittedAt+beginsWithinMillis:
 		return append([]string{able + ", but too few of the others can validate it or put up its stake"}, out...)
 	}

@@ -122,3 +122,29 @@ func TestPricedOutBuildNamesTheAmountToItsRequester(t *testing.T) {
 		}
 	})
 }
+
+// A build of two processors read "it needs 6 operators" while six were present, and was sent to undrain a small machine.
+func TestABuildThatAwaitsLargeMachinesNamesTheSize(t *testing.T) {
+	f := newSizedMarket(t)
+	for _, i := range []int{0, 1, 7} {
+		f.send(i, build.TypeUpdate, &build.Update{Platforms: []string{build.PlatformHost}, Draining: true})
+	}
+	f.must(f.command(f.requester.signer, build.TypeSubmit, &build.Submit{Terms: sizedTerms(t, 2000)}))
+	f.fsm.Read(func(st *raftfsm.State) {
+		if why := strings.Join(awaitedWorkers(st, st.Live()[0]), "; "); !strings.Contains(why, "it needs 6 operators with 2 processors. Drained: worker-1, worker-2 (") {
+			t.Errorf("the build waits because %q", why)
+		}
+	})
+}
+
+// A private pool has no stakes, but its build read that too few could "put up its stake".
+func TestAPrivatePoolsBuildAwaitsNoStake(t *testing.T) {
+	f := newFarmUnder(t, build.NewestRules)
+	f.fsm.Read(func(st *raftfsm.State) {
+		pool, _ := st.Pool("house")
+		b := &build.Build{State: build.Queued, Requester: f.requester.id(), SubmittedAt: st.Now() - 2*beginsWithinMillis, Terms: build.Terms{Pool: "house", Platform: "host"}}
+		if why := strings.Join(whyNoWorker(st, pool, b, seatVisibilityOf(st, b.Requester)), "; "); !strings.HasSuffix(why, "too few of the others can validate it") {
+			t.Errorf("the build waits because %q", why)
+		}
+	})
+}
