@@ -10,6 +10,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/protocol/overview"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/samples"
 	"gavel/raftfsm/build"
@@ -318,6 +319,16 @@ func TestValidatorsAreComparedWithTheBuilder(t *testing.T) {
 		err := reportPrinter{client.NewReport(b)}.write(&cli.Terminal{Out: &out})
 		if err != nil || !strings.Contains(out.String(), "(operator-2): the same result") || !strings.Contains(out.String(), "(operator-3): "+other) {
 			t.Errorf("%v\n%s", err, &out)
+		}
+	}
+}
+
+// A line of gavel status read "queued … running".
+func TestAQueuedBuildIsNotShownAsRunning(t *testing.T) {
+	for state, want := range map[string]string{"queued": "waiting  not checked yet", "running": "running  not checked yet"} {
+		o := (&overview.Facts{Build: &gavelv1.Build{Id: samples.ID(1), State: state}}).Whole()
+		if got := summaryLine(o); got != want || o.Outcome != overview.Running {
+			t.Errorf("a build that is %s has the line %q, and the outcome %q in JSON", state, got, o.Outcome)
 		}
 	}
 }

@@ -82,6 +82,15 @@ type Overview struct {
 	rows        int    // of a whole shift
 	project     string // by the action's source, or else by a note
 	notedCommit string // of the invocation that asked for the build
+	queued      bool
+}
+
+// Shown returns the outcome for people. A queued build is "waiting" for them, and Running for programs.
+func (o *Overview) Shown() Outcome {
+	if o.queued && o.Outcome == Running {
+		return "waiting"
+	}
+	return o.Outcome
 }
 
 // Badge returns the trust in words, such as "reproduced by 2".
@@ -111,7 +120,7 @@ func (o *Overview) Line() string {
 // overviewOf returns the part of an Overview that follows from the farm's Build message alone. row selects an action of a
 // shift, or is -1 for the whole build.
 func overviewOf(b *gavelv1.Build, row int) *Overview {
-	o := &Overview{Outcome: Running, Trust: NotCheckedYet}
+	o := &Overview{Outcome: Running, Trust: NotCheckedYet, queued: b.State == build.Queued.String()}
 	if b.Verdict == "" {
 		return o
 	}

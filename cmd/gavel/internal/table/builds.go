@@ -78,7 +78,7 @@ func Name(ctx context.Context, f *client.Farm, builds []Build) {
 }
 
 func (b *Build) outcome() Cell {
-	c := Cell{Text: string(b.Outcome)}
+	c := Cell{Text: string(b.Shown())}
 	switch b.Outcome {
 	case overview.Passed:
 		c.Colour = cli.Green
