@@ -2,6 +2,7 @@ package window
 
 import (
 	"fmt"
+	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
@@ -32,6 +33,8 @@ type nowPage struct {
 type ownCredits struct {
 	Balance, Escrow escrow.Credits
 	Seller          *buildindex.Worker // nil unless the account is a worker's
+	Loan            escrow.Credits     // what a seller still owes for its stake
+	Sponsor         string             // who lent it
 	Current         bool               // Seller counts all settled builds
 }
 
@@ -71,6 +74,9 @@ func (w *Window) fillCredits(v *visit, p *nowPage) (err error) {
 	w.Farm.FSM.Read(func(st *raftfsm.State) {
 		account, _ := st.Ledger().Account(v.Reader.Account)
 		p.Credits.Balance = account.Available
+		sponsor, loan := st.Loan(v.Reader.Account)
+		p.Credits.Sponsor = st.Name(sponsor)
+		p.Credits.Loan = loan
 		for _, b := range st.Live() {
 			if b.Requester == v.Reader.Account {
 				held, _ := st.Ledger().Account(build.EscrowID(b.ID))
@@ -161,6 +167,13 @@ func (w *Window) fillMachines(v *visit, p *nowPage) (err error) {
 	if err != nil {
 		return err
 	}
+	p.countWorkers(all)
+	return nil
+}
+
+// countWorkers fills in the page's list and counts of workers. It leaves out removed workers, as gavel worker list does.
+func (p *nowPage) countWorkers(all []shownWorker) {
+	all = slices.DeleteFunc(all, shownWorker.Removed)
 	for _, m := range all {
 		if m.Absent {
 			continue
@@ -173,7 +186,6 @@ func (w *Window) fillMachines(v *visit, p *nowPage) (err error) {
 	}
 	p.AllWorkers = len(all)
 	p.Workers, p.Unlisted = firstRows(all)
-	return nil
 }
 
 // firstRows returns the first items of a list that fit into a table, and the number of the omitted items.

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/coordinator/internal/buildindex"
 	"gavel/internal/protocol/sickness"
 	"gavel/raftfsm"
@@ -32,6 +31,9 @@ type shownWorker struct {
 // Understaked reports whether the worker lacks the stake for a build with default terms.
 func (m shownWorker) Understaked() bool { return m.StakeNeeded > 0 && m.Stake < m.StakeNeeded }
 
+// Removed reports whether the worker's owner or the admin has taken it out of the farm.
+func (m shownWorker) Removed() bool { return m.Draining && len(m.Platforms) == 0 && m.Sick == "" }
+
 // Processors formats thousandths of a processor.
 func (shownWorker) Processors(millis uint64) string {
 	return strconv.FormatFloat(float64(millis)/1000, 'f', -1, 64)
@@ -40,8 +42,8 @@ func (shownWorker) Processors(millis uint64) string {
 // AllProcessors formats the processors that the worker has.
 func (m shownWorker) AllProcessors() string { return m.Processors(uint64(m.CpuMillis)) }
 
-// Memory formats a size of memory.
-func (shownWorker) Memory(bytes uint64) string { return words.Size(int64(bytes)) }
+// Memory formats a size of memory in the unit of the command line's messages.
+func (shownWorker) Memory(bytes uint64) string { return strconv.FormatUint(bytes>>20, 10) + " MiB" }
 
 // FailedPart returns the part that has failed on a sick worker, such as "disk", or "" if the worker has not reported
 // which.

@@ -70,3 +70,36 @@ func TestTheFrontPageShowsTheReadersCredits(t *testing.T) {
 		t.Error("a reader without a login sees a balance")
 	}
 }
+
+// A seller read "Your balance 0" beside "You have earned 133.7", and nothing of the loan that took the earnings.
+func TestTheFrontPageNamesASellersLoan(t *testing.T) {
+	for _, loan := range []escrow.Credits{0, 366 * escrow.One} {
+		credits := &ownCredits{Seller: new(buildindex.Worker), Loan: loan, Sponsor: "ann"}
+		text := rendered(t, "now", "main", &nowPage{Info: new(gavelv1.InfoResponse), Cluster: new(gavelv1.ClusterResponse), Credits: credits})
+		if strings.Contains(text, "You owe</dt><dd>366<") != (loan > 0) || strings.Contains(text, "a loan from ann") != (loan > 0) {
+			t.Errorf("with a loan of %v the page is:\n%s", loan, text)
+		}
+	}
+}
+
+// The front page said "9 of 9" after one of nine workers was removed, and the list called that one draining.
+func TestARemovedWorkerIsNeitherPresentNorDraining(t *testing.T) {
+	removed := shownWorker{Worker: &gavelv1.Worker{Name: "w-1", Slots: 1, Draining: true}, Record: new(buildindex.Worker)}
+	drained := shownWorker{Worker: &gavelv1.Worker{Name: "w-2", Slots: 1, Draining: true, Platforms: []string{"host"}}}
+	var p nowPage
+	p.countWorkers([]shownWorker{removed, drained})
+	if p.Present != 1 || p.AllWorkers != 1 || p.Slots != 1 {
+		t.Errorf("%d of %d workers are present, with %d slots", p.Present, p.AllWorkers, p.Slots)
+	}
+	text := rendered(t, "workers", "main", map[string]any{"Listed": listPart[shownWorker]{Rows: []shownWorker{removed}}, "Current": true})
+	if !strings.Contains(text, ">removed<") || strings.Contains(text, "draining") {
+		t.Errorf("the list:\n%s", text)
+	}
+}
+
+func TestAWorkersPageGivesMemoryInMiB(t *testing.T) {
+	m := shownWorker{Worker: &gavelv1.Worker{MemoryBytes: 8 << 30, UsedMemoryBytes: 6 << 30}, Record: new(buildindex.Worker)}
+	if text := rendered(t, "worker", "main", &workerPage{shownWorker: m}); !strings.Contains(text, "6144 MiB <small>of 8192 MiB<") {
+		t.Errorf("the worker's page:\n%s", text)
+	}
+}
