@@ -170,18 +170,11 @@ func (d *draft) guessNotice() string {
 }
 
 // sizeWarning says that too few machines of a private pool are large enough for a build, or returns "". A pool with
-// prices refuses such a build.
+// prices refuses such a build. The warning names no amount, because a run may go to any machine, also to the smallest.
 func sizeWarning(pool *gavelv1.Pool, need build.Need) string {
 	common := build.Room{CPUMillis: pool.CommonCpuMillis, MemoryBytes: pool.CommonMemoryBytes}
 	if pool.Lane != build.LaneHouse.String() || common.Holds(need) {
 		return ""
 	}
-	var has build.Need
-	if !common.Holds(build.Need{CPUMillis: need.CPUMillis}) {
-		has.CPUMillis = uint64(common.CPUMillis)
-	}
-	if !common.Holds(build.Need{MemoryBytes: need.MemoryBytes}) {
-		has.MemoryBytes = common.MemoryBytes
-	}
-	return fmt.Sprintf("too few machines of pool %s have %s, so a run of this build may get only %s", pool.Name, need, has)
+	return fmt.Sprintf("too few machines of pool %s have %s, so a run of this build may get less (gavel worker list shows their sizes)", pool.Name, need)
 }
