@@ -17,7 +17,7 @@ const firstWorkersMillis = 30_000
 type profiles struct {
 	*basis
 	stated map[ID]*build.Sandbox // by worker
-	chosen map[ID]*poolProfile   // by market; a pool has none until a worker of it states some, or the admin sets it
+	chosen map[ID]*poolProfile   // by market; a pool without a record has its initial profile
 }
 
 // poolProfile is a pool's sandbox profile.
@@ -50,15 +50,16 @@ func (ps *profiles) state(worker ID, s build.Sandbox) {
 	ps.touch(kindSandbox, worker)
 }
 
-func (ps *profiles) of(market ID) poolProfile {
+// of returns a pool's record. A pool without a record has an open profile with the number `initial`.
+func (ps *profiles) of(market ID, initial uint32) poolProfile {
 	if p := ps.chosen[market]; p != nil {
 		return *p
 	}
-	return poolProfile{Profile: build.Profile{Number: 1}, FirstAt: ps.now}
+	return poolProfile{Profile: build.Profile{Number: initial}, FirstAt: ps.now}
 }
 
-func (ps *profiles) choose(market ID, to build.Profile, fixed bool) {
-	p := ps.of(market)
+// choose replaces a pool's record p by one with the profile `to`.
+func (ps *profiles) choose(market ID, p poolProfile, to build.Profile, fixed bool) {
 	if p.Profile != to {
 		p.ChangedAt = ps.now
 	}
@@ -100,9 +101,33 @@ func (s *State) Profile(pool string) (p build.Profile, fixed bool) {
 
 func (s *State) poolProfile(pool string) poolProfile {
 	if k, ok := s.markets.market(pool); ok && s.Rules().Has(build.RuleOneProfile) {
-		return s.profiles.of(k.ID)
+		return s.profiles.of(k.ID, s.initialProfileNumber(pool))
 	}
 	return poolProfile{}
+}
+
+// initialProfileNumber returns the number of the sandbox profile with which a pool starts. Under number 2 a command's
+// result does not depend on its machine's size. A pool with prices needs that, because it slashes a differing result.
+func (s *State) initialProfileNumber(name string) uint32 {
+	if pool, _ := s.markets.originalPool(name); pool.Lane != build.LaneHouse && s.Rules().Has(build.RuleSecondProfile) {
+		return 2
+	}
+	return 1
+}
+
+// keepProfilesAtSwitch records the sandbox profile of each pool with prices, if the farm is about to get
+// build.RuleSecondProfile. A pool without a record would otherwise count as new, and change to number 2.
+func (s *State) keepProfilesAtSwitch(to build.Rules) {
+	if s.Rules().Has(build.RuleSecondProfile) || !to.Has(build.RuleSecondProfile) {
+		return
+	}
+	for _, pool := range s.markets.all() {
+		if pool.Lane != build.LaneHouse {
+			k, _ := s.markets.market(pool.Name)
+			p := s.profiles.of(k.ID, 1)
+			s.profiles.choose(k.ID, p, p.Profile, p.Fixed)
+		}
+	}
 }
 
 // activeWorkers returns the workers of a pool that accept work.
@@ -143,7 +168,8 @@ func (s *State) ProfileOpen(pool *build.Pool) bool {
 }
 
 // adaptPoolProfiles chooses the sandbox behaviour (the profile) for each pool that has not fixed one yet. It picks the
-// profile that excludes the fewest of the pool's workers.
+// profile that excludes the fewest of the pool's workers. Under build.RuleSecondProfile a tie keeps the pool's profile
+// number, so an upgrade of the workers does not change that number.
 //
 // The choice becomes final once widelySupported accepts it and the pool has stopped waiting for its workers to report
 // their profiles. That wait ends when all have reported, or after the time firstWorkersMillis. It also ends if the
@@ -161,7 +187,11 @@ func (s *State) adaptPoolProfiles(newcomer bool) {
 			stating += min(1, len(offers[i].Profiles))
 		}
 		if stating > 0 {
-			best := build.CommonProfile(offers, pool.Lane)
+			var preferred uint32
+			if s.Rules().Has(build.RuleSecondProfile) {
+				preferred = was.Number
+			}
+			best := build.CommonProfilePreferring(preferred, offers, pool.Lane)
 			s.chooseProfile(pool, best, s.widelySupported(pool, best) && (stating == len(workers) || newcomer || s.now >= was.FirstAt+firstWorkersMillis))
 		}
 	}
@@ -172,7 +202,7 @@ func (s *State) adaptPoolProfiles(newcomer bool) {
 func (s *State) chooseProfile(pool *build.Pool, p build.Profile, fixed bool) {
 	was := s.poolProfile(pool.Name)
 	k, _ := s.markets.market(pool.Name)
-	s.profiles.choose(k.ID, p, fixed)
+	s.profiles.choose(k.ID, was, p, fixed)
 	if was.Fixed || was.Profile == p {
 		return
 	}

@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -14,13 +15,21 @@ import (
 
 func inImage(t *build.Terms) { t.Platform = "sha256:" + strings.Repeat("1", 64) }
 
-// statement is the registration of worker w with a sandbox: r has root, u has none, o is an old release, and n gives only number 2.
+var owners2, oneUser2 = build.Profile{Number: 2}, build.Profile{Number: 2, OneUser: true}
+
+// profilesByLetter names sandboxes: r has root, u has none, o is an old release, and n gives only number 2.
+// R and U are like r and u, but give both numbers.
+var profilesByLetter = map[byte][]build.Profile{
+	'r': withRoot, 'u': withoutRoot, 'o': {}, 'n': {owners2},
+	'R': {owners2, oneUser2, owners1, oneUser1}, 'U': {oneUser2, oneUser1},
+}
+
+// statement is the registration of worker w with the sandbox that a letter names.
 func (f *farm) statement(w int, sandbox byte) build.Command {
 	x := f.worker(w)
-	given := map[byte][]build.Profile{'r': withRoot, 'u': withoutRoot, 'o': {}, 'n': {{Number: 2}}}[sandbox]
 	return f.command(f.workers[w], build.TypeRegister, &build.Register{
 		Key: f.workers[w], Name: x.Name, Pool: x.Pool, Operator: x.Operator, Machine: x.Machine, Class: x.Class,
-		Platforms: []string{build.PlatformHost, build.PlatformImages}, Slots: x.Slots, Sandbox: build.Sandbox{Profiles: given},
+		Platforms: []string{build.PlatformHost, build.PlatformImages}, Slots: x.Slots, Sandbox: build.Sandbox{Profiles: profilesByLetter[sandbox]},
 	})
 }
 
@@ -107,6 +116,67 @@ func TestFirstWorkersChooseTheProfile(t *testing.T) {
 	}
 	f.comes(0, f.reusable(0, 1, 0))
 	f.wantProfile(owners1, true)
+}
+
+// A seller with one processor was slashed for a build that recorded nproc.
+func TestNewPoolWithPricesTakesTheSecondProfile(t *testing.T) {
+	for _, c := range []struct {
+		lane        build.Lane
+		rules       build.Rules
+		sandboxes   string
+		empty, want build.Profile
+	}{
+		{build.LaneSpot, build.RulesSized, "RRRRRRRR", owners2, owners2},
+		{build.LaneRate, build.RulesSized, "RURRRRRR", owners2, oneUser2},
+		{build.LaneSpot, build.RulesSized, "RrRRRRRR", owners2, owners1}, // a first worker of an earlier release
+		{build.LaneSpot, build.RulesSized, "RRRRRRRr", owners2, owners2}, // that worker comes too late
+		{build.LaneHouse, build.RulesSized, "RRR", owners1, owners1},
+		{build.LaneHouse, build.RulesSized, "UUU", owners1, oneUser1},
+		{build.LaneSpot, build.RulesFair, "rrrrrrrr", owners1, owners1},
+		{build.LaneHouse, build.RulesFair, "RRR", owners1, owners2}, // so workers must not state number 2 under these rules
+	} {
+		t.Run(fmt.Sprint(c.lane, "/", c.rules, "/", c.sandboxes), func(t *testing.T) {
+			f := newFarm(t, farmOptions{lane: c.lane, replicas: 2, under: c.rules})
+			f.wantProfile(c.empty, false)
+			for n := range c.sandboxes {
+				v, k, name := f.reusable(n, 1, 0), key("new worker", n), fmt.Sprint("new-", n)
+				f.must(f.workerJoins(n, v, nil))
+				f.must(f.command(k, build.TypeRegister, &build.Register{
+					Key: k, Name: name, Pool: "pool", Operator: v.Operator, Machine: name, Class: "linux/amd64", Slots: 1,
+					Platforms: []string{build.PlatformHost, build.PlatformImages}, Sandbox: build.Sandbox{Profiles: profilesByLetter[c.sandboxes[n]]},
+				}))
+			}
+			f.wantProfile(c.want, true)
+			f.snapshotRestore(1)
+			f.same()
+		})
+	}
+}
+
+func TestSwitchOfRulesKeepsTheProfileNumber(t *testing.T) {
+	for name, c := range map[string]struct {
+		from    build.Rules
+		workers int
+	}{
+		"fixed": {build.RulesFair, 8}, "open": {build.RulesFair, 2}, "without workers": {build.RulesFair, 0},
+		"before profiles": {build.RulesTolerant, 8},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTooledFarm(t, build.LaneSpot, strings.Repeat("a", c.workers), c.from)
+			f.must(f.rulesCommand(build.RulesSized, 3))
+			f.wantProfile(owners1, name == "fixed")
+			f.snapshotRestore(1)
+			for w := range c.workers {
+				f.must(f.statement(w, 'R'))
+				if p, _ := f.state().Profile("pool"); p != owners1 {
+					t.Fatalf("the pool has the profile %v after %d workers have stated number 2", p, w+1)
+				}
+			}
+			f.must(f.setPool(build.SetPool{Profile: owners2}))
+			f.wantProfile(owners2, true)
+			f.same()
+		})
+	}
 }
 
 // Six of twenty workers once kept a pool for themselves, by stating a profile of their own first.

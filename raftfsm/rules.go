@@ -108,6 +108,7 @@ func (s *State) setRules(c *build.Command) build.Outcome {
 	case m.LeaseMillis != 0 && !build.ValidTimeout(m.LeaseMillis):
 		return build.Refuse(build.CodeMalformed, "a worker timeout of %d ms is out of range: want 2 seconds to 10 minutes", m.LeaseMillis)
 	case m.Rules > s.Rules() || m.LeaseMillis != 0:
+		s.keepProfilesAtSwitch(m.Rules)
 		s.rules.setLease(m.LeaseMillis)
 		s.rules.set(m.Rules)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // DefaultLimits holds the values for zero fields of Limits. CPUMillis stays 0,
-// which means all CPUs.
+// because its default depends on the Profile.
 var DefaultLimits = Limits{
 	TimeMillis:  10 * 60 * 1000, // a longer build must set its own limit, which affects its price
 	MemoryBytes: 2 << 30,

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -16,7 +17,19 @@ type Profile struct {
 	OneUser bool
 }
 
-// String returns the profile as users write it: "1" or "1-one-user".
+// DefaultCPUMillis returns the value of Limits.CPUMillis for a command that sets none. That is one CPU from number 2
+// on, so that the command sees the same on machines of every size. Under number 1 it is 0, which means all CPUs.
+func (p Profile) DefaultCPUMillis() int64 {
+	if p.Number >= 2 {
+		return 1000
+	}
+	return 0
+}
+
+// cpuMillis returns the command's limit of CPUs, or else its profile's default.
+func (s Spec) cpuMillis() int64 { return cmp.Or(s.Limits.CPUMillis, s.Profile.DefaultCPUMillis()) }
+
+// String returns the profile as users write it, such as "1" or "2-one-user".
 func (p Profile) String() string {
 	if p.OneUser {
 		return fmt.Sprintf("%d-one-user", max(p.Number, 1))

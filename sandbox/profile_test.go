@@ -25,3 +25,19 @@ func TestProfileAmong(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheSecondProfileHasADefaultOfOneCPU(t *testing.T) {
+	for _, c := range []struct {
+		number             uint32
+		limit, want        int64
+		varied, wantSeeing int
+	}{{0, 0, 0, 0, 0}, {1, 0, 0, 0, 0}, {2, 0, 1000, 0, 1}, {2, 2500, 2500, 0, 3}, {2, 0, 1000, 2, 2}} {
+		s := Spec{Root: HostRoot, Argv: []string{"nproc"}, InputDir: "/in", OutputDir: "/out", Profile: Profile{Number: c.number}}
+		s.Limits.CPUMillis = c.limit
+		s.Variation.CPUs = c.varied
+		complete, err := s.Complete()
+		if err != nil || complete.Limits.Quota() != c.want || s.Surroundings().CPUs != c.wantSeeing {
+			t.Errorf("%+v: the quota is %d, and the command sees %d CPUs (%v)", c, complete.Limits.Quota(), s.Surroundings().CPUs, err)
+		}
+	}
+}

@@ -143,7 +143,7 @@ func (s *Spec) Yields() bool { return s.Yield != nil && s.Yield.Err() == nil }
 type Limits struct {
 	TimeMillis  int64 // wall-clock time from start to exit
 	MemoryBytes int64 // resident memory of all the command's processes together
-	CPUMillis   int64 // thousandths of a CPU: 1500 is one and a half
+	CPUMillis   int64 // thousandths of a CPU: 1500 is one and a half; 0 means Profile.DefaultCPUMillis
 	Pids        int64 // processes and threads at once
 	DiskBytes   int64 // bytes that the command may write to each of WorkRoot and /tmp; with Spec.OnDisk, to both together
 	LogBytes    int64 // bytes of log that are kept; a notice marks the dropped middle

@@ -15,6 +15,7 @@ func (s Spec) Complete() (Spec, error) {
 		return s, err
 	}
 	s.Limits = s.Limits.WithDefaults()
+	s.Limits.CPUMillis = s.cpuMillis()
 	return s, nil
 }
 

@@ -26,7 +26,7 @@ type Variation struct {
 	// clock.
 	Clock *Clock
 	// CPUs is how many CPUs the command sees and may use. 0 means Limits.CPUMillis rounded
-	// up, or all of the machine's CPUs if there is no such limit.
+	// up. Without such a limit, the Profile decides.
 	CPUs int
 	// ReverseOrder makes each directory of the input tree list its entries in the reverse
 	// of the usual order. (A directory with one entry has only one order.)
@@ -92,8 +92,8 @@ func (v Variation) withDefaults() Variation {
 // to its default. If CPUs is still 0 in the result, the command may use all CPUs.
 func (s Spec) Surroundings() Variation {
 	v := s.Variation.withDefaults()
-	if v.CPUs == 0 && s.Limits.CPUMillis > 0 {
-		v.CPUs = int((s.Limits.CPUMillis + 999) / 1000)
+	if v.CPUs == 0 && s.cpuMillis() > 0 {
+		v.CPUs = int((s.cpuMillis() + 999) / 1000)
 	}
 	return v
 }

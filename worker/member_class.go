@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"gavel/api"
+	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -100,7 +101,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	}
 	states := w.rules().Has(build.RuleOneProfile)
 	if states {
-		m.Sandbox = w.sandbox
+		m.Sandbox = profiles.Under(w.rules(), w.sandbox)
 		m.Sandbox.Room = w.roomToState()
 	}
 	_, err := w.cluster.Do(ctx, build.TypeRegister, m)
@@ -111,7 +112,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	defer w.mu.Unlock()
 	if err == nil {
 		w.declared, w.declarations, w.withdrawn, w.stated = class, w.declarations+1, false, states
-		w.statedRoom = m.Sandbox.Room
+		w.statement = m.Sandbox
 		return nil
 	}
 	if !refused(err) {

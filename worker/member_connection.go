@@ -96,6 +96,7 @@ const redialFirst, redialMost = 250 * time.Millisecond, 5 * time.Second
 
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
 func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, signer *keys.Signer, log *slog.Logger, progress *daemon.Progress) (*api.Client, error) {
+	stated = profiles.Under(build.RuleOneProfile.Since(), stated) // only a farm that has no profiles yet reads these
 	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true, Sandbox: profiles.Show(stated)}
 	if c.Cluster != "" {
 		var err error

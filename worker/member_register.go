@@ -139,16 +139,18 @@ func (w *worker) watchRoots(ctx context.Context) {
 func (w *worker) mustReportSandbox() bool {
 	asked := w.rules().Has(build.RuleOneProfile)
 	room := w.roomToState()
+	given := profiles.Under(w.rules(), w.sandbox).Profiles
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stated = w.stated && asked // a recovery may take the farm back to older rules
-	return asked && (!w.stated || w.statedRoom != room)
+	return asked && (!w.stated || w.statement.Room != room || !slices.Equal(w.statement.Profiles, given))
 }
 
 // logLeftOut logs a warning for each new reason why the farm gives this worker no work. It logs nothing until the farm
 // has this process's sandbox profiles, because earlier reasons may be about a previous process.
 func (w *worker) logLeftOut(a *gavelv1.Assignments) {
-	if !slices.Equal(a.Sandbox.GetProfiles(), profiles.Show(w.sandbox).GetProfiles()) {
+	own := profiles.Under(build.Rules(a.Rules), w.sandbox)
+	if !slices.Equal(a.Sandbox.GetProfiles(), profiles.Show(own).GetProfiles()) {
 		return
 	}
 	for _, why := range a.LeftOut {

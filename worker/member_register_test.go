@@ -65,6 +65,24 @@ func TestStaysDrained(t *testing.T) {
 	b.farm.await(t, "the stake, once it works again", func() bool { return len(b.farm.of(build.TypeStake)) == 1 })
 }
 
+// Rules 12 give a tie to the higher number, so a pool would change as soon as all its workers state number 2.
+func TestStatesTheSecondProfileOnlyAfterTheSwitchOfRules(t *testing.T) {
+	b := newBench(t, nil)
+	both := []build.Profile{{Number: 2}, {Number: 1}}
+	b.w.sandbox = build.Sandbox{Profiles: both}
+	b.loop()
+	for i, c := range []struct {
+		rules build.Rules
+		want  []build.Profile
+	}{{build.RulesFair, both[1:]}, {build.RulesSized, both}} {
+		b.farm.feed <- &gavelv1.Assignments{Registered: true, FarmMillis: int64(i), Rules: uint32(c.rules)}
+		b.farm.await(t, "the registration", func() bool { return len(b.farm.of(build.TypeRegister)) > i })
+		if m := b.farm.of(build.TypeRegister)[i].(*build.Register); !slices.Equal(m.Sandbox.Profiles, c.want) {
+			t.Errorf("under rules %d it states %v, want %v", c.rules, m.Sandbox.Profiles, c.want)
+		}
+	}
+}
+
 func TestStatesItsProfilesOnceTheRulesAsk(t *testing.T) {
 	b := newBench(t, nil)
 	b.w.sandbox = build.Sandbox{Profiles: []build.Profile{{Number: 1, OneUser: true}}}

@@ -79,8 +79,8 @@ type worker struct {
 	declared     string        // the class that the farm has on record; "" if unknown
 	stated       bool          // the farm has this process's sandbox profiles
 	stakeState   stakeState
-	statedRoom   build.Room
-	declarations uint64 // how many times this process has declared a class
+	statement    build.Sandbox // what this process has last stated
+	declarations uint64        // how many times this process has declared a class
 }
 
 // nudge wakes the worker's main loop, so that it checks for work.

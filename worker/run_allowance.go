@@ -86,6 +86,7 @@ type sizedRunner struct {
 // Run implements sandbox.Runner.
 func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	own := s.Limits.WithDefaults()
+	own.CPUMillis = cmp.Or(own.CPUMillis, r.profile.DefaultCPUMillis())
 	s.Limits, s.Profile = r.allowance.narrow(own), r.profile
 	allowedBytes := s.Limits.MemoryBytes
 	s.Limits.MemoryBytes = lower(allowedBytes, r.mostBytes)

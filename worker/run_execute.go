@@ -199,6 +199,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	}
 	spec := engine.Spec(a, dir, j.Outputs())
 	spec.Log, spec.Limits.LogBytes, spec.Account = j.Log, j.logBytes, j.Account
+	spec.Profile = runner.profile // explore needs it to know how many CPUs the command sees
 	memory, err := s.memoryOf(ctx, j, a)
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package build
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,7 +22,7 @@ type Profile struct {
 
 const oneUserSuffix = "-one-user"
 
-// String returns "1" or "1-one-user", and "" for the zero Profile.
+// String returns a text such as "1" or "2-one-user", and "" for the zero Profile.
 func (p Profile) String() string {
 	if p.Number == 0 {
 		return ""
@@ -39,7 +40,7 @@ func ParseProfile(text string) (Profile, error) {
 	if p := (Profile{uint32(n), oneUser}); p.String() == text {
 		return p, nil
 	}
-	return Profile{}, fmt.Errorf("sandbox profile %.40q: want 1, or 1-one-user for workers without root", text)
+	return Profile{}, fmt.Errorf("sandbox profile %.40q: want 1 or 2, or 1-one-user or 2-one-user for workers without root", text)
 }
 
 func (p *Profile) codeFields(c *wire.Coder) { c.U32(&p.Number); c.Bool(&p.OneUser) }
@@ -117,6 +118,17 @@ type Offering struct {
 // A private pool also gives work to workers that report no profile. If the list has such workers, the result's OneUser
 // is set to how they most likely behave.
 func CommonProfile(workers []Offering, lane Lane) Profile {
+	return CommonProfilePreferring(0, workers, lane)
+}
+
+// CommonProfilePreferring is like CommonProfile, but a tie goes first to the given profile number. 0 prefers none.
+func CommonProfilePreferring(number uint32, workers []Offering, lane Lane) Profile {
+	rank := func(p Profile) uint64 {
+		if p.Number == number {
+			return math.MaxUint64
+		}
+		return uint64(p.Number)
+	}
 	best, most, seen := Profile{Number: 1}, -1, map[Profile]bool{}
 	for _, w := range workers {
 		for _, p := range w.Profiles {
@@ -124,7 +136,7 @@ func CommonProfile(workers []Offering, lane Lane) Profile {
 				continue
 			}
 			givers := len(slices.DeleteFunc(slices.Clone(workers), func(o Offering) bool { return !o.GivesAll(p, o.Platforms, lane) }))
-			if order := cmp.Or(cmp.Compare(givers, most), cmp.Compare(p.Number, best.Number)); order > 0 || order == 0 && !p.OneUser {
+			if order := cmp.Or(cmp.Compare(givers, most), cmp.Compare(rank(p), rank(best))); order > 0 || order == 0 && !p.OneUser {
 				best, most = p, givers
 			}
 			seen[p] = true

@@ -207,6 +207,7 @@ const (
 	RuleDearBidsInform      = Rule(RulesSized) // bids above the maximum price in the fourth auction do not end the wait for a busy worker
 	RuleLimitsNotCached     = Rule(RulesSized) // a result that a time or memory limit ended answers no later submission
 	RuleQueueFollowsProfile = Rule(RulesSized) // every build that waits in the queue follows its pool's open profile
+	RuleSecondProfile       = Rule(RulesSized) // a new pool with prices starts with the sandbox profile 2, and a tie keeps an open profile's number
 	RuleAccountsTakeTurns   = Rule(RulesSized) // the accounts with waiting builds take turns in a private pool
 	RuleDrainedAwaited      = Rule(RulesSized) // a build waits for a drained worker as for a stopped one
 	RuleArchitectures       = Rule(RulesSized) // a pool has one architecture, which its images run on, and terms may name an architecture

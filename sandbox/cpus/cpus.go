@@ -7,6 +7,7 @@ package cpus
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"unsafe"
@@ -62,13 +63,14 @@ type Spread struct {
 	next int // index in allowed of the first to hand out next
 }
 
-// NewSpread returns a Spread over the CPUs that this process may use now.
+// NewSpread returns a Spread over the CPUs that this process may use now. It starts at a random CPU, because several
+// workers on one machine would otherwise all bind their first commands to the same CPU.
 func NewSpread() (*Spread, error) {
 	allowed, err := Allowed()
 	if err != nil {
 		return nil, fmt.Errorf("reading the CPU affinity: %w", err)
 	}
-	return &Spread{allowed: allowed}, nil
+	return &Spread{allowed: allowed, next: rand.IntN(len(allowed))}, nil
 }
 
 // Count returns the number of CPUs.

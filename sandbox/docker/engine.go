@@ -65,7 +65,7 @@ func (r *Runner) queryEngine(ctx context.Context) error {
 		Name:     "docker",
 		InputUID: sandbox.UID,
 		InputGID: sandbox.UID,
-		Profiles: []sandbox.Profile{{Number: 1}, {Number: 1, OneUser: true}},
+		Profiles: []sandbox.Profile{{Number: 2}, {Number: 2, OneUser: true}, {Number: 1}, {Number: 1, OneUser: true}},
 		Notes:    weaknesses(info),
 	}
 	return nil

@@ -53,14 +53,15 @@ func TestContractWithOneUser(t *testing.T) {
 	contractInAnImage(t, sandbox.Profile{Number: 1, OneUser: true})
 }
 
-// profiled runs every command under one profile.
+// profiled runs every command under one profile. A command may ask for a higher number.
 type profiled struct {
 	*Runner
 	profile sandbox.Profile
 }
 
 func (p profiled) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
-	s.Profile = p.profile
+	s.Profile.OneUser = p.profile.OneUser
+	s.Profile.Number = max(s.Profile.Number, p.profile.Number)
 	return p.Runner.Run(ctx, s)
 }
 

@@ -32,7 +32,7 @@ func chooseUsers(uid int, idMaps ...string) (ranged bool, err error) {
 // profiles returns the sandbox profiles that the runner supports, the preferred one first. A profile is a version of
 // the sandbox's behaviour as a command sees it.
 func (r *Runner) profiles() []sandbox.Profile {
-	all := []sandbox.Profile{{Number: 1}, {Number: 1, OneUser: true}}
+	all := []sandbox.Profile{{Number: 2}, {Number: 2, OneUser: true}, {Number: 1}, {Number: 1, OneUser: true}}
 	return slices.DeleteFunc(all, func(p sandbox.Profile) bool { return !r.ranged && !p.OneUser })
 }
 

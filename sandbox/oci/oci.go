@@ -132,7 +132,7 @@ func (r *Runner) open(ctx context.Context) error {
 	r.swap = hierarchies.limitSwap()
 	r.description = sandbox.Description{
 		Name: "oci", InputUID: sandbox.IDBase + sandbox.UID, InputGID: sandbox.IDBase + sandbox.UID,
-		Profiles: []sandbox.Profile{{Number: 1}}, Notes: r.runtime.notes(r.swap),
+		Profiles: []sandbox.Profile{{Number: 2}, {Number: 1}}, Notes: r.runtime.notes(r.swap),
 	}
 	err = r.try(ctx)
 	if err != nil && r.parent != "" && ctx.Err() == nil { // perhaps the runtime does not work in that cgroup

@@ -96,7 +96,8 @@ func (r *Runner) Describe() sandbox.Description {
 }
 
 // profiles lists the supported profiles. OneUser affects only the files of an image, and this runner has no images, so it supports both values.
-var profiles = []sandbox.Profile{{Number: 1, OneUser: true}, {Number: 1}}
+// It ignores every limit of CPUs, so the numbers 1 and 2 behave alike here.
+var profiles = []sandbox.Profile{{Number: 2, OneUser: true}, {Number: 2}, {Number: 1, OneUser: true}, {Number: 1}}
 
 // Roots implements sandbox.Runner.
 func (r *Runner) Roots(context.Context) ([]string, error) { return []string{sandbox.HostRoot}, nil }

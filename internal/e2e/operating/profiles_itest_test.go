@@ -25,13 +25,13 @@ import (
 	"gavel/internal/testkit/part"
 )
 
-// nextRelease builds today's source with one more behaviour of the sandbox. Under number 2 a command has the variable BEHAVIOUR.
+// nextRelease builds today's source with one more behaviour of the sandbox. Under number 3 a command has the variable BEHAVIOUR.
 func nextRelease(t *testing.T) string {
 	t.Helper()
 	root, dir, replace := farmtest.Root(t), t.TempDir(), map[string]string{}
 	for file, change := range map[string][2]string{
-		"sandbox/native/users.go": {"all := []sandbox.Profile{", "all := []sandbox.Profile{{Number: 2}, {Number: 2, OneUser: true}, "},
-		"sandbox/environment.go":  {"\tlast := make(", "\tif s.Profile.Number == 2 {\n\t\tall = append(all, \"BEHAVIOUR=2\")\n\t}\n\tlast := make("},
+		"sandbox/native/users.go": {"all := []sandbox.Profile{", "all := []sandbox.Profile{{Number: 3}, {Number: 3, OneUser: true}, "},
+		"sandbox/environment.go":  {"\tlast := make(", "\tif s.Profile.Number == 3 {\n\t\tall = append(all, \"BEHAVIOUR=3\")\n\t}\n\tlast := make("},
 	} {
 		source, patched := filepath.Join(root, file), filepath.Join(dir, filepath.Base(file))
 		text, err := os.ReadFile(source)
@@ -115,7 +115,7 @@ func (r *rollout) during(what string, step func()) {
 	want, under := r.want, []*farmtest.Submission{}
 	for _, flags := range [][]string{nil, {"--image", "tools:1"}} {
 		r.builds++
-		s := r.Submit(fmt.Sprintf("mkdir out; echo ${BEHAVIOUR:-1} >out/seen # build %d", r.builds), flags...)
+		s := r.Submit(fmt.Sprintf("mkdir out; echo ${BEHAVIOUR:-2} >out/seen # build %d", r.builds), flags...)
 		s.ID()
 		under = append(under, s)
 	}
@@ -148,16 +148,16 @@ func (r *rollout) upgrade(n farmdir.Node, next string, drain bool) {
 	drained()
 	r.stop(n.Name)
 	r.start(n, next)
-	r.await(n.Name, "2")
+	r.await(n.Name, "3")
 	drained("--undo")
 }
 
-// raise asks for number 2. The farm refuses while too few workers give it.
+// raise asks for number 3. The farm refuses while too few workers give it.
 func (r *rollout) raise(upgraded int) {
-	code, said := r.admin("pool", "set", r.Pool(r.T), "--sandbox-profile", "2")
+	code, said := r.admin("pool", "set", r.Pool(r.T), "--sandbox-profile", "3")
 	if code == client.ExitDone {
-		r.want = "2"
-		r.T.Logf("the pool has number 2, with %d upgraded workers", upgraded)
+		r.want = "3"
+		r.T.Logf("the pool has number 3, with %d upgraded workers", upgraded)
 	} else if !strings.Contains(said, "do not give it") {
 		r.T.Fatalf("raising the profile with %d upgraded workers: %s", upgraded, said)
 	}
@@ -170,7 +170,7 @@ func TestAFarmGoesToANewSandboxInAnyOrder(t *testing.T) {
 	workersFirst := func(a, b farmdir.Node) int { return strings.Compare(b.Role, a.Role) }
 	for name, c := range map[string]struct {
 		order        func([]farmdir.Node)
-		early, drain bool // early: the admin asks for number 2 after each step, and not only at the end
+		early, drain bool // early: the admin asks for number 3 after each step, and not only at the end
 	}{
 		"workers first":      {order: func(n []farmdir.Node) { slices.SortStableFunc(n, workersFirst) }, drain: true},
 		"coordinators first": {order: func([]farmdir.Node) {}, early: true, drain: true},
@@ -179,11 +179,11 @@ func TestAFarmGoesToANewSandboxInAnyOrder(t *testing.T) {
 		}, early: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := &rollout{Farm: farmtest.New(t), running: map[string]*exec.Cmd{}, want: "1"}
+			r := &rollout{Farm: farmtest.New(t), running: map[string]*exec.Cmd{}, want: "2"}
 			r.AddImage("tools:1", farmtest.Busybox(t, ""))
-			const repeated = "mkdir out; echo ${BEHAVIOUR:-1} >out/seen"
+			const repeated = "mkdir out; echo ${BEHAVIOUR:-2} >out/seen"
 			first := r.Submit(repeated).Report(client.ExitDone)
-			r.check("at first", first, "1")
+			r.check("at first", first, "2")
 			nodes := r.File().Nodes
 			r.Stop()
 			t.Cleanup(func() {
@@ -203,20 +203,20 @@ func TestAFarmGoesToANewSandboxInAnyOrder(t *testing.T) {
 				if n.Role == "worker" {
 					upgraded++
 				}
-				if r.want == "1" && (i == len(nodes)-1 || c.early && n.Role == "worker") {
+				if r.want == "2" && (i == len(nodes)-1 || c.early && n.Role == "worker") {
 					r.during("raising the number", func() { r.raise(upgraded) })
 				}
 			}
 			r.during("afterwards", func() {})
 			again := r.Submit(repeated).Report(client.ExitDone)
-			r.check("the first build again", again, "2")
+			r.check("the first build again", again, "3")
 			for _, build := range []string{first.Build, again.Build} {
 				if out, err := exec.Command(next, "rebuild", build, "--farm", r.Dir).CombinedOutput(); err != nil {
 					t.Errorf("the next release rebuilds %s: %v\n%s", build, err, out)
 				}
 			}
-			if code, out, _ := farmtest.Call(t.Context(), "rebuild", again.Build, "--farm", r.Dir); code != client.ExitFailed || !strings.Contains(out, "under sandbox profile 2") {
-				t.Errorf("this release rebuilds a build of number 2: exit status %d\n%s", code, out)
+			if code, out, _ := farmtest.Call(t.Context(), "rebuild", again.Build, "--farm", r.Dir); code != client.ExitFailed || !strings.Contains(out, "under sandbox profile 3") {
+				t.Errorf("this release rebuilds a build of number 3: exit status %d\n%s", code, out)
 			}
 			for _, w := range r.workers() {
 				if len(w.Slashes) > 0 {

@@ -25,6 +25,15 @@ func Of(d sandbox.Description, release string) build.Sandbox {
 	return s
 }
 
+// Under returns s with the profiles that a worker may state under the given rules. Before build.RuleSecondProfile it
+// leaves number 2 out. Those rules give a tie to the higher number, so an upgrade of the workers would change a pool.
+func Under(rules build.Rules, s build.Sandbox) build.Sandbox {
+	if !rules.Has(build.RuleSecondProfile) {
+		s.Profiles = slices.DeleteFunc(slices.Clone(s.Profiles), func(p build.Profile) bool { return p.Number == 2 })
+	}
+	return s
+}
+
 // Show converts a worker's declared sandbox to a protocol message. It returns nil if s has no profiles.
 func Show(s build.Sandbox) *gavelv1.Sandbox {
 	if len(s.Profiles) == 0 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -134,6 +135,7 @@ func variation(t *testing.T, h *harness) {
 	})
 	t.Run(VaryOrder, func(t *testing.T) { reversed(t, h) })
 	t.Run("more CPUs", func(t *testing.T) { moreCPUs(t, h) })
+	t.Run("CPUs without a limit", func(t *testing.T) { cpusWithoutALimit(t, h) })
 	t.Run("smooth clock", func(t *testing.T) { smoothClock(t, h) })
 	t.Run("usual addresses", func(t *testing.T) {
 		if b, err := os.ReadFile("/proc/sys/kernel/randomize_va_space"); err != nil || strings.TrimSpace(string(b)) == "0" {
@@ -226,6 +228,16 @@ func moreCPUs(t *testing.T, h *harness) {
 		if _, err := h.r.Run(context.Background(), s); !errors.Is(err, sandbox.ErrUnavailable) {
 			t.Errorf("8192 CPUs: %v, want that this machine has too few", err)
 		}
+	}
+}
+
+// cpusWithoutALimit checks that a command sees all CPUs under profile 1, and one under profile 2.
+func cpusWithoutALimit(t *testing.T, h *harness) {
+	for number, want := range map[uint32]int{1: runtime.NumCPU(), 2: 1} {
+		s := h.spec(t, "nproc; grep -c '^processor' /proc/cpuinfo", nil)
+		given := h.r.Describe().Profiles
+		s.Profile = sandbox.Profile{Number: number, OneUser: given[0].OneUser}
+		h.run(t, s).wantLog(t, fmt.Sprintf("%d\n%[1]d\n", want))
 	}
 }
 

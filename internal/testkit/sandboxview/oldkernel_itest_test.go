@@ -17,6 +17,9 @@ func TestBuildsSeeTheSameOnAnOldKernel(t *testing.T) {
 	b, rows := newBench(t), readTable(t)
 	tmpfs := fmt.Sprintf("%x", unix.TMPFS_MAGIC)
 	for _, p := range profiles(t) {
+		if p.Number == 2 { // it shows inputs as number 1 does
+			continue
+		}
 		s := under(p)
 		try := func(who string, w worker, specs ...spec) {
 			usual := b.look(t, w, specs...)

@@ -55,6 +55,10 @@ func TestBuildsSeeOnlyTheListedDifferences(t *testing.T) {
 	for _, p := range all {
 		t.Run(p.String(), func(t *testing.T) {
 			s, root := under(p), worker{kind: "native"}
+			if p.Number == 2 { // it only adds a default limit, which the contract of each runner checks
+				rows.checkRecord(t, p, b.look(t, root, s.with("Limits", spec{"CPUMillis": 0}))[0])
+				return
+			}
 			other := under(sandbox.Profile{Number: p.Number, OneUser: !p.OneUser})
 			idle := func(s spec) spec { return s.with("Account", "a").with("Argv", []string{"true"}) }
 			usual := b.look(t, root, s, s.onHost(), s.with("OnDisk", true), idle(s), idle(other), s.with("Account", "a"))

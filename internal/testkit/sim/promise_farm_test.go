@@ -116,6 +116,9 @@ const (
 	claimed
 )
 
+// profileNumbers has the profile of each rank. It skips number 2, which a worker states only under the newer rules.
+var profileNumbers = [...]uint32{usual: 1, equipped: 3, claimed: 4}
+
 // machine is a real worker, and its sandbox.
 type machine struct {
 	*worker // for its name, key and address
@@ -171,7 +174,7 @@ func (m *machine) Roots(context.Context) ([]string, error) {
 func (m *machine) Describe() sandbox.Description {
 	d := sandbox.Description{Name: m.tools, InputUID: -1, InputGID: -1}
 	for rank := range m.rank + 1 {
-		d.Profiles = append(d.Profiles, sandbox.Profile{Number: uint32(1 + rank)})
+		d.Profiles = append(d.Profiles, sandbox.Profile{Number: profileNumbers[rank]})
 	}
 	return d
 }
@@ -386,7 +389,7 @@ func (w *world) furnish() {
 func (w *world) setProfile(rank int) bool {
 	admin := w.connect(w.keyOf("admin"))
 	defer admin.Close()
-	_, err := admin.Do(w.ctx, build.TypeSetPool, &build.SetPool{Name: w.pool, Profile: build.Profile{Number: uint32(1 + rank)}})
+	_, err := admin.Do(w.ctx, build.TypeSetPool, &build.SetPool{Name: w.pool, Profile: build.Profile{Number: profileNumbers[rank]}})
 	return err == nil
 }
 

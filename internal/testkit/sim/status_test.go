@@ -183,7 +183,7 @@ func (p *patient) ail() string {
 		p.rebootWith(func() { p.tools = genuine.SandboxOCI })
 		p.cure = func() { p.rebootWith(func() { p.tools = genuine.SandboxNative }) }
 	case "profile":
-		p.rebootWith(func() { p.profile = 2 })
+		p.rebootWith(func() { p.profile = 3 })
 		p.cure = func() { p.rebootWith(func() { p.profile = 1 }) }
 	case "images only":
 		p.rebootWith(func() { p.imagesOnly = true })
