@@ -51,6 +51,7 @@
 //	          report_logtail.go           the lines of a failed build's log that are shown
 //	          report_signals.go           the names of signals
 //	          report_jvm.go               advice for a JVM that ran out of memory
+//	          report_oneprocessor.go      advice for a slow command that had one processor
 //	          report_junit.go             test reports (--report), their counts, and builds that run only once
 //	          report_expecteddigests.go   outputs are compared with published digests (--expect)
 //	          report_guessable.go         results that a validator could guess without building

@@ -63,6 +63,9 @@ type Report struct {
 	// strict check. Its text says how many parties there were. It is empty if there were enough, or if the result was not
 	// reproduced.
 	Narrowed string `json:"narrowed,omitempty"`
+	// OneProcessor is advice for a command that ran long or hit its timeout, and had one processor only because its action
+	// names no number. It is empty for every other build.
+	OneProcessor string `json:"one_processor,omitempty"`
 	// Poisoned lists the workers that got one result with their warm cache and another when they rebuilt without
 	// it. These workers have deleted their warm cache. A non-deterministic build causes the same symptom.
 	Poisoned []string `json:"poisoned,omitempty"`
@@ -355,6 +358,9 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	}
 	if sizing.DiffersByMachine(b) {
 		r.Reason = sentences(r.Reason, processorAdvice(b, storedAction(ctx, store, b)))
+	}
+	if slowUnderDefaultCPUs(b) {
+		r.OneProcessor = oneProcessorAdvice(storedAction(ctx, store, b))
 	}
 	saved, err := saveAttestations(ctx, patience, f, b)
 	if notWritable(err) {

@@ -42,6 +42,41 @@ func TestProcessorAdviceFollowsTheAction(t *testing.T) {
 	}
 }
 
+func TestSlowBuildOnOneProcessorGetsAdvice(t *testing.T) {
+	plain := &reapi.Action{Argv: []string{"make"}}
+	limited := &reapi.Action{Argv: []string{"make"}}
+	limited.Limits.CPUMillis = 1000
+	for name, c := range map[string]struct {
+		profile, status string
+		millis          int64
+		action          *reapi.Action
+		want            bool
+	}{
+		"long":           {"2", "exited", 60_000, plain, true},
+		"timeout":        {"2-one-user", "timeout", 1000, plain, true},
+		"short":          {"2", "exited", 59_000, plain, false},
+		"all processors": {"1", "timeout", 60_000, plain, false},
+		"its own limit":  {"2", "timeout", 60_000, limited, false},
+		"deleted":        {"2", "timeout", 60_000, &reapi.Action{}, false},
+	} {
+		b := &gavelv1.Build{Delivered: true, SandboxProfile: c.profile, Status: c.status, Attempts: []*gavelv1.Attempt{{WorkedMillis: c.millis}}}
+		if got := slowUnderDefaultCPUs(b) && strings.Contains(oneProcessorAdvice(c.action), "--cpus"); got != c.want {
+			t.Errorf("%s: the report names --cpus: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestProcessorsAreNoCauseUnderTheSecondProfile(t *testing.T) {
+	b := &gavelv1.Build{SandboxProfile: "2", Attempts: []*gavelv1.Attempt{
+		{Worker: "ann", Round: "first", Result: []byte{1}, CpuMillis: 1000},
+		{Worker: "ben", Round: "first", Result: []byte{2}, CpuMillis: 4000},
+		{Worker: "ann", Round: "recheck", Result: []byte{1}, CpuMillis: 1000},
+	}}
+	if got := processorAdvice(b, &reapi.Action{Argv: []string{"nproc"}}); got != "" {
+		t.Errorf("the advice is %q", got)
+	}
+}
+
 // The message "nobody bid" once did not say what to do.
 func TestNobodyBid(t *testing.T) {
 	b := &gavelv1.Build{Verdict: "no-bids", MaximumPrice: int64(escrow.One) / 2}

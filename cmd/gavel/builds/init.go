@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,10 +28,12 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
 	"gavel/internal/protocol/poolsize"
+	"gavel/internal/protocol/sizing"
 	"gavel/internal/protocol/trial"
 	"gavel/internal/release/drafting"
 	"gavel/internal/release/jobfile"
 	"gavel/internal/release/recipe"
+	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
 
@@ -73,6 +76,9 @@ needs, as far as its name or source says so. It needs none if the farm runs on
 this machine and this machine has the tools. Otherwise init says how to make an
 image. Without a farm it assumes that you start one here. --image names an image
 whose tools init cannot know.
+
+If the farm's pool gives a command only one processor by default, the command
+and the jobs ask for as many as every worker of the pool has, and at most 4.
 
 --write also writes the jobs that make what such a project publishes:
   Go      archives for each platform, as .goreleaser.yml has them, or else for
@@ -140,6 +146,10 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 		term.Say("%s", note)
 	}
 	r.Submit = append([]string{programName(), "submit"}, f.farmAndKeyArgs()...)
+	if has.cpus > 0 {
+		term.Say("the build asks for %s, which every worker of the pool has. More can be faster, and cost more", words.Count(has.cpus, "processor"))
+		r.Submit = append(r.Submit, "--cpus", strconv.Itoa(has.cpus))
+	}
 	r.Submit = append(r.Submit, p.Submit(dir, r.Image)...)
 	if f.write {
 		if err := f.writeJobs(term, dir, r, has); err != nil {
@@ -163,6 +173,11 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 		image = pinned.Digest
 	}
 	jobs, published := drafting.Jobs(r.Project, image)
+	if has.cpus > 0 {
+		for _, j := range jobs {
+			j.Options = append(j.Options, jobfile.Option{Flag: "cpus", Value: strconv.Itoa(has.cpus)})
+		}
+	}
 	text, err := jobfile.Write(jobs...)
 	released, loose := has.release != nil && !has.weak, r.Tree && r.Release == nil
 	if released {
@@ -262,6 +277,7 @@ type farmOffer struct {
 	here   bool // it runs on this machine, and shows builds the machine's tools
 
 	records []*gavelv1.Image // of images
+	cpus    int              // the processors to ask for; 0 if a command gets all of them without asking
 	weak    bool             // the farm has only the weak sandbox
 	release *jobfile.Release // with the farm and the account; nil if no farm was reached
 }
@@ -366,12 +382,38 @@ func (f *InitFlags) fetchOffer(ctx context.Context) (farmOffer, error) {
 	if len(info.Pools) > 0 && !slices.Contains(info.Pools[0].Platforms, sandbox.HostRoot) {
 		o.here = false
 	}
+	if len(info.Pools) > 0 && sizing.DefaultCPUMillis(info.Pools[0].SandboxProfile) > 0 {
+		workers, err := farm.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
+		if err != nil {
+			return alone, refusal.Plain(err)
+		}
+		o.cpus = commonCPUs(sizing.Rules(info.Pools[0]), workers.Workers)
+	}
 	for _, i := range list.Images {
 		if i.Platform == "linux/"+cmp.Or(poolsize.Processor(info, ""), hostos.WorkerArch()) {
 			o.images = append(o.images, project.Image{Names: i.Names, Source: i.Source})
 		}
 	}
 	return o, nil
+}
+
+// mostInitCPUs limits the processors that gavel init asks for, because a build pays for each, also if it uses only one.
+const mostInitCPUs = 4
+
+// commonCPUs returns how many whole processors each working machine of a pool has, from 1 to mostInitCPUs. No pool
+// refuses that size.
+func commonCPUs(pool *build.Pool, workers []*gavelv1.Worker) int {
+	var counts []int
+	for _, w := range workers {
+		member := build.Worker{Pool: w.Pool, Operator: w.Operator, Class: w.Class}
+		if member.In(pool) && !w.Absent && !w.Draining && w.CpuMillis > 0 {
+			counts = append(counts, int(w.CpuMillis/1000))
+		}
+	}
+	if len(counts) == 0 {
+		return 1
+	}
+	return min(max(1, slices.Min(counts)), mostInitCPUs)
 }
 
 // allLocal reports whether all endpoints are addresses of this machine.

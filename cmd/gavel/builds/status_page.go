@@ -53,10 +53,17 @@ func (r reportPrinter) writeWarnings(term *cli.Terminal) {
 		r.writeNarrowed(term)
 	}
 	r.writeVaried(term)
+	r.writeOneProcessor(term)
 	for _, line := range client.DeadLinkLines(r.DeadLinks) {
 		term.Print("  %s", line)
 	}
 	r.writeUnsaved(term)
+}
+
+func (r reportPrinter) writeOneProcessor(term *cli.Terminal) {
+	if r.OneProcessor != "" {
+		term.Print("  %s", r.OneProcessor)
+	}
 }
 
 // write prints the full report as text.
@@ -75,6 +82,7 @@ func (r reportPrinter) write(term *cli.Terminal) error {
 	if r.Reason != "" {
 		term.Print("  %s", r.Reason)
 	}
+	r.writeOneProcessor(term)
 	if r.Stopped() {
 		term.Print("  `gavel wait %s` shows the build that replaces it, and submits one if there is none", client.ShortID(r.Build))
 	}

@@ -145,7 +145,7 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags.StringArrayVar(&f.Env, "env", nil, "set an environment variable, as `K=V`; repeat it for more")
 	flags.String("memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
 	flags.Duration("expect-time", 0, "how long you expect the command to run; sellers charge for this time (default: the time of your earlier builds)")
-	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: all, but 1 in a rate pool)")
+	flags.String("cpus", "", "how many CPUs the command may use, such as 1.5 (default: 1 in a rate pool or under sandbox profile 2, otherwise all)")
 }
 
 // checkedOrder makes an order from the command line, and warns about common mistakes.

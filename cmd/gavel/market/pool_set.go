@@ -184,8 +184,10 @@ While a pool with prices is open, a private farm serves customers too.
 
 Only workers that give a pool's sandbox profile get its builds. Under 1, the
 files of an image keep their owners, which needs a worker with root. Under
-1-one-user they all belong to the command's user. A profile that too few workers
-give is refused. Builds that are under way keep theirs.`,
+1-one-user they all belong to the command's user. 2 and 2-one-user are the same,
+but a command without --cpus gets one processor, so its result does not depend
+on the machine's size. A new pool with prices takes number 2. A profile that too
+few workers give is refused. Builds that are under way keep theirs.`,
 		Args: cli.Wants("NAME"),
 	}, connect.Admin, "print the pool as JSON", func(ctx context.Context, call *connect.Call) error {
 		m.Name = call.Args[0]
@@ -221,6 +223,9 @@ give is refused. Builds that are under way keep theirs.`,
 		}
 		if profile != "" && !build.Rules(info.Rules).Has(build.RuleOneProfile) {
 			return cli.Refused(fmt.Errorf("nothing was changed: pools have a sandbox profile since rules %d, but the farm has rules %d. The admin can switch with gavel cluster rules newest", build.RuleOneProfile.Since(), info.Rules))
+		}
+		if m.Profile.Number == 2 && !build.Rules(info.Rules).Has(build.RuleSecondProfile) {
+			return cli.Refused(fmt.Errorf("nothing was changed: workers give the sandbox profile %v only since rules %d, but the farm has rules %d. The admin can switch with gavel cluster rules newest", m.Profile, build.RuleSecondProfile.Since(), info.Rules))
 		}
 		ceiling := prices[len(prices)-1].amount
 		if ceiling.Given && !build.Rules(info.Rules).Has(build.RuleSizedCeiling) {
@@ -261,7 +266,7 @@ give is refused. Builds that are under way keep theirs.`,
 		c.Flags().Var(&prices[i].amount, prices[i].flag, prices[i].usage)
 		c.Flags().Lookup(prices[i].flag).DefValue = "0"
 	}
-	c.Flags().StringVar(&profile, "sandbox-profile", "", "the sandbox `PROFILE` of its builds: 1 or 1-one-user")
+	c.Flags().StringVar(&profile, "sandbox-profile", "", "the sandbox `PROFILE` of its builds: 1, 2, 1-one-user or 2-one-user")
 	c.Flags().BoolVar(&m.Close, "close", false, "take no new builds")
 	c.Flags().BoolVar(&m.Open, "open", false, "take builds again")
 	c.Flags().BoolVar(&m.Default, "default", false, "send builds here that name no pool")

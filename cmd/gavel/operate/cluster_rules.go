@@ -85,7 +85,9 @@ for each result with any bytes, because it sends no salted digest.
            machines can take a build.
   rules 13 The machines of a pool may differ in processors and memory. A build
            goes to one that has room for it, and waits for a drained worker. A
-           pool has one architecture, and accounts take turns in a private one.`,
+           pool has one architecture, and accounts take turns in a private one.
+           In a new pool with prices, a command without --cpus gets one
+           processor.`,
 		Args: cobra.MaximumNArgs(1),
 	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if !build.ValidReason(reason) {

@@ -2,6 +2,7 @@ package sizing
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,11 +10,12 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/raftfsm/build"
+	"gavel/sandbox"
 )
 
-// A command sees all processors of its machine, up to its action's limit. So honest machines of different sizes can get
-// different results. This file words that for reports. The numbers are the workers' own claims, so nothing but text may
-// depend on them.
+// Under sandbox profile 1, a command sees all processors of its machine, up to its action's limit. So honest machines of
+// different sizes can get different results. This file words that for reports. The numbers are the workers' own claims,
+// so nothing but text may depend on them.
 
 // Cure tells a user where to set a number of processors. It is a format with that number as its argument.
 type Cure string
@@ -26,6 +28,12 @@ const (
 
 // shownWorkers limits the names for one number of processors, because a panel can have dozens of members.
 const shownWorkers = 3
+
+// DefaultCPUMillis returns the limit of an action without one under a sandbox profile such as "2". 0 means no limit.
+func DefaultCPUMillis(profile string) int64 {
+	p, _ := build.ParseProfile(profile) // an unknown text gives the zero profile, which has no limit
+	return sandbox.Profile(p).DefaultCPUMillis()
+}
 
 // finishedRuns returns the revealed runs of a build that hit no limit, with the rechecks apart from the other runs.
 func finishedRuns(b *gavelv1.Build) (votes, rechecks []*gavelv1.Attempt) {
@@ -65,6 +73,7 @@ func ProcessorAdvice(b *gavelv1.Build, limitCPUMillis int64, cure Cure) string {
 	if !DiffersByMachine(b) {
 		return ""
 	}
+	limitCPUMillis = cmp.Or(limitCPUMillis, DefaultCPUMillis(b.SandboxProfile))
 	votes, _ := finishedRuns(b)
 	if slices.ContainsFunc(votes, func(a *gavelv1.Attempt) bool { return a.CpuMillis == 0 }) {
 		if limitCPUMillis > 0 || len(b.Slashed) > 0 {

@@ -18,6 +18,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/names"
+	"gavel/internal/protocol/sizing"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -87,6 +88,9 @@ func remarksOn(a pipeline.Answer) string {
 	case a.Manifest.Status == build.StatusTimeout:
 		text += fmt.Sprintf("The command was stopped at its time limit of %v. Raise the action's own timeout (for example, the test timeout). "+
 			"If the action has none, raise the platform property default-timeout\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
+		if a.Of.Action.Limits.CPUMillis == 0 && sizing.DefaultCPUMillis(a.Build.GetSandboxProfile()) > 0 {
+			text += "The command ran on one processor, which is the pool's default: ask for more with the platform property cpus\n"
+		}
 	case a.Manifest.Status == build.StatusOOM:
 		text += "The command ran out of memory: raise its limit with the platform property memory\n"
 	case r.ExitCode != 0 && (mentionsFullDisk(r.StdoutRaw) || mentionsFullDisk(r.StderrRaw)): // the worker cannot detect a full disk if the command deleted its files

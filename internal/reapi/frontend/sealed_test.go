@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
+	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/names"
@@ -22,6 +23,7 @@ import (
 	"gavel/internal/protocol/annex"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
+	"gavel/raftfsm/build"
 )
 
 // onPricedPool runs a test at a proxy whose key the coordinators lack.
@@ -100,6 +102,21 @@ func TestRemarksGoToMessageAndServerLogs(t *testing.T) {
 			r.Errorf("a test that fails has the message %q, which Bazel writes into its log, and the status %v", got.Message, got.Status)
 		}
 	})
+}
+
+func TestTimeoutOnOneProcessorNamesTheProperty(t *testing.T) {
+	for _, c := range []struct {
+		profile string
+		limit   int64
+		want    bool
+	}{{"2", 0, true}, {"2", 2000, false}, {"1", 0, false}} {
+		a := pipeline.Answer{Build: &gavelv1.Build{SandboxProfile: c.profile}, Manifest: &build.Manifest{Status: build.StatusTimeout}}
+		a.Of = &pipeline.Prepared{Action: &action.Action{}}
+		a.Of.Action.Limits.CPUMillis = c.limit
+		if text := remarksOn(a); strings.Contains(text, "platform property cpus") != c.want {
+			t.Errorf("%+v: %q", c, text)
+		}
+	}
 }
 
 // A worker that gives the digest of some output for a stream must not keep clients from reading that output.

@@ -123,6 +123,9 @@ func (r *run) show(t *task) {
 	if t.report != nil && len(t.report.Poisoned) > 0 {
 		r.term.Say("warning: in job %s, %s got different results with and without the warm cache. The cache was poisoned, or the job is not deterministic", t.Name, strings.Join(t.report.Poisoned, ", "))
 	}
+	if t.report != nil && t.report.OneProcessor != "" && !t.cached() {
+		r.term.Say("in job %s, %s", t.Name, jobfile.SpellFields(t.report.OneProcessor))
+	}
 	if t.state == passed && len(t.report.MissingReports) > 0 {
 		r.term.Say("job %s did not make these reports: %s", t.Name, words.Paths(t.report.MissingReports))
 	}
