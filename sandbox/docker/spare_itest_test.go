@@ -49,10 +49,10 @@ func (r *spared) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error
 func (r *spared) ahead(ctx context.Context, s sandbox.Spec) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s.Root == sandbox.HostRoot || s.Validate() != nil || ctx.Err() != nil {
+	s, err := s.Complete()
+	if s.Root == sandbox.HostRoot || err != nil || ctx.Err() != nil {
 		return
 	}
-	s.Limits = s.Limits.WithDefaults()
 	facts, err := r.image(ctx, s.Root)
 	if err != nil {
 		return
