@@ -106,8 +106,7 @@ func (o *Order) guessForBidders(e sizing.Estimate) sizing.Estimate {
 	if !e.Guess || o.WorthPerMinute != nil || millis == usual && size.Need() == (build.Need{}) {
 		return e
 	}
-	affordable := int64(DefaultMaxPrice/build.DefaultRateRules().ValidatorRate) * 1_000_000 / sizing.CoreMillis(1, size.CPUMillis)
-	return sizing.Estimate{Millis: min(millis, affordable)}
+	return sizing.ForBidders(e, size)
 }
 
 // estimate predicts how long a draft's command will run. It uses only the farm's record of earlier builds, so all

@@ -50,6 +50,13 @@ type Estimate struct {
 // time.
 func After(millis int64) Estimate { return Estimate{Millis: 2 * millis, Guess: true, Outran: millis} }
 
+// ForBidders turns a guess into an estimate that Declare writes also in a pool with auctions. The time is at least
+// FirstGuess, but at most what FlatPrice buys for a build of size s.
+func ForBidders(guess Estimate, s build.Size) Estimate {
+	affordable := int64(FlatPrice/build.DefaultRateRules().ValidatorRate) * 1_000_000 / CoreMillis(1, s.CPUMillis)
+	return Estimate{Millis: min(max(guess.Millis, FirstGuess.Milliseconds()), affordable)}
+}
+
 // Declare writes a build's size into the terms t: the cores and memory from s, and the run time from e.
 //
 // In a pool that pays by run time, it also sets the maximum price and the budget to the lowest values that this size

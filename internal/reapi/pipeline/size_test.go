@@ -138,6 +138,20 @@ func TestARateOrderPaysFlatPricesInAFlatPool(t *testing.T) {
 	})
 }
 
+// The first such action declared no size, so a seller with one processor could get it, and see another number than the validators.
+func TestANewActionDeclaresItsProcessorsInAFlatPool(t *testing.T) {
+	onFarm(t, func(s *settings, o *pipeline.Order) {
+		routes(s, o)
+		atARate(s, o)
+		s.Pools[1].Rules = wire.Encode(&build.Pool{Name: "spot", Lane: build.LaneSpot, Domain: build.DomainOperator})
+	}, func(r *rig) {
+		r.right(r.run(on("Pool=spot cpus=2", 1)[0]))
+		if size := r.farm.Builds()[0].Terms.Size; size.CPUMillis != 2000 || size.Millis != sizing.FirstGuess.Milliseconds() {
+			r.Errorf("the build declares %+v", size)
+		}
+	})
+}
+
 // A kind's actions get much slower, and a stopped shift shows it. With the old times their builders would be underpaid.
 func TestAStoppedShiftIsLearntFrom(t *testing.T) {
 	const slow = 800 * time.Millisecond
