@@ -116,9 +116,9 @@ capture() {
 # project: makes the sources of the builds.
 project() { on ci sh -c 'mkdir src && echo kept-in-a-file >src/in'; }
 
-# build NAME: has a build made, which must be verified. Its report is $WORK/NAME.json.
+# build NAME [COMMAND]: has a build made, which must be verified. It begins with the command. Its report is $WORK/NAME.json.
 build() {
-	job gavel submit --json --output out src -- sh -c "echo told-on-the-way; cat in >out; echo $1 >>out" >"$WORK/$1.json" 2>"$WORK/$1.err" ||
+	job gavel submit --json --output out src -- sh -c "${2:+$2; }echo told-on-the-way; cat in >out; echo $1 >>out" >"$WORK/$1.json" 2>"$WORK/$1.err" ||
 		fail "build $1: $(tail -n 5 "$WORK/$1.err") $(jq -c '{verdict, reason}' "$WORK/$1.json")"
 	echo "$1" >>"$WORK/built"
 }

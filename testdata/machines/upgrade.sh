@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # upgrade.sh GAVEL OLD: a farm of the release OLD is upgraded one node after the other, while a CI job
-# on another machine has builds made. Then it switches to the newest rules. If OLD is from before TLS,
-# the capture that finds nothing in life.sh must find everything here. Exit status 0 says that all went right.
+# on another machine has builds made. Then it switches to the newest rules during builds, and must lose none.
+# If OLD is from before TLS, the capture that finds nothing in life.sh must find everything here.
+# Exit status 0 says that all went right.
 . "$(dirname "$0")/lib.sh"
 mv "$WORK/bin/gavel" "$WORK/bin/new"
 cp "${2:?usage: $0 GAVEL OLD}" "$WORK/bin/gavel"
@@ -14,6 +15,15 @@ answer() { job gavel cluster status --json | jq -e 'all(.nodes[]; .state == "lea
 # run PROGRAM NODE
 run() { start "host.$2" "$1" "${2%-*}" --config "/srv/farm/$2/$2.json"; }
 nodes=(worker-{1..8} coordinator-{1..3})
+
+# A build sees the workers' /usr. There this file stands in for tsort, and a build can wait for the script's lock on it.
+: >"$WORK/host/srv/gate"
+chmod 644 "$WORK/host/srv/gate"
+on host mount --bind gate /usr/bin/tsort
+wait_at_gate='flock -s /usr/bin/tsort true'
+held=(held-{1..3})
+all_wait() { (($(pgrep -cfx "$wait_at_gate") >= ${#held[@]})); }
+more_builds() { await "$1 more builds have ended" built $(($(wc -l <"$WORK/built") + $1)); }
 
 start host gavel up --dir /srv/farm --listen "${address[host]}:7300"
 await "the old farm is ready" grep -q '^ready' "$WORK/logs/host"
@@ -30,7 +40,7 @@ await "the coordinators answer" answer
 
 load meanwhile 2 1000
 for n in "${nodes[@]}"; do
-	await "a build has ended" built $(($(wc -l <"$WORK/built") + 1))
+	more_builds 1
 	stop "host.$n"
 	run new "$n"
 	await "the coordinators answer" answer
@@ -38,16 +48,40 @@ done
 touch "$WORK/enough"
 drain
 await "the coordinators have the same state" alike
-say "eleven nodes were upgraded during $(wc -l <"$WORK/built") builds, and no client noticed"
+upgraded_during=$(wc -l <"$WORK/built")
+say "eleven nodes were upgraded during $upgraded_during builds, and no client noticed"
 
+# Three builds run from before the switch until after it. The switch meets the builds of the load at any stage.
+old_rules=$(on host new cluster rules --farm farm --json 2>"$WORK/logs/rules" | jq -e .rules)
+exec 9<"$WORK/host/srv/gate"
+flock 9
+load switching 2 1000
+more_builds 2
+for name in "${held[@]}"; do
+	build "$name" "$wait_at_gate" &
+	loaders+=($!)
+done
+await "three builds are running" all_wait
 on host new cluster rules newest --farm farm --json >"$WORK/logs/rules"
 rules=$(jq -e 'select(.rules == .newest) | .rules' "$WORK/logs/rules")
+all_wait || fail "a running build has not outlasted the switch"
+flock -u 9
+more_builds $((${#held[@]} + 6)) # so some begin under the new rules
+touch "$WORK/enough"
+drain
+for name in $(<"$WORK/built"); do
+	jq -e '.verdict == "agreed" and .replaces == null and .fined == null' "$WORK/$name.json" >/dev/null ||
+		fail "build $name was not confirmed at its first try, or has cost a fine: $(jq -c '{verdict, reason, replaces, fined}' "$WORK/$name.json")"
+done
+switched_during=$(<"$WORK/built")
+await "the coordinators have the same state" alike
+say "the farm of $(on host gavel version | cut -d, -f1) has switched from rules $old_rules to $rules during $(wc -l <"$WORK/built") builds"
+
 build by-the-old-client
 say "the farm has rules $rules, and the old client still builds"
 
 on ci mv bin/new bin/gavel
 build switched
-check first
-check by-the-old-client
-check switched
-audit "$(wc -l <"$WORK/built")" # all but one: the log that is read may lack the newest
+for name in first $switched_during by-the-old-client switched; do check "$name"; done
+say "each build of the switch has its log, its output and a valid attestation"
+audit $((upgraded_during + $(wc -l <"$WORK/built"))) # all but one: the log that is read may lack the newest
