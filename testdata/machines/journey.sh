@@ -19,8 +19,10 @@ gavel=$1 page=${2:?usage: $0 GAVEL PAGE}
 export LC_ALL=C.UTF-8
 placeholder='<([A-Z][A-Z0-9_]*)>'
 for tool in go localedef socat; do command -v $tool >/dev/null || fail "$0 needs $tool"; done
-declare -A uid=() copied=()
+declare -A uid=() copied=() cgroup=()
 proxy=10.77.0.254
+small_memory_bytes=$((3 << 30)) # one build with the default limit fits, and two do not
+sizes_checked=
 # A step has an entry in each of these. The machine of a set-up is empty.
 places=() machines=() commands=() shown=()
 
@@ -66,6 +68,7 @@ habits() {
 	habit first_worker as_root
 	habit first_worker in_shell 'umask 077'
 	habit second_worker one_processor
+	habit second_worker less_memory
 	habit third_worker earlier_release
 	habit docker_worker as_root
 	habit docker_worker own_engine
@@ -104,6 +107,35 @@ as_root() { uid[$1]=0; }
 
 # one_processor MACHINE: its programs run on the first of the processors that this script has.
 one_processor() { in_shell "$1" "taskset -pc $(taskset -pc $$ | sed 's/.*: //; s/[-,].*//') \$\$ >/dev/null"; }
+
+# less_memory MACHINE: its programs run in a memory cgroup, which lib.sh removes at the end.
+less_memory() {
+	cgroup[$1]=$(memory_group)
+	local group=${cgroup[$1]}
+	mkdir "$group" || fail "$0 needs a memory cgroup, and cannot make $group"
+	if [[ -e $group/memory.limit_in_bytes ]]; then
+		echo $small_memory_bytes >"$group/memory.limit_in_bytes"
+	elif [[ -e $group/memory.max ]]; then
+		echo $small_memory_bytes >"$group/memory.max"
+		sed -E 's/[^ ]+/+&/g' "$group/cgroup.controllers" >"$group/cgroup.subtree_control"
+	else
+		fail "$0 needs a memory cgroup, and $(dirname "$group") gives its children no memory controller"
+	fi
+}
+
+# sizes_differ MACHINE: whether the farm lists the machine's worker as small, and another one with more processors and more memory.
+sizes_differ() {
+	as_user on "$1" 'gavel worker list --json --farm gavel-worker' | tee /dev/stderr | jq -e --arg name "$1" --argjson small $small_memory_bytes \
+		'any(.name == $name and .cpu_millis == 1000 and .memory_bytes == $small) and any(.cpu_millis > 1000 and .memory_bytes > $small)'
+}
+
+# check_sizes STEP: checks the workers' sizes, if the step has started the second worker.
+check_sizes() {
+	[[ -z $sizes_checked && ${commands[$1]} == 'gavel worker --config'* ]] && second_worker "${machines[$1]}" || return 0
+	await "the farm's workers differ in processors and memory, which needs a host with two processors and more than 3 GiB" sizes_differ "${machines[$1]}"
+	sizes_checked=1
+	say "the farm lists ${machines[$1]} with one processor and 3 GiB, and another worker with more of both"
+}
 
 # earlier_release MACHINE: make long gives OLD. CI has no time to build it. An earlier release states no sandbox profile.
 # As the second worker it would leave the choice to root's worker, and later workers without root would get no builds with an image.
@@ -201,9 +233,11 @@ install_machine() {
 
 # as_user on|start MACHINE[.NAME] SCRIPT: runs the script in the shell of the machine's user.
 as_user() {
-	local name=${2%.*} limit=()
+	local name=${2%.*} limit=() confine=()
 	[[ $1 == start ]] || limit=(timeout --foreground --verbose 5m)
-	"$1" "$2" "USER=$name" LANG=C.UTF-8 setpriv --reuid "${uid[$name]}" --regid "${uid[$name]}" --clear-groups \
+	# Each command has a cgroup of its own. Under version 2, no process can join a cgroup in which a worker has made further ones.
+	[[ -z ${cgroup[$name]:-} ]] || confine=(sh -ec 'own=$(mktemp -d -p "$0"); chmod 755 "$own"; echo $$ >"$own/cgroup.procs"; exec "$@"' "${cgroup[$name]}")
+	"$1" "$2" "USER=$name" LANG=C.UTF-8 "${confine[@]}" setpriv --reuid "${uid[$name]}" --regid "${uid[$name]}" --clear-groups \
 		"${limit[@]}" bash -uo pipefail -c ". /srv/habits; . ~/.shell; $3" </dev/null
 }
 
@@ -306,11 +340,13 @@ for step in "${!commands[@]}"; do
 	if [[ ${machines[step]} ]]; then
 		say "${machines[step]}\$ ${commands[step]%%$'\n'*}"
 		type_step "$step"
+		check_sizes "$step"
 	else
 		read -ra words <<<"$(fill "${commands[step]}")"
 		"${words[@]}"
 	fi
 	check_proxy
 done
+[[ $sizes_checked || -z $(running 'worker join') ]] || fail "workers join in $page, but it has no second worker that could be smaller"
 [[ -z ${BUCKET:-} ]] || count_requests
 say "all went as $page says; the proxy refused $(wc -l <"$WORK/logs/proxy") calls"

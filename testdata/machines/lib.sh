@@ -3,13 +3,36 @@
 # so nothing reaches another network, and no process outlives it. It needs root.
 set -Eeuo pipefail
 shopt -s inherit_errexit
+
+# memory_group: prints the directory of the script's own memory cgroup, which need not exist. Under version 1 it lies in
+# the script's cgroup. Under version 2 a cgroup with processes cannot limit its children, so it lies in the nearest one that can.
+memory_group() {
+	local top=/sys/fs/cgroup/memory mark=memory.limit_in_bytes own
+	own=$(sed -En 's/^[0-9]+:([^:]*,)?memory(,[^:]*)?://p' /proc/self/cgroup)
+	if [[ -z $own ]]; then
+		top=/sys/fs/cgroup mark=
+		own=$(sed -n 's/^0:://p' /proc/self/cgroup)
+	fi
+	until [[ ${own%/} == "" || $mark && -e $top$own/$mark ]] || grep -qsw memory "$top$own/cgroup.subtree_control"; do own=${own%/*}; done
+	echo "$top${own%/}/gavel-machines-${WORK##*.}"
+}
+
+# clean_up: runs outside of the namespaces, when their processes have ended.
+clean_up() {
+	local group
+	rm -rf "$WORK"
+	group=$(memory_group)
+	[[ ! -d $group ]] || find "$group" -depth -type d -delete
+}
+
 if [[ $$ != 1 ]]; then
 	for tool in ip jq tcpdump nsenter; do
 		command -v $tool >/dev/null || { echo "$0 needs $tool" >&2; exit 1; }
 	done
-	work=$(mktemp -d -p /tmp)
-	trap 'rm -rf "$work"' EXIT
-	WORK=$work timeout --foreground -s KILL "$((25 * ${ROUNDS:-1}))m" unshare --net --mount --pid --fork --mount-proc --kill-child bash "$0" "$@"
+	WORK=$(mktemp -d -p /tmp)
+	export WORK
+	trap clean_up EXIT
+	timeout --foreground -s KILL "$((25 * ${ROUNDS:-1}))m" unshare --net --mount --pid --fork --mount-proc --kill-child bash "$0" "$@"
 	exit
 fi
 # Nodes wait for each write to their disks. On a disk that other programs keep busy they would miss deadlines by chance.
