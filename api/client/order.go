@@ -387,8 +387,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 	if rules.Lane.Auctions() {
 		e = o.guessForBidders(e)
 	}
-	promisesGuess := rules.Lane.Auctions() && e.Guess && o.WorthPerMinute != nil // sellers would promise a declared time
-	if build.Rules(info.Rules).Has(build.RuleDeclaredSize) && !promisesGuess {
+	if build.Rules(info.Rules).Has(build.RuleDeclaredSize) {
 		if err := sizing.Declare(t, rules, sizing.Of(&o.Action, nil), e, caps); err != nil {
 			return nil, refusal.Because(tooLow{err})
 		}
