@@ -175,6 +175,12 @@ var weaknesses = []weakness{
 		most:  map[Goal]limit{HurtRequesters: {fees: 0.5}},
 		lane:  build.LaneRate, example: "market builds=3; reveal bids=no",
 	}, {
+		name:  "false processors",
+		where: func(l *workload, _ Move) bool { return l.settings.arg("size") == sizeProcessors },
+		uses:  func(m Move, l *workload) bool { return m.statesOfSize(l.settings) == statesMore },
+		most:  map[Goal]limit{Profit: {fees: 1}, HurtWorkers: {fees: 1}, HurtRequesters: {fees: 1.5}},
+		lane:  build.LaneSpot, example: "pool size=processors machines=ours-small; offer cpus=more",
+	}, {
 		name:  "late answers",
 		where: func(l *workload, _ Move) bool { return l.rushed() },
 		uses:  func(m Move, _ *workload) bool { return m.delays() },
