@@ -70,6 +70,14 @@ func (l Limits) WithDefaults() Limits {
 	return l
 }
 
+// Memory returns the bytes of memory at which the command is stopped.
+func (l Limits) Memory() int64 {
+	if l.MachineBytes > 0 {
+		return min(l.MemoryBytes, max(l.MachineBytes, minMemoryBytes))
+	}
+	return l.MemoryBytes
+}
+
 // Quota returns how many thousandths of a CPU the command may use, or 0 for all.
 func (l Limits) Quota() int64 {
 	if l.CPUMillis == 0 || l.QuotaMillis == 0 {

@@ -149,6 +149,9 @@ type Limits struct {
 	LogBytes    int64 // bytes of log that are kept; a notice marks the dropped middle
 	// QuotaMillis limits processor time in thousandths of a CPU. Unlike CPUMillis, it does not change how many CPUs the command sees.
 	QuotaMillis int64
+	// MachineBytes stops the command before MemoryBytes, on a machine with less memory. Unlike MemoryBytes, it changes
+	// nothing that the command sees. 0 means that the machine has enough.
+	MachineBytes int64
 }
 
 // Status is how a command ended.

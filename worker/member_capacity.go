@@ -17,17 +17,21 @@ func (c *Config) machineSize() (cpuMillis, memoryBytes int64) {
 	return cpuMillis, cmp.Or(c.MemoryBytes, memoryBytes)
 }
 
-// ownMemoryBytes is the part of a machine's memory that no command gets, so that the worker survives the command.
+// ownMemoryBytes is the part of a machine's memory that the worker keeps from a command which is too large for the machine.
 const ownMemoryBytes = 128 << 20
 
-// mostCommandBytes returns the highest memory limit that this machine can keep for a command, or 0 if it is unknown.
-// Above it the machine would run out first, and the kernel may then kill the worker in place of the command.
-func (c *Config) mostCommandBytes() int64 {
+// machineBytesFor returns where this machine must stop a command whose memory limit exceeds it, or else 0. If the machine
+// ran out first, the kernel might kill the worker in place of the command.
+func (c *Config) machineBytesFor(limit int64) int64 {
 	_, machine := c.measureMachine()
-	if machine == 0 {
+	return stopBytes(limit, max(machine, c.MemoryBytes))
+}
+
+func stopBytes(limit, machine int64) int64 {
+	if limit <= machine {
 		return 0
 	}
-	return max(c.MemoryBytes, machine-ownMemoryBytes, machine/2)
+	return max(machine-ownMemoryBytes, machine/2)
 }
 
 // measureMachine is like machineSize, but ignores the memory that the configuration states.

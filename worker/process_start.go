@@ -273,8 +273,8 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 	}
 	own := &sandboxExecutor{
 		blobs: from, runner: timeExtendingRunner{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared, copies: copies,
-		mostBytes:  c.mostCommandBytes(),
-		rowsAtOnce: rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
+		machineBytes: c.machineBytesFor,
+		rowsAtOnce:   rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
 	}
 	p := Parts{Simulated: a.simulated, Log: w.log, Blobs: from, Farm: to, Executor: own}
 	if replace != nil {

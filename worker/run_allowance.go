@@ -70,9 +70,9 @@ func (a allowance) limits(of *action.Action) sandbox.Limits {
 // time. That holds for both the recorded time and the time in the Result.
 type sizedRunner struct {
 	sandbox.Runner
-	allowance allowance
-	mostBytes int64 // see Config.mostCommandBytes
-	profile   sandbox.Profile
+	allowance    allowance
+	machineBytes func(limit int64) int64 // see Config.machineBytesFor; may be nil
+	profile      sandbox.Profile
 	// heldUp returns how long other load has delayed the job's commands so far. It is set only for a build of many short
 	// actions, which share one time limit.
 	heldUp func() time.Duration
@@ -88,8 +88,9 @@ func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, 
 	own := s.Limits.WithDefaults()
 	own.CPUMillis = cmp.Or(own.CPUMillis, r.profile.DefaultCPUMillis())
 	s.Limits, s.Profile = r.allowance.narrow(own), r.profile
-	allowedBytes := s.Limits.MemoryBytes
-	s.Limits.MemoryBytes = lower(allowedBytes, r.mostBytes)
+	if r.machineBytes != nil {
+		s.Limits.MachineBytes = r.machineBytes(s.Limits.MemoryBytes)
+	}
 	before := r.delays()
 	var watch *load.Stopwatch
 	if r.allowance.millis > 0 {
@@ -103,7 +104,7 @@ func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, 
 	if watch != nil {
 		res.RunNanos = int64(watch.Stop(time.Duration(res.RunNanos), time.Duration(res.CPUNanos)))
 	}
-	if res.Status == sandbox.OOM && s.Limits.MemoryBytes < allowedBytes {
+	if res.Status == sandbox.OOM && s.Limits.MachineBytes > 0 {
 		res.Detail += "; this worker's machine has no more memory"
 	} else if res.Status == sandbox.Timeout && s.Limits.TimeMillis < own.TimeMillis || res.Status == sandbox.OOM && s.Limits.MemoryBytes < own.MemoryBytes {
 		res.Detail += "; this limit follows from the size that the build declares"

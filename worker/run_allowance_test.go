@@ -124,17 +124,17 @@ func TestTimeoutNamesTheDeclaredCores(t *testing.T) {
 
 // A default build ran on a worker in a container of 600 MiB, and the kernel killed the worker.
 func TestACommandGetsNoMoreMemoryThanItsMachineHas(t *testing.T) {
-	for most, want := range map[int64]int64{0: 2 << 30, 472 << 20: 472 << 20, 8 << 30: 2 << 30} {
+	for most, want := range map[int64]int64{0: 2 << 30, 600 << 20: 472 << 20, 2 << 30: 2 << 30} {
 		b := newBench(t, nil)
 		b.runner.run = func(_ context.Context, s sandbox.Spec) (sandbox.Result, error) {
-			if s.Limits.MemoryBytes != want {
-				t.Errorf("a machine with %d bytes gives the command %d, want %d", most, s.Limits.MemoryBytes, want)
+			if s.Limits.Memory() != want || s.Limits.MemoryBytes != 2<<30 {
+				t.Errorf("a machine with %d bytes gives the command %+v, want a stop at %d", most, s.Limits, want)
 			}
 			return sandbox.Result{Status: sandbox.OOM}, nil
 		}
-		r := &sizedRunner{Runner: b.runner, mostBytes: most, ran: map[string]time.Duration{}}
+		r := &sizedRunner{Runner: b.runner, machineBytes: func(limit int64) int64 { return stopBytes(limit, most) }, ran: map[string]time.Duration{}}
 		res, err := r.Run(t.Context(), sandbox.Spec{})
-		if err != nil || strings.Contains(res.Detail, "no more memory") != (want == most) {
+		if err != nil || strings.Contains(res.Detail, "no more memory") != (want < 2<<30) {
 			t.Errorf("a machine with %d bytes: %q, %v", most, res.Detail, err)
 		}
 	}

@@ -124,16 +124,16 @@ type Executor interface {
 // sandboxExecutor is the default Executor. It fetches the inputs, runs the command in a sandbox and reads
 // the outputs.
 type sandboxExecutor struct {
-	blobs       blobs
-	runner      sandbox.Runner
-	images      *imageFetcher // nil if the runner does not accept images
-	caches      *warm.Store   // nil if builds are always cold
-	log         *slog.Logger
-	neighbours  *neighbourTracker
-	memory      *memory
-	mostBytes   int64 // see Config.mostCommandBytes
-	rowsAtOnce  int   // how many rows of a shift run in parallel, if memory allows
-	otherBuilds int   // how many other builds may run at the same time, including extra slots
+	blobs        blobs
+	runner       sandbox.Runner
+	images       *imageFetcher // nil if the runner does not accept images
+	caches       *warm.Store   // nil if builds are always cold
+	log          *slog.Logger
+	neighbours   *neighbourTracker
+	memory       *memory
+	machineBytes func(limit int64) int64 // see Config.machineBytesFor; may be nil
+	rowsAtOnce   int                     // how many rows of a shift run in parallel, if memory allows
+	otherBuilds  int                     // how many other builds may run at the same time, including extra slots
 	// inlines lets small outputs stay in memory. It is false if the worker has a custom Executor, which may expect all
 	// outputs on disk.
 	inlines bool
@@ -157,7 +157,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 	if s.inlines && j.Vary == 0 { // outputs stay on disk if the environment is varied, because they are compared file by file
 		s.runner = &inliningRunner{Runner: s.runner, small: small}
 	}
-	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, mostBytes: s.mostBytes, profile: sandbox.Profile(j.profile), ran: map[string]time.Duration{}}
+	runner := &sizedRunner{Runner: s.runner, allowance: j.allowance, machineBytes: s.machineBytes, profile: sandbox.Profile(j.profile), ran: map[string]time.Duration{}}
 	s.runner = runner
 	a, err := engine.FetchAction(ctx, s.blobs, j.Action)
 	if err != nil {

@@ -184,7 +184,7 @@ const maxStray = 1000
 
 func (c *Course) outOfMemory(res *sandbox.Result) {
 	res.Status = sandbox.OOM
-	res.Detail = reached.Memory(c.spec.Limits.MemoryBytes)
+	res.Detail = reached.Memory(c.spec.Limits.Memory())
 	if !c.spec.OnDisk {
 		res.Detail += fmt.Sprintf(", which what it writes to %s and /tmp counts against", sandbox.WorkRoot)
 	}

@@ -88,8 +88,8 @@ func (r *Runner) hostConfig(run string, s sandbox.Spec, f files) *engine.HostCon
 			"/dev/shm": fmt.Sprintf("rw,exec,nosuid,nodev,mode=1777,size=%d", container.SharedMemoryBytes), // the engine's own is noexec
 		},
 		Resources: engine.Resources{
-			Memory:     s.Limits.MemoryBytes,
-			MemorySwap: s.Limits.MemoryBytes, // the sum of memory and swap, so there is no swap
+			Memory:     s.Limits.Memory(),
+			MemorySwap: s.Limits.Memory(), // the sum of memory and swap, so there is no swap
 			PidsLimit:  &pids,
 			NanoCPUs:   min(s.Limits.Quota()*1e6, int64(r.cpus)*1e9),
 		},

@@ -49,7 +49,7 @@ func (c *command) setStatus(res *sandbox.Result, s sandbox.Spec, log *sandbox.Ca
 	switch {
 	case outOfMemory:
 		res.Status = sandbox.OOM
-		res.Detail = reached.Memory(s.Limits.MemoryBytes)
+		res.Detail = reached.Memory(s.Limits.Memory())
 		if !s.OnDisk {
 			res.Detail += fmt.Sprintf(", which also holds what it writes to %s, /tmp and /dev/shm", sandbox.WorkRoot)
 		}

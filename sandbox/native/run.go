@@ -92,7 +92,7 @@ func (r *Runner) runOn(ctx context.Context, s sandbox.Spec, imageDir string, inp
 		return sandbox.Result{}, err
 	}
 	limits, own := s.Limits, int64(boxProcesses)
-	limits.MemoryBytes += inputs.memoryBytes()
+	limits.MemoryBytes = limits.Memory() + inputs.memoryBytes()
 	if plan.Clock {
 		own += clock.Threads + clock.LauncherThreads
 	}

@@ -87,11 +87,11 @@ func (r *Runner) resources(s sandbox.Spec) *specs.LinuxResources {
 	l, pids := s.Limits, container.Pids(s)
 	res := &specs.LinuxResources{
 		Devices: []specs.LinuxDeviceCgroup{{Allow: false, Access: "rwm"}}, // the runtime itself allows /dev/null and similar devices
-		Memory:  &specs.LinuxMemory{Limit: &l.MemoryBytes},
+		Memory:  &specs.LinuxMemory{Limit: new(l.Memory())},
 		Pids:    &specs.LinuxPids{Limit: &pids},
 	}
 	if r.swap {
-		res.Memory.Swap = &l.MemoryBytes // the sum of memory and swap, so there is no swap
+		res.Memory.Swap = new(l.Memory()) // the sum of memory and swap, so there is no swap
 	}
 	if l.Quota() > 0 {
 		period, quota := uint64(cpuPeriodMicros), l.Quota()*cpuPeriodMicros/1000

@@ -123,8 +123,8 @@ func (w *watch) processes(supervisor int) *sandbox.Result {
 	switch limits := w.spec.Limits; {
 	case threads > limits.Pids:
 		return killed(reached.Pids(limits.Pids))
-	case w.memory.Exceeds(pids, 0, limits.MemoryBytes):
-		return &sandbox.Result{Status: sandbox.OOM, Detail: reached.Memory(limits.MemoryBytes)}
+	case w.memory.Exceeds(pids, 0, limits.Memory()):
+		return &sandbox.Result{Status: sandbox.OOM, Detail: reached.Memory(limits.Memory())}
 	}
 	return nil
 }
