@@ -64,10 +64,13 @@ func ForBidders(guess Estimate, s build.Size) Estimate {
 // leaves t unchanged if the run time is only a guess and the build fits into a slot. A larger build always declares its
 // size, so that it goes to a machine that is large enough.
 func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
+	private := pool.Lane == build.LaneHouse // it has no bids, and its statements need the cores
+	if e.Guess && !private && pool.Lane != build.LaneRate && s.Need() != (build.Need{}) {
+		e = ForBidders(e, s)
+	}
 	s.Millis = min(max(1, e.Millis), t.TimeoutMillis)
 	if pool.Lane != build.LaneRate {
-		private := pool.Lane == build.LaneHouse // it has no bids, and its statements need the cores
-		if !e.Guess || private || s.Need() != (build.Need{}) {
+		if !e.Guess || private {
 			t.Size = s
 		}
 		return nil

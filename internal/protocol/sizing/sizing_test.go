@@ -110,7 +110,7 @@ func TestALargeBuildDeclaresItsSizeAlsoWithAGuessedTime(t *testing.T) {
 		} {
 			terms := &build.Terms{TimeoutMillis: 60_000}
 			err := Declare(terms, &build.Pool{Lane: lane}, size, Estimate{Millis: 1000, Guess: true}, Caps{})
-			if err != nil || terms.Size.Declared() != declared || terms.Size.Need() != size.Need() {
+			if err != nil || terms.Size.Declared() != declared || terms.Size.Need() != size.Need() || declared && terms.Size.Millis != FirstGuess.Milliseconds() {
 				t.Errorf("%v, %+v: the terms declare %+v, %v", lane, size, terms.Size, err)
 			}
 		}

@@ -121,12 +121,7 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 	}
 	t.Size = build.Size{}
 	size := sizing.Of(a.Action, a.rows)
-	expected := a.expected
-	// Without a declared size, a machine with fewer processors could get the build, and another result.
-	if expected.Guess && pool.Lane.Auctions() && size.Need().CPUMillis > 0 && build.Rules(info.Rules).Has(build.RuleMachineSizes) {
-		expected = sizing.ForBidders(expected, size)
-	}
-	err := sizing.Declare(t, pool, size, expected, caps)
+	err := sizing.Declare(t, pool, size, a.expected, caps)
 	if err != nil && a.recalled { // the time may be wrong, and only a run can correct it
 		err = sizing.Declare(t, pool, size, sizing.Estimate{Millis: unknownTakes.Milliseconds(), Guess: true}, caps)
 	}
