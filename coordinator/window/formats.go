@@ -26,7 +26,7 @@ var formats = template.FuncMap{
 }
 
 // tones maps each outcome to the CSS class of its colour. Only the outcome determines a build's colour.
-var tones = map[overview.Outcome]string{overview.Passed: "good", overview.Failed: "bad", overview.Running: "busy"}
+var tones = map[overview.Outcome]string{overview.Passed: "good", overview.Failed: "bad", overview.Running: "busy", "waiting": "busy"}
 
 // clip shortens a name for a list. It keeps the end of a long name.
 func clip(name string) string {

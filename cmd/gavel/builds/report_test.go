@@ -323,12 +323,12 @@ func TestValidatorsAreComparedWithTheBuilder(t *testing.T) {
 	}
 }
 
-// A line of gavel status read "queued … running".
+// The table of gavel status showed a queued build as running. Programs still get that outcome.
 func TestAQueuedBuildIsNotShownAsRunning(t *testing.T) {
-	for state, want := range map[string]string{"queued": "waiting  not checked yet", "running": "running  not checked yet"} {
+	for state, want := range map[string]string{"queued": "waiting", "running": "running"} {
 		o := (&overview.Facts{Build: &gavelv1.Build{Id: samples.ID(1), State: state}}).Whole()
-		if got := summaryLine(o); got != want || o.Outcome != overview.Running {
-			t.Errorf("a build that is %s has the line %q, and the outcome %q in JSON", state, got, o.Outcome)
+		if got := string(o.Shown()); got != want || o.Outcome != overview.Running {
+			t.Errorf("a build that is %s is shown as %q, and the outcome %q in JSON", state, got, o.Outcome)
 		}
 	}
 }

@@ -73,8 +73,12 @@ operator and the build's requester see that work here.
 		}
 		t := &table.Table{Bare: true, Columns: []table.Column{
 			{Title: "worker"}, {Title: "state"}, {Title: "busy"}, {Title: "pool"}, {Title: "operator"}, {Title: "machine", Optional: true},
-			{Title: "profiles", Optional: true}, {Title: "release"}, {Title: "cpus"}, {Title: "memory"}, {Title: "kind"},
+			{Title: "profiles", Optional: true}, {Title: "release"}, {Title: "kind"},
 		}}
+		withSizes := cli.IsTerminal(term.Out) // scripts count the fields, and the kind may be empty
+		if withSizes {
+			t.Columns = slices.Insert(t.Columns, len(t.Columns)-1, table.Column{Title: "cpus"}, table.Column{Title: "memory"})
+		}
 		for _, x := range shown {
 			state := table.Cell{Text: x.State}
 			if x.Understaked && x.State == client.WorkerIdle {
@@ -88,8 +92,12 @@ operator and the build's requester see that work here.
 			} else if state.Text != client.WorkerIdle && x.State != client.WorkerBusy {
 				state.Colour = cli.Yellow
 			}
-			processors, memory := sizeInUse(x)
-			t.Row(x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, cmp.Or(strings.Join(x.Profiles, ","), "-"), cmp.Or(x.Release, "-"), processors, memory, x.Kind)
+			cells := []any{x.Name, state, fmt.Sprintf("%d/%d", x.Busy, x.Slots), x.Pool, x.Operator, x.Machine, cmp.Or(strings.Join(x.Profiles, ","), "-"), cmp.Or(x.Release, "-")}
+			if withSizes {
+				processors, memory := sizeInUse(x)
+				cells = append(cells, processors, memory)
+			}
+			t.Row(append(cells, x.Kind)...)
 		}
 		err = t.Print(term)
 		if slices.ContainsFunc(shown, func(x *client.Worker) bool { return x.SeatsHidden }) {
