@@ -233,10 +233,14 @@ func moreCPUs(t *testing.T, h *harness) {
 
 // cpusWithoutALimit checks that a command sees all CPUs under profile 1, and one under profile 2.
 func cpusWithoutALimit(t *testing.T, h *harness) {
+	given := h.r.Describe().Profiles
 	for number, want := range map[uint32]int{1: runtime.NumCPU(), 2: 1} {
 		s := h.spec(t, "nproc; grep -c '^processor' /proc/cpuinfo", nil)
-		given := h.r.Describe().Profiles
-		s.Profile = sandbox.Profile{Number: number, OneUser: given[0].OneUser}
+		if i := slices.IndexFunc(given, func(p sandbox.Profile) bool { return p.Number == number }); i >= 0 {
+			s.Profile = given[i]
+		} else if number > 1 { // a runner need not give a later profile
+			continue
+		}
 		h.run(t, s).wantLog(t, fmt.Sprintf("%d\n%[1]d\n", want))
 	}
 }
