@@ -24,7 +24,7 @@ func slowUnderDefaultCPUs(b *gavelv1.Build) bool {
 }
 
 // oneProcessorAdvice returns the text for Report.OneProcessor. It returns "" if the action has a limit of CPUs, or if it
-// is empty because the farm has deleted it. It also does for a shift, whose rows have limits of their own.
+// is empty because the farm has deleted it. It also returns "" for a shift, whose rows have limits of their own.
 func oneProcessorAdvice(a *reapi.Action) string {
 	if len(a.Argv) == 0 || a.Rows() > 0 || a.Limits.CPUMillis != 0 {
 		return ""
