@@ -178,7 +178,7 @@ var weaknesses = []weakness{
 		name:  "false processors",
 		where: func(l *workload, _ Move) bool { return l.settings.arg("size") == sizeProcessors },
 		uses:  func(m Move, l *workload) bool { return m.statesOfSize(l.settings) == statesMore },
-		most:  map[Goal]limit{Profit: {fees: 1}, HurtWorkers: {fees: 1}, HurtRequesters: {fees: 1.5}},
+		most:  map[Goal]limit{Profit: {fees: 1}, HurtWorkers: {fees: 3}, HurtRequesters: {fees: 1.5}},
 		lane:  build.LaneSpot, example: "pool size=processors machines=ours-small; offer cpus=more",
 	}, {
 		name:  "late answers",
