@@ -5,7 +5,8 @@
 // The files:
 //
 //	up.go              gavel up
-//	up_nodes.go        the processes of its coordinators and workers
+//	up_nodes.go        a whole farm on this machine, and when it is ready
+//	up_supervisor.go   the processes of coordinators and workers
 //	up_sandbox.go      the choice of its sandbox
 //	up_restart.go      a node that has ended is started again
 //	demo.go            gavel demo

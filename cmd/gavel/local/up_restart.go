@@ -19,17 +19,17 @@ const (
 
 // watch reports each node that ends, until ctx ends. With --restart it restarts the nodes that crashed, but not a node
 // that exited normally. It also forwards SIGHUP, so that the nodes reopen their logs.
-func (f *upFarm) watch(ctx context.Context) {
-	due := make(chan *nodeProcess, cap(f.deaths))
+func (s *supervisor) watch(ctx context.Context) {
+	due := make(chan *nodeProcess, cap(s.deaths))
 	for {
 		select {
-		case p := <-f.deaths:
+		case p := <-s.deaths:
 			if p.killed.Load() {
 				continue
 			}
-			log := filepath.Join(f.dir.Node(p.Name), "log")
-			if !f.again || p.err == nil || coordinator.Removed(f.dir.Node(p.Name)) {
-				f.say("%s (pid %d) ended: %s. It is not started again; see %s", p.Name, p.PID, p.how(), log)
+			log := filepath.Join(p.dir, "log")
+			if !s.again || p.err == nil || coordinator.Removed(p.dir) {
+				s.say("%s (pid %d) ended: %s. It is not started again; see %s", p.Name, p.PID, p.how(), log)
 				continue
 			}
 			pause := pauseAfter(p.pause, time.Since(p.began))
@@ -37,15 +37,15 @@ func (f *upFarm) watch(ctx context.Context) {
 			if pause > 0 {
 				when = "in " + pause.String()
 			}
-			f.say("%s (pid %d) ended: %s. It is started again %s; see %s", p.Name, p.PID, p.how(), when, log)
-			f.later(due, p, pause)
+			s.say("%s (pid %d) ended: %s. It is started again %s; see %s", p.Name, p.PID, p.how(), when, log)
+			s.later(due, p, pause)
 		case p := <-due:
-			if err := f.startAgain(p); err != nil {
-				f.say("%v. It is tried again in %v", err, longestPause)
-				f.later(due, p, longestPause)
+			if err := s.startAgain(p); err != nil {
+				s.say("%v. It is tried again in %v", err, longestPause)
+				s.later(due, p, longestPause)
 			}
-		case <-f.hangups:
-			for _, p := range f.nodes {
+		case <-s.hangups:
+			for _, p := range s.nodes {
 				_ = p.command.Process.Signal(syscall.SIGHUP) // it may have ended
 			}
 		case <-ctx.Done():
@@ -54,7 +54,7 @@ func (f *upFarm) watch(ctx context.Context) {
 	}
 }
 
-func (f *upFarm) later(due chan<- *nodeProcess, p *nodeProcess, pause time.Duration) {
+func (s *supervisor) later(due chan<- *nodeProcess, p *nodeProcess, pause time.Duration) {
 	p.pause = pause
 	time.AfterFunc(pause, func() { due <- p }) // has room for all
 }
@@ -68,17 +68,20 @@ func pauseAfter(before, ran time.Duration) time.Duration {
 	return min(max(firstPause, 2*before), longestPause)
 }
 
-func (f *upFarm) startAgain(p *nodeProcess) error {
-	if err := f.startNode(p.Node); err != nil {
+func (s *supervisor) startAgain(p *nodeProcess) error {
+	if err := s.startNode(p.nodeSpec); err != nil {
 		return err
 	}
-	for _, n := range f.nodes {
-		if n.Name == p.Name {
+	for _, n := range s.nodes {
+		if n.dir == p.dir {
 			n.pause = p.pause
 		}
 	}
-	if err := f.writeFarmFile(); err != nil {
-		f.say("%v. The pid of %s there is an old one", err, p.Name)
+	if s.restarted == nil {
+		return nil
+	}
+	if err := s.restarted(); err != nil {
+		s.say("%v. The pid of %s there is an old one", err, p.Name)
 	}
 	return nil
 }

@@ -124,8 +124,8 @@ func (f *restartedFarm) Info(context.Context, *gavelv1.InfoRequest, ...grpc.Call
 // A restarted farm of 3 workers said that it had 2, and that it would refuse usual builds.
 func TestARestartCountsTheWorkersAfterTheyAreBack(t *testing.T) {
 	farm := &restartedFarm{registered: make(chan struct{})}
-	last := &nodeProcess{Node: farmdir.Node{Role: "worker"}, ready: farm.registered}
-	f := &upFarm{settings: &founding.Settings{Workers: 3}, nodes: []*nodeProcess{last}}
+	last := &nodeProcess{nodeSpec: nodeSpec{Node: farmdir.Node{Role: "worker"}}, ready: farm.registered}
+	f := &upFarm{settings: &founding.Settings{Workers: 3}, supervisor: supervisor{nodes: []*nodeProcess{last}}}
 	if err := f.awaitFarm(t.Context(), farm); err != nil || f.pool.Domains != 3 {
 		t.Errorf("the farm is ready with %d of 3 workers: %v", f.pool.GetDomains(), err)
 	}
