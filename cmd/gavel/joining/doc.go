@@ -9,4 +9,5 @@
 //	join_unattended.go  a worker joins at its first start, without a person
 //	locate.go           finding a worker's farm and key
 //	manage.go           a worker is drained or removed with the admin's key
+//	removed.go          the mark with which a removed worker stays removed
 package joining

@@ -18,6 +18,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/internal/doctor"
+	"gavel/cmd/gavel/joining"
 	"gavel/coordinator"
 	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
@@ -32,7 +33,7 @@ type upFarm struct {
 	settings *founding.Settings
 	made     bool           // the farm existed before this start
 	verdict  doctor.Verdict // on the workers' sandbox
-	gone     atomic.Int32   // workers that ended while it was starting
+	gone     atomic.Int32   // workers that were removed, or that ended while it was starting
 	lost     atomic.Int32   // coordinators that ended while it was starting
 	pool     *gavelv1.Pool  // with which the farm was made, when it was ready
 	rules    build.Rules    // at that time
@@ -129,6 +130,9 @@ func (f *upFarm) makeDirsPrivate() error {
 
 func (f *upFarm) endpoints() []string { return f.settings.Endpoints() }
 
+// staysRemoved is the message about a worker that is not started. Its arguments are the worker's name and directory.
+const staysRemoved = "%[1]s was removed, and is not started. To have it back, delete the file %[2]s/removed, start it, and run gavel worker drain %[1]s --undo"
+
 // start starts all nodes and writes farm.json.
 func (f *upFarm) start() error {
 	if err := f.prepare(f.settings.Coordinators + f.settings.Workers); err != nil {
@@ -143,6 +147,11 @@ func (f *upFarm) start() error {
 		}
 	}
 	for i := 1; i <= f.settings.Workers; i++ {
+		if dir := f.dir.Node(founding.WorkerName(i)); joining.Removed(dir) {
+			f.say(staysRemoved, founding.WorkerName(i), dir)
+			f.gone.Add(1)
+			continue
+		}
 		if err := f.startNode(f.specOf(farmdir.Node{Name: founding.WorkerName(i), Role: "worker"})); err != nil {
 			return err
 		}

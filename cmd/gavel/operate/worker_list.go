@@ -189,6 +189,9 @@ warning. It drains the worker all the same, and new builds wait for its return.`
 			if err := undrainAndStake(ctx, f, w, stake); err != nil {
 				return err
 			}
+			if err := joining.MarkRemoved(call.Farm, call.Key, w.Name, false); err != nil {
+				term.Say("warning: gavel up may not start %s: %v", w.Name, err)
+			}
 			if w.Sick != "" {
 				term.Say("%s is not drained, but takes no work yet. %s", w.Name, sickLine(w))
 				return nil
@@ -260,9 +263,9 @@ account.
 
   gavel worker remove worker-3 --farm farm
 
-Stop its process then. Its key and its account stay, with all its credits. This
-uses the worker's key, and warns of a pool that falls below its minimum, as
-gavel worker drain does.
+Stop its process then; gavel up no longer starts it. Its key and its account
+stay, with all its credits. This uses the worker's key, and warns of a pool that
+falls below its minimum, as gavel worker drain does.
 
 If you want it back, start its process, and let it work with a new stake:
 
@@ -287,6 +290,9 @@ back to the sponsor, and it can only come back with an invitation.`,
 		stake, err := f.Remove(ctx, w)
 		if err != nil {
 			return cli.NotDone(w.Name+" takes no new work, but was not removed", err)
+		}
+		if err := joining.MarkRemoved(call.Farm, call.Key, w.Name, true); err != nil {
+			term.Say("warning: gavel up may start %s again: %v", w.Name, err)
 		}
 		if stake > 0 {
 			term.Say("Its stake of %s credits goes back to its account%s", stake, afterUnbonding(f))

@@ -43,11 +43,11 @@ func TestOperatorsDay(t *testing.T) {
 	workers("worker-1 draining", "worker-2 idle", "worker-3 removed")
 	f.Stop()
 	f.Start()
-	workers("worker-1 draining", "worker-2 idle", "worker-3 draining") // its process offers builds again
+	workers("worker-1 draining", "worker-2 idle", "worker-3 removed") // gavel up once started it, and it offered builds again
 	f.Cli(client.ExitDone, "worker", "drain", "worker-1", "--undo")
 	f.Cli(client.ExitUsage, "worker", "drain", "worker-9")
 	f.Cli(client.ExitUsage, "worker", "drain", "worker-1", "--key", filepath.Join(f.Dir, "keys", "worker-2"))
-	workers("worker-1 idle", "worker-2 idle", "worker-3 draining")
+	workers("worker-1 idle", "worker-2 idle", "worker-3 removed")
 
 	for _, script := range []string{"echo begun; sleep 600", "sleep 601"} {
 		f.Until(f.Submit(script, "--validators", "1").ID(), func(r *client.Report) bool { return r.State == "running" })

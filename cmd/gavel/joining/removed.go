@@ -1,0 +1,40 @@
+package joining
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// removedName is the file in a worker's directory that tells gavel up not to start the worker. A worker that starts
+// offers its platforms and puts up its stake again, which would undo its removal.
+const removedName = "removed"
+
+// Removed reports whether gavel worker remove has marked the worker in dir.
+func Removed(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, removedName))
+	return err == nil
+}
+
+// MarkRemoved sets or clears the mark of a worker, if this machine has its directory. farm, key and name are as for
+// LocateWorker.
+func MarkRemoved(farm, key, name string, removed bool) error {
+	at, _, err := LocateWorker(farm, key, name)
+	if err != nil || at.Dir == "" && at.WorkerKey == "" {
+		return err
+	}
+	dir := at.String() // that of a worker which has joined
+	if at.Dir != "" {
+		dir = at.Dir.Node(name)
+	}
+	if removed {
+		err = os.WriteFile(filepath.Join(dir, removedName), nil, 0o600)
+	} else {
+		err = os.Remove(filepath.Join(dir, removedName))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
