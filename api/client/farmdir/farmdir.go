@@ -43,7 +43,9 @@ func (d Dir) Attestations(build string) string {
 // Start returns the command line that starts the farm, or the single coordinator, in this directory.
 func (d Dir) Start() string {
 	config := d.Node("coordinator.json")
-	if _, err := os.Stat(config); err == nil {
+	_, noConfig := os.Stat(config)
+	_, noRecord := os.Stat(d.Node("machine.json")) // gavel up writes it
+	if noConfig == nil && noRecord != nil {
 		return "gavel coordinator --config " + shellquote.Join(config)
 	}
 	return "gavel up --farm " + shellquote.Join(string(d))

@@ -28,6 +28,8 @@ genesis and coordinator.json, and exits.
   gavel coordinator --config farm/coordinator.json
   gavel cluster invite --farm farm
 
+gavel up --machines N does these steps in one command, and also runs a worker.
+
 Other machines must reach the port of --listen, and coordinators also the port
 101 above it, for Raft. The log is served 201 above it.
 

@@ -63,12 +63,23 @@ The coordinator follows the farm's retention. Its flags can only lengthen that.`
 			if err := cli.CheckName("a coordinator", n.Name); err != nil && n.Name != "" {
 				return err
 			}
-			return n.join(ctx, cli.NewTerminal(c))
+			term := cli.NewTerminal(c)
+			if err := n.join(ctx, term); err != nil {
+				return err
+			}
+			sayStart(term, &n.Machine)
+			return nil
 		}),
 	}
 	machineFlags(c, &n.Machine)
 	c.Flags().StringVar(&n.Name, "name", "", "the coordinator's `NAME` (default: coordinator- and a part of its key's id)")
 	return c
+}
+
+// Join does what gavel cluster join does, for a caller that then starts the coordinator.
+func Join(ctx context.Context, term *cli.Terminal, m founding.Machine, v *invitation.Invitation) error {
+	n := newcomer{Machine: m, invited: v}
+	return n.join(ctx, term)
 }
 
 // newcomer is a coordinator that is joining a cluster.
@@ -111,7 +122,6 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 		}
 		term.Say("%s has joined farm %x at %s. It counts once it runs and has caught up", name, n.invited.Cluster[:4], at.API)
 	}
-	sayStart(term, &n.Machine)
 	return nil
 }
 

@@ -11,12 +11,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/inviterecord"
 	"gavel/raftfsm/escrow"
+	"gavel/verify/dossier"
 )
 
 // InviteCommand returns the command gavel cluster invite.
@@ -35,6 +37,8 @@ until it is used or expires. This command needs the admin's key.
 
   gavel cluster invite --farm farm
   gavel cluster invite --farm farm --worker --operator acme
+
+gavel up --join takes the invitation too. It joins and then runs the machine.
 
 Workers of one operator never validate each other in a pool with prices, so name
 the company or person that really controls the machine.
@@ -91,6 +95,9 @@ beyond the loan goes to --payee.`,
 			return err
 		}
 		term := call.Term
+		if info, err := f.Info(ctx); err == nil && isSimulated(info) {
+			term.Say("warning: this is a trial farm, which gavel up made on one machine. Its attestations say SIMULATED for ever, also with more machines, and a policy refuses them. gavel up --machines N makes a real farm")
+		}
 		if v.Stake > 0 {
 			term.Say("%s lends the worker a stake of %s credits when it joins", o.Sponsor, v.Stake)
 		}
@@ -121,6 +128,11 @@ beyond the loan goes to --payee.`,
 	return c
 }
 
+func isSimulated(info *gavelv1.InfoResponse) bool {
+	g, err := dossier.ReadGenesis(info.Genesis)
+	return err == nil && g.Simulated
+}
+
 func revokeInvitation(ctx context.Context, call *connect.Call, text string) error {
 	for _, name := range []string{"expires", "worker", "operator", "pool", "stake", "sponsor", "reusable", "at-once", "wait", "forget-after", "payee"} {
 		if call.Command.Flags().Changed(name) {
@@ -148,14 +160,48 @@ func parseRevoked(text string) (*invitation.Invitation, error) {
 		public, err := inviterecord.Parse(text)
 		return &invitation.Invitation{JoinInvitation: public}, err
 	}
-	v, err := invitation.Parse(stripCommand(text), escrow.Worker)
-	if err != nil && !errors.Is(err, invitation.ErrMistyped) {
-		v, err = invitation.Parse(stripCommand(text), escrow.Coordinator)
-	}
-	return v, err
+	return parseAnyRole(stripCommand(text))
 }
 
 // stripCommand returns the invitation from a line that gavel cluster invite printed, without the join command before it.
 func stripCommand(line string) string {
-	return strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(line), "gavel worker join"), "gavel cluster join")
+	line = strings.TrimSpace(line)
+	for _, command := range []string{"gavel worker join", "gavel cluster join", UpCommand} {
+		line = strings.TrimPrefix(line, command)
+	}
+	return line
+}
+
+// UpCommand begins the lines that gavel up --machines prints.
+const UpCommand = "gavel up --join"
+
+// ParseLine reads the invitations for one machine, with or without a join command before them. A machine with a
+// coordinator and a worker has two, with a comma between them. The result for a role without an invitation is nil.
+func ParseLine(line string) (coordinator, worker *invitation.Invitation, err error) {
+	for text := range strings.SplitSeq(stripCommand(line), ",") {
+		v, err := parseAnyRole(stripCommand(text))
+		if err != nil {
+			return nil, nil, err
+		}
+		own := &coordinator
+		if v.Role == escrow.Worker {
+			own = &worker
+		}
+		if *own != nil {
+			return nil, nil, fmt.Errorf("the line has two invitations for a %v: give each machine one line", v.Role)
+		}
+		*own = v
+	}
+	if coordinator != nil && worker != nil && coordinator.Cluster != worker.Cluster {
+		return nil, nil, errors.New("the two invitations are for different farms")
+	}
+	return coordinator, worker, nil
+}
+
+func parseAnyRole(text string) (*invitation.Invitation, error) {
+	v, err := invitation.Parse(text, escrow.Worker)
+	if err != nil && !errors.Is(err, invitation.ErrMistyped) {
+		return invitation.Parse(text, escrow.Coordinator)
+	}
+	return v, err
 }

@@ -56,7 +56,9 @@ type newcomer struct {
 	storeSize          string
 	sandbox            string // "" for native
 	price              cli.Credits
-	runs               bool // this process goes on as the worker
+	runs               bool // this process goes on as the worker, or starts it
+	foretells          bool // it says which builds the machine will get, although it runs
+	direct             bool // it uses no HTTP proxy
 }
 
 // WorkerCommand returns the command gavel worker join.
@@ -151,7 +153,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	if err := recoveryids.Accept(n.dir, v.Recovery); err != nil {
 		return err
 	}
-	f, err := client.ConnectAt(ctx, &access.Place{Addresses: v.Addresses, Cluster: v.Cluster, Recoveries: [][32]byte{v.Recovery}}, keyFile)
+	f, err := client.ConnectAt(ctx, &access.Place{Addresses: v.Addresses, Cluster: v.Cluster, Recoveries: [][32]byte{v.Recovery}, NoProxy: n.direct}, keyFile)
 	if err != nil {
 		return err
 	}
@@ -194,13 +196,15 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 			term.Say("it has no stake, so it gets no work yet. When it runs and a deposit or a transfer has given it credits: gavel worker stake %s 100 --farm %s", c.Name, shellquote.Join(filepath.Dir(path)))
 		}
 	}
-	if !n.runs {
+	if !n.runs || n.foretells {
 		c.Sandbox = cmp.Or(old.Sandbox, c.Sandbox, engine.Native)
 		if engine.ShowsTools(c.Sandbox) {
 			printExpectedWork(ctx, term, f, &c)
 		} else {
 			foretellContainers(ctx, term, f, &c)
 		}
+	}
+	if !n.runs {
 		term.Say("start it with: gavel worker --config %s", shellquote.Join(path))
 	}
 	return nil

@@ -46,19 +46,43 @@ func JoinFrom(ctx context.Context, term *cli.Terminal, file string, given *worke
 		v.Addresses = given.Endpoints
 	}
 	n := newcomer{dir: given.Dir, name: given.Name, machine: given.Machine, runs: true}
+	return filepath.Join(n.dir, ConfigName), n.joinWhenThereIsRoom(ctx, term, v)
+}
+
+// Supervised is a worker that gavel up starts after the join.
+type Supervised struct {
+	Dir     string
+	Sandbox string // "" for native
+	Direct  bool   // it reaches the coordinators without an HTTP proxy
+}
+
+// Check returns an error if this user cannot run the worker's kind of sandbox. It sends nothing.
+func (s Supervised) Check() error { return s.newcomer().check() }
+
+// Join does what gavel worker join does. It prints nothing if the worker has joined before.
+func (s Supervised) Join(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
+	return s.newcomer().joinWhenThereIsRoom(ctx, term, v)
+}
+
+func (s Supervised) newcomer() *newcomer {
+	return &newcomer{dir: s.Dir, sandbox: s.Sandbox, direct: s.Direct, runs: true, foretells: true}
+}
+
+// joinWhenThereIsRoom joins, and tries again for placePatience while the invitation admits no further worker.
+func (n *newcomer) joinWhenThereIsRoom(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
 	if err := n.check(); err != nil {
-		return "", err
+		return err
 	}
 	pause := retry.Backoff{First: 250 * time.Millisecond, Most: 5 * time.Second}
 	for began, said := time.Now(), false; ; said = true {
 		err := n.join(ctx, term, v)
 		if refused, ok := errors.AsType[*api.RefusedError](err); !ok || refused.Code != build.CodeBusy || time.Since(began) > placePatience {
-			return filepath.Join(n.dir, ConfigName), err
+			return err
 		} else if !said {
 			term.Say("waits for a place, for at most 2 minutes: %s", refused.Detail)
 		}
 		if !pause.Pause(ctx) {
-			return "", ctx.Err()
+			return ctx.Err()
 		}
 	}
 }

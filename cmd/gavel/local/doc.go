@@ -1,11 +1,14 @@
-// Package local runs a farm on one machine. gavel up starts each node as a separate process, and gavel demo shows
-// sample builds on such a farm. The package stops every process that it has started. Package founding creates the
+// Package local runs the nodes of this machine: a whole farm, or one machine's part of a farm. gavel up starts each node
+// as a separate process, and gavel demo shows sample builds on a whole farm. The package stops every process that it has started. Package founding creates the
 // farm's directory.
 //
 // The files:
 //
 //	up.go              gavel up
 //	up_nodes.go        a whole farm on this machine, and when it is ready
+//	up_machine.go      one machine of a farm of several: --machines and --join
+//	up_machineflags.go the flags that such a machine takes and remembers
+//	up_newcomers.go    the first machine invites the others, and reports who has joined
 //	up_supervisor.go   the processes of coordinators and workers
 //	up_sandbox.go      the choice of its sandbox
 //	up_restart.go      a node that has ended is started again

@@ -27,11 +27,28 @@ func UpCommand() *cobra.Command {
 	var misbehave []string
 	var restart, keyless bool
 	var finished cli.Credits
+	var machines machineFlags
 	s := founding.Settings{}
 	c := &cobra.Command{
 		Use:   "up",
-		Short: "start a farm on this machine",
-		Long: `Starts a farm on this machine and runs until Ctrl-C, SIGTERM or gavel down.
+		Short: "start a farm, or this machine's part of one",
+		Long: `Starts a farm, or this machine's part of one, and runs until Ctrl-C, SIGTERM or
+gavel down. A farm of several machines takes one command on each:
+
+  gavel up --private --machines 4   # prints a line for each other machine
+  gavel up --join INVITATION        # that line
+
+The first machine says who has joined, and when the farm can build. It has the
+only coordinator, unless you add --coordinators 3. In a private farm every
+machine has a worker. With prices, only those without a coordinator have one.
+--join also takes an invitation of gavel cluster invite, or a file that has one.
+Use a file for a reusable invitation, because other users can read a command
+line. Later a plain gavel up starts the machine again.
+
+Without --machines and --join, a new farm is a trial farm on this machine. Its
+attestations say SIMULATED, also if other machines join it later. The rest of
+this text describes such a farm.
+
 When it prints "ready HOST:PORT", the farm takes builds. The line before it, on
 standard error, has the address at which a browser shows the farm.
 
@@ -138,6 +155,9 @@ says which it is. It looks again at each start.
 			if c.Flags().Changed("keyless") {
 				s.SetKeyless(keyless)
 			}
+			if isOneOfSeveral(c.Flags(), farm) {
+				return upMachine(ctx, c, farm, &s, &machines, restart)
+			}
 			if finished.Given {
 				price := worker.Amount(finished.Value)
 				s.FinishedPrice = &price
@@ -147,7 +167,10 @@ says which it is. It looks again at each start.
 	}
 	f := c.Flags()
 	farmflag.AddDirectory(c, &dir, "", "the farm's directory `D`, which is new or empty, or holds a farm (default: $GAVEL_FARM, else ./farm)")
-	f.IntVar(&s.Coordinators, "coordinators", 3, "how many coordinators; an odd number, 1 to 9")
+	f.IntVar(&machines.count, "machines", 0, "found a farm of `N` machines, and print the line with which each other one joins")
+	f.StringVar(&machines.join, "join", "", "join a farm with this `INVITATION`, or with the one in this file")
+	f.StringVar(&machines.advertise, "advertise", "", "with --machines or --join: the `HOST` at which others reach this coordinator, such as a name in DNS or the address of a NAT")
+	f.IntVar(&s.Coordinators, "coordinators", 3, "how many coordinators; an odd number, 1 to 9. With --machines the default is 1")
 	f.IntVar(&s.Workers, "workers", 8, "give a new farm `N` workers; each has an operator of its own, and verifying builds as usual takes at least 6, or 3 with --private")
 	f.BoolVar(&s.Private, "private", false, "make a private pool: one owner's machines, without bids and prices")
 	f.StringVar(&s.Sandbox, "sandbox", worker.SandboxNative, typed.Choice(doctor.Kinds)+"; with several, such as native,docker, the workers take turns")
@@ -166,7 +189,7 @@ says which it is. It looks again at each start.
 	f.BoolVar(&s.Direct, "direct", false, "with --private: give Bazel results before their verdicts; this is --early, and idle workers also run short actions at once")
 	f.BoolVar(&keyless, "keyless", false, founding.KeylessUsage)
 	f.BoolVar(&s.Mirror, "mirror", false, "in a new farm: give each coordinator its own copy of large files too, in place of hard links")
-	f.StringVar(&s.Listen, "listen", "127.0.0.1:7300", "serve at `HOST:PORT`, such as 0.0.0.0:7300; this is the first coordinator's address, and 0.0.0.0 stands for all addresses of this machine")
+	f.StringVar(&s.Listen, "listen", "127.0.0.1:7300", "serve at `HOST:PORT`, such as 0.0.0.0:7300; this is the first coordinator's address, and 0.0.0.0 stands for all addresses of this machine. With --machines or --join the default is "+machineListen)
 	f.StringVar(&s.TLSCertificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel on other machines")
 	f.StringVar(&s.TLSKey, "tls-key", "", "the PEM `FILE` with the key of --tls-certificate")
 	cli.LogFlags(c, &s.LogFormat, &s.LogLevel)
@@ -185,7 +208,10 @@ const firstCredits = `this farm has a treasurer, so all accounts are empty. The 
 
 // up runs a farm until it is told to stop.
 func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.Settings, restart bool) error {
-	say := func(format string, args ...any) { fmt.Fprintf(c.ErrOrStderr(), format+"\n", args...) }
+	say := sayTo(c)
+	if c.Flags().Changed("advertise") {
+		return cli.Usage("--advertise is for a farm of several machines: add --machines N, or leave it out")
+	}
 	farm, err := openFarm(ctx, dir, want, c.Flags().Changed, say)
 	if err != nil {
 		return err
@@ -216,6 +242,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 		say("%s", warning)
 	}
 	say("the workers of gavel up share this machine, so they are no independent check of it")
+	say("this is a trial farm, and its attestations say SIMULATED. gavel up --machines N makes a real one")
 	say("%s", poolsize.Of(farm.pool, farm.rules).Says)
 	if s := farm.settings; s.Private && !s.ServesKeyless() {
 		say("Bazel needs gavel bazel, gavel proxy or a token, also on this machine: see --keyless in gavel up --help")
@@ -239,6 +266,11 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	}
 	farm.watch(ctx)
 	return nil
+}
+
+// sayTo returns a function that prints a message on standard error. The message may have several lines of a node's log.
+func sayTo(c *cobra.Command) func(format string, args ...any) {
+	return func(format string, args ...any) { fmt.Fprintf(c.ErrOrStderr(), format+"\n", args...) }
 }
 
 // parseMisbehave parses the N=KIND values of --misbehave into a map from a worker's number to the way in which it

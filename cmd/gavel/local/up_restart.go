@@ -18,10 +18,11 @@ const (
 )
 
 // watch reports each node that ends, until ctx ends. With --restart it restarts the nodes that crashed, but not a node
-// that exited normally. It also forwards SIGHUP, so that the nodes reopen their logs.
+// that exited normally. It also forwards SIGHUP, so that the nodes reopen their logs. If s.endsWithNodes is set, it
+// also returns when no node is left.
 func (s *supervisor) watch(ctx context.Context) {
 	due := make(chan *nodeProcess, cap(s.deaths))
-	for {
+	for left := len(s.nodes); left > 0 || !s.endsWithNodes; {
 		select {
 		case p := <-s.deaths:
 			if p.killed.Load() {
@@ -30,6 +31,7 @@ func (s *supervisor) watch(ctx context.Context) {
 			log := filepath.Join(p.dir, "log")
 			if !s.again || p.err == nil || coordinator.Removed(p.dir) {
 				s.say("%s (pid %d) ended: %s. It is not started again; see %s", p.Name, p.PID, p.how(), log)
+				left--
 				continue
 			}
 			pause := pauseAfter(p.pause, time.Since(p.began))

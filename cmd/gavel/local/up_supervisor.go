@@ -26,19 +26,20 @@ import (
 
 // supervisor runs the nodes of one directory as children of this process.
 type supervisor struct {
-	dir       farmdir.Dir
-	say       func(format string, args ...any)
-	manager   *systemd.Manager
-	lock      *os.File        // while it is held, nobody else can run `up` on dir
-	nodesLock *os.File        // shared with the nodes: held until the last of them is gone
-	stdin     *os.File        // the nodes' standard input: they stop when it ends
-	leash     *os.File        // its write end
-	again     bool            // nodes that die are started again
-	restarted func() error    // records the new process of such a node; may be nil
-	hangups   <-chan struct{} // one for each SIGHUP
-	nodes     []*nodeProcess
-	deaths    chan *nodeProcess // one message for each node
-	stopOnce  sync.Once
+	dir           farmdir.Dir
+	say           func(format string, args ...any)
+	manager       *systemd.Manager
+	lock          *os.File        // while it is held, nobody else can run `up` on dir
+	nodesLock     *os.File        // shared with the nodes: held until the last of them is gone
+	stdin         *os.File        // the nodes' standard input: they stop when it ends
+	leash         *os.File        // its write end
+	again         bool            // nodes that die are started again
+	endsWithNodes bool            // watch returns when the last node has ended
+	restarted     func() error    // records the new process of such a node; may be nil
+	hangups       <-chan struct{} // one for each SIGHUP
+	nodes         []*nodeProcess
+	deaths        chan *nodeProcess // one message for each node
+	stopOnce      sync.Once
 }
 
 // nodeSpec says how to start a coordinator or a worker.

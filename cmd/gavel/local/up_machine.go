@@ -1,0 +1,395 @@
+package local
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api"
+	"gavel/api/client/farmdir"
+	"gavel/api/invitation"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/internal/doctor"
+	"gavel/cmd/gavel/joining"
+	"gavel/coordinator"
+	"gavel/daemon/systemd"
+	"gavel/internal/base/format"
+	"gavel/verify/typed"
+	"gavel/worker"
+)
+
+const (
+	// maxLineBytes limits a file with invitations. Two with the addresses of nine coordinators are far smaller.
+	maxLineBytes = 64 << 10
+	// drainPatience is how long the machine's worker may take to end its builds. gavel down waits for a minute.
+	drainPatience = 50 * time.Second
+)
+
+// machine is one machine of a farm of several. Its directory is that of gavel cluster init or join, and that of gavel
+// worker join lies in it. Either may be missing. Each step finds what an interrupted start has done, and goes on.
+type machine struct {
+	supervisor
+	term   *cli.Terminal
+	record *machineRecord
+	own    founding.Machine
+	worker joining.Supervised
+	// These are the invitations of --join. Each may be nil.
+	asCoordinator, asWorker *invitation.Invitation
+	address                 string // of a coordinator, for the line "ready"
+}
+
+// upMachine founds or joins a farm if the flags ask for that, and runs this machine's nodes until it is told to stop.
+func upMachine(ctx context.Context, c *cobra.Command, dir farmdir.Dir, s *founding.Settings, flags *machineFlags, restart bool) error {
+	m := &machine{term: cli.NewTerminal(c)}
+	m.supervisor = supervisor{dir: dir, say: sayTo(c), again: restart, endsWithNodes: true}
+	m.manager = systemd.Take() // before a node inherits it
+	ctx, m.hangups = cli.Hangups(ctx, false)
+	defer context.AfterFunc(ctx, func() { _ = m.manager.Stopping() })()
+	defer m.stop()
+	err := m.open(ctx, c, s, flags)
+	if err == nil {
+		err = m.run(ctx)
+	}
+	if ctx.Err() != nil {
+		m.drainWorker()
+		return nil
+	}
+	return err
+}
+
+// open checks the flags and the machine, locks the directory, and gives it its coordinator.
+func (m *machine) open(ctx context.Context, c *cobra.Command, s *founding.Settings, flags *machineFlags) error {
+	use, err := m.readFlags(c, s, flags)
+	if err != nil {
+		return err
+	}
+	if use.newWorker { // before an invitation is used up
+		if err := m.trySandbox(ctx); err != nil {
+			return err
+		}
+	}
+	if err := os.MkdirAll(string(m.dir), 0o755); err != nil {
+		return cli.Refused(fmt.Errorf("creating the farm directory: %w. Nothing was started. Name another directory with --farm", err))
+	}
+	if err := m.takeLocks(); err != nil {
+		return err
+	}
+	if err := m.record.write(m.dir); err != nil { // first, because readRecord ignores it until a node exists
+		return err
+	}
+	switch {
+	case use.founds:
+		err = m.found(ctx)
+	case use.newCoordinator:
+		err = cluster.Join(ctx, m.term, m.own, m.asCoordinator)
+	}
+	if err != nil {
+		return errors.Join(err, m.forgetFlags())
+	}
+	if use.newCoordinator && use.newWorker {
+		m.say("this machine has a coordinator and a worker. A build that escapes from its sandbox here gets the whole farm")
+	}
+	return nil
+}
+
+// forgetFlags removes the record if no node was made, so that the directory can still hold any farm.
+func (m *machine) forgetFlags() error {
+	if hasNodes(m.dir) {
+		return nil
+	}
+	return os.Remove(m.dir.Node(recordName))
+}
+
+// readFlags fills m from the command line and the machine's record. It changes no file.
+func (m *machine) readFlags(c *cobra.Command, s *founding.Settings, flags *machineFlags) (use flagUse, err error) {
+	given := c.Flags().Changed
+	switch {
+	case given("machines") && given("join"):
+		return use, cli.Usage("--machines founds a farm, and --join joins one: give only one of them")
+	case exists(m.dir.Settings()):
+		return use, cli.Refused(fmt.Errorf("%s holds a trial farm, which cannot become part of a real one: nothing was done. Name a new directory with --farm", m.dir))
+	case given("join"):
+		err = m.readInvitations(flags.join)
+	}
+	if err := cmp.Or(err, founding.CheckFormat(m.dir), format.Check(format.Worker(m.dir.Node(workerName))...)); err != nil {
+		return use, err
+	}
+	if m.record, err = readRecord(m.dir); err != nil {
+		return use, err
+	}
+	if use.founds = given("machines") && !hasNodes(m.dir); use.founds {
+		m.record.Awaited = &farmSize{Machines: flags.count, Coordinators: 1, Private: s.Private}
+		if given("coordinators") {
+			m.record.Awaited.Coordinators = s.Coordinators
+		}
+		if err := m.record.Awaited.check(); err != nil {
+			return use, err
+		}
+	}
+	use.newCoordinator = use.founds || m.asCoordinator != nil && !exists(coordinatorConfig(m.dir))
+	use.hasCoordinator = use.newCoordinator || exists(coordinatorConfig(m.dir))
+	use.newWorker = (m.asWorker != nil || m.ownsWorker()) && !exists(workerConfig(m.dir))
+	if err := m.record.take(c.Flags(), use); err != nil {
+		return use, err
+	}
+	m.worker = joining.Supervised{Dir: m.dir.Node(workerName), Sandbox: m.record.Flags["sandbox"], Direct: use.hasCoordinator}
+	m.own = founding.Machine{
+		Dir: m.dir, Listen: cmp.Or(m.record.Flags["listen"], machineListen), Advertise: flags.advertise,
+		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey, Treasurer: s.Treasurer, WorkerTimeout: s.WorkerTimeout,
+		Early: s.Early, Direct: s.Direct, Retain: s.Retain, RetainProofs: s.RetainProofs, Budget: s.Budget,
+	}
+	if keyless, given := m.record.Flags["keyless"]; given {
+		m.own.Keyless = new(keyless == "true")
+	}
+	return use, nil
+}
+
+// ownsWorker reports whether this machine is the first of a new private farm, and so invites its own worker.
+func (m *machine) ownsWorker() bool { return m.record.Awaited != nil && m.record.Awaited.Private }
+
+// readInvitations reads the value of --join, and refuses it if the directory belongs to another farm.
+func (m *machine) readInvitations(value string) (err error) {
+	if exists(value) {
+		raw, err := farmdir.ReadFile(value, maxLineBytes)
+		if err != nil {
+			return cli.Refused(fmt.Errorf("reading the invitation: %w", err))
+		}
+		value = string(raw)
+	}
+	if m.asCoordinator, m.asWorker, err = joining.ParseLine(value); err != nil {
+		return cli.Refused(fmt.Errorf("--join names no file, or %w", err))
+	}
+	farm := cmp.Or(m.asCoordinator, m.asWorker).Cluster
+	g, noGenesis := coordinator.LoadGenesis(m.dir.Genesis())
+	w, noWorker := worker.ReadConfig(workerConfig(m.dir))
+	if noGenesis == nil && g.Digest() != farm || noWorker == nil && w.Cluster != hex.EncodeToString(farm[:]) {
+		return cli.Refused(fmt.Errorf("%s belongs to another farm: nothing was done. Name another directory with --farm", m.dir))
+	}
+	return nil
+}
+
+func (m *machine) trySandbox(ctx context.Context) error {
+	if err := m.worker.Check(); err != nil {
+		return err
+	}
+	v, err := doctor.Try(ctx, cmp.Or(typed.Word(m.worker.Sandbox), worker.SandboxNative), os.TempDir(), false)
+	if err != nil {
+		return err
+	}
+	if v.Sandbox == "" {
+		return noSandbox(v)
+	}
+	for _, line := range v.Lines {
+		m.say("%s", line)
+	}
+	return nil
+}
+
+func (m *machine) found(ctx context.Context) error {
+	m.own.Name = founding.CoordinatorName(1)
+	id, err := m.own.Found(ctx, m.record.Awaited.Private)
+	if err == nil {
+		m.say("%s has founded farm %x", m.own.Name, id)
+	}
+	return err
+}
+
+// run starts the nodes, and returns when ctx ends or when no node is left.
+func (m *machine) run(ctx context.Context) error {
+	if err := m.prepare(2); err != nil {
+		return err
+	}
+	if err := m.startCoordinator(); err != nil {
+		return err
+	}
+	others, err := m.expectOthers(ctx)
+	if err != nil {
+		return err
+	}
+	if others != nil {
+		defer others.close()
+	}
+	if err := m.joinWorker(ctx, others); err != nil && len(m.nodes) == 0 {
+		return errors.Join(err, m.forgetFlags())
+	} else if err != nil { // the other machines may need this coordinator
+		m.term.Say("warning: this machine runs no worker, because %v", err)
+	} else if err := m.startWorker(); err != nil {
+		return err
+	}
+	if len(m.nodes) == 0 {
+		return cli.Refused(fmt.Errorf("the nodes in %s were removed from their farm: nothing was started. To join again, give --join a new invitation and --farm a new directory", m.dir))
+	}
+	if err := m.manager.Ready("this machine's nodes run"); err != nil { // the other machines may take any time
+		m.say("%v", err)
+	}
+	reporting, stop := context.WithCancel(ctx)
+	var reporter sync.WaitGroup
+	first := slices.Clone(m.nodes) // watch replaces nodes
+	reporter.Go(func() { m.report(reporting, first, others) })
+	m.watch(ctx)
+	stop()
+	reporter.Wait()
+	return m.whyEnded()
+}
+
+func (m *machine) startCoordinator() error {
+	dir := m.dir.Node(founding.MachineNode)
+	if !exists(coordinatorConfig(m.dir)) {
+		return nil
+	}
+	c, err := coordinator.LoadConfig(coordinatorConfig(m.dir))
+	if err != nil {
+		return cli.Refused(err)
+	}
+	if coordinator.Removed(dir) {
+		m.say("%s was removed from the farm, and is not started", c.Name)
+		return nil
+	}
+	m.address = c.Addresses().API
+	return m.startOwn(farmdir.Node{Name: c.Name, Role: "coordinator"}, dir, coordinatorConfig(m.dir), c.LogFile, m.record.arguments(storeFlags))
+}
+
+// joinWorker lets the worker join if there is an invitation for it. A worker that has joined before joins again,
+// because the farm may have forgotten it. Such a worker starts also if the invitation's coordinators do not answer.
+func (m *machine) joinWorker(ctx context.Context, others *newcomers) (err error) {
+	joined := exists(workerConfig(m.dir))
+	v := m.asWorker
+	if v == nil && m.ownsWorker() && others != nil && !joined {
+		if v, err = others.inviteWorker(ctx); err != nil {
+			return err
+		}
+	}
+	if v == nil {
+		return nil
+	}
+	if err := m.worker.Join(ctx, m.term, v); !joined || !errors.Is(err, api.ErrNoCluster) {
+		return err
+	}
+	return nil
+}
+
+func (m *machine) startWorker() error {
+	if !exists(workerConfig(m.dir)) {
+		return nil
+	}
+	c, err := worker.ReadConfig(workerConfig(m.dir))
+	if err != nil {
+		return cli.Refused(err)
+	}
+	if joining.Removed(m.worker.Dir) {
+		m.say(staysRemoved, c.Name, m.worker.Dir)
+		return nil
+	}
+	var flags []string
+	if len(m.nodes) > 0 {
+		flags = m.record.metricsBesideCoordinator()
+	} else if len(c.Endpoints) > 0 {
+		m.address = c.Endpoints[0]
+	}
+	return m.startOwn(farmdir.Node{Name: c.Name, Role: "worker"}, m.worker.Dir, workerConfig(m.dir), c.LogFile, flags)
+}
+
+// startOwn starts a node. It logs to the file log in dir, as all nodes of gavel up do, unless logFile names another.
+func (m *machine) startOwn(n farmdir.Node, dir, config, logFile string, flags []string) error {
+	flags = append(m.record.arguments(nodeFlags), flags...)
+	if logFile == "" {
+		flags = append(flags, "--log-file="+filepath.Join(dir, "log"))
+	}
+	return m.startNode(nodeSpec{Node: n, dir: dir, config: config, flags: flags, direct: n.Role == "worker" && m.worker.Direct})
+}
+
+// report prints the line "ready". On the first machine of a new farm it does so when enough others have joined.
+func (m *machine) report(ctx context.Context, nodes []*nodeProcess, others *newcomers) {
+	for _, p := range nodes {
+		if m.awaitNode(ctx, p) != nil && ctx.Err() != nil { // watch reports a node that has ended
+			return
+		}
+	}
+	ready := sync.OnceFunc(func() { m.term.Print("ready %s", m.address) })
+	if others == nil {
+		if slices.ContainsFunc(nodes, (*nodeProcess).isReady) {
+			ready()
+		}
+		return
+	}
+	if err := others.await(ctx, ready); err != nil {
+		if ctx.Err() == nil {
+			m.term.Say("warning: gavel up no longer follows who joins, because %v. gavel cluster invite prints a line for a machine", err)
+		}
+		return
+	}
+	m.record.Awaited = nil
+	if err := m.record.write(m.dir); err != nil {
+		m.say("%v", err)
+	}
+}
+
+// awaitNode waits until a node does its part. It says once what a slow node is doing.
+func (m *machine) awaitNode(ctx context.Context, p *nodeProcess) error {
+	late := time.After(workersPatience)
+	for {
+		select {
+		case <-p.ready:
+			return nil
+		case <-p.ended:
+			return fmt.Errorf("%s has ended (%s). Its log ends with:\n%s", p.Name, p.how(), p.lastWords())
+		case <-late:
+			m.say("%s is not ready yet. More than half of the farm's coordinators must run, and reach each other. Its log ends with:\n%s", p.Name, p.lastWords())
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (p *nodeProcess) isReady() bool {
+	select {
+	case <-p.ready:
+		return true
+	default:
+		return false
+	}
+}
+
+// whyEnded returns an error for the nodes that have failed.
+func (m *machine) whyEnded() error {
+	var failures []string
+	for _, p := range m.nodes {
+		select {
+		case <-p.ended:
+			if p.err != nil {
+				failures = append(failures, fmt.Sprintf("%s has failed. Its log ends with:\n%s", p.Name, p.lastWords()))
+			}
+		default:
+		}
+	}
+	if failures == nil {
+		return nil
+	}
+	return errors.New(strings.Join(failures, "\n"))
+}
+
+// drainWorker lets the worker end its builds and say goodbye while the coordinator still runs. The farm goes on without
+// this machine, and would fine a worker that just falls silent.
+func (m *machine) drainWorker() {
+	for _, p := range m.nodes {
+		if p.Role == "worker" && p.command.Process.Signal(syscall.SIGTERM) == nil {
+			select {
+			case <-p.ended:
+			case <-time.After(drainPatience):
+			}
+		}
+	}
+}

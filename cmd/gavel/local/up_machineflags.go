@@ -1,0 +1,197 @@
+package local
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/pflag"
+
+	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/founding"
+	"gavel/cmd/gavel/joining"
+	"gavel/raftfsm"
+	"gavel/verify/typed"
+)
+
+const (
+	// machineListen is the default of --listen in a farm of several machines.
+	machineListen = "0.0.0.0:7300"
+	// maxMachines limits the lines that the first machine prints. A larger farm uses a reusable invitation.
+	maxMachines = 64
+	// recordName is the file of a machineRecord, and workerName the directory of the machine's worker.
+	recordName = "machine.json"
+	workerName = "worker"
+)
+
+// machineFlags are the flags of gavel up that only a farm of several machines has.
+type machineFlags struct {
+	count           int
+	join, advertise string
+}
+
+// isOneOfSeveral reports whether gavel up runs one machine of several, and not a whole farm.
+func isOneOfSeveral(flags *pflag.FlagSet, dir farmdir.Dir) bool {
+	return flags.Changed("machines") || flags.Changed("join") || hasNodes(dir) && !exists(dir.Settings())
+}
+
+func coordinatorConfig(dir farmdir.Dir) string {
+	return dir.Node(founding.ConfigName(founding.MachineNode))
+}
+
+func workerConfig(dir farmdir.Dir) string {
+	return filepath.Join(dir.Node(workerName), joining.ConfigName)
+}
+
+// hasNodes reports whether dir has a coordinator or a worker of a farm of several machines.
+func hasNodes(dir farmdir.Dir) bool {
+	return exists(coordinatorConfig(dir)) || exists(workerConfig(dir))
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// These are the flags that such a machine takes, beside those that name its directory, --join and --restart.
+var (
+	// foundingFlags describe the whole farm, so only its first machine takes them.
+	foundingFlags = []string{"machines", "coordinators", "private", "treasurer", "worker-timeout", "early", "direct", "keyless"}
+	// setupFlags go into a coordinator's configuration when that is written.
+	setupFlags = []string{"listen", "advertise", "tls-certificate", "tls-key", "store-lease"}
+	// storeFlags and nodeFlags may change at each start. The coordinator gets both kinds, and the worker the second.
+	storeFlags = []string{"retain", "retain-proofs", "retain-logs", "store-size"}
+	nodeFlags  = []string{"log-format", "log-level", "metrics-listen", "metrics-remote"}
+)
+
+// machineRecord is the content of machine.json. It has no secret. The nodes' own configurations have everything else.
+type machineRecord struct {
+	// Flags has the value of each flag that was given at this or an earlier start.
+	Flags map[string]string `json:"flags"`
+	// Awaited is the size of the farm that this machine has founded. It is nil once all machines have joined.
+	Awaited *farmSize `json:"awaited,omitempty"`
+}
+
+// farmSize describes the machines of a new farm.
+type farmSize struct {
+	Machines     int  `json:"machines"`
+	Coordinators int  `json:"coordinators"`
+	Private      bool `json:"private"`
+}
+
+// workers returns how many machines have a worker. With prices, a stranger's build never runs beside a coordinator.
+func (z *farmSize) workers() int {
+	if z.Private {
+		return z.Machines
+	}
+	return z.Machines - z.Coordinators
+}
+
+func (z *farmSize) check() error {
+	switch {
+	case z.Machines < 2 || z.Machines > maxMachines:
+		return cli.Usage("--machines %d: want 2 to %d", z.Machines, maxMachines)
+	case z.Coordinators < 1 || z.Coordinators > raftfsm.MaxCoordinators || z.Coordinators%2 == 0:
+		return cli.Usage("--coordinators %d: want an odd number from 1 to %d", z.Coordinators, raftfsm.MaxCoordinators)
+	case z.Coordinators > z.Machines:
+		return cli.Usage("--coordinators %d needs as many machines, and --machines is %d", z.Coordinators, z.Machines)
+	case z.workers() == 0:
+		return cli.Usage("a farm with prices has no worker beside a coordinator, so none of its %d machines would build: add --private, or more machines", z.Machines)
+	}
+	return nil
+}
+
+// readRecord returns an empty record if the machine has no nodes yet, or if other commands have made them.
+func readRecord(dir farmdir.Dir) (*machineRecord, error) {
+	r := &machineRecord{Flags: map[string]string{}}
+	raw, err := farmdir.ReadFile(dir.Node(recordName), farmdir.MaxFarmFileBytes)
+	if errors.Is(err, fs.ErrNotExist) || !hasNodes(dir) {
+		return r, nil
+	}
+	if err == nil {
+		_, err = typed.JSON(raw, r, typed.Options{MoreKeys: true})
+	}
+	if err != nil {
+		return nil, cli.Refused(fmt.Errorf("reading %s: %w. Nothing was started. Without that file, gavel up starts the machine and forgets its earlier flags", dir.Node(recordName), err))
+	}
+	if r.Flags == nil {
+		r.Flags = map[string]string{}
+	}
+	return r, nil
+}
+
+func (r *machineRecord) write(dir farmdir.Dir) error {
+	return farmdir.WriteJSON(dir.Node(recordName), r)
+}
+
+// flagUse says what the flags of one start can still decide.
+type flagUse struct {
+	founds         bool // this start founds a farm
+	newCoordinator bool // it founds one, or joins as a coordinator
+	newWorker      bool
+	hasCoordinator bool // new or not
+}
+
+// take adds the given flags to the record. It refuses a flag that would have no effect, unless the flag repeats what
+// an earlier start was told.
+func (r *machineRecord) take(flags *pflag.FlagSet, use flagUse) (err error) {
+	flags.Visit(func(f *pflag.Flag) {
+		earlier, known := r.Flags[f.Name]
+		if err != nil || slices.Contains([]string{"farm", "dir", "join", "restart"}, f.Name) || known && earlier == f.Value.String() {
+			return
+		}
+		if err = use.check(f.Name); err == nil {
+			r.Flags[f.Name] = f.Value.String()
+		}
+	})
+	return err
+}
+
+func (use flagUse) check(flag string) error {
+	forCoordinator := slices.Contains(setupFlags, flag) || slices.Contains(storeFlags, flag)
+	switch {
+	case slices.Contains(foundingFlags, flag):
+		if !use.founds {
+			return cli.Usage("--%s counts only when a farm is founded, so it cannot change: leave it out. gavel cluster invite adds a machine", flag)
+		}
+	case forCoordinator && !use.hasCoordinator:
+		return cli.Usage("--%s is for a coordinator, and this machine has only a worker: leave it out", flag)
+	case slices.Contains(setupFlags, flag):
+		if !use.newCoordinator {
+			return cli.Usage("--%s counts only at a coordinator's first start: leave it out. coordinator.json has the settings, and only a new coordinator can have another address", flag)
+		}
+	case flag == "sandbox":
+		if !use.newWorker {
+			return cli.Usage("--sandbox counts only at a worker's first start: leave it out. %s/%s has the settings", workerName, joining.ConfigName)
+		}
+	case !forCoordinator && !slices.Contains(nodeFlags, flag):
+		return cli.Usage("--%s is only for a trial farm on one machine: leave it out", flag)
+	}
+	return nil
+}
+
+// arguments returns those of the named flags that were given, for a node's command line.
+func (r *machineRecord) arguments(names []string) (args []string) {
+	for _, name := range names {
+		if value, given := r.Flags[name]; given {
+			args = append(args, "--"+name+"="+value)
+		}
+	}
+	return args
+}
+
+// metricsBesideCoordinator returns the argument that gives a worker the port after its machine's coordinator.
+func (r *machineRecord) metricsBesideCoordinator() []string {
+	host, text, _ := net.SplitHostPort(r.Flags["metrics-listen"])
+	port, err := strconv.Atoi(text)
+	if err != nil || port == 0 {
+		return nil
+	}
+	return []string{"--metrics-listen=" + founding.Address(host, port+1)}
+}
