@@ -87,12 +87,12 @@ running() {
 	for step in "${!commands[@]}"; do [[ ! ${commands[step]} =~ ^gavel\ ($1) ]] || echo "${machines[step]}"; done
 }
 
-# The kinds of machines. A machine with gavel up is a user's, and has coordinators.
+# The kinds of machines. A machine with gavel up is a user's. It has coordinators, unless it joins with a <WORKER…>.
 all() { :; }
 coordinator() { grep -qx "$1" <<<"$(running coordinator)"; }
-no_coordinator() { ! grep -qx "$1" <<<"$(running 'coordinator|up')"; }
+no_coordinator() { ! grep -qx "$1" <<<"$(running 'coordinator|up')" || grep -qx "$1" <<<"$(running 'up --join <WORKER')"; }
 first_worker() { [[ $(running 'worker --config' | sed -n 1p) == "$1" ]]; }
-second_worker() { [[ $(running 'worker --config' | sed -n 2p) == "$1" ]]; }
+second_worker() { [[ $(running 'worker --config|up --join' | sed -n 2p) == "$1" ]]; }
 third_worker() { [[ $(running 'worker --config' | sed -n 3p) == "$1" ]]; }
 docker_worker() { grep -qx "$1" <<<"$(running 'worker join .*--sandbox docker')"; }
 user() { ! grep -qx "$1" <<<"$(running 'coordinator|worker --config')"; }
@@ -123,16 +123,18 @@ less_memory() {
 	fi
 }
 
-# sizes_differ MACHINE: whether the farm lists the machine's worker as small, and another one with more processors and more memory.
+# sizes_differ MACHINE DIR: whether the farm lists the machine's worker, whose directory is DIR, as small, and another one with more processors and more memory.
 sizes_differ() {
-	as_user on "$1" 'gavel worker list --json --farm gavel-worker' | tee /dev/stderr | jq -e --arg name "$1" --argjson small $small_memory_bytes \
-		'any(.name == $name and .cpu_millis == 1000 and .memory_bytes == $small) and any(.cpu_millis > 1000 and .memory_bytes > $small)'
+	as_user on "$1" "NO_PROXY='*' gavel worker list --json --farm $2" | tee /dev/stderr | jq -e --arg name "$1" --argjson small $small_memory_bytes \
+		'any((.name | startswith($name)) and .cpu_millis == 1000 and .memory_bytes == $small) and any(.cpu_millis > 1000 and .memory_bytes > $small)'
 }
 
 # check_sizes STEP: checks the workers' sizes, if the step has started the second worker.
 check_sizes() {
-	[[ -z $sizes_checked && ${commands[$1]} == 'gavel worker --config'* ]] && second_worker "${machines[$1]}" || return 0
-	await "the farm's workers differ in processors and memory, which needs a host with two processors and more than 3 GiB" sizes_differ "${machines[$1]}"
+	local dir=gavel-worker
+	[[ ${commands[$1]} != 'gavel up'* ]] || dir=farm/worker
+	[[ -z $sizes_checked && ${commands[$1]} =~ ^gavel\ (worker\ --config|up\ --join) ]] && second_worker "${machines[$1]}" || return 0
+	await "the farm's workers differ in processors and memory, which needs a host with two processors and more than 3 GiB" sizes_differ "${machines[$1]}" $dir
 	sizes_checked=1
 	say "the farm lists ${machines[$1]} with one processor and 3 GiB, and another worker with more of both"
 }

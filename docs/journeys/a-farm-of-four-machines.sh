@@ -1,0 +1,48 @@
+# The set-up of a-farm-of-four-machines.md, which testdata/machines/journey.sh runs.
+. "$(dirname "$page")/make-a-release.sh" # for project
+command -v pkill >/dev/null || fail "$page needs pkill"
+
+# own_kernels MACHINE…: gives each the boot id of a machine of its own, because a policy counts workers with one id once.
+# A sandbox can mount /proc only while the machine has one in which no file is covered.
+own_kernels() {
+	local name
+	for name; do
+		on "$name" sh -ec 'mkdir /run/proc; mount -t proc proc /run/proc
+			cat /proc/sys/kernel/random/uuid >/run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id'
+	done
+}
+
+files_of() { find "$WORK/$1/srv/home/farm" -maxdepth 2 -type f 2>/dev/null | sort || true; }
+
+# kill_joins MACHINE INVITATION: starts the join again and again until it is complete. Each try is killed when it has
+# written a new file, or else a little later than the try before.
+kill_joins() {
+	local tries=0 before until
+	until [[ -e $WORK/$1/srv/home/farm/worker/worker.json ]]; do
+		((++tries < 100)) || fail "the join of $1 is not complete after $tries tries"
+		before=$(files_of "$1") until=$((${EPOCHREALTIME/./} + tries * 100000))
+		as_user start "$1.killed" "exec gavel up --join $2"
+		while [[ $(files_of "$1") == "$before" ]] && ((${EPOCHREALTIME/./} < until)); do
+			! ended "$1.killed" || fail "the join of $1 has failed after $((tries - 1)) kills: $(tail -n 3 "$WORK/logs/$1.killed")"
+		done
+		pkill -KILL -u "${uid[$1]}" || kill -KILL "${node[$1.killed]}"
+		stop "$1.killed" 2>/dev/null # Bash reports the kill
+	done
+	say "the join of $1 was killed $tries times"
+}
+
+# has_said MACHINE WORD…: waits until a command in the background has printed these words.
+has_said() { await "$1 has said: ${*:2}" grep -qF "${*:2}" "$WORK/logs/$1".[0-9]*; }
+
+# cut_power MACHINE…: kills all their programs at once.
+cut_power() {
+	local name
+	for name; do pkill -KILL -u "${uid[$name]}"; done
+	for name; do stop $(printf '%s\n' "${!node[@]}" | grep "^$name\."); done
+}
+
+# vanish MACHINE: it is gone for good, and closes no connection.
+vanish() {
+	ip link set "to-$1" down
+	cut_power "$1"
+}
