@@ -21,6 +21,7 @@ func (n *node) watchFleet() {
 	if r == nil {
 		return
 	}
+	n.watchInvitations(r)
 	r.Gauge("gavel_slots_wanted", "Slots that a pool could use now, for its builds and for the actions that wait at front ends, plus those of its sick workers. Every coordinator reports the value for the whole farm.", []string{"pool"}, func(set watch.Set) {
 		for pool, slots := range n.service.SlotsWanted(context.Background()) {
 			set(float64(slots), pool)

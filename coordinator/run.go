@@ -422,7 +422,7 @@ func (n *node) changingWarnings() []string {
 	if warning := n.stores.ownerWarning(); warning != "" {
 		warnings = append(warnings, warning)
 	}
-	return warnings
+	return append(warnings, n.invitationWarnings()...)
 }
 
 // startLoop runs loop in a new goroutine. When the node stops, it cancels the loop's context and waits for the loop to

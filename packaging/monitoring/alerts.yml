@@ -61,6 +61,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The TLS certificate of {{ $labels.instance }} has expired, or expires soon."
+      - alert: GavelInvitationEnding
+        expr: max by (job, pool) (gavel_invitations_ending) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A reusable invitation for workers of pool {{ $labels.pool }} has expired, or expires soon."
       - alert: GavelStoreFailing
         expr: gavel_store_failing == 1
         for: 1m

@@ -138,6 +138,18 @@ tests:
             exp_annotations: {summary: "The TLS certificate of a has expired, or expires soon."}
   - interval: 1m
     input_series:
+      - {series: 'gavel_invitations_ending{job="gavel",instance="a",pool="default"}', values: 0x4 1x15}
+      - {series: 'gavel_invitations_ending{job="gavel",instance="b",pool="default"}', values: 0x4 1x15}
+      - {series: 'gavel_invitations_ending{job="gavel",instance="a",pool="other"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: GavelInvitationEnding, eval_time: 9m}
+      - alertname: GavelInvitationEnding
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: gavel, pool: default}
+            exp_annotations: {summary: "A reusable invitation for workers of pool default has expired, or expires soon."}
+  - interval: 1m
+    input_series:
       - {series: 'gavel_store_free_bytes{job="gavel",instance="a"}', values: 11000000000x4 9000000000x15}
     alert_rule_test:
       - {alertname: GavelStoreAlmostFull, eval_time: 14m}
