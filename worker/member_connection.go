@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/kballard/go-shellquote"
@@ -94,6 +95,23 @@ const acceptPause = 2 * time.Second
 // redialFirst and redialMost bound the pause between tries to reach the farm. A try that a proxy refuses takes no time.
 const redialFirst, redialMost = 250 * time.Millisecond, 5 * time.Second
 
+// quietWait is how long a starting worker waits for a coordinator before it says which addresses do not answer.
+const quietWait = 5 * time.Second
+
+// dialAndTell is api.Dial. It sets progress if no coordinator has answered within quietWait.
+func dialAndTell(ctx context.Context, o api.Options, progress *daemon.Progress) (*api.Client, error) {
+	waiting, stop := context.WithCancel(ctx)
+	var telling sync.WaitGroup
+	defer telling.Wait()
+	defer stop()
+	telling.Go(func() {
+		if retry.Pause(waiting, quietWait) {
+			progress.Set(daemon.Waiting, "no coordinator answers at "+strings.Join(o.Addresses(), ", ")+". It starts to work when one does")
+		}
+	})
+	return api.Dial(ctx, o)
+}
+
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
 func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, signer *keys.Signer, log *slog.Logger, progress *daemon.Progress) (*api.Client, error) {
 	stated = profiles.Under(build.RuleOneProfile.Since(), stated) // only a farm that has no profiles yet reads these
@@ -108,8 +126,8 @@ func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, 
 	dir := farmdir.Dir(c.Dir)
 	dir.Follow(&o, func(err error) { log.Warn("the present coordinators will not be known after a restart", "why", err) })
 	backoff := retry.Backoff{First: redialFirst, Most: redialMost}
-	for {
-		farm, err := api.Dial(ctx, o)
+	for untold := progress; ; untold = nil { // only the first try tells, so that a proxy's error is not replaced
+		farm, err := dialAndTell(ctx, o, untold)
 		if api.Unaccepted(err) { // the worker continues by itself once somebody accepts the recovery
 			log.Warn("the worker waits", "why", err, "for this worker alone", "gavel cluster accept ID --dir "+c.Dir)
 			if retry.Pause(ctx, acceptPause) {

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/daemon"
@@ -20,6 +23,20 @@ func TestAWorkerTellsThatItsProxyRefuses(t *testing.T) {
 	_, err := dial(ctx, Config{Dir: dir, Endpoints: []string{"one.example:7300"}}, Surroundings{}, build.Sandbox{}, nil, slog.New(slog.DiscardHandler), progress)
 	p.Blamed(t, err)
 	p.Blamed(t, context.Cause(ctx))
+}
+
+func TestAWorkerTellsOnceThatNoCoordinatorAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+		defer cancel()
+		var told []string
+		progress := daemon.NewProgress(daemon.Host{Tell: func(_ daemon.Condition, sentence string) { told = append(told, sentence) }})
+		in := Surroundings{Dial: func(context.Context, string) (net.Conn, error) { return nil, errors.New("nobody listens") }}
+		_, err := dial(ctx, Config{Dir: t.TempDir(), Endpoints: []string{"127.0.0.1:1"}}, in, build.Sandbox{}, nil, slog.New(slog.DiscardHandler), progress)
+		if ctx.Err() == nil || len(told) != 1 || !strings.Contains(told[0], "no coordinator answers at 127.0.0.1:1") {
+			t.Errorf("it ends with %v, and has told %q", err, told)
+		}
+	})
 }
 
 // restoredFarm is a farm whose newest roster is a recovery.
