@@ -192,7 +192,7 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	n.watchBudget(r)
 	n.watchCheckpoint(r)
 	n.encryption.addMetrics(r)
-	stop, err := watch.Serve(n.config.MetricsListen, r, func() error { return n.alive(raft) }, n.progress.Ready)
+	stop, err := watch.Serve(n.config.MetricsListen, r, func() error { return n.alive(raft) }, n.ready)
 	if err == nil {
 		n.onStop(stop)
 	}

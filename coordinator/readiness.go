@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
 	"gavel/daemon"
+	"gavel/internal/node/watch"
 )
 
 // watchReadiness reports the node as healthy once key generation is done and the node has caught up, is
@@ -22,6 +23,13 @@ func (n *node) watchReadiness(ctx context.Context) {
 	for {
 		changed := n.fsm.Changed()
 		condition, sentence := n.readiness(n.service.Info(ctx, &gavelv1.InfoRequest{}))
+		shared := false
+		if trouble := n.stores.Trouble(); trouble != nil {
+			shared = condition == daemon.Ready && n.stores.mirror.NoOtherWorks()
+			condition = daemon.Waiting
+			sentence = trouble.Error()
+		}
+		n.sharesFault.Store(shared)
 		n.progress.Set(condition, sentence)
 		if now := condition == daemon.Ready; now != ready {
 			ready = now
@@ -44,14 +52,21 @@ func (n *node) watchReadiness(ctx context.Context) {
 	}
 }
 
-// readiness returns the node's readiness and a sentence that explains it. info
-// is the node's own answer to Info.
+// ready answers /readyz. The error is a watch.SharedFault if only the store keeps the node from being ready, and no
+// other coordinator has a working store.
+func (n *node) ready() error {
+	err := n.progress.Ready()
+	if err != nil && n.sharesFault.Load() {
+		return watch.SharedFault{Err: err}
+	}
+	return err
+}
+
+// readiness returns the node's readiness apart from its store, and a sentence that explains it. info is the node's own
+// answer to Info.
 func (n *node) readiness(info *gavelv1.InfoResponse, err error) (daemon.Condition, string) {
 	if err != nil {
 		return daemon.Waiting, status.Convert(err).Message()
-	}
-	if err := n.stores.Trouble(); err != nil {
-		return daemon.Waiting, err.Error()
 	}
 	if err := n.vitals.Load().Fault(); err != nil && n.catchUp.reached.Load() {
 		return daemon.Waiting, err.Error()

@@ -141,6 +141,8 @@ type node struct {
 	standings   *standing.Book
 	states      *monthstate.Keeper
 	clusterKeys []*keys.Signer // the current key, followed by the next key if one is configured
+
+	sharesFault atomic.Bool // watchReadiness sets it, and ready reads it
 }
 
 func (n *node) onStop(f func() error) { n.closers = append(n.closers, f) }

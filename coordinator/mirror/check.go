@@ -86,6 +86,19 @@ func (m *Mirror) Trouble() error {
 	return cmp.Or(m.config.Service.Trouble(), m.config.Disk.Trouble())
 }
 
+// NoOtherWorks reports whether every other member was checked, and has a failing store or did not answer. It calls no peer.
+func (m *Mirror) NoOtherWorks() bool {
+	none := true
+	for _, of := range m.roster().Others {
+		m.peer(of.ID, func(p *peerState) {
+			if majority.Vote(of.Member) > 0 && !p.away && p.trouble == "" {
+				none = false
+			}
+		})
+	}
+	return none
+}
+
 // Outage returns an error if fewer than a majority of the members have a working store. Workers can then neither fetch inputs nor
 // deliver outputs. The error is that of one failing store; if no store reported one, Outage returns nil. Outage calls no peer.
 func (m *Mirror) Outage() error {

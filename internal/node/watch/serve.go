@@ -22,6 +22,12 @@ const (
 	metricsMediaType = "text/plain; version=0.0.4; charset=utf-8"
 )
 
+// SharedFault marks a reason for not being ready that all nodes behind a load balancer have. /readyz?balancer passes in
+// spite of it: a load balancer without any node would hide the fault from the clients.
+type SharedFault struct{ Err error }
+
+func (s SharedFault) Error() string { return s.Err.Error() }
+
 // Serve runs an HTTP server until stop is called. /metrics returns the metrics, /healthz the result of alive, and
 // /readyz the result of ready. /debug/pprof/ serves profiles, but only to programs on this machine. alive may block for
 // long if the node hangs. The caller must have checked the address with daemon.Watch.Validate.
@@ -54,7 +60,13 @@ func handler(metrics io.WriterTo, alive, ready func() error) http.Handler {
 		}
 	})
 	mux.Handle("GET /healthz", healthHandler(alive))
-	mux.Handle("GET /readyz", healthHandler(ready))
+	mux.HandleFunc("GET /readyz", func(to http.ResponseWriter, r *http.Request) {
+		err := ready()
+		if errors.As(err, new(SharedFault)) && r.URL.Query().Has("balancer") {
+			err = nil
+		}
+		healthHandler(func() error { return err }).ServeHTTP(to, r)
+	})
 	for path, profile := range map[string]http.HandlerFunc{
 		"/debug/pprof/": pprof.Index, "/debug/pprof/cmdline": pprof.Cmdline, "/debug/pprof/profile": pprof.Profile, "/debug/pprof/symbol": pprof.Symbol, "/debug/pprof/trace": pprof.Trace,
 	} {

@@ -43,7 +43,7 @@ livenessProbe:
   timeoutSeconds: 5
   failureThreshold: 6
 readinessProbe:
-  httpGet: {path: /readyz, port: metrics}
+  httpGet: {path: "/readyz?balancer", port: metrics}
   periodSeconds: 2
   timeoutSeconds: 2
 {{- end }}
