@@ -14,7 +14,7 @@
 //	run_ci.go             proofs and the summary in a CI job
 //	release.go            gavel release
 //	release_rehearsal.go  gavel run rehearses a release, or lists the uncommitted files
-//	release_recovery.go   a release on a farm that was recovered
+//	release_farm.go       a release on a farm that was recovered, or to which the project has moved
 //	release_proof.go      the proof of a release is gathered and checked
 //	release_folder.go     the release's folder is signed and written
 //	release_images.go     whether a stranger can get the images of a release

@@ -145,9 +145,13 @@ func (rel *release) checkOrderer(ctx context.Context, farm *client.Farm) error {
 		err = errors.New("this farm has built the release: name another one, or leave --farm out to build on this machine")
 	case rel.first != nil:
 	case farm.Cluster() != c.Farm:
-		err = c.Locate(fmt.Errorf("it releases on the farm %x, but this farm is %x: give --farm", c.Farm, farm.Cluster()))
+		here := &jobfile.Release{Farm: farm.Cluster(), Account: account}
+		here.Describe(info.LogUrl, farm.Rosters().RecoveryID(here.Farm))
+		advice := moveAdvice(c, here, func(image string) bool { return lacksImage(ctx, farm, image) })
+		err = c.Locate(fmt.Errorf("it releases on the farm %x, but this farm is %x: give --farm.\n%s", c.Farm, here.Farm, advice))
 	case c.Repository == "" && account != c.Account:
-		err = c.Locate(fmt.Errorf("it releases as the account %x, but this key's account is %x: give --key", c.Account, account))
+		err = c.Locate(fmt.Errorf("it releases as the account %x, but this key's account is %x: give --key.\n"+
+			"If this account releases from now on, put this line into [release], commit, and tag the new commit:\n  account = \"%[2]x\"", c.Account, account))
 	}
 	if err != nil {
 		return cli.Refused(err)
