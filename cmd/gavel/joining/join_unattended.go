@@ -46,7 +46,7 @@ func JoinFrom(ctx context.Context, term *cli.Terminal, file string, given *worke
 		v.Addresses = given.Endpoints
 	}
 	n := newcomer{dir: given.Dir, name: given.Name, machine: given.Machine, runs: true}
-	return filepath.Join(n.dir, ConfigName), n.joinWhenThereIsRoom(ctx, term, v)
+	return filepath.Join(n.dir, ConfigName), n.joinWhenTheFarmAnswers(ctx, term, v)
 }
 
 // Supervised is a worker that gavel up starts after the join.
@@ -59,9 +59,9 @@ type Supervised struct {
 // Check returns an error if this user cannot run the worker's kind of sandbox. It sends nothing.
 func (s Supervised) Check() error { return s.newcomer().check() }
 
-// Join does what gavel worker join does. It prints nothing if the worker has joined before.
+// Join does what gavel worker --join-file does before it runs the worker. It prints nothing if the worker has joined before.
 func (s Supervised) Join(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
-	return s.newcomer().joinWhenThereIsRoom(ctx, term, v)
+	return s.newcomer().joinWhenTheFarmAnswers(ctx, term, v)
 }
 
 func (s Supervised) newcomer() *newcomer {

@@ -16,7 +16,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api"
 	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
@@ -263,7 +262,7 @@ func (m *machine) startCoordinator() error {
 }
 
 // joinWorker lets the worker join if there is an invitation for it. A worker that has joined before joins again,
-// because the farm may have forgotten it. Such a worker starts also if the invitation's coordinators do not answer.
+// because the farm may have forgotten it.
 func (m *machine) joinWorker(ctx context.Context, others *newcomers) (err error) {
 	joined := exists(workerConfig(m.dir))
 	v := m.asWorker
@@ -275,10 +274,7 @@ func (m *machine) joinWorker(ctx context.Context, others *newcomers) (err error)
 	if v == nil {
 		return nil
 	}
-	if err := m.worker.Join(ctx, m.term, v); !joined || !errors.Is(err, api.ErrNoCluster) {
-		return err
-	}
-	return nil
+	return m.worker.Join(ctx, m.term, v)
 }
 
 func (m *machine) startWorker() error {

@@ -7,5 +7,7 @@ test -s app
 
 mkdir -p ~/clone/testdata && cd ~/clone
 cp -R "$REPOSITORY/testdata/projects" testdata
+excuse 'gavel up' --machines 'it is a step in a farm of several machines, which a journey runs'
+excuse 'gavel up' --join 'it is a step in a farm of several machines, which a journey runs'
 examples 'gavel up'
 examples 'gavel down'
