@@ -11,7 +11,7 @@ import (
 // firstPatience is how long WindowLogin waits for the first endpoint before it tries the others.
 const firstPatience = 2 * time.Second
 
-// WindowLogin asks for a login link to a coordinator's web pages. The login is valid only at that coordinator.
+// WindowLogin asks for a login link to a coordinator's web pages. The other coordinators accept the login too.
 // WindowLogin prefers the first endpoint, so that the user gets the same address every time.
 func (c *Client) WindowLogin(ctx context.Context, in *gavelv1.WindowLoginRequest) (*gavelv1.WindowLoginResponse, error) {
 	c.pickFirst(ctx)

@@ -63,6 +63,9 @@ func alwaysServed(method string) bool {
 	case gavelv1.Mirror_ServiceDesc.ServiceName, gavelv1.Node_ServiceDesc.ServiceName, gavelv1.Vitals_ServiceDesc.ServiceName:
 		return true
 	}
+	if method == gavelv1.Window_Held_FullMethodName { // the logins of an unfit node go on at the other nodes
+		return true
+	}
 	return method == gavelv1.Farm_Info_FullMethodName || method == gavelv1.Membership_Introduce_FullMethodName || strings.HasPrefix(service, "grpc.health.")
 }
 

@@ -29,7 +29,7 @@ func (w *Window) serveEvents(out http.ResponseWriter, v *visit, show func(*visit
 	defer cancel()
 	out.Header().Set("Content-Type", eventStream)
 	out.Header().Set("X-Accel-Buffering", "no")
-	for last := ""; w.identify(v.Request) == v.Reader; {
+	for last := ""; w.identify(v.Request).same(v.Reader); {
 		changed, began := w.Farm.FSM.Changed(), time.Now()
 		var content strings.Builder
 		p, err := show(v)

@@ -14,6 +14,14 @@ const (
 	// maxLoginAccounts is the maximum number of accounts with which a browser is logged in at once. The owner of a private
 	// farm needs two: the owner's own account, and the account "local", with which Bazel builds on the farm's machine.
 	maxLoginAccounts = 2
+	// holderPrefixBytes is how much of a coordinator's id its secrets begin with. It is a multiple of five, so that base32
+	// needs no padding. maxSecretBytes limits the size of a secret that is passed to another coordinator.
+	holderPrefixBytes = 10
+	maxSecretBytes    = 64
+	// maxHolderCalls limits the concurrent calls about logins that other coordinators hold. The same connections carry the
+	// farm's commands. holderTimeout limits one such call, with the wait for its turn.
+	maxHolderCalls = 16
+	holderTimeout  = 2 * time.Second
 
 	// maxStreams limits the live-update streams of logged-in users, and separately those of anonymous users. Both together
 	// leave half of a coordinator's HTTP connections for the transparency log.

@@ -49,7 +49,7 @@ func (s linkServer) Login(ctx context.Context, in *gavelv1.WindowLoginRequest) (
 	if pages == "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s serves no pages: set log_listen in its configuration", farm.Name)
 	}
-	out := &gavelv1.WindowLoginResponse{Account: who.Name, Coordinator: farm.Name, LinkMillis: linkLife.Milliseconds(), LoginMillis: loginLife.Milliseconds()}
+	out := &gavelv1.WindowLoginResponse{Account: who.Name, Coordinator: farm.Name, LinkMillis: linkLife.Milliseconds(), LoginMillis: loginLife.Milliseconds(), Everywhere: true}
 	if strings.HasPrefix(pages, "https:") && !strings.HasPrefix(farm.LogURL, "https:") { // the TLS is this coordinator's own
 		shown := s.w.Certificate
 		if shown == nil && farm.Certificate != nil {
@@ -79,11 +79,11 @@ func (w *Window) loginOfLink(v *visit) (secrets []string, l *login, err error) {
 		return nil, nil, errOldLink
 	}
 	if !confidential(v.Request) {
-		w.logins.endAll(secrets)
+		w.endLinks(v.Context(), secrets)
 		return nil, nil, status.Error(codes.Unauthenticated, "this link was opened without encryption, so it no longer works. Get a new link and open it with https.")
 	}
 	for _, secret := range slices.Backward(secrets) {
-		found := w.logins.find(secret, true)
+		found := w.findLogin(v.Context(), secret, true)
 		if found == nil {
 			return nil, nil, errOldLink
 		}
@@ -103,7 +103,7 @@ func (w *Window) askLogin(out http.ResponseWriter, v *visit) error {
 			return err
 		}
 		if page := askedPage(v); page != "" && v.Reader.login.covers(l) {
-			w.logins.endAll(secrets)
+			w.endLinks(v.Context(), secrets)
 			http.Redirect(out, v.Request, page, http.StatusSeeOther)
 			return nil
 		}
@@ -124,30 +124,36 @@ func (w *Window) logIn(out http.ResponseWriter, v *visit) error {
 	if err != nil {
 		return err
 	}
-	if !w.logins.endAll(secrets) {
+	if !w.endLinks(v.Context(), secrets) {
 		return errOldLink
 	}
 	secret, err := w.logins.add(*l, loginLife)
 	if err != nil {
 		return err
 	}
-	w.replaceCookie(out, v, secret, int(loginLife.Seconds()))
+	_ = w.replaceCookie(out, v, secret, int(loginLife.Seconds())) // the user may log in again because the holder is lost
 	http.Redirect(out, v.Request, cmp.Or(askedPage(v), w.rememberedPage(out, v)), http.StatusSeeOther)
 	return nil
 }
 
 func (w *Window) logOut(out http.ResponseWriter, v *visit) error {
-	w.replaceCookie(out, v, "", -1)
+	if err := w.replaceCookie(out, v, "", -1); err != nil {
+		return status.Error(codes.Unavailable, "this browser is logged out. But the coordinator that holds the login does not answer, so a copy of the cookie may work until the login expires.")
+	}
 	http.Redirect(out, v.Request, "/", http.StatusSeeOther)
 	return nil
 }
 
-// replaceCookie ends the browser's previous login, and sets a cookie with the new secret.
-func (w *Window) replaceCookie(out http.ResponseWriter, v *visit, secret string, seconds int) {
-	if old, err := v.Cookie(w.cookieName()); err == nil {
-		w.logins.end(old.Value)
-	}
+// replaceCookie ends the browser's previous login, and sets a cookie with the new secret. It sets the cookie even if it
+// returns an error, which means that the previous login may not have ended.
+func (w *Window) replaceCookie(out http.ResponseWriter, v *visit, secret string, seconds int) error {
 	w.setCookie(out, v, w.cookieName(), secret, seconds)
+	old, err := v.Cookie(w.cookieName())
+	if err != nil {
+		return nil // there is no previous login
+	}
+	_, err = w.endLogin(v.Context(), old.Value)
+	return err
 }
 
 func (w *Window) setCookie(out http.ResponseWriter, v *visit, name, value string, seconds int) {
@@ -188,9 +194,9 @@ func (w *Window) rememberedPage(out http.ResponseWriter, v *visit) string {
 	return c.Value
 }
 
-// cookieName returns the name of the login cookie. Each coordinator uses a different name, because all ports of a host
-// share their cookies.
+// cookieName returns the name of the login cookie. Each farm uses a different name, because all ports of a host share
+// their cookies.
 func (w *Window) cookieName() (name string) {
-	w.Farm.FSM.Read(func(st *raftfsm.State) { name = fmt.Sprintf("gavel-%.4x-%s", st.Cluster(), w.Farm.Name) })
+	w.Farm.FSM.Read(func(st *raftfsm.State) { name = fmt.Sprintf("gavel-%.4x", st.Cluster()) })
 	return name
 }

@@ -35,8 +35,11 @@ func (l *login) covers(link *login) bool {
 	return false
 }
 
-// logins stores the current logins in memory, keyed by the digests of their secrets. The zero value is an empty store.
+// logins stores the logins that this coordinator holds in memory, keyed by the digests of their secrets. The zero value
+// is an empty store.
 type logins struct {
+	prefix string // of all secrets; see holderPrefix
+
 	mu  sync.Mutex
 	all map[[32]byte]*login
 }
@@ -53,7 +56,7 @@ func (s *logins) add(l login, life time.Duration) (string, error) {
 	if s.all == nil {
 		s.all = make(map[[32]byte]*login)
 	}
-	secret := rand.Text()
+	secret := s.prefix + rand.Text()
 	l.made, l.expiry = time.Now(), time.AfterFunc(life, func() { s.end(secret) })
 	l.ends = l.made.Add(life)
 	s.all[sha256.Sum256([]byte(secret))] = &l
@@ -99,13 +102,4 @@ func (s *logins) end(secret string) bool {
 		delete(s.all, digest)
 	}
 	return there
-}
-
-// endAll removes logins, and reports whether all of them were there.
-func (s *logins) endAll(secrets []string) bool {
-	all := true
-	for _, secret := range secrets {
-		all = s.end(secret) && all
-	}
-	return all
 }

@@ -27,6 +27,12 @@ type reader struct {
 	login   *login
 }
 
+// same reports whether two readers of one cookie are the same user. It compares no pointers, because a login that another
+// coordinator holds is a new copy each time.
+func (r reader) same(other reader) bool {
+	return r.key == other.key && r.Account == other.Account && r.Name == other.Name && r.Role == other.Role
+}
+
 // visit is an HTTP request together with its user. Calls of Window.Farm with its Context have that user's permissions.
 type visit struct {
 	*http.Request
@@ -96,13 +102,17 @@ func (w *Window) identify(r *http.Request) reader {
 	if err != nil {
 		return reader{}
 	}
-	l := w.logins.find(cookie.Value, false)
+	l := w.findLogin(r.Context(), cookie.Value, false)
 	if l == nil {
 		return reader{}
 	}
+	if !confidential(r) {
+		_, _ = w.endLogin(r.Context(), cookie.Value) // the holder has just answered, and there is nobody to tell
+		return reader{}
+	}
 	who, err := w.readerOf(r.Context(), l)
-	if err != nil || !confidential(r) {
-		w.logins.end(cookie.Value)
+	if err != nil {
+		w.logins.end(cookie.Value) // another holder judges the key itself, because this coordinator may be behind
 		return reader{}
 	}
 	return w.readerFor(r, l, who)

@@ -46,6 +46,7 @@ type Window struct {
 	logins                      logins
 	loginStreams, publicStreams streams
 	comparing                   chan struct{} // full while results are compared
+	askingHolders               chan struct{} // has an element for each call of askHolder
 	explainer                   *explainer.Server
 }
 
@@ -59,6 +60,11 @@ func New(c Config) *Window {
 		c.Builds = buildindex.New(buildindex.Config{Farm: c.Farm, Files: c.Files})
 	}
 	w := &Window{Config: c, comparing: make(chan struct{}, 1), explainer: explainer.New(c.Farm)}
+	w.askingHolders = make(chan struct{}, maxHolderCalls)
+	if c.Farm.Members != nil {
+		self, _ := c.Farm.Members.Now()
+		w.logins.prefix = holderPrefix(self.ID)
+	}
 	w.routes()
 	return w
 }

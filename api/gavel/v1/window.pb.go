@@ -75,6 +75,7 @@ type WindowLoginResponse struct {
 	LinkMillis    int64                  `protobuf:"varint,4,opt,name=link_millis,json=linkMillis,proto3" json:"link_millis,omitempty"`    // how long the link is good
 	LoginMillis   int64                  `protobuf:"varint,5,opt,name=login_millis,json=loginMillis,proto3" json:"login_millis,omitempty"` // how long the login lasts
 	Certificate   []byte                 `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"`                     // SHA-256 of the certificate at the link, if the coordinator has made it itself
+	Everywhere    bool                   `protobuf:"varint,7,opt,name=everywhere,proto3" json:"everywhere,omitempty"`                      // the other coordinators accept the link too, unless they run an earlier release
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -151,13 +152,184 @@ func (x *WindowLoginResponse) GetCertificate() []byte {
 	return nil
 }
 
+func (x *WindowLoginResponse) GetEverywhere() bool {
+	if x != nil {
+		return x.Everywhere
+	}
+	return false
+}
+
+type HeldLoginRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Secret        string                 `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"` // as a browser has sent it
+	Link          bool                   `protobuf:"varint,2,opt,name=link,proto3" json:"link,omitempty"`    // the secret is from a link, and not from a cookie
+	End           bool                   `protobuf:"varint,3,opt,name=end,proto3" json:"end,omitempty"`      // end the login, and return no accounts
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldLoginRequest) Reset() {
+	*x = HeldLoginRequest{}
+	mi := &file_gavel_v1_window_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldLoginRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldLoginRequest) ProtoMessage() {}
+
+func (x *HeldLoginRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_window_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldLoginRequest.ProtoReflect.Descriptor instead.
+func (*HeldLoginRequest) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_window_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *HeldLoginRequest) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *HeldLoginRequest) GetLink() bool {
+	if x != nil {
+		return x.Link
+	}
+	return false
+}
+
+func (x *HeldLoginRequest) GetEnd() bool {
+	if x != nil {
+		return x.End
+	}
+	return false
+}
+
+type HeldLoginResponse struct {
+	state         protoimpl.MessageState       `protogen:"open.v1"`
+	Accounts      []*HeldLoginResponse_Account `protobuf:"bytes,1,rep,name=accounts,proto3" json:"accounts,omitempty"` // empty if there is no such login
+	Ended         bool                         `protobuf:"varint,2,opt,name=ended,proto3" json:"ended,omitempty"`      // this call has ended the login
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldLoginResponse) Reset() {
+	*x = HeldLoginResponse{}
+	mi := &file_gavel_v1_window_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldLoginResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldLoginResponse) ProtoMessage() {}
+
+func (x *HeldLoginResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_window_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldLoginResponse.ProtoReflect.Descriptor instead.
+func (*HeldLoginResponse) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_window_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *HeldLoginResponse) GetAccounts() []*HeldLoginResponse_Account {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
+}
+
+func (x *HeldLoginResponse) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
+type HeldLoginResponse_Account struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`                     // 32 bytes, the id of the key that asked for the login
+	LogKey        []byte                 `protobuf:"bytes,2,opt,name=log_key,json=logKey,proto3" json:"log_key,omitempty"` // as in WindowLoginRequest; the caller must not store it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeldLoginResponse_Account) Reset() {
+	*x = HeldLoginResponse_Account{}
+	mi := &file_gavel_v1_window_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeldLoginResponse_Account) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeldLoginResponse_Account) ProtoMessage() {}
+
+func (x *HeldLoginResponse_Account) ProtoReflect() protoreflect.Message {
+	mi := &file_gavel_v1_window_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeldLoginResponse_Account.ProtoReflect.Descriptor instead.
+func (*HeldLoginResponse_Account) Descriptor() ([]byte, []int) {
+	return file_gavel_v1_window_proto_rawDescGZIP(), []int{3, 0}
+}
+
+func (x *HeldLoginResponse_Account) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *HeldLoginResponse_Account) GetLogKey() []byte {
+	if x != nil {
+		return x.LogKey
+	}
+	return nil
+}
+
 var File_gavel_v1_window_proto protoreflect.FileDescriptor
 
 const file_gavel_v1_window_proto_rawDesc = "" +
 	"\n" +
 	"\x15gavel/v1/window.proto\x12\bgavel.v1\"-\n" +
 	"\x12WindowLoginRequest\x12\x17\n" +
-	"\alog_key\x18\x01 \x01(\fR\x06logKey\"\xcb\x01\n" +
+	"\alog_key\x18\x01 \x01(\fR\x06logKey\"\xeb\x01\n" +
 	"\x13WindowLoginResponse\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\tR\x04link\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12 \n" +
@@ -165,9 +337,23 @@ const file_gavel_v1_window_proto_rawDesc = "" +
 	"\vlink_millis\x18\x04 \x01(\x03R\n" +
 	"linkMillis\x12!\n" +
 	"\flogin_millis\x18\x05 \x01(\x03R\vloginMillis\x12 \n" +
-	"\vcertificate\x18\x06 \x01(\fR\vcertificate2N\n" +
+	"\vcertificate\x18\x06 \x01(\fR\vcertificate\x12\x1e\n" +
+	"\n" +
+	"everywhere\x18\a \x01(\bR\n" +
+	"everywhere\"P\n" +
+	"\x10HeldLoginRequest\x12\x16\n" +
+	"\x06secret\x18\x01 \x01(\tR\x06secret\x12\x12\n" +
+	"\x04link\x18\x02 \x01(\bR\x04link\x12\x10\n" +
+	"\x03end\x18\x03 \x01(\bR\x03end\"\xa0\x01\n" +
+	"\x11HeldLoginResponse\x12?\n" +
+	"\baccounts\x18\x01 \x03(\v2#.gavel.v1.HeldLoginResponse.AccountR\baccounts\x12\x14\n" +
+	"\x05ended\x18\x02 \x01(\bR\x05ended\x1a4\n" +
+	"\aAccount\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x17\n" +
+	"\alog_key\x18\x02 \x01(\fR\x06logKey2\x8f\x01\n" +
 	"\x06Window\x12D\n" +
-	"\x05Login\x12\x1c.gavel.v1.WindowLoginRequest\x1a\x1d.gavel.v1.WindowLoginResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
+	"\x05Login\x12\x1c.gavel.v1.WindowLoginRequest\x1a\x1d.gavel.v1.WindowLoginResponse\x12?\n" +
+	"\x04Held\x12\x1a.gavel.v1.HeldLoginRequest\x1a\x1b.gavel.v1.HeldLoginResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"
 
 var (
 	file_gavel_v1_window_proto_rawDescOnce sync.Once
@@ -181,19 +367,25 @@ func file_gavel_v1_window_proto_rawDescGZIP() []byte {
 	return file_gavel_v1_window_proto_rawDescData
 }
 
-var file_gavel_v1_window_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_gavel_v1_window_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_gavel_v1_window_proto_goTypes = []any{
-	(*WindowLoginRequest)(nil),  // 0: gavel.v1.WindowLoginRequest
-	(*WindowLoginResponse)(nil), // 1: gavel.v1.WindowLoginResponse
+	(*WindowLoginRequest)(nil),        // 0: gavel.v1.WindowLoginRequest
+	(*WindowLoginResponse)(nil),       // 1: gavel.v1.WindowLoginResponse
+	(*HeldLoginRequest)(nil),          // 2: gavel.v1.HeldLoginRequest
+	(*HeldLoginResponse)(nil),         // 3: gavel.v1.HeldLoginResponse
+	(*HeldLoginResponse_Account)(nil), // 4: gavel.v1.HeldLoginResponse.Account
 }
 var file_gavel_v1_window_proto_depIdxs = []int32{
-	0, // 0: gavel.v1.Window.Login:input_type -> gavel.v1.WindowLoginRequest
-	1, // 1: gavel.v1.Window.Login:output_type -> gavel.v1.WindowLoginResponse
-	1, // [1:2] is the sub-list for method output_type
-	0, // [0:1] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	4, // 0: gavel.v1.HeldLoginResponse.accounts:type_name -> gavel.v1.HeldLoginResponse.Account
+	0, // 1: gavel.v1.Window.Login:input_type -> gavel.v1.WindowLoginRequest
+	2, // 2: gavel.v1.Window.Held:input_type -> gavel.v1.HeldLoginRequest
+	1, // 3: gavel.v1.Window.Login:output_type -> gavel.v1.WindowLoginResponse
+	3, // 4: gavel.v1.Window.Held:output_type -> gavel.v1.HeldLoginResponse
+	3, // [3:5] is the sub-list for method output_type
+	1, // [1:3] is the sub-list for method input_type
+	1, // [1:1] is the sub-list for extension type_name
+	1, // [1:1] is the sub-list for extension extendee
+	0, // [0:1] is the sub-list for field type_name
 }
 
 func init() { file_gavel_v1_window_proto_init() }
@@ -207,7 +399,7 @@ func file_gavel_v1_window_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gavel_v1_window_proto_rawDesc), len(file_gavel_v1_window_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

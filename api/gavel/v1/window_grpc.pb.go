@@ -22,6 +22,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	Window_Login_FullMethodName = "/gavel.v1.Window/Login"
+	Window_Held_FullMethodName  = "/gavel.v1.Window/Held"
 )
 
 // WindowClient is the client API for Window service.
@@ -30,8 +31,10 @@ const (
 //
 // Window is served by every coordinator. Callers prove their key as for the service Farm.
 type WindowClient interface {
-	// Login returns a link that logs one browser in as the caller, at the coordinator that answers.
+	// Login returns a link that logs one browser in as the caller.
 	Login(ctx context.Context, in *WindowLoginRequest, opts ...grpc.CallOption) (*WindowLoginResponse, error)
+	// Held returns a login that the coordinator has in its memory, or ends it. Only coordinators may call it.
+	Held(ctx context.Context, in *HeldLoginRequest, opts ...grpc.CallOption) (*HeldLoginResponse, error)
 }
 
 type windowClient struct {
@@ -52,14 +55,26 @@ func (c *windowClient) Login(ctx context.Context, in *WindowLoginRequest, opts .
 	return out, nil
 }
 
+func (c *windowClient) Held(ctx context.Context, in *HeldLoginRequest, opts ...grpc.CallOption) (*HeldLoginResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(HeldLoginResponse)
+	err := c.cc.Invoke(ctx, Window_Held_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // WindowServer is the server API for Window service.
 // All implementations must embed UnimplementedWindowServer
 // for forward compatibility.
 //
 // Window is served by every coordinator. Callers prove their key as for the service Farm.
 type WindowServer interface {
-	// Login returns a link that logs one browser in as the caller, at the coordinator that answers.
+	// Login returns a link that logs one browser in as the caller.
 	Login(context.Context, *WindowLoginRequest) (*WindowLoginResponse, error)
+	// Held returns a login that the coordinator has in its memory, or ends it. Only coordinators may call it.
+	Held(context.Context, *HeldLoginRequest) (*HeldLoginResponse, error)
 	mustEmbedUnimplementedWindowServer()
 }
 
@@ -72,6 +87,9 @@ type UnimplementedWindowServer struct{}
 
 func (UnimplementedWindowServer) Login(context.Context, *WindowLoginRequest) (*WindowLoginResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Login not implemented")
+}
+func (UnimplementedWindowServer) Held(context.Context, *HeldLoginRequest) (*HeldLoginResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Held not implemented")
 }
 func (UnimplementedWindowServer) mustEmbedUnimplementedWindowServer() {}
 func (UnimplementedWindowServer) testEmbeddedByValue()                {}
@@ -112,6 +130,24 @@ func _Window_Login_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Window_Held_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(HeldLoginRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(WindowServer).Held(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Window_Held_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(WindowServer).Held(ctx, req.(*HeldLoginRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Window_ServiceDesc is the grpc.ServiceDesc for Window service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -122,6 +158,10 @@ var Window_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Login",
 			Handler:    _Window_Login_Handler,
+		},
+		{
+			MethodName: "Held",
+			Handler:    _Window_Held_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -26,9 +26,9 @@ With the directory of a private farm and without --key, the login also holds the
 account local, as which Bazel builds on the farm's machine.
 
 The logs of your builds are encrypted. So that the pages can show them, --web
-gives your log key to one coordinator, which can then read all your logs.
---no-logs withholds that key. Your signing key is never sent, and the pages can
-neither submit nor spend.`
+gives your log key to one coordinator, and through it to each other one that
+your browser reaches. They can then read all your logs. --no-logs withholds that
+key. Your signing key is never sent, and the pages can neither submit nor spend.`
 
 // loginWeb prints a one-time login link for a browser. It also tells the user whether the coordinator received the
 // user's log key.
@@ -81,7 +81,7 @@ func addLocal(ctx context.Context, at *access.Place, l *gavelv1.WindowLoginRespo
 	if err != nil {
 		return err
 	}
-	if local.Coordinator != l.Coordinator {
+	if local.Coordinator != l.Coordinator && !(local.Everywhere && l.Everywhere) {
 		return errors.New("the two login links came from different coordinators, but must come from the same one: run the command again")
 	}
 	_, query, _ := strings.Cut(local.Link, "?")

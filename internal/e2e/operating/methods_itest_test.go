@@ -84,7 +84,7 @@ var served = map[string]string{
 	"Claims.Renew": accounts, "Claims.Decide": "coordinator",
 	"RunTimes.Recall": accounts, "RunTimes.Report": accounts, "RunTimes.Pass": "coordinator",
 	"Builds.Recent": accounts, "Builds.Watch": accounts,
-	"Window.Login": accounts,
+	"Window.Login": accounts, "Window.Held": "coordinator",
 
 	"Explainer": "owner", // and its team, about an invocation
 
