@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -22,7 +23,7 @@ func (c *Client) WindowLogin(ctx context.Context, in *gavelv1.WindowLoginRequest
 func (c *Client) Pages(ctx context.Context) (string, error) {
 	c.pickFirst(ctx)
 	info, err := c.Info(ctx)
-	return secure.Pages(info.GetLogUrl()), err
+	return cmp.Or(info.GetPublicPages(), secure.Pages(info.GetLogUrl())), err
 }
 
 func (c *Client) pickFirst(ctx context.Context) {

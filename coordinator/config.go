@@ -106,6 +106,11 @@ type Config struct {
 	// RaftListen is the HOST:PORT that Raft listens on. The default is this
 	// node's Raft address in Peers.
 	RaftListen string `json:"raft_listen,omitempty"`
+	// PublicAddress is the HOST:PORT of a load balancer in front of all coordinators. The pages' URL may follow after a
+	// comma, as in "farm.example:7300,https://farm.example:30501". By default the pages are at HOST, on the port of
+	// LogListen. The self-signed certificate, links, workers' invitations and gavel bazelrc then name these addresses.
+	// Give all coordinators the same value.
+	PublicAddress string `json:"public_address,omitempty"`
 	// Secure requires TLS on all connections to and from other machines. If Secure is false, the node also
 	// talks to clients and coordinators in plain text.
 	Secure bool `json:"secure,omitempty"`
@@ -227,6 +232,9 @@ func (c *Config) validate() error {
 		}
 	}
 	if _, _, err := c.historyStore(); err != nil {
+		return err
+	}
+	if _, err := c.public(); err != nil {
 		return err
 	}
 	if c.TLSCertificate != "" && c.TLSKey == "" {

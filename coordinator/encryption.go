@@ -97,7 +97,8 @@ func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
 		return d, nil
 	}
 	host, _, _ := net.SplitHostPort(c.self().Address) // validate has checked it
-	own, err := tlsfiles.SelfSigned(filepath.Join(c.Dir, "self-signed.crt"), filepath.Join(c.Dir, "self-signed.key"), cmp.Or(host, "localhost"), e.log)
+	public, _ := c.public()                           // validate has checked it
+	own, err := tlsfiles.SelfSigned(filepath.Join(c.Dir, "self-signed.crt"), filepath.Join(c.Dir, "self-signed.key"), cmp.Or(host, "localhost"), e.log, public.hosts...)
 	e.selfSigned.Store(own)
 	return d, err
 }

@@ -105,13 +105,9 @@ func TestALoginWorksAtEveryCoordinator(t *testing.T) {
 	check(t, err)
 	logKey, err := seal.GenerateKey()
 	check(t, err)
-	// A new client's first call makes its coordinator catch up with the leader.
-	catchUp := func() {
-		for _, address := range c.endpoints() {
-			c.dial(address, c.admin)
-		}
+	for _, address := range c.endpoints() {
+		c.dial(address, c.admin) // a new client's first call makes its coordinator catch up with the leader
 	}
-	catchUp()
 	link := func(from int) string {
 		answer, err := c.dial(c.endpoints()[from], ann).WindowLogin(t.Context(), &gavelv1.WindowLoginRequest{LogKey: logKey.Bytes()})
 		check(t, err)

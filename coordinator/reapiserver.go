@@ -9,7 +9,6 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"gavel/api/seal"
-	"gavel/api/secure"
 	"gavel/cas"
 	"gavel/coordinator/internal/actioncache"
 	"gavel/coordinator/internal/answers"
@@ -66,7 +65,7 @@ func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 	times := runtimes.Open(filepath.Join(n.config.Dir, "run-times"), n.log)
 	n.startLoop(func(ctx context.Context) { times.Run(ctx, n.log) })
 	d := reapiserver.New(reapiserver.Config{
-		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Times: times, Pages: secure.Pages(n.config.logURL()), Log: n.log,
+		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Times: times, Pages: n.service.Pages(), Log: n.log,
 		Results: actioncache.Config{
 			Entries: files.results, AccountOf: files.access.AccountOf, Known: n.service.Known, Blobs: files.access,
 			Names: files.names, Build: n.service.Find, Release: n.answers.Release, Hit: n.answers.NoteHit, Log: n.log,

@@ -64,7 +64,7 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 			return nil, err
 		}
 	}
-	made, err := invitation.New(v, f.addresses(info), f.signer.Sign)
+	made, err := invitation.New(v, f.invitedAddresses(info, o.Role), f.signer.Sign)
 	if err == nil && o.Reuse != nil {
 		err = f.reuse(ctx, made, o)
 	}
@@ -73,6 +73,16 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	}
 	made.Recovery = f.Rosters().RecoveryID(f.Cluster())
 	return made, nil
+}
+
+// invitedAddresses returns the addresses for an invitation. A worker tries the farm's public address first. It gets the
+// coordinators' own addresses too, because the public one may not work inside their network.
+func (f *Farm) invitedAddresses(info *gavelv1.InfoResponse, role escrow.Role) []string {
+	own := f.addresses(info)
+	if role != escrow.Worker || info.PublicAddress == "" || slices.Contains(own, info.PublicAddress) {
+		return own
+	}
+	return slices.Concat([]string{info.PublicAddress}, own)
 }
 
 // Addresses lists the addresses that the coordinators report.

@@ -41,13 +41,15 @@ func (t tokenService) List(ctx context.Context, _ *gavelv1.ListTokensRequest) (*
 
 // Endpoint implements gavelv1.TokensServer.
 func (t tokenService) Endpoint(ctx context.Context, _ *gavelv1.EndpointRequest) (*gavelv1.EndpointResponse, error) {
-	if _, err := t.server.Caller(ctx); err != nil {
+	s := t.server
+	out := s.ownEndpoint()
+	if _, err := s.Coordinator(ctx); err == nil { // a peer collects the certificates
+		return out, nil
+	}
+	if _, err := s.Caller(ctx); err != nil {
 		return nil, err
 	}
-	out := &gavelv1.EndpointResponse{Address: t.server.Address}
-	if t.server.Certificate != nil {
-		out.Certificates = t.server.Certificate().Certificate
-	}
+	out.PeerCertificates, out.MissingPeers = s.PeerCertificates(ctx)
 	return out, nil
 }
 

@@ -78,5 +78,6 @@
 //	farm       farm_status.go              Info, and the lists of accounts, workers and coordinators
 //	cluster    cluster_peercalls.go        the Node service, which other coordinators call
 //	           cluster_members.go          which callers are coordinators, and their membership status
+//	           cluster_publicaddress.go    the pages and the certificates behind a load balancer
 //	           cluster_rules.go            the versions of the rules that this coordinator supports
 package service

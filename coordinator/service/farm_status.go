@@ -33,6 +33,7 @@ func (s *Server) Info(ctx context.Context, in *gavelv1.InfoRequest) (*gavelv1.In
 	}
 	leader := s.Consensus.Status().Leader.Name
 	info := &gavelv1.InfoResponse{Cluster: idBytes(s.cluster), Coordinator: idBytes(s.id), Node: s.Name, Leader: leader, LogUrl: s.LogURL, Early: s.Early}
+	info.PublicAddress, info.PublicPages = s.PublicAddress, s.PublicPages
 	info.StoreOutage = s.aboutStore(StoreHealth.Outage) != ""
 	s.FSM.Read(func(st *raftfsm.State) {
 		g := st.Genesis()

@@ -121,6 +121,9 @@ type Config struct {
 	Reuse func(ctx context.Context, account build.ID, b *build.Build) error
 
 	Certificate func() *tls.Certificate // returns the certificate that Bazel sees; may be nil
+
+	PublicAddress string // HOST:PORT of a load balancer in front of all coordinators; may be empty
+	PublicPages   string // scheme and host of the pages behind that load balancer; may be empty
 }
 
 // Server implements the Farm and Node services. It is safe for concurrent use.

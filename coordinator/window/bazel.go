@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 	"gavel/coordinator/internal/invocation"
 	"gavel/internal/protocol/overview"
 	"gavel/internal/reapi/buildevents"
@@ -165,7 +164,7 @@ func (w *Window) bazelList(v *visit) (*view, error) {
 	if err == nil {
 		err = w.loadNotesOfTroubled(v, listed.Rows)
 	}
-	data := map[string]any{"Listed": listed, "Reader": v.Reader.Name, "Pages": secure.Pages(w.Farm.LogURL)}
+	data := map[string]any{"Listed": listed, "Reader": v.Reader.Name, "Pages": w.Farm.Pages()}
 	return &view{Template: "bazel", Title: "Bazel", Tab: "Bazel", Live: true, Data: data}, err
 }
 

@@ -45,18 +45,24 @@ func (s linkServer) Login(ctx context.Context, in *gavelv1.WindowLoginRequest) (
 			return nil, status.Errorf(codes.InvalidArgument, "invalid log key: %v", err)
 		}
 	}
-	pages := secure.Pages(farm.LogURL)
+	pages := farm.Pages()
 	if pages == "" {
 		return nil, status.Errorf(codes.FailedPrecondition, "coordinator %s serves no pages: set log_listen in its configuration", farm.Name)
 	}
 	out := &gavelv1.WindowLoginResponse{Account: who.Name, Coordinator: farm.Name, LinkMillis: linkLife.Milliseconds(), LoginMillis: loginLife.Milliseconds(), Everywhere: true}
-	if strings.HasPrefix(pages, "https:") && !strings.HasPrefix(farm.LogURL, "https:") { // the TLS is this coordinator's own
+	ownTLS := farm.PublicPages != "" || !strings.HasPrefix(farm.LogURL, "https:") // a load balancer may pass TLS through
+	if strings.HasPrefix(pages, "https:") && ownTLS {
 		shown := s.w.Certificate
 		if shown == nil && farm.Certificate != nil {
 			shown = farm.Certificate().Certificate[0] // an operator's certificate may have been renewed
 		}
 		sum := sha256.Sum256(shown)
 		out.Certificate = sum[:]
+		others, _ := farm.PeerCertificates(ctx) // a coordinator that does not answer shows the browser nothing either
+		for _, other := range others {
+			sum := sha256.Sum256(other)
+			out.PeerCertificates = append(out.PeerCertificates, sum[:])
+		}
 	}
 	secret, err := s.w.logins.add(l, linkLife)
 	if err != nil {
@@ -64,6 +70,15 @@ func (s linkServer) Login(ctx context.Context, in *gavelv1.WindowLoginRequest) (
 	}
 	out.Link = pages + "/login?link=" + secret
 	return out, nil
+}
+
+// loginAddress returns the address at which a user gets a link to this coordinator's pages. It returns "" if the links of all
+// coordinators lead to the same pages.
+func (w *Window) loginAddress() string {
+	if w.Farm.PublicPages != "" {
+		return ""
+	}
+	return w.Farm.Address
 }
 
 // confidential reports whether a request is safe from eavesdroppers, because it uses TLS or comes from a loopback
@@ -96,7 +111,7 @@ func (w *Window) loginOfLink(v *visit) (secrets []string, l *login, err error) {
 // opening a link does not redeem it, because browsers and chat programs open links by themselves. A browser that
 // already has the link's login is redirected to the link's target page.
 func (w *Window) askLogin(out http.ResponseWriter, v *visit) error {
-	data := map[string]any{"Address": w.Farm.Address}
+	data := map[string]any{"Address": w.loginAddress()}
 	if v.URL.Query().Has("link") {
 		secrets, l, err := w.loginOfLink(v)
 		if err != nil {
@@ -159,7 +174,7 @@ func (w *Window) replaceCookie(out http.ResponseWriter, v *visit, secret string,
 func (w *Window) setCookie(out http.ResponseWriter, v *visit, name, value string, seconds int) {
 	http.SetCookie(out, &http.Cookie{
 		Name: name, Value: value, Path: "/", MaxAge: seconds, HttpOnly: true, SameSite: http.SameSiteLaxMode,
-		Secure: v.TLS != nil || strings.HasPrefix(w.Farm.LogURL, "https:"),
+		Secure: v.TLS != nil || strings.HasPrefix(w.Farm.LogURL, "https:") || strings.HasPrefix(w.Farm.PublicPages, "https:"),
 	})
 }
 

@@ -116,7 +116,7 @@ func (w *Window) fail(out http.ResponseWriter, v *visit, err error) {
 	if code == http.StatusUnauthorized || v.PathValue("invocation") != "" {
 		w.rememberPage(out, v)
 	}
-	if w.render(out, v, code, &view{Template: page, Title: title, Data: map[string]any{"Title": title, "Text": text, "Local": w.aboutLocalBazel(v), "Address": w.Farm.Address, "Build": printedBuild(v)}}) != nil {
+	if w.render(out, v, code, &view{Template: page, Title: title, Data: map[string]any{"Title": title, "Text": text, "Local": w.aboutLocalBazel(v), "Address": w.loginAddress(), "Build": printedBuild(v)}}) != nil {
 		http.Error(out, text, code)
 	}
 }

@@ -487,6 +487,8 @@ type InfoResponse struct {
 	RosterChanges       [][]byte               `protobuf:"bytes,50,rep,name=roster_changes,json=rosterChanges,proto3" json:"roster_changes,omitempty"`                       // canonical build.Roster, each signed by the one before; coordinators are the last one's
 	Platforms           []byte                 `protobuf:"bytes,120,opt,name=platforms,proto3" json:"platforms,omitempty"`                                                   // canonical build.Platforms; empty before rules 9
 	WorkerTimeoutMillis int64                  `protobuf:"varint,380,opt,name=worker_timeout_millis,json=workerTimeoutMillis,proto3" json:"worker_timeout_millis,omitempty"` // how long the workers of new builds may be silent; 0 from earlier releases
+	PublicAddress       string                 `protobuf:"bytes,410,opt,name=public_address,json=publicAddress,proto3" json:"public_address,omitempty"`                      // HOST:PORT of a load balancer in front of all coordinators; empty if there is none
+	PublicPages         string                 `protobuf:"bytes,411,opt,name=public_pages,json=publicPages,proto3" json:"public_pages,omitempty"`                            // scheme and host of the pages behind it; if empty, log_url says where the pages are
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -715,6 +717,20 @@ func (x *InfoResponse) GetWorkerTimeoutMillis() int64 {
 		return x.WorkerTimeoutMillis
 	}
 	return 0
+}
+
+func (x *InfoResponse) GetPublicAddress() string {
+	if x != nil {
+		return x.PublicAddress
+	}
+	return ""
+}
+
+func (x *InfoResponse) GetPublicPages() string {
+	if x != nil {
+		return x.PublicPages
+	}
+	return ""
 }
 
 type Pool struct {
@@ -8478,7 +8494,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\vLogFilePart\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\"+\n" +
 	"\vInfoRequest\x12\x1c\n" +
-	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xac\a\n" +
+	"\tchallenge\x18\x01 \x01(\fR\tchallenge\"\xf8\a\n" +
 	"\fInfoResponse\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\fR\acluster\x12\x1f\n" +
 	"\vfarm_millis\x18\x02 \x01(\x03R\n" +
@@ -8510,7 +8526,9 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tsignature\x18& \x01(\fR\tsignature\x12%\n" +
 	"\x0eroster_changes\x182 \x03(\fR\rrosterChanges\x12\x1c\n" +
 	"\tplatforms\x18x \x01(\fR\tplatforms\x123\n" +
-	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\"\xfc\x05\n" +
+	"\x15worker_timeout_millis\x18\xfc\x02 \x01(\x03R\x13workerTimeoutMillis\x12&\n" +
+	"\x0epublic_address\x18\x9a\x03 \x01(\tR\rpublicAddress\x12\"\n" +
+	"\fpublic_pages\x18\x9b\x03 \x01(\tR\vpublicPages\"\xfc\x05\n" +
 	"\x04Pool\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04lane\x18\x02 \x01(\tR\x04lane\x12\x16\n" +

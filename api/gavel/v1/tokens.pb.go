@@ -148,11 +148,14 @@ func (*EndpointRequest) Descriptor() ([]byte, []int) {
 }
 
 type EndpointResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`           // HOST:PORT
-	Certificates  [][]byte               `protobuf:"bytes,2,rep,name=certificates,proto3" json:"certificates,omitempty"` // DER, as the coordinator shows them to Bazel
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Address      string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`           // HOST:PORT
+	Certificates [][]byte               `protobuf:"bytes,2,rep,name=certificates,proto3" json:"certificates,omitempty"` // DER, as the coordinator shows them to Bazel
+	// The following are set only if address is the farm's public one, at which any coordinator may answer.
+	PeerCertificates [][]byte `protobuf:"bytes,3,rep,name=peer_certificates,json=peerCertificates,proto3" json:"peer_certificates,omitempty"` // DER, the first certificate of each other coordinator, without repetitions
+	MissingPeers     []string `protobuf:"bytes,4,rep,name=missing_peers,json=missingPeers,proto3" json:"missing_peers,omitempty"`             // names of the coordinators that did not answer, or lack this public address
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *EndpointResponse) Reset() {
@@ -195,6 +198,20 @@ func (x *EndpointResponse) GetAddress() string {
 func (x *EndpointResponse) GetCertificates() [][]byte {
 	if x != nil {
 		return x.Certificates
+	}
+	return nil
+}
+
+func (x *EndpointResponse) GetPeerCertificates() [][]byte {
+	if x != nil {
+		return x.PeerCertificates
+	}
+	return nil
+}
+
+func (x *EndpointResponse) GetMissingPeers() []string {
+	if x != nil {
+		return x.MissingPeers
 	}
 	return nil
 }
@@ -264,10 +281,12 @@ const file_gavel_v1_tokens_proto_rawDesc = "" +
 	"\x05Token\x12\x14\n" +
 	"\x05order\x18\x01 \x01(\fR\x05order\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\tR\x05owner\"\x11\n" +
-	"\x0fEndpointRequest\"P\n" +
+	"\x0fEndpointRequest\"\xa2\x01\n" +
 	"\x10EndpointResponse\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\"\n" +
-	"\fcertificates\x18\x02 \x03(\fR\fcertificates2\x8e\x01\n" +
+	"\fcertificates\x18\x02 \x03(\fR\fcertificates\x12+\n" +
+	"\x11peer_certificates\x18\x03 \x03(\fR\x10peerCertificates\x12#\n" +
+	"\rmissing_peers\x18\x04 \x03(\tR\fmissingPeers2\x8e\x01\n" +
 	"\x06Tokens\x12A\n" +
 	"\x04List\x12\x1b.gavel.v1.ListTokensRequest\x1a\x1c.gavel.v1.ListTokensResponse\x12A\n" +
 	"\bEndpoint\x12\x19.gavel.v1.EndpointRequest\x1a\x1a.gavel.v1.EndpointResponseB\x1cZ\x1agavel/api/gavel/v1;gavelv1b\x06proto3"

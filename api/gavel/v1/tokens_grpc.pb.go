@@ -33,7 +33,7 @@ const (
 type TokensClient interface {
 	// List returns the caller's standing orders, or for the admin those of all accounts.
 	List(ctx context.Context, in *ListTokensRequest, opts ...grpc.CallOption) (*ListTokensResponse, error)
-	// Endpoint says how Bazel reaches the coordinator that answers.
+	// Endpoint says how Bazel reaches the coordinator that answers, or the farm's public address.
 	Endpoint(ctx context.Context, in *EndpointRequest, opts ...grpc.CallOption) (*EndpointResponse, error)
 }
 
@@ -73,7 +73,7 @@ func (c *tokensClient) Endpoint(ctx context.Context, in *EndpointRequest, opts .
 type TokensServer interface {
 	// List returns the caller's standing orders, or for the admin those of all accounts.
 	List(context.Context, *ListTokensRequest) (*ListTokensResponse, error)
-	// Endpoint says how Bazel reaches the coordinator that answers.
+	// Endpoint says how Bazel reaches the coordinator that answers, or the farm's public address.
 	Endpoint(context.Context, *EndpointRequest) (*EndpointResponse, error)
 	mustEmbedUnimplementedTokensServer()
 }

@@ -68,16 +68,17 @@ func (x *WindowLoginRequest) GetLogKey() []byte {
 }
 
 type WindowLoginResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Link          string                 `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
-	Account       string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"` // names
-	Coordinator   string                 `protobuf:"bytes,3,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
-	LinkMillis    int64                  `protobuf:"varint,4,opt,name=link_millis,json=linkMillis,proto3" json:"link_millis,omitempty"`    // how long the link is good
-	LoginMillis   int64                  `protobuf:"varint,5,opt,name=login_millis,json=loginMillis,proto3" json:"login_millis,omitempty"` // how long the login lasts
-	Certificate   []byte                 `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"`                     // SHA-256 of the certificate at the link, if the coordinator has made it itself
-	Everywhere    bool                   `protobuf:"varint,7,opt,name=everywhere,proto3" json:"everywhere,omitempty"`                      // the other coordinators accept the link too, unless they run an earlier release
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Link             string                 `protobuf:"bytes,1,opt,name=link,proto3" json:"link,omitempty"`
+	Account          string                 `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"` // names
+	Coordinator      string                 `protobuf:"bytes,3,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
+	LinkMillis       int64                  `protobuf:"varint,4,opt,name=link_millis,json=linkMillis,proto3" json:"link_millis,omitempty"`                  // how long the link is good
+	LoginMillis      int64                  `protobuf:"varint,5,opt,name=login_millis,json=loginMillis,proto3" json:"login_millis,omitempty"`               // how long the login lasts
+	Certificate      []byte                 `protobuf:"bytes,6,opt,name=certificate,proto3" json:"certificate,omitempty"`                                   // SHA-256 of the certificate at the link, if the coordinator has made it itself
+	Everywhere       bool                   `protobuf:"varint,7,opt,name=everywhere,proto3" json:"everywhere,omitempty"`                                    // the other coordinators accept the link too, unless they run an earlier release
+	PeerCertificates [][]byte               `protobuf:"bytes,8,rep,name=peer_certificates,json=peerCertificates,proto3" json:"peer_certificates,omitempty"` // like certificate, of the other coordinators behind the farm's public address
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *WindowLoginResponse) Reset() {
@@ -157,6 +158,13 @@ func (x *WindowLoginResponse) GetEverywhere() bool {
 		return x.Everywhere
 	}
 	return false
+}
+
+func (x *WindowLoginResponse) GetPeerCertificates() [][]byte {
+	if x != nil {
+		return x.PeerCertificates
+	}
+	return nil
 }
 
 type HeldLoginRequest struct {
@@ -329,7 +337,7 @@ const file_gavel_v1_window_proto_rawDesc = "" +
 	"\n" +
 	"\x15gavel/v1/window.proto\x12\bgavel.v1\"-\n" +
 	"\x12WindowLoginRequest\x12\x17\n" +
-	"\alog_key\x18\x01 \x01(\fR\x06logKey\"\xeb\x01\n" +
+	"\alog_key\x18\x01 \x01(\fR\x06logKey\"\x98\x02\n" +
 	"\x13WindowLoginResponse\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\tR\x04link\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x12 \n" +
@@ -340,7 +348,8 @@ const file_gavel_v1_window_proto_rawDesc = "" +
 	"\vcertificate\x18\x06 \x01(\fR\vcertificate\x12\x1e\n" +
 	"\n" +
 	"everywhere\x18\a \x01(\bR\n" +
-	"everywhere\"P\n" +
+	"everywhere\x12+\n" +
+	"\x11peer_certificates\x18\b \x03(\fR\x10peerCertificates\"P\n" +
 	"\x10HeldLoginRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\x12\x12\n" +
 	"\x04link\x18\x02 \x01(\bR\x04link\x12\x10\n" +

@@ -13,6 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/console"
 )
 
 const webHelp = `
@@ -55,9 +56,7 @@ func loginWeb(ctx context.Context, t *cli.Terminal, farm, key string, logs bool)
 	} else {
 		t.Say("%s got no key, so the pages show no logs; gavel logs does", l.Coordinator)
 	}
-	if len(l.Certificate) > 0 {
-		t.Say("if your browser warns about the coordinator's certificate, accept it only if its SHA-256 fingerprint is %x", l.Certificate)
-	}
+	console.SayFingerprints(t, l)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package bazel
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
@@ -10,6 +11,7 @@ import (
 	"io"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/kballard/go-shellquote"
@@ -69,7 +71,7 @@ In both forms Bazel retries for a minute, so a build outlasts a restart.`,
 		Args: cli.Wants(),
 	}, connect.Requester, connect.NoJSON, connect.First(f.run))
 	flags := c.Flags()
-	flags.StringVar(&f.address, "address", "", "the `HOST:PORT` at which Bazel reaches the coordinator, its load balancer or the proxy (default: the coordinator's own, or "+proxyAddress+")")
+	flags.StringVar(&f.address, "address", "", "the `HOST:PORT` at which Bazel reaches the coordinator, its load balancer or the proxy (default: the farm's public address, the coordinator's own, or "+proxyAddress+")")
 	flags.StringVar(&f.certificate, "certificate", "gavel-farm.crt", "the `FILE` with the certificate that Bazel trusts, if it needs one")
 	flags.BoolVar(&f.helper, "helper", false, "take the token from gavel credential-helper")
 	flags.BoolVar(&f.proxy, "proxy", false, "print the lines for gavel proxy")
@@ -128,7 +130,7 @@ func (f *bazelrcFlags) forToken(ctx context.Context, farm *client.Farm, rc *baze
 		return refusal.Plain(err)
 	}
 	rc.address = cmp.Or(f.address, at.Address)
-	if err := f.configureTLS(rc, at.Certificates, term); err != nil {
+	if err := f.configureTLS(rc, at, term); err != nil {
 		return cli.Refused(err)
 	}
 	if f.helper && strings.HasPrefix(rc.address, "[") {
@@ -138,14 +140,15 @@ func (f *bazelrcFlags) forToken(ctx context.Context, farm *client.Farm, rc *baze
 }
 
 // configureTLS adjusts the address and the trusted certificate in rc, so that Bazel accepts the coordinator's certificate
-// chain. It writes a self-signed certificate to the file that --certificate names.
-func (f *bazelrcFlags) configureTLS(rc *bazelrc, chain [][]byte, term *cli.Terminal) error {
+// chain. It writes a self-signed certificate to the file that --certificate names. Behind a public address any
+// coordinator may answer, so the file then has the certificates of all.
+func (f *bazelrcFlags) configureTLS(rc *bazelrc, at *gavelv1.EndpointResponse, term *cli.Terminal) error {
 	if secure.Loopback(rc.address) { // Bazel speaks plain text there
 		return nil
 	}
 	var leaf *x509.Certificate
 	others := x509.NewCertPool()
-	for _, der := range chain {
+	for _, der := range at.Certificates {
 		c, err := x509.ParseCertificate(der)
 		if err != nil {
 			return fmt.Errorf("reading the coordinator's certificate: %w", err)
@@ -171,10 +174,28 @@ func (f *bazelrcFlags) configureTLS(rc *bazelrc, chain [][]byte, term *cli.Termi
 		term.Say("this machine does not know the authority %q: put its certificate into %s", leaf.Issuer.String(), f.certificate)
 		return nil
 	}
-	if err := (durable.File{Temp: ".crt-*", Mode: durable.Ordinary}).Write(f.certificate, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf.Raw})); err != nil {
+	return f.writeCertificates(slices.Concat([][]byte{leaf.Raw}, at.PeerCertificates), at.MissingPeers, term)
+}
+
+// writeCertificates writes self-signed certificates to the file that --certificate names. `missing` names the
+// coordinators whose certificates Bazel needs too.
+func (f *bazelrcFlags) writeCertificates(certificates [][]byte, missing []string, term *cli.Terminal) error {
+	slices.SortFunc(certificates, bytes.Compare) // the file is the same whichever coordinator has answered
+	var text []byte
+	for _, der := range certificates {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
+	}
+	if err := (durable.File{Temp: ".crt-*", Mode: durable.Ordinary}).Write(f.certificate, text); err != nil {
 		return fmt.Errorf("writing the coordinator's certificate: %w. Name another file with --certificate", err)
 	}
-	term.Say("wrote the coordinator's self-signed certificate to %s. It is no secret", f.certificate)
+	if len(certificates) == 1 {
+		term.Say("wrote the coordinator's self-signed certificate to %s. It is no secret", f.certificate)
+	} else {
+		term.Say("wrote the self-signed certificates of %d coordinators to %s. They are no secret", len(certificates), f.certificate)
+	}
+	for _, name := range missing {
+		term.Say("%s does not answer, or lacks the farm's public address, so Bazel may refuse its certificate. Run this command again when it is repaired", name)
+	}
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/node/tlsfiles"
 	"gavel/internal/reapi/tokens"
@@ -74,7 +75,7 @@ func TestBazelrcForAnotherMachine(t *testing.T) {
 	c.SetErr(new(strings.Builder))
 	flags := bazelrcFlags{certificate: "my farm.crt"}
 	rc := bazelrc{address: "192.0.2.1:7300", pages: "https://farm.example:7501", slots: 50, helper: true, bes: true}
-	if err := flags.configureTLS(&rc, own.Certificate, cli.NewTerminal(c)); err != nil {
+	if err := flags.configureTLS(&rc, &gavelv1.EndpointResponse{Certificates: own.Certificate}, cli.NewTerminal(c)); err != nil {
 		t.Fatal(err)
 	}
 	const want = `build --remote_executor=grpcs://farm.example:7300
@@ -101,11 +102,44 @@ build --credential_helper=farm.example=gavel
 		t.Error(err)
 	}
 	flags.address, rc.address = "other.example:7300", "other.example:7300"
-	if err := flags.configureTLS(&rc, own.Certificate, cli.NewTerminal(c)); err == nil || !strings.Contains(err.Error(), "--address") {
+	if err := flags.configureTLS(&rc, &gavelv1.EndpointResponse{Certificates: own.Certificate}, cli.NewTerminal(c)); err == nil || !strings.Contains(err.Error(), "--address") {
 		t.Errorf("an address that the certificate lacks: %v", err)
 	}
 	rc = bazelrc{address: "127.0.0.1:7300"}
-	if err := flags.configureTLS(&rc, own.Certificate, cli.NewTerminal(c)); err != nil || !strings.HasPrefix(rc.String(), "build --remote_executor=grpc://127.0.0.1:7300\nbuild --jobs") {
+	if err := flags.configureTLS(&rc, &gavelv1.EndpointResponse{Certificates: own.Certificate}, cli.NewTerminal(c)); err != nil || !strings.HasPrefix(rc.String(), "build --remote_executor=grpc://127.0.0.1:7300\nbuild --jobs") {
 		t.Errorf("on the coordinator's machine: %v\n%s", err, rc)
+	}
+}
+
+func TestBazelrcTrustsEachCoordinatorBehindAPublicAddress(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var all [][]byte
+	for _, name := range []string{"one", "two"} {
+		own, err := tlsfiles.SelfSigned(name+".crt", name+".key", name+".example", slog.New(slog.DiscardHandler), "farm.example")
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, own.Leaf.Raw)
+	}
+	var said strings.Builder
+	c := new(cobra.Command)
+	c.SetErr(&said)
+	flags := bazelrcFlags{certificate: "farm.crt"}
+	rc := bazelrc{address: "farm.example:30300"}
+	at := &gavelv1.EndpointResponse{Certificates: all[:1], PeerCertificates: all[1:], MissingPeers: []string{"three"}}
+	if err := flags.configureTLS(&rc, at, cli.NewTerminal(c)); err != nil || rc.address != "farm.example:30300" {
+		t.Fatalf("Bazel is sent to %s: %v", rc.address, err)
+	}
+	raw, err := os.ReadFile(flags.certificate)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, der := range all {
+		if !strings.Contains(string(raw), string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))) {
+			t.Errorf("the file lacks certificate %d", i)
+		}
+	}
+	if !strings.Contains(said.String(), "three does not answer") {
+		t.Errorf("the command says %q", &said)
 	}
 }

@@ -24,7 +24,7 @@ func machineCommands() []*cobra.Command {
 }
 
 func CoordinatorCommand() *cobra.Command {
-	var config, store, size string
+	var config, store, size, public string
 	var retain, retainProofs, retainLogs string
 	var tethered bool
 	var given daemonFlags
@@ -96,6 +96,9 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 				}
 				*p.key = cmp.Or(p.value, *p.key)
 			}
+			if c.Flags().Changed("public-address") {
+				cfg.PublicAddress = public // RunIn checks it
+			}
 			if c.Flags().Changed("log-file") {
 				cfg.LogFile = given.log.Path
 			}
@@ -114,6 +117,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 	c.Flags().StringVar(&retain, "retain", "", "the `TIME` for which the farm keeps files that nobody uses: forever, 30d, 36h, …")
 	c.Flags().StringVar(&retainProofs, "retain-proofs", "", "the `TIME` for which the farm keeps what the proofs of files need")
 	c.Flags().StringVar(&retainLogs, "retain-logs", "", "the `TIME` for which the farm keeps what builds printed")
+	c.Flags().StringVar(&public, "public-address", "", "the `HOST:PORT[,URL]` of a load balancer in front of all coordinators, and of their pages")
 	given.add(c)
 	tetherFlag(c, &tethered)
 	return c

@@ -12,28 +12,31 @@ import (
 	"log/slog"
 	"net/netip"
 	"os"
+	"slices"
 	"time"
 
 	"gavel/internal/base/durable"
 )
 
-// SelfSigned returns the certificate in the files if it is valid for host. Otherwise it writes a new one
-// for host and for loopback, which never expires. Clients trust it by a copy of certificateFile.
-func SelfSigned(certificateFile, keyFile, host string, log *slog.Logger) (*tls.Certificate, error) {
+// SelfSigned returns the certificate in the files if it is valid for host and for the public hosts. Otherwise it writes
+// a new one for all these and for loopback, which never expires. Clients trust it by a copy of certificateFile.
+func SelfSigned(certificateFile, keyFile, host string, log *slog.Logger, public ...string) (*tls.Certificate, error) {
 	ip, notIP := netip.ParseAddr(host)
 	if notIP == nil {
 		host = ip.WithZone("").String() // certificates have no zones
 	}
+	hosts := slices.Concat([]string{host}, public)
 	c, stale := Read(certificateFile, keyFile)
+	for i := 0; i < len(hosts) && stale == nil; i++ {
+		stale = c.Leaf.VerifyHostname(hosts[i])
+	}
 	if stale == nil {
-		if stale = c.Leaf.VerifyHostname(host); stale == nil {
-			return c, nil
-		}
+		return c, nil
 	}
 	if _, err := os.Stat(certificateFile); err == nil {
 		log.Warn("replaces its self-signed TLS certificate, so clients need a new copy", "file", certificateFile, "why", stale)
 	}
-	if err := writeSelfSigned(certificateFile, keyFile, host, "localhost", "127.0.0.1", "::1"); err != nil {
+	if err := writeSelfSigned(certificateFile, keyFile, append(hosts, "localhost", "127.0.0.1", "::1")...); err != nil {
 		return nil, fmt.Errorf("creating a self-signed TLS certificate: %w", err)
 	}
 	return Read(certificateFile, keyFile)

@@ -199,6 +199,25 @@ func TestSelfSigned(t *testing.T) {
 	}
 }
 
+func TestSelfSignedIsReplacedOnlyForANewPublicHost(t *testing.T) {
+	certificateFile, keyFile := write(t, t.TempDir(), nil, nil)
+	var last *x509.Certificate
+	for _, c := range []struct {
+		public []string
+		same   bool
+	}{{nil, false}, {[]string{"farm.example"}, false}, {[]string{"farm.example"}, true}, {[]string{"farm.example", "192.0.2.1"}, false}, {nil, true}} {
+		got, err := SelfSigned(certificateFile, keyFile, "one.example", slog.New(slog.DiscardHandler), c.public...)
+		check(t, err)
+		for _, host := range append(c.public, "one.example") {
+			check(t, got.Leaf.VerifyHostname(host))
+		}
+		if got.Leaf.Equal(last) != c.same {
+			t.Errorf("%+v: got %s", c, got.Leaf.Subject)
+		}
+		last = got.Leaf
+	}
+}
+
 func FuzzLoad(f *testing.F) {
 	certificate, key := issue(f, "seed", -time.Hour)
 	f.Add(certificate, key)

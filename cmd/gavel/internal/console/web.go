@@ -15,6 +15,7 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/cilog"
@@ -94,10 +95,20 @@ func loginLink(ctx context.Context, f *client.Farm, term *cli.Terminal, path str
 		return "", err
 	}
 	term.Say("%s got your log key for a login as %s, so it can read your logs until that login ends", l.Coordinator, l.Account)
-	if len(l.Certificate) > 0 {
-		term.Say("if your browser warns about the coordinator's certificate, accept it only if its SHA-256 fingerprint is %x", l.Certificate)
-	}
+	SayFingerprints(term, l)
 	return leadingTo(l.Link, path)
+}
+
+// SayFingerprints tells the user which certificates a browser may be shown at a login link.
+func SayFingerprints(term *cli.Terminal, l *gavelv1.WindowLoginResponse) {
+	if len(l.Certificate) == 0 {
+		return
+	}
+	fingerprints := fmt.Sprintf("%x", l.Certificate)
+	for _, other := range l.PeerCertificates {
+		fingerprints += fmt.Sprintf(" or %x", other)
+	}
+	term.Say("if your browser warns about the coordinator's certificate, accept it only if its SHA-256 fingerprint is %s", fingerprints)
 }
 
 // leadingTo rewrites a coordinator's login link so that it redirects to path after the login. It keeps only the address

@@ -1,6 +1,7 @@
 package runrelease
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -116,7 +117,7 @@ func (s *settings) unlikeCommit(ctx context.Context, tasks []*task) string {
 func (r *run) summarise(ctx context.Context) error {
 	var pages string
 	if info, err := r.farm.Info(ctx); err == nil { // otherwise the summary has no links
-		pages = secure.Pages(info.LogUrl)
+		pages = cmp.Or(info.PublicPages, secure.Pages(info.LogUrl))
 	}
 	f, err := os.OpenFile(r.summary, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
 	if err == nil {
