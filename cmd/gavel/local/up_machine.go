@@ -47,6 +47,8 @@ type machine struct {
 	worker joining.Supervised
 	// These are the invitations of --join. Each may be nil.
 	asCoordinator, asWorker *invitation.Invitation
+	arguments               []string // for each node
+	metricsListen           string
 	address                 string // of a coordinator, for the line "ready"
 }
 
@@ -126,6 +128,10 @@ func (m *machine) readFlags(c *cobra.Command, s *founding.Settings, flags *machi
 	if err := cmp.Or(err, founding.CheckFormat(m.dir), format.Check(format.Worker(m.dir.Node(workerName))...)); err != nil {
 		return use, err
 	}
+	if m.arguments, err = nodeArguments(c.Flags(), s); err != nil {
+		return use, err
+	}
+	m.metricsListen = s.MetricsListen
 	if m.record, err = readRecord(m.dir); err != nil {
 		return use, err
 	}
@@ -258,7 +264,7 @@ func (m *machine) startCoordinator() error {
 		return nil
 	}
 	m.address = c.Addresses().API
-	return m.startOwn(farmdir.Node{Name: c.Name, Role: "coordinator"}, dir, coordinatorConfig(m.dir), c.LogFile, m.record.arguments(storeFlags))
+	return m.startOwn(farmdir.Node{Name: c.Name, Role: "coordinator"}, dir, coordinatorConfig(m.dir), c.LogFile, nil)
 }
 
 // joinWorker lets the worker join if there is an invitation for it. A worker that has joined before joins again,
@@ -291,7 +297,7 @@ func (m *machine) startWorker() error {
 	}
 	var flags []string
 	if len(m.nodes) > 0 {
-		flags = m.record.metricsBesideCoordinator()
+		flags = metricsBeside(m.metricsListen)
 	} else if len(c.Endpoints) > 0 {
 		m.address = c.Endpoints[0]
 	}
@@ -300,7 +306,7 @@ func (m *machine) startWorker() error {
 
 // startOwn starts a node. It logs to the file log in dir, as all nodes of gavel up do, unless logFile names another.
 func (m *machine) startOwn(n farmdir.Node, dir, config, logFile string, flags []string) error {
-	flags = append(m.record.arguments(nodeFlags), flags...)
+	flags = slices.Concat(m.arguments, flags)
 	if logFile == "" {
 		flags = append(flags, "--log-file="+filepath.Join(dir, "log"))
 	}

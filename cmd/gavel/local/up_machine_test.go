@@ -35,6 +35,7 @@ func refusalOf(t *testing.T, dir, line string) string {
 func TestAWrongLineForANewMachineLeavesNoFile(t *testing.T) {
 	worker, coordinator := invitationFor(t, escrow.Worker, 1), invitationFor(t, escrow.Coordinator, 1)
 	for line, want := range map[string]string{
+		"--private --machines 4 --log-format xml": "xml",
 		"--machines 1": "want 2 to 64",
 		"--private --machines 4 --coordinators 2":                          "want an odd number",
 		"--private --machines 2 --coordinators 3":                          "needs as many machines",
@@ -65,13 +66,14 @@ func TestATrialFarmDoesNotBecomeARealOne(t *testing.T) {
 }
 
 // Under systemd each start has the flags of the first one.
-func TestALaterStartMayRepeatItsFlagsAndChangeOnlySome(t *testing.T) {
+func TestALaterStartMayRepeatItsFlagsButNotChangeThem(t *testing.T) {
 	dir := farmdir.Dir(t.TempDir())
 	files.Write(t, string(dir), map[string]string{"coordinator.json": "{}", recordName: `{"flags": {"machines": "4", "private": "true", "retain": "9d"}}`})
 	for line, want := range map[string]string{
-		"":                        "--retain=9d",
-		"--private --machines 4":  "--retain=9d",
-		"--retain 1d":             "--retain=1d",
+		"":                        "taken",
+		"--private --machines 4":  "taken",
+		"--retain 1d":             "--retain counts only at a coordinator's first start",
+		"--log-level debug":       "taken",
 		"--machines 5":            "--machines counts only when a farm is founded",
 		"--listen 192.0.2.1:7300": "--listen counts only at a coordinator's first start",
 	} {
@@ -80,9 +82,8 @@ func TestALaterStartMayRepeatItsFlagsAndChangeOnlySome(t *testing.T) {
 		if err != nil || flags.Parse(strings.Fields(line)) != nil {
 			t.Fatal(line, err)
 		}
-		err = r.take(flags, flagUse{hasCoordinator: true})
-		got := strings.Join(r.arguments(storeFlags), " ")
-		if err != nil {
+		got := "taken"
+		if err := r.take(flags, flagUse{hasCoordinator: true}); err != nil {
 			got = err.Error()
 		}
 		if !strings.HasPrefix(got, want) {

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,6 +17,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/joining"
+	"gavel/daemon"
 	"gavel/raftfsm"
 	"gavel/verify/typed"
 )
@@ -64,15 +66,14 @@ var (
 	// foundingFlags describe the whole farm, so only its first machine takes them.
 	foundingFlags = []string{"machines", "coordinators", "private", "treasurer", "worker-timeout", "early", "direct", "keyless"}
 	// setupFlags go into a coordinator's configuration when that is written.
-	setupFlags = []string{"listen", "advertise", "tls-certificate", "tls-key", "store-lease"}
-	// storeFlags and nodeFlags may change at each start. The coordinator gets both kinds, and the worker the second.
-	storeFlags = []string{"retain", "retain-proofs", "retain-logs", "store-size"}
-	nodeFlags  = []string{"log-format", "log-level", "metrics-listen", "metrics-remote"}
+	setupFlags = []string{"listen", "advertise", "tls-certificate", "tls-key", "store-lease", "store-size", "retain", "retain-proofs", "retain-logs"}
+	// nodeFlags count for one start, and override the nodes' configurations.
+	nodeFlags = []string{"log-format", "log-level", "metrics-listen", "metrics-remote"}
 )
 
 // machineRecord is the content of machine.json. It has no secret. The nodes' own configurations have everything else.
 type machineRecord struct {
-	// Flags has the value of each flag that was given at this or an earlier start.
+	// Flags has the flags with which the nodes were made. A later start may repeat them, as systemd does.
 	Flags map[string]string `json:"flags"`
 	// Awaited is the size of the farm that this machine has founded. It is nil once all machines have joined.
 	Awaited *farmSize `json:"awaited,omitempty"`
@@ -118,7 +119,7 @@ func readRecord(dir farmdir.Dir) (*machineRecord, error) {
 		_, err = typed.JSON(raw, r, typed.Options{MoreKeys: true})
 	}
 	if err != nil {
-		return nil, cli.Refused(fmt.Errorf("reading %s: %w. Nothing was started. Without that file, gavel up starts the machine and forgets its earlier flags", dir.Node(recordName), err))
+		return nil, cli.Refused(fmt.Errorf("reading %s: %w. Nothing was started. Without that file, a plain gavel up starts the machine", dir.Node(recordName), err))
 	}
 	if r.Flags == nil {
 		r.Flags = map[string]string{}
@@ -143,7 +144,8 @@ type flagUse struct {
 func (r *machineRecord) take(flags *pflag.FlagSet, use flagUse) (err error) {
 	flags.Visit(func(f *pflag.Flag) {
 		earlier, known := r.Flags[f.Name]
-		if err != nil || slices.Contains([]string{"farm", "dir", "join", "restart"}, f.Name) || known && earlier == f.Value.String() {
+		forThisStart := slices.Contains(nodeFlags, f.Name) || slices.Contains([]string{"farm", "dir", "join", "restart"}, f.Name)
+		if err != nil || forThisStart || known && earlier == f.Value.String() {
 			return
 		}
 		if err = use.check(f.Name); err == nil {
@@ -154,41 +156,45 @@ func (r *machineRecord) take(flags *pflag.FlagSet, use flagUse) (err error) {
 }
 
 func (use flagUse) check(flag string) error {
-	forCoordinator := slices.Contains(setupFlags, flag) || slices.Contains(storeFlags, flag)
 	switch {
 	case slices.Contains(foundingFlags, flag):
 		if !use.founds {
 			return cli.Usage("--%s counts only when a farm is founded, so it cannot change: leave it out. gavel cluster invite adds a machine", flag)
 		}
-	case forCoordinator && !use.hasCoordinator:
+	case slices.Contains(setupFlags, flag) && !use.hasCoordinator:
 		return cli.Usage("--%s is for a coordinator, and this machine has only a worker: leave it out", flag)
 	case slices.Contains(setupFlags, flag):
 		if !use.newCoordinator {
-			return cli.Usage("--%s counts only at a coordinator's first start: leave it out. coordinator.json has the settings, and only a new coordinator can have another address", flag)
+			return cli.Usage("--%s counts only at a coordinator's first start: leave it out, and edit coordinator.json. Only a new coordinator can have another address", flag)
 		}
 	case flag == "sandbox":
 		if !use.newWorker {
 			return cli.Usage("--sandbox counts only at a worker's first start: leave it out. %s/%s has the settings", workerName, joining.ConfigName)
 		}
-	case !forCoordinator && !slices.Contains(nodeFlags, flag):
+	default:
 		return cli.Usage("--%s is only for a trial farm on one machine: leave it out", flag)
 	}
 	return nil
 }
 
-// arguments returns those of the named flags that were given, for a node's command line.
-func (r *machineRecord) arguments(names []string) (args []string) {
-	for _, name := range names {
-		if value, given := r.Flags[name]; given {
-			args = append(args, "--"+name+"="+value)
+// nodeArguments returns the nodeFlags that were given, for the command line of each node.
+func nodeArguments(flags *pflag.FlagSet, s *founding.Settings) (args []string, err error) {
+	log := daemon.Log{Format: s.LogFormat, Level: s.LogLevel}
+	watch := daemon.Watch{Listen: s.MetricsListen, Remote: s.MetricsRemote}
+	if err := cmp.Or(log.Validate(), watch.Validate()); err != nil {
+		return nil, cli.Refused(err)
+	}
+	for _, name := range nodeFlags {
+		if flags.Changed(name) {
+			args = append(args, "--"+name+"="+flags.Lookup(name).Value.String())
 		}
 	}
-	return args
+	return args, nil
 }
 
-// metricsBesideCoordinator returns the argument that gives a worker the port after its machine's coordinator.
-func (r *machineRecord) metricsBesideCoordinator() []string {
-	host, text, _ := net.SplitHostPort(r.Flags["metrics-listen"])
+// metricsBeside returns the argument that gives a worker the port after that of its machine's coordinator.
+func metricsBeside(listen string) []string {
+	host, text, _ := net.SplitHostPort(listen)
 	port, err := strconv.Atoi(text)
 	if err != nil || port == 0 {
 		return nil
