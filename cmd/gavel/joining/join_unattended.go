@@ -53,7 +53,8 @@ func JoinFrom(ctx context.Context, term *cli.Terminal, file string, given *worke
 type Supervised struct {
 	Dir     string
 	Sandbox string // "" for native
-	Direct  bool   // it reaches the coordinators without an HTTP proxy
+	// BesideCoordinator says that the machine has a coordinator. The worker then uses no HTTP proxy, and less of the disk.
+	BesideCoordinator bool
 }
 
 // Check returns an error if this user cannot run the worker's kind of sandbox. It sends nothing.
@@ -65,7 +66,11 @@ func (s Supervised) Join(ctx context.Context, term *cli.Terminal, v *invitation.
 }
 
 func (s Supervised) newcomer() *newcomer {
-	return &newcomer{dir: s.Dir, sandbox: s.Sandbox, direct: s.Direct, runs: true, foretells: true}
+	n := &newcomer{dir: s.Dir, sandbox: s.Sandbox, direct: s.BesideCoordinator, runs: true, foretells: true}
+	if s.BesideCoordinator {
+		n.storeSize = "25%" // the coordinator's store may take half
+	}
+	return n
 }
 
 // joinWhenThereIsRoom joins, and tries again for placePatience while the invitation admits no further worker.

@@ -150,7 +150,7 @@ func (m *machine) readFlags(c *cobra.Command, s *founding.Settings, flags *machi
 	if err := m.record.take(c.Flags(), use); err != nil {
 		return use, err
 	}
-	m.worker = joining.Supervised{Dir: m.dir.Node(workerName), Sandbox: m.record.Flags["sandbox"], Direct: use.hasCoordinator}
+	m.worker = joining.Supervised{Dir: m.dir.Node(workerName), Sandbox: m.record.Flags["sandbox"], BesideCoordinator: use.hasCoordinator}
 	m.own = founding.Machine{
 		Dir: m.dir, Listen: cmp.Or(m.record.Flags["listen"], machineListen), Advertise: flags.advertise,
 		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey, Treasurer: s.Treasurer, WorkerTimeout: s.WorkerTimeout,
@@ -310,7 +310,7 @@ func (m *machine) startOwn(n farmdir.Node, dir, config, logFile string, flags []
 	if logFile == "" {
 		flags = append(flags, "--log-file="+filepath.Join(dir, "log"))
 	}
-	return m.startNode(nodeSpec{Node: n, dir: dir, config: config, flags: flags, direct: n.Role == "worker" && m.worker.Direct})
+	return m.startNode(nodeSpec{Node: n, dir: dir, config: config, flags: flags, direct: n.Role == "worker" && m.worker.BesideCoordinator})
 }
 
 // report prints the line "ready". On the first machine of a new farm it does so when enough others have joined.
