@@ -1,6 +1,7 @@
 package joining
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -20,12 +21,15 @@ func Removed(dir string) bool {
 // MarkRemoved sets or clears the mark of a worker, if this machine has its directory. farm, key and name are as for
 // LocateWorker.
 func MarkRemoved(farm, key, name string, removed bool) error {
-	at, _, err := LocateWorker(farm, key, name)
-	if err != nil || at.Dir == "" && at.WorkerKey == "" {
+	at, key, err := LocateWorker(farm, key, name)
+	if err != nil {
 		return err
 	}
-	dir := at.String() // that of a worker which has joined
-	if at.Dir != "" {
+	dir := filepath.Dir(cmp.Or(key, at.WorkerKey)) // a worker that has joined keeps its key beside its configuration
+	if _, noConfig := os.Stat(filepath.Join(dir, ConfigName)); noConfig != nil || cmp.Or(key, at.WorkerKey) == "" {
+		if at.Dir == "" {
+			return nil
+		}
 		dir = at.Dir.Node(name)
 	}
 	if removed {

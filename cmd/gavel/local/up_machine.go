@@ -41,10 +41,11 @@ const (
 // worker join lies in it. Either may be missing. Each step finds what an interrupted start has done, and goes on.
 type machine struct {
 	supervisor
-	term   *cli.Terminal
-	record *machineRecord
-	own    founding.Machine
-	worker joining.Supervised
+	term    *cli.Terminal
+	record  *machineRecord
+	own     founding.Machine
+	founded bool // by this start
+	worker  joining.Supervised
 	// These are the invitations of --join. Each may be nil.
 	asCoordinator, asWorker *invitation.Invitation
 	arguments               []string // for each node
@@ -207,6 +208,7 @@ func (m *machine) found(ctx context.Context) error {
 	m.own.Name = founding.CoordinatorName(1)
 	id, err := m.own.Found(ctx, m.record.Awaited.Private)
 	if err == nil {
+		m.founded = true
 		m.say("%s has founded farm %x", m.own.Name, id)
 	}
 	return err
@@ -277,10 +279,15 @@ func (m *machine) joinWorker(ctx context.Context, others *newcomers) (err error)
 			return err
 		}
 	}
-	if v == nil {
+	if v == nil || joining.Removed(m.worker.Dir) {
 		return nil
 	}
-	return m.worker.Join(ctx, m.term, v)
+	if err := m.worker.Join(ctx, m.term, v); !joined || err == nil {
+		return err
+	} else if ctx.Err() == nil {
+		m.term.Say("warning: the worker starts as it has joined before, because the invitation does not work now: %v", err)
+	}
+	return ctx.Err()
 }
 
 func (m *machine) startWorker() error {

@@ -38,6 +38,7 @@ const (
 // makes new ones for the machines that are still missing.
 type newcomers struct {
 	farmSize
+	again bool // an earlier start has founded the farm
 	dir   farmdir.Dir
 	term  *cli.Terminal
 	admin *client.Farm
@@ -59,7 +60,7 @@ func (m *machine) expectOthers(ctx context.Context) (*newcomers, error) {
 		m.term.Say("warning: gavel up invites no more machines, because the admin's key does not work: %v", err)
 		return nil, nil
 	}
-	return &newcomers{farmSize: *m.record.Awaited, dir: m.dir, term: m.term, admin: admin, seen: map[string]bool{}, taken: map[string]bool{}}, nil
+	return &newcomers{farmSize: *m.record.Awaited, again: !m.founded, dir: m.dir, term: m.term, admin: admin, seen: map[string]bool{}, taken: map[string]bool{}}, nil
 }
 
 func (n *newcomers) close() { n.admin.Close() }
@@ -183,6 +184,9 @@ func (n *newcomers) printLines(ctx context.Context, c *census) error {
 	coordinators, workers := n.Coordinators-len(c.coordinators), n.workers()-len(c.workers)
 	if coordinators > 0 || workers > 0 {
 		n.term.Say("run one of these lines on each other machine within %s. Each is good once, so keep it secret until then", words.Lasting(lineLife))
+		if n.again {
+			n.term.Say("the unused lines of an earlier start work too, until they expire. gavel cluster invite --revoke ends an invitation")
+		}
 	}
 	for coordinators > 0 || workers > 0 {
 		var makes, texts []string

@@ -267,7 +267,8 @@ Stop its process then; gavel up no longer starts it. Its key and its account
 stay, with all its credits. This uses the worker's key, and warns of a pool that
 falls below its minimum, as gavel worker drain does.
 
-If you want it back, start its process, and let it work with a new stake:
+If you want it back, start its process with gavel worker --config, and let it
+work with a new stake:
 
   gavel worker drain worker-3 --undo --stake 500 --farm farm
 

@@ -52,7 +52,8 @@ Exit status:
   4  the directory has no farm of gavel up`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			if farmdir.Named(dir) == "" {
+			_, noNodes := os.Stat(filepath.Join(farmflag.Default, farmdir.NodesLockName)) // a machine with only a worker has no farm.json
+			if farmdir.Named(dir) == "" && noNodes != nil {
 				return cli.Usage("the farm's directory is missing, and ./farm holds no farm: gavel down --farm D")
 			}
 			d, err := farmflag.Directory(c, dir)
