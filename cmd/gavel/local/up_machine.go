@@ -266,7 +266,10 @@ func (m *machine) startCoordinator() error {
 		return nil
 	}
 	m.address = c.Addresses().API
-	return m.startOwn(farmdir.Node{Name: c.Name, Role: "coordinator"}, dir, coordinatorConfig(m.dir), c.LogFile, nil)
+	return m.startNode(nodeSpec{
+		Node: farmdir.Node{Name: c.Name, Role: "coordinator"}, dir: dir, config: coordinatorConfig(m.dir),
+		log: cmp.Or(c.LogFile, filepath.Join(dir, "node.log")), flags: m.arguments,
+	})
 }
 
 // joinWorker lets the worker join if there is an invitation for it. A worker that has joined before joins again,
@@ -308,16 +311,10 @@ func (m *machine) startWorker() error {
 	} else if len(c.Endpoints) > 0 {
 		m.address = c.Endpoints[0]
 	}
-	return m.startOwn(farmdir.Node{Name: c.Name, Role: "worker"}, m.worker.Dir, workerConfig(m.dir), c.LogFile, flags)
-}
-
-// startOwn starts a node. It logs to the file log in dir, as all nodes of gavel up do, unless logFile names another.
-func (m *machine) startOwn(n farmdir.Node, dir, config, logFile string, flags []string) error {
-	flags = slices.Concat(m.arguments, flags)
-	if logFile == "" {
-		flags = append(flags, "--log-file="+filepath.Join(dir, "log"))
-	}
-	return m.startNode(nodeSpec{Node: n, dir: dir, config: config, flags: flags, direct: n.Role == "worker" && m.worker.BesideCoordinator})
+	return m.startNode(nodeSpec{
+		Node: farmdir.Node{Name: c.Name, Role: "worker"}, dir: m.worker.Dir, config: workerConfig(m.dir),
+		log: cmp.Or(c.LogFile, filepath.Join(m.worker.Dir, "worker.log")), flags: slices.Concat(m.arguments, flags), direct: m.worker.BesideCoordinator,
+	})
 }
 
 // report prints the line "ready". On the first machine of a new farm it does so when enough others have joined.
@@ -356,7 +353,7 @@ func (m *machine) awaitNode(ctx context.Context, p *nodeProcess) error {
 		case <-p.ended:
 			return fmt.Errorf("%s has ended (%s). Its log ends with:\n%s", p.Name, p.how(), p.lastWords())
 		case <-late:
-			m.say("%s is not ready yet. More than half of the farm's coordinators must run, and reach each other. Its log ends with:\n%s", p.Name, p.lastWords())
+			m.say("%s is not ready yet. Its log ends with:\n%s", p.Name, p.lastWords())
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -395,6 +392,7 @@ func (m *machine) whyEnded() error {
 func (m *machine) drainWorker() {
 	for _, p := range m.nodes {
 		if p.Role == "worker" && p.command.Process.Signal(syscall.SIGTERM) == nil {
+			m.say("%s ends its builds, and then stops", p.Name)
 			select {
 			case <-p.ended:
 			case <-time.After(drainPatience):

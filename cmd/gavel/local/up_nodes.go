@@ -161,7 +161,7 @@ func (f *upFarm) start() error {
 
 func (f *upFarm) specOf(n farmdir.Node) nodeSpec {
 	dir := f.dir.Node(n.Name)
-	return nodeSpec{Node: n, dir: dir, config: filepath.Join(dir, founding.ConfigName(n.Name)), direct: n.Role == "worker"}
+	return nodeSpec{Node: n, dir: dir, config: filepath.Join(dir, founding.ConfigName(n.Name)), log: filepath.Join(dir, "log"), direct: n.Role == "worker"}
 }
 
 func (f *upFarm) writeFarmFile() error {

@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"path/filepath"
 	"syscall"
 	"time"
 
@@ -28,9 +27,8 @@ func (s *supervisor) watch(ctx context.Context) {
 			if p.killed.Load() {
 				continue
 			}
-			log := filepath.Join(p.dir, "log")
 			if !s.again || p.err == nil || coordinator.Removed(p.dir) {
-				s.say("%s (pid %d) ended: %s. It is not started again; see %s", p.Name, p.PID, p.how(), log)
+				s.say("%s (pid %d) ended: %s. It is not started again; see %s", p.Name, p.PID, p.how(), p.log)
 				left--
 				continue
 			}
@@ -39,7 +37,7 @@ func (s *supervisor) watch(ctx context.Context) {
 			if pause > 0 {
 				when = "in " + pause.String()
 			}
-			s.say("%s (pid %d) ended: %s. It is started again %s; see %s", p.Name, p.PID, p.how(), when, log)
+			s.say("%s (pid %d) ended: %s. It is started again %s; see %s", p.Name, p.PID, p.how(), when, p.log)
 			s.later(due, p, pause)
 		case p := <-due:
 			if err := s.startAgain(p); err != nil {

@@ -45,9 +45,9 @@ type supervisor struct {
 // nodeSpec says how to start a coordinator or a worker.
 type nodeSpec struct {
 	farmdir.Node
-	dir, config string   // dir has its files output and log
-	flags       []string // these override config
-	direct      bool     // it uses no HTTP proxy
+	dir, config, log string   // dir has the file output
+	flags            []string // these override config
+	direct           bool     // it uses no HTTP proxy
 }
 
 // nodeProcess is the child process of one coordinator or worker.
@@ -174,8 +174,8 @@ func (p *nodeProcess) how() string {
 
 // lastWords returns the last lines that a node wrote.
 func (p *nodeProcess) lastWords() string {
-	for _, name := range []string{"output", "log"} {
-		raw, err := os.ReadFile(filepath.Join(p.dir, name))
+	for _, path := range []string{filepath.Join(p.dir, "output"), p.log} {
+		raw, err := os.ReadFile(path)
 		if raw = bytes.TrimSpace(raw); err == nil && len(raw) > 0 {
 			lines := strings.Split(string(raw), "\n")
 			return "  " + strings.Join(lines[max(0, len(lines)-5):], "\n  ")
