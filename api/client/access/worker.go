@@ -20,6 +20,9 @@ func (p *Place) resolveWorkerDir() error {
 	if _, err := os.Stat(p.Dir.File()); !errors.Is(err, fs.ErrNotExist) { // a farm, or an error that reading the farm explains
 		return nil
 	}
+	if below := p.Dir.Node("worker"); !exists(path) && exists(filepath.Join(below, "worker.json")) { // gavel up --join has made only a worker
+		dir, path = below, filepath.Join(below, "worker.json")
+	}
 	above := farmdir.Dir(filepath.Join(dir, ".."))
 	if name := filepath.Base(dir); !exists(path) && strings.HasPrefix(name, "worker-") { // as gavel up names it
 		path = p.Dir.Node(name + ".json")

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -45,6 +46,11 @@ GAVEL_RECOVERY=ID does the same for one process, such as a CI job.`,
 			}
 			if err := recoveryids.Accept(where, id); err != nil {
 				return err
+			}
+			if worker := filepath.Join(dir, "worker"); dir != "" && isDir(worker) { // of gavel up --join or --machines
+				if err := recoveryids.Accept(worker, id); err != nil {
+					return err
+				}
 			}
 			cli.NewTerminal(c).Say("recovery %x is accepted in %s", id[:4], where)
 			return nil
