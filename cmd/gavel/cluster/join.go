@@ -121,6 +121,9 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 			return fmt.Errorf("%s has joined, but its configuration could not be written: %w. Run this command again", name, refusal.Plain(err))
 		}
 		term.Say("%s has joined farm %x at %s. It counts once it runs and has caught up", name, n.invited.Cluster[:4], at.API)
+		if len(info.Coordinators) == 1 {
+			term.Say("warning: two coordinators are less safe than one. Until a third has joined, the farm stops if either fails")
+		}
 	}
 	return nil
 }

@@ -17,11 +17,13 @@ import (
 	"github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
 
+	"gavel/api"
 	"gavel/api/client"
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
+	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/leftout"
 	"gavel/cmd/gavel/internal/toolclass"
@@ -169,6 +171,9 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		}
 	}
 	private, err := f.JoinWorker(ctx, v, c.Name, c.Machine)
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok && strings.Contains(refused.Detail, "(gavel cluster invite)") {
+		err = fmt.Errorf("%w. For this worker the admin adds --worker --operator %s", refusal.Plain(err), v.Operator)
+	}
 	if err != nil {
 		return cli.NotDone("the worker has not joined", err)
 	}
@@ -190,6 +195,9 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 			return fmt.Errorf("%s has joined, but its configuration could not be written: %w. Run this command again", c.Name, err)
 		}
 		term.Say("%s has joined farm %x, in pool %s under operator %s", c.Name, v.Cluster[:4], v.Pool, v.Operator)
+		if n.foretells && c.Rate != nil {
+			term.Say(`it asks %s credits for a core-second: "rate" in %s changes that`, sizing.DefaultRate, path)
+		}
 		if v.Stake > 0 {
 			term.Say("its stake of %s credits is a loan, which its earnings repay", v.Stake)
 		} else if !private {
