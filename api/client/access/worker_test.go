@@ -41,3 +41,19 @@ func TestAWorkersDirectoryNamesItsFarmAndKey(t *testing.T) {
 		t.Errorf("a worker of gavel up: %+v, %v", p, err)
 	}
 }
+
+// Commands said that the directory of gavel up --join held no farm.
+func TestTheDirectoryOfAWorkersMachineNamesItsWorker(t *testing.T) {
+	machine := t.TempDir()
+	dir := filepath.Join(machine, "worker")
+	config := `{"cluster": "` + strings.Repeat("ab", 32) + `", "dir": ".", "key_file": "key", "endpoints": ["farm.example:7300"]}`
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "worker.json"), []byte(config), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if p, err := Locate(machine); err != nil || p.WorkerKey != filepath.Join(dir, "key") || !slices.Equal(p.Addresses, []string{"farm.example:7300"}) {
+		t.Errorf("%+v, %v", p, err)
+	}
+}

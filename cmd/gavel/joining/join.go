@@ -171,8 +171,8 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		}
 	}
 	private, err := f.JoinWorker(ctx, v, c.Name, c.Machine)
-	if refused, ok := errors.AsType[*api.RefusedError](err); ok && strings.Contains(refused.Detail, "(gavel cluster invite)") {
-		err = fmt.Errorf("%w. For this worker the admin adds --worker --operator %s", refusal.Plain(err), v.Operator)
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Code == build.CodeNotAllowed { // the farm advises a new invitation, which is for a coordinator by default
+		err = fmt.Errorf("%w. An invitation for a worker needs --worker --operator %s", refusal.Plain(err), v.Operator)
 	}
 	if err != nil {
 		return cli.NotDone("the worker has not joined", err)
