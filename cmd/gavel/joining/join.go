@@ -43,9 +43,6 @@ import (
 	"gavel/worker/engine"
 )
 
-// ConfigName is the name of the configuration file in the directory of a worker that has joined.
-const ConfigName = "worker.json"
-
 // keyName is the name of the key file in a worker's directory.
 const keyName = "key"
 

@@ -7,6 +7,9 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
+// ConfigName is the name of the configuration file in the directory of a worker that has joined.
+const ConfigName = "worker.json"
+
 // LocateWorker returns the farm and the key of the named worker. farm may be a directory made by gavel worker join. An
 // empty returned key means the default: the key in such a directory, or that of $GAVEL_KEY or gavel login.
 func LocateWorker(farm, key, name string) (*access.Place, string, error) {
