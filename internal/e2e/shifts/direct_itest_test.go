@@ -162,7 +162,11 @@ func TestDirectAnswersHold(t *testing.T) {
 	}
 	// The draw decides whether anybody finds that the nanoseconds differ. They count as confirmed in neither case.
 	nanoseconds := func(u client.Unconfirmed) bool { return strings.Contains(strings.Join(u.Command, " "), "date +%N") }
-	if found := confirm(t, f); len(found.Fallen) > 0 || !found.Early || !slices.ContainsFunc(slices.Concat(found.NotReproducible, found.NotRebuilt), nanoseconds) {
+	// A second may end between two rebuilds of the seconds. The later one then contradicts an unsampled one, which is no answer.
+	wrong := func(x client.Fallen) bool {
+		return x.Direct != nil || x.Verdict != "unsampled" || !strings.Contains(strings.Join(x.Command, " "), "date +%s")
+	}
+	if found := confirm(t, f); slices.ContainsFunc(found.Fallen, wrong) || !found.Early || !slices.ContainsFunc(slices.Concat(found.NotReproducible, found.NotRebuilt), nanoseconds) {
 		t.Errorf("gavel confirm says %+v", found)
 	}
 	for _, a := range []told{small, large} {
