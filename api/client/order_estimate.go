@@ -96,18 +96,13 @@ func (o *Order) estimateOr(otherwise sizing.Estimate) sizing.Estimate {
 }
 
 // guessForBidders returns the estimate to declare in a pool with auctions. A guess is normally not declared there, and
-// sellers with a rate then bid for firstGuess on one core. If the build is larger, the guess is declared, so that
-// sellers and the farm see its size. It is cut to the time that the default maximum price buys, since no guess should price a build
-// out. A requester who pays for speed declares a guess only for a build that is larger than a slot, because sellers
-// promise the declared time.
+// sellers with a rate then bid for firstGuess. A longer guess is declared, unless the requester pays for speed, because
+// sellers would promise that time. sizing.Declare itself declares the guess for a build that is larger than a slot.
 func (o *Order) guessForBidders(e sizing.Estimate) sizing.Estimate {
-	size := sizing.Of(&o.Action, nil)
-	large := size.Need() != build.Need{}
-	long := e.Millis > firstGuess.Milliseconds() && o.WorthPerMinute == nil
-	if !e.Guess || !large && !long {
+	if !e.Guess || e.Millis <= firstGuess.Milliseconds() || o.WorthPerMinute != nil {
 		return e
 	}
-	return sizing.ForBidders(e, size)
+	return sizing.ForBidders(e, sizing.Of(&o.Action, nil))
 }
 
 // estimate predicts how long a draft's command will run. It uses only the farm's record of earlier builds, so all
