@@ -192,7 +192,7 @@ func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client
 		}()
 		frontend.RegisterRelay(g, farm.BlobConn(), token.Token, userOf, notes)
 	} else {
-		session := frontend.Session{Notes: notes, Pages: pages, Flags: farmFlags}
+		session := frontend.Session{Notes: notes, Pages: pages, Flags: farmFlags, IgnoreUploads: order.Limits&tokens.IgnoreUploads != 0}
 		s, err := f.server(ctx, farm, order, until, session, end, slog.New(slog.NewTextHandler(term.Err, nil)))
 		if err != nil {
 			return err

@@ -76,7 +76,10 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 	if err != nil {
 		return nil, err
 	}
-	call := assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx))
+	call := assured.WithMetadata(ctx, assured.MetadataOf(ctx))
+	if !session.IgnoreUploads { // a coordinator serves uploads only to calls with this origin
+		call = assured.AsClient(call)
+	}
 	r, err := p.results.GetActionResult(assured.WithOrder(call, session.Pipeline.Order()), q)
 	if err == nil {
 		NoteHit(ctx, session.Notes, q, r)

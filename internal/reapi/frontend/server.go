@@ -45,6 +45,8 @@ type Session struct {
 	Notes  *Notes // may be nil
 	Flags  string // flags to append to a suggested gavel status command, with a leading space
 	Pages  string // the address of the farm's web pages, for links; may be empty
+	// IgnoreUploads makes a proxy's cache serve only results that the farm has built.
+	IgnoreUploads bool
 }
 
 // Server implements the services Execution and Operations.
