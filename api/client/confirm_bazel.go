@@ -24,8 +24,8 @@ import (
 type BazelBuild struct {
 	// Invocations are the ids that Bazel got with --build_request_id or --invocation_id.
 	Invocations []string
-	// Graph is Bazel's action graph: the output of bazel aquery --output=jsonproto, with the build's flags. If Graph is
-	// nil, only the results that Bazel received are checked, and Files, Run and Accept must be empty.
+	// Graph is Bazel's action graph: the output of bazel aquery --output=proto or jsonproto, with the build's flags.
+	// If Graph is nil, only the results that Bazel received are checked, and Files, Run and Accept must be empty.
 	Graph io.Reader
 	// Workspace is Bazel's workspace, or a directory below it. "" is the working directory.
 	Workspace string
@@ -111,12 +111,16 @@ func (b *BazelBuild) readShipment() (*gate.Shipment, error) {
 	if b.Graph == nil {
 		return nil, nil
 	}
+	if b.Run != nil {
+		graph, err := gate.ReadRunGraph(b.Graph)
+		if err != nil {
+			return nil, err
+		}
+		return gate.ShipmentOf(graph, b.Run, b.Accept)
+	}
 	graph, err := gate.ReadGraph(b.Graph)
 	if err != nil {
 		return nil, err
-	}
-	if b.Run != nil {
-		return gate.ShipmentOf(graph, b.Run, b.Accept)
 	}
 	return gate.NewShipment(graph, b.Workspace, b.Files, b.Accept)
 }

@@ -120,7 +120,7 @@ func (l *checkList) judge(ctx context.Context, farm gate.Farm, checker walk.Chec
 	if s := l.Shipment; s != nil {
 		out.Shipped = &Shipped{
 			Files: s.Files(), Tests: s.Tests(), Commands: report.Commands, Written: s.Written(), Unread: s.Unread(), Uncompared: report.Uncompared,
-			Flags: report.Repair.Flags, Ask: report.Repair.Ask, Rebuild: report.Repair.Rebuild,
+			Flags: report.Repair.Flags, Ask: report.Repair.Ask, Rebuild: report.Repair.Rebuild, SystemLinks: s.SystemLinks(),
 		}
 		for _, target := range s.Accepted() {
 			out.Shipped.Accepted = append(out.Shipped.Accepted, AcceptedTarget{target, report.Excused[target]})

@@ -97,6 +97,9 @@ type Shipped struct {
 	// Written lists the checked files that Bazel wrote itself, and whose text is not in the action graph. These files pass
 	// the check with any content.
 	Written []string `json:"written,omitempty"`
+	// SystemLinks lists the checked links that lead out of the workspace as the action graph says, each as "PATH -> TARGET". The
+	// files behind them are not checked.
+	SystemLinks []string `json:"system_links,omitempty"`
 	// Accepted lists the targets that the caller has exempted from confirmation (BazelBuild.Accept).
 	Accepted []AcceptedTarget `json:"accepted,omitempty"`
 }

@@ -122,6 +122,9 @@ func showTrusted(term *cli.Terminal, shipped *client.Shipped) {
 	if n := len(shipped.Written); n > 0 {
 		term.Print("taken on trust: %s whose text Bazel wrote itself: %s", words.Count(n, "file"), words.Paths(shipped.Written))
 	}
+	if n := len(shipped.SystemLinks); n > 0 {
+		term.Print("not followed: %s to files of the system, as Bazel's graph states them: %s", words.Count(n, "link"), words.Paths(shipped.SystemLinks))
+	}
 	if shipped.Unread > 0 {
 		term.Print("not read: %s that Bazel has not downloaded, so only their digests were judged", words.Count(shipped.Unread, "file"))
 	}

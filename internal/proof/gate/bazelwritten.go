@@ -106,6 +106,9 @@ func encodedOnce(text string) string {
 	return string(raw)
 }
 
+// FromBazel returns a label, a path or an option of Bazel's events as its user wrote it.
+func FromBazel(text string) string { return encodedOnce(text) }
+
 func sameText(ofGraph, other string) bool {
 	return slices.ContainsFunc(spellings, func(spell func(string) string) bool { return spell(ofGraph) == other })
 }

@@ -220,7 +220,7 @@ type findingKey struct {
 // add adds a finding to the report, unless the report already has it. If the user accepts the finding's Bazel target
 // without confirmation, the finding is only counted in Report.Excused.
 func (j *judging) add(f Finding) {
-	if j.isDuplicate(f) {
+	if j.isDuplicate(f) || j.Shipment.mergesCoverage(f) {
 		return
 	}
 	of := j.Shipment.actionOf(f.Outputs)

@@ -1,11 +1,6 @@
 package gate
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
 	"path"
 	"slices"
 	"strings"
@@ -13,16 +8,21 @@ import (
 	"gavel/internal/proof/lineage"
 )
 
-// MaxGraphBytes limits the text of a graph, which is read whole. That is enough for some 300,000 compiler commands.
-const MaxGraphBytes = 1 << 30
-
-// Graph is Bazel's action graph, as bazel aquery --output=jsonproto prints it (analysis_v2.proto).
+// Graph is Bazel's action graph, as bazel aquery prints it (analysis_v2.proto).
 type Graph struct {
 	artifacts map[string]*artifact // by path
 	tests     []*action
 	testDirs  map[string]*action   // a test by the directory of its logs
 	runfiles  map[string][]*action // the actions that gather runfiles, by target
 	hasTrees  bool                 // an action other than a test makes a directory
+	ofAspects []*action
+	targets   map[string]*target // by their labels as the graph prints them, and as Bazel's events do
+}
+
+// target is a rule that has an action in the graph.
+type target struct {
+	label          string          // as the graph prints it
+	configurations map[string]bool // the checksums of those in which the rule itself has an action
 }
 
 // artifact is a file or a directory that an action reads or writes.
@@ -34,6 +34,7 @@ type artifact struct {
 
 type action struct {
 	target, mnemonic string
+	aspects          []string // that have made the action
 	argv             []string
 	// env has the variables that the graph lists. It lacks those that the command inherits from Bazel's caller.
 	env []pair
@@ -89,167 +90,15 @@ func (a *action) template() bool {
 // command reports whether the action runs a program. Bazel carries out all other actions itself.
 func (a *action) command() bool { return len(a.argv) > 0 || a.test() || a.template() }
 
-// printedGraph is the part of the printed graph that the gate reads.
-type printedGraph struct {
-	Artifacts []struct {
-		ID, PathFragmentID uint32
-		IsTreeArtifact     bool
-	}
-	Actions []struct {
-		TargetID                            uint32
-		Mnemonic                            string
-		DiscoversInputs                     bool
-		Arguments                           []string
-		InputDepSetIDs, OutputIDs           []uint32
-		EnvironmentVariables, ExecutionInfo []pair
-		ownText
-	}
-	Targets []struct {
-		ID    uint32
-		Label string
-	}
-	DepSetOfFiles []struct {
-		ID                                     uint32
-		DirectArtifactIDs, TransitiveDepSetIDs []uint32
-	}
-	PathFragments []fragment
-}
-
-// fragment is one component of a path, as the printed graph stores paths.
-type fragment struct {
-	ID, ParentID uint32
-	Label        string
-}
-
-// ReadGraph reads the output of bazel aquery --output=jsonproto.
-func ReadGraph(from io.Reader) (*Graph, error) {
-	text, err := io.ReadAll(io.LimitReader(from, MaxGraphBytes+1))
-	if err != nil {
-		return nil, fmt.Errorf("reading Bazel's graph: %w", err)
-	}
-	text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
-	switch {
-	case len(text) > MaxGraphBytes:
-		return nil, fmt.Errorf("the graph has more than %d GiB: query only the targets that you ship", MaxGraphBytes>>30)
-	case len(text) == 0:
-		return nil, errors.New("the graph is empty, so bazel aquery may have failed")
-	case bytes.HasPrefix(text, []byte{0xff, 0xfe}), bytes.HasPrefix(text, []byte{0xfe, 0xff}):
-		return nil, errors.New("the graph was saved as UTF-16: save it as UTF-8, or pipe bazel aquery into --graph -")
-	}
-	var printed printedGraph
-	if err := json.Unmarshal(text, &printed); err != nil {
-		return nil, fmt.Errorf("the graph is not the whole output of bazel aquery --output=jsonproto: %w", err)
-	}
-	g, err := printed.link()
-	if err != nil {
-		return nil, fmt.Errorf("the graph cannot be used: %w", err)
-	}
-	return g, nil
-}
-
-// link replaces the ids of the printed graph with pointers.
-func (p *printedGraph) link() (*Graph, error) {
-	g := &Graph{artifacts: map[string]*artifact{}, testDirs: map[string]*action{}, runfiles: map[string][]*action{}}
-	artifacts, err := p.linkArtifacts(g)
-	if err != nil {
-		return nil, err
-	}
-	sets, err := p.linkDepsets(artifacts)
-	if err != nil {
-		return nil, err
-	}
-	labels := map[uint32]string{}
-	for _, t := range p.Targets {
-		labels[t.ID] = plainLabel(t.Label)
-	}
-	var commands, unknown bool
-	for _, printed := range p.Actions {
-		a := &action{target: labels[printed.TargetID], mnemonic: printed.Mnemonic, argv: printed.Arguments, prunes: printed.DiscoversInputs}
-		a.env = printed.EnvironmentVariables
-		a.text = printed.ownText
-		for _, requirement := range printed.ExecutionInfo {
-			a.requirements = append(a.requirements, requirement.Key)
-		}
-		if a.inputs, err = lookUp(sets, printed.InputDepSetIDs); err != nil {
-			return nil, err
-		}
-		if a.outputs, err = lookUp(artifacts, printed.OutputIDs); err != nil {
-			return nil, err
-		}
-		if len(a.outputs) == 0 {
-			return nil, errors.New("an action has no outputs: query without --noinclude_artifacts")
-		}
-		g.add(a)
-		commands = commands || len(a.argv) > 0
-		unknown = unknown || !a.is(slices.Concat(linksInput, writesText, gathersRunfile, writesOther))
-	}
-	switch {
-	case len(p.Actions) == 0:
-		return nil, errors.New("it has no action: query the targets that you have built, as in 'deps(//...)'")
-	case unknown && !commands: // each command would pass as an action of Bazel's own
-		return nil, errors.New("no action has arguments: query without --noinclude_commandline")
-	}
-	return g, nil
-}
-
-func (p *printedGraph) linkArtifacts(g *Graph) (map[uint32]*artifact, error) {
-	fragments := map[uint32]fragment{}
-	for _, f := range p.PathFragments {
-		fragments[f.ID] = f
-	}
-	byID := map[uint32]*artifact{}
-	for _, printed := range p.Artifacts {
-		var names []string
-		for id := printed.PathFragmentID; id != 0 || len(names) == 0; id = fragments[id].ParentID {
-			f, ok := fragments[id]
-			if !ok || len(names) > lineage.MaxDepth || len(f.Label) > lineage.MaxPathBytes {
-				return nil, fmt.Errorf("artifact %d has no valid path", printed.ID)
-			}
-			names = append(names, f.Label)
-		}
-		slices.Reverse(names)
-		name := strings.Join(names, "/")
-		if g.artifacts[name] == nil {
-			g.artifacts[name] = &artifact{path: name, tree: printed.IsTreeArtifact}
-		}
-		byID[printed.ID] = g.artifacts[name]
-	}
-	return byID, nil
-}
-
-func (p *printedGraph) linkDepsets(artifacts map[uint32]*artifact) (sets map[uint32]*depset, err error) {
-	sets = map[uint32]*depset{}
-	for _, printed := range p.DepSetOfFiles {
-		sets[printed.ID] = new(depset)
-	}
-	for _, printed := range p.DepSetOfFiles {
-		set := sets[printed.ID]
-		if set.files, err = lookUp(artifacts, printed.DirectArtifactIDs); err != nil {
-			return nil, err
-		}
-		if set.sets, err = lookUp(sets, printed.TransitiveDepSetIDs); err != nil {
-			return nil, err
-		}
-	}
-	return sets, nil
-}
-
-func lookUp[T any](all map[uint32]*T, ids []uint32) ([]*T, error) {
-	found := make([]*T, len(ids))
-	for i, id := range ids {
-		if found[i] = all[id]; found[i] == nil {
-			return nil, fmt.Errorf("it uses the id %d, but does not define it", id)
-		}
-	}
-	return found, nil
-}
-
 func (g *Graph) add(a *action) {
 	for _, o := range a.outputs {
 		if o.maker == nil { // targets may share an action, and the graph then has it once for each
 			o.maker = a
 		}
 		g.hasTrees = g.hasTrees || o.tree && !a.test()
+	}
+	if len(a.aspects) > 0 {
+		g.ofAspects = append(g.ofAspects, a)
 	}
 	switch {
 	case a.test():
@@ -338,15 +187,4 @@ func allInputs(of ...*action) (files []*artifact) {
 		}
 	}
 	return files
-}
-
-// plainLabel returns one spelling for the labels //app, //app:app, @//app:app and @@//app:app.
-func plainLabel(label string) string {
-	if rest := strings.TrimLeft(label, "@"); strings.HasPrefix(rest, "//") {
-		label = rest
-	}
-	if strings.Contains(label, "//") && !strings.Contains(label, ":") {
-		label += ":" + path.Base(label)
-	}
-	return label
 }

@@ -134,7 +134,7 @@ func TestNamedFilesMustBeInTheGraph(t *testing.T) {
 			t.Errorf("%s: the error is %v, want %q", name, err, want)
 		}
 	}
-	for _, label := range paths("stamp", "//...", "//app:all", "//app:*") {
+	for _, label := range paths("", ":", "-//app", ":all", "...", "//...", "//app:all", "//app:*") {
 		if _, err := NewShipment(g, work, nil, paths(label)); err == nil {
 			t.Errorf("%s is taken as one target", label)
 		}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"gavel/internal/proof/lineage"
@@ -22,7 +23,41 @@ func (s *Shipment) addLink(a *artifact) error {
 		return nil
 	}
 	s.files = append(s.files, shipped{a, contentOf(a.path, lineage.File{Path: a.path, Target: target})})
+	if sameText(a.maker.text.UnresolvedSymlinkTarget, target) && s.disk.isSystemPath(target) {
+		s.systemLinks = append(s.systemLinks, a.path+" -> "+target)
+		return nil
+	}
 	return s.follow(a, a.path, target)
+}
+
+// isSystemPath reports whether a path is absolute, and lies outside the workspace and Bazel's output directories, both as it is
+// written and after its links are resolved.
+func (d *disk) isSystemPath(name string) bool {
+	if !filepath.IsAbs(name) || d.workspace == "" {
+		return false
+	}
+	outputBase := filepath.Dir(filepath.Dir(d.execRoot))
+	for _, at := range withRealPath(name) {
+		_, generated := generatedPart(at)
+		contains := func(dir string) bool { return isAtOrBelow(at, dir) }
+		if generated || slices.ContainsFunc(append(withRealPath(d.workspace), outputBase), contains) {
+			return false
+		}
+	}
+	return true
+}
+
+// withRealPath returns a path, and also the path without links if the file exists.
+func withRealPath(name string) []string {
+	real, err := filepath.EvalSymlinks(name)
+	if err != nil {
+		return []string{filepath.Clean(name)}
+	}
+	return []string{filepath.Clean(name), real}
+}
+
+func isAtOrBelow(name, dir string) bool {
+	return strings.HasPrefix(name+string(filepath.Separator), dir+string(filepath.Separator))
 }
 
 // followLinksIn follows the links that point out of a command's output. A link to a file needs no following, because
@@ -96,7 +131,7 @@ func (d *disk) hasSourceAt(real string) bool {
 		}
 	}
 	for _, root := range roots {
-		if dir, err := filepath.EvalSymlinks(root); err == nil && root != "" && strings.HasPrefix(real+string(filepath.Separator), dir+string(filepath.Separator)) {
+		if dir, err := filepath.EvalSymlinks(root); err == nil && root != "" && isAtOrBelow(real, dir) {
 			return true
 		}
 	}

@@ -1,6 +1,9 @@
 package gate
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+)
 
 // Repair says what to delete or change, so that another run of Bazel can fix a failed gate. Its paths are relative to
 // the execution root.
@@ -80,4 +83,13 @@ func (a *action) outputPaths() (paths []string) {
 		paths = append(paths, o.path)
 	}
 	return paths
+}
+
+// Fingerprint returns a text that changes with the content of an output on disk. It returns "" if the output is not there.
+func Fingerprint(execRoot, name string) string {
+	c := (&disk{execRoot: execRoot, read: map[string]*content{}}).content(name)
+	if c == nil {
+		return ""
+	}
+	return fmt.Sprintf("%x", c.sum())
 }

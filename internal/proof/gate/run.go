@@ -1,10 +1,12 @@
 package gate
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"gavel/internal/proof/lineage"
 )
@@ -13,10 +15,18 @@ import (
 // under that id belong to it.
 type Run struct {
 	Workspace, ExecRoot string
+	// WorkingDirectory is where Bazel was called. Accepted labels may be relative to it.
+	WorkingDirectory string
 	// Outputs are the files of the top-level targets. A directory is listed as well as the files in it.
 	Outputs []Output
 	// Tests maps the label of each test of the run to the directories of its logs, as far as the events name them.
 	Tests map[string][]string
+	// Configurations maps the label of each top-level target to the checksum of its configuration.
+	Configurations map[string]string
+	// Aspects are the names of the top-level aspects, such as //tools:lint.bzl%lint.
+	Aspects []string
+	// Texts has the contents of files that Bazel writes itself, by their paths. They replace those of the graph.
+	Texts map[string]string
 	// Variables has the values that commands may get from Bazel's caller or from its flags.
 	Variables map[string][]string
 	// ActionVariables are the names in Variables that come from --action_env.
@@ -28,61 +38,140 @@ type Run struct {
 type Output struct {
 	Path string
 	Sum  lineage.Sum
+	// Group names the output group, such as "default". The events leave out the groups whose names begin with an underscore.
+	// Of a directory in such a group, only the directory itself is listed.
+	Group string
 }
+
+func (o Output) hidden() bool { return strings.HasPrefix(o.Group, "_") }
 
 // ShipmentOf returns the shipment of a run: each top-level output with its runfiles, and the run's tests. The graph may have more tests,
 // such as a manual test that is another test's data.
-func ShipmentOf(g *Graph, run *Run, accepted []string) (*Shipment, error) {
-	s, err := newShipment(g, openDisk(run.Workspace), accepted)
+func ShipmentOf(g *Graph, run *Run, accepted []string) (_ *Shipment, err error) {
+	d := openDisk(run.Workspace)
+	d.workspace = run.Workspace
+	if d.execRoot, err = filepath.EvalSymlinks(run.ExecRoot); err != nil {
+		return nil, fmt.Errorf("finding Bazel's outputs: %w", err)
+	}
+	s, err := newShipment(g, d, cmp.Or(run.WorkingDirectory, run.Workspace), accepted)
 	if err != nil {
 		return nil, err
 	}
 	s.run = run
-	s.disk.workspace = run.Workspace
-	if s.disk.execRoot, err = filepath.EvalSymlinks(run.ExecRoot); err != nil {
-		return nil, fmt.Errorf("finding Bazel's outputs: %w", err)
+	for name, text := range run.Texts {
+		if a := g.artifacts[name]; a != nil && a.maker != nil {
+			a.maker.text.FileContents = text
+		}
 	}
+	s.compareConfigurations()
 	s.chooseTests()
-	var artifacts []*artifact
+	var artifacts, hidden []*artifact
 	listed := map[*artifact][]Output{}
-	for _, o := range run.Outputs {
+	for _, o := range slices.Concat(run.Outputs, g.aspectOutputs(run)) {
 		a := g.artifactAt(o.Path)
-		if a == nil || a.maker == nil {
-			s.omit("the graph lacks the action that makes %s. Bazel 4 does not list the actions of --aspects", o.Path)
-			continue
-		}
-		if listed[a] == nil {
+		switch {
+		case a == nil || a.maker == nil:
+			s.omit("Bazel has built %s, but its graph lacks the action that makes this file", o.Path)
+		case o.hidden():
+			hidden = append(hidden, a)
+		case listed[a] == nil:
 			artifacts = append(artifacts, a)
+			fallthrough
+		default:
+			listed[a] = append(listed[a], o)
 		}
-		listed[a] = append(listed[a], o)
 	}
 	for _, a := range artifacts {
 		if err := s.addOutput(a, listed[a]); err != nil {
 			return nil, err
 		}
 	}
+	for _, a := range hidden {
+		if err := s.addHidden(a); err != nil {
+			return nil, err
+		}
+	}
 	return s, nil
+}
+
+// compareConfigurations makes sure that the graph is the run's. A query with other options would describe other commands.
+func (s *Shipment) compareConfigurations() {
+	for _, label := range sortedKeys(s.run.Configurations) {
+		t := s.graph.targets[plainLabel(label)]
+		if t != nil && len(t.configurations) > 0 && !t.configurations[s.run.Configurations[label]] {
+			s.omit("bazel aquery has analysed %s in another configuration than the build. A line of .bazelrc or a wrapper of Bazel may treat these commands differently", t.label)
+			return
+		}
+	}
+}
+
+// aspectOutputs returns the outputs of top-level aspects that are on disk. Bazel does not tell which files an aspect has in
+// hidden output groups, such as that of validations. But a command that ran locally has left its outputs on disk.
+func (g *Graph) aspectOutputs(run *Run) (outputs []Output) {
+	for _, a := range g.ofAspects {
+		topLevel := func(name string) bool { return slices.ContainsFunc(run.Aspects, sameAspectAs(name)) }
+		if !a.command() || !slices.ContainsFunc(a.aspects, topLevel) {
+			continue
+		}
+		for _, o := range a.outputs {
+			if hasContent(filepath.Join(run.ExecRoot, o.path)) {
+				outputs = append(outputs, Output{Path: o.path, Group: "_of_an_aspect"})
+			}
+		}
+	}
+	return outputs
+}
+
+// hasContent reports whether there is a file, a link or a directory with entries at a local path.
+func hasContent(local string) bool {
+	if entries, err := os.ReadDir(local); err == nil {
+		return len(entries) > 0
+	}
+	_, err := os.Lstat(local)
+	return err == nil
+}
+
+// testsOf returns the graph's tests that belong to a run, each with its label in the run.
+func (g *Graph) testsOf(run *Run) map[*action]string {
+	inRun := map[string]string{} // by the graph's label
+	for label := range run.Tests {
+		inRun[g.labelOf(label)] = label
+	}
+	tests := map[*action]string{}
+	for _, test := range g.tests {
+		label, found := inRun[test.target]
+		dirs := run.Tests[label]
+		inConfiguration := func(dir string) bool { return configurationOf(dir) == configurationOf(test.logDir()) }
+		if found && (len(dirs) == 0 || slices.ContainsFunc(dirs, inConfiguration)) {
+			tests[test] = label
+		}
+	}
+	return tests
 }
 
 // chooseTests keeps the graph's tests that belong to the run.
 func (s *Shipment) chooseTests() {
-	logDirs := map[string][]string{}
-	for label, dirs := range s.run.Tests {
-		logDirs[plainLabel(label)] = dirs
-	}
-	s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(test *action) bool {
-		dirs, inRun := logDirs[test.target]
-		inConfiguration := func(dir string) bool { return configurationOf(dir) == configurationOf(test.logDir()) }
-		return !inRun || len(dirs) > 0 && !slices.ContainsFunc(dirs, inConfiguration)
-	})
+	ofRun := s.graph.testsOf(s.run)
+	s.tests = slices.DeleteFunc(slices.Clone(s.tests), func(test *action) bool { return ofRun[test] == "" })
 	for _, test := range s.tests {
 		s.tested[test.target] = true
 	}
-	for label := range logDirs {
-		if !s.tested[label] {
+	for _, label := range sortedKeys(s.run.Tests) {
+		if label = s.graph.labelOf(label); !s.tested[label] {
 			s.omit("the graph lacks the test %s", label)
 		}
 	}
+}
+
+// addHidden adds an output that the events do not name. It may stand for all runfiles of a program, and so for the program itself.
+func (s *Shipment) addHidden(a *artifact) error {
+	switch {
+	case !a.maker.gathers():
+		return s.addEachRunfile([]*artifact{a})
+	case s.tested[a.maker.target], a.maker.gathersHeaders():
+		return nil
+	}
+	return s.addEachRunfile(allInputs(a.maker))
 }
 
 // addOutput adds a top-level output to the shipment. If Bazel has not downloaded the output, the digests in the build
@@ -119,4 +208,14 @@ func (s *Shipment) addOutput(a *artifact, listed []Output) error {
 		s.undownloaded++
 	}
 	return s.addRunfiles(a)
+}
+
+// coverageReports is the directory in which bazel coverage merges the data of its tests.
+const coverageReports = "bazel-out/_coverage/"
+
+// mergesCoverage reports whether a finding only says that a run's merged report of coverage is not confirmed. That report is made
+// from reports of tests, which nobody compares, so it never counts as verified. s may be nil.
+func (s *Shipment) mergesCoverage(f Finding) bool {
+	other := func(name string) bool { return !strings.HasPrefix(name, coverageReports) }
+	return s != nil && s.run != nil && f.Kind != Refuted && len(f.Outputs) > 0 && !slices.ContainsFunc(f.Outputs, other)
 }

@@ -46,6 +46,14 @@ func (s *Shipment) addRunfiles(program *artifact) error {
 		return nil
 	}
 	s.added[program.path+runfilesSuffix] = true
+	if err := s.addEachRunfile(runfiles); err != nil {
+		return err
+	}
+	s.compareRunfiles(program, runfiles)
+	return nil
+}
+
+func (s *Shipment) addEachRunfile(runfiles []*artifact) error {
 	for _, a := range runfiles {
 		switch {
 		case a.maker == nil && needsStep(a.path):
@@ -57,7 +65,6 @@ func (s *Shipment) addRunfiles(program *artifact) error {
 			}
 		}
 	}
-	s.compareRunfiles(program, runfiles)
 	return nil
 }
 

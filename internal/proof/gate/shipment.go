@@ -27,6 +27,8 @@ type Shipment struct {
 	files  []shipped
 	absent []*artifact // shipped too, but Bazel has not downloaded them
 	tests  []*action
+	// systemLinks are the links to this machine's own files that the graph states, each with its target.
+	systemLinks []string
 	// undownloaded counts the files whose content is only known from Bazel's events.
 	undownloaded int
 	// flaws are findings that were made without evidence from the farm. omitted has the reasons why some files cannot be
@@ -50,32 +52,25 @@ type shipped struct {
 	content
 }
 
-func newShipment(g *Graph, d *disk, accepted []string) (*Shipment, error) {
+// newShipment returns an empty shipment. dir is the user's working directory, to which accepted labels may be relative.
+func newShipment(g *Graph, d *disk, dir string, accepted []string) (*Shipment, error) {
 	s := &Shipment{graph: g, disk: d, tests: g.tests, added: map[string]bool{}, followed: map[string]bool{}, tested: map[string]bool{}, textSums: sumsByArtifact{}}
 	s.sourceTargets = map[string]bool{}
 	for _, label := range accepted {
 		if err := CheckAccepted(label); err != nil {
 			return nil, err
 		}
-		s.accepted = append(s.accepted, plainLabel(label))
+		s.accepted = append(s.accepted, g.resolve(label, packageOf(d.workspace, dir)))
 	}
 	s.accepted = sortedSet(s.accepted)
 	return s, nil
-}
-
-// CheckAccepted returns an error unless a label names exactly one target.
-func CheckAccepted(label string) error {
-	if !strings.Contains(label, "//") || strings.HasSuffix(label, "...") || strings.HasSuffix(label, ":all") || strings.HasSuffix(label, "*") {
-		return fmt.Errorf("%q cannot be accepted: name one target by its whole label, such as //app:stamp", label)
-	}
-	return nil
 }
 
 // NewShipment finds the named files and directories in Bazel's graph, and reads them. It also includes a program's
 // runfiles and a link's target. workspace is Bazel's workspace or a directory below it. accepted are the labels of the
 // targets whose own outputs need no confirmation.
 func NewShipment(g *Graph, workspace string, names, accepted []string) (*Shipment, error) {
-	s, err := newShipment(g, openDisk(workspace), accepted)
+	s, err := newShipment(g, openDisk(workspace), workspace, accepted)
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +107,10 @@ func (s *Shipment) Tests() int { return len(s.tests) }
 func (s *Shipment) omit(format string, args ...any) {
 	s.omitted = append(s.omitted, fmt.Errorf(format, args...))
 }
+
+// SystemLinks returns the shipped links that lead out of the workspace as Bazel's graph says, each as "PATH -> TARGET".
+// Nothing confirms the files behind them.
+func (s *Shipment) SystemLinks() []string { return sortedSet(s.systemLinks) }
 
 // Accepted returns the sorted labels of the accepted targets.
 func (s *Shipment) Accepted() []string { return s.accepted }

@@ -112,7 +112,7 @@ func TestARunIsJudgedByItsEvents(t *testing.T) {
 	s.compile(confirmed)
 	s.link()
 	delete(s.disk, bin+"app")
-	s.events = &Run{Outputs: []Output{{bin + "app", sha256.Sum256([]byte("A"))}}}
+	s.events = &Run{Outputs: []Output{{Path: bin + "app", Sum: sha256.Sum256([]byte("A"))}}}
 	s.wants(t, "")
 	if s.Shipment.Unread() != 1 || s.Shipment.Tests() != 0 {
 		t.Errorf("%d files are not read, and %d tests are checked", s.Shipment.Unread(), s.Shipment.Tests())
@@ -123,7 +123,7 @@ func TestARunIsJudgedByItsEvents(t *testing.T) {
 		t.Errorf("the causes are %q, and the repair is %+v", r.Incomplete, r.Repair)
 	}
 	delete(s.events.Tests, "//:lost_test")
-	s.events.Outputs = []Output{{bin + "app", sha256.Sum256([]byte("A"))}}
+	s.events.Outputs = []Output{{Path: bin + "app", Sum: sha256.Sum256([]byte("A"))}}
 	s.got(s.run("a_test", runfiles, nil, confirmed))
 	s.wants(t, "")
 	s.events.Outputs[0].Sum[0]++
