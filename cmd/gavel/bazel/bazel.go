@@ -40,19 +40,22 @@ type runFlags struct {
 func Command() *cobra.Command {
 	f := runFlags{proxyFlags: proxyFlags{orderFlags: orderFlags{verify: "100%", lasts: 12 * time.Hour}, renews: true, onlyMe: runtime.GOOS == "linux"}}
 	c := &cobra.Command{
-		Use:   "bazel [flags] [STARTUP OPTIONS] build|test ...",
+		Use:   "bazel [flags] [STARTUP OPTIONS] COMMAND ...",
 		Short: "run Bazel on the farm, and check all that it has built",
 		Long: `Runs the bazel of your PATH on the farm, and then checks that other machines got
 the same results. It needs no proxy and no line in .bazelrc.
 
   gavel bazel test //...
-  gavel bazel build -c opt //:app
+  gavel bazel run -c opt //:app
   gavel bazel --validators 3 --accept //:stamp build //:app
 
-Gavel's flags stand before the word build or test. Other flags there are Bazel's
-startup options, and all that follows goes to Bazel.
+Gavel's flags stand before Bazel's command. Other flags there are Bazel's startup
+options, and all that follows goes to Bazel.
 
-It checks each top-level output with its runfiles, and each test of the run.
+It checks build, test, coverage and run. With run it checks the program before it
+starts it. Commands that build nothing, such as query, go to Bazel unchanged.
+
+It checks each output of the targets, their runfiles, validations and tests.
 Every command below them needs a step for which two machines besides the builder
 vouch, unless --validators gives another number. A copy by CopyFile or
 CopyDirectory needs only the bytes of its input.
@@ -65,8 +68,8 @@ runs Bazel again. It also has steps with too few validators built again.
 writes the date. The report lists it, and its inputs are still checked.
 
 Gavel sets Bazel's --remote_executor, --remote_cache and --build_request_id, and
-Bazel uploads no local result. Gavel also chooses --jobs, unless you give it on
-the command line. Only on Linux does it refuse the other users of this machine.
+Bazel neither makes nor gets uploads. Gavel also chooses --jobs, unless you give
+it on the command line. Only on Linux does it refuse the machine's other users.
 
 Exit status:
   0   Bazel has passed, and other machines have confirmed all that it built
@@ -74,7 +77,7 @@ Exit status:
   81  not everything could be checked
   82  the farm does not answer, or refuses the key or the order
   2   wrong usage
-Any other status is Bazel's own.`,
+Any other status is Bazel's own, or that of the program which run has started.`,
 		DisableFlagParsing: true,
 		RunE: func(c *cobra.Command, args []string) error {
 			own, line, err := bazelcall.Split(args, c.Flags())
@@ -111,7 +114,9 @@ func (f *runFlags) checkFlags() (tokens.Order, error) {
 			return tokens.Order{}, cli.Usage("%v", err)
 		}
 	}
-	return f.order()
+	order, err := f.order()
+	order.Limits = tokens.ReadOnly | tokens.IgnoreUploads
+	return order, err
 }
 
 func (f *runFlags) run(ctx context.Context, c *cobra.Command, line bazelcall.Line) error {
@@ -123,13 +128,39 @@ func (f *runFlags) run(ctx context.Context, c *cobra.Command, line bazelcall.Lin
 	if err != nil {
 		return cli.Refused(errors.New("the program bazel is not in the PATH: install Bazel, or Bazelisk under that name"))
 	}
-	dir, err := os.MkdirTemp("", "gavel-bazel-")
+	b := &bazelcall.Bazel{Program: program, Line: line, Stdin: c.InOrStdin(), Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
+	if !line.Builds() {
+		return exitAs(b.PassOn(ctx))
+	}
+	if b.Dir, err = os.MkdirTemp("", "gavel-bazel-"); err != nil {
+		return cli.Refused(err)
+	}
+	defer os.RemoveAll(b.Dir)
+	if line.Command == "run" {
+		c.SetOut(c.ErrOrStderr()) // the standard output belongs to the program
+	}
+	r := &gatedRun{bazel: b, term: cli.NewTerminal(c)}
+	err = f.build(ctx, r, order)
+	if r.status == bazelcall.ExitCommandLine {
+		explainLateFlags(r.term, c, line.Rest)
+	}
+	if err != nil || line.Command != "run" {
+		return err
+	}
+	return exitAs(b.RunProgram(ctx, r.events))
+}
+
+// exitAs makes gavel end as the program that it has run.
+func exitAs(status int, err error) error {
 	if err != nil {
 		return cli.Refused(err)
 	}
-	defer os.RemoveAll(dir)
-	term := cli.NewTerminal(c)
-	session, err := joblogin.Connect(ctx, term, f.farm, f.key)
+	return exitWith(status)
+}
+
+// build connects a run of Bazel to the farm, for as long as Bazel and the gate need it.
+func (f *runFlags) build(ctx context.Context, r *gatedRun, order tokens.Order) error {
+	session, err := joblogin.Connect(ctx, r.term, f.farm, f.key)
 	if err != nil {
 		return withStatus(ctx, exitNoFarm, err)
 	}
@@ -139,32 +170,26 @@ func (f *runFlags) run(ctx context.Context, c *cobra.Command, line bazelcall.Lin
 	if err != nil {
 		return withStatus(ctx, exitNoFarm, err)
 	}
-	address, stop, err := f.startProxy(ctx, term, farm, order)
+	address, stop, err := f.startProxy(ctx, r.term, farm, order)
 	if err != nil {
 		return withStatus(ctx, exitNoFarm, err)
 	}
 	defer stop()
 	id := uuid.NewString()
-	b := &bazelcall.Bazel{
-		Program: program, Line: line, Dir: dir, Stdin: c.InOrStdin(), Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr(),
-		Defaults: []string{fmt.Sprintf("--jobs=%d", jobsFor(slots)), fmt.Sprintf("--remote_retries=%d", retries)},
-		Forced:   []string{"--remote_executor=grpc://" + address, "--remote_cache=grpc://" + address, "--build_request_id=" + id, "--noremote_upload_local_results"},
-	}
-	r := &gatedRun{bazel: b, farm: farm, term: term, build: client.BazelBuild{Invocations: []string{id}, Accept: f.accept, Validators: int(f.validators)}}
-	err = r.run(ctx)
-	if r.status == bazelcall.ExitCommandLine {
-		explainLateFlags(term, c, line.Rest)
-	}
-	return err
+	r.bazel.Defaults = []string{fmt.Sprintf("--jobs=%d", jobsFor(slots)), fmt.Sprintf("--remote_retries=%d", retries)}
+	r.bazel.Forced = []string{"--remote_executor=grpc://" + address, "--remote_cache=grpc://" + address, "--build_request_id=" + id, "--noremote_upload_local_results"}
+	r.farm = farm
+	r.build = client.BazelBuild{Invocations: []string{id}, Accept: f.accept, Validators: int(f.validators)}
+	return r.run(ctx)
 }
 
 // explainLateFlags prints a hint for each gavel flag in args, which are the arguments that Bazel has refused. Such a
-// flag must come before the word build or test.
+// flag must come before Bazel's command.
 func explainLateFlags(term *cli.Terminal, c *cobra.Command, args []string) {
 	for _, arg := range args {
 		flag, _, _ := strings.Cut(arg, "=")
 		if name, isFlag := strings.CutPrefix(flag, "--"); isFlag && c.Flags().Lookup(name) != nil {
-			term.Say("%s is a flag of gavel, so it must stand before the word build or test", flag)
+			term.Say("%s is a flag of gavel, so it must stand before Bazel's command", flag)
 		}
 	}
 }

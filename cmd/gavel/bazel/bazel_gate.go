@@ -6,23 +6,11 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path"
-	"slices"
 	"syscall"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/bazelcall"
-)
-
-const (
-	// maxRepairs limits how often Bazel is run again to replace outputs that the gate (the check after the build) did not
-	// accept. One repair may not suffice, because it can reveal an older input of the repaired file.
-	maxRepairs = 6
-	// maxRebuilds limits how often a step with too few validators is built again. A forger may be drawn several times
-	// before it is suspended.
-	maxRebuilds = 3
 )
 
 // gatedRun is the state of one call of gavel bazel after its proxy has started. It runs Bazel and then the gate, which
@@ -33,11 +21,8 @@ type gatedRun struct {
 	term  *cli.Terminal
 	build client.BazelBuild
 
-	events *bazelcall.Events // of Bazel's last run
-	status int               // of that run
-	// asked and rebuilt count, for each output, how often it was deleted so that Bazel makes it again. asked counts the
-	// runs that use the farm's cache, and rebuilt the runs that skip it.
-	asked, rebuilt map[string]int
+	events *bazelcall.Events // of the user's own call of Bazel
+	status int               // of that call, or of a repair that has failed
 }
 
 // built reports whether Bazel has built all targets. The exit status "no tests found" counts as success, because a
@@ -75,76 +60,29 @@ func (r *gatedRun) run(ctx context.Context) (err error) {
 // check runs the gate, which checks Bazel's results, and runs Bazel again for outputs that can be repaired. It returns
 // nil findings if Bazel fails during a repair, or has built no target.
 func (r *gatedRun) check(ctx context.Context) (*client.Confirmed, error) {
-	r.asked = map[string]int{}
-	r.rebuilt = map[string]int{}
 	if len(r.events.Targets) == 0 {
 		return nil, nil
 	}
-	if kept := r.events.KeptTests; len(kept) > 0 { // the farm's cache answers, and so the tests get evidence under this id
-		var reports []string
-		for _, dir := range kept {
-			reports = append(reports, path.Join(dir, "test.cache_status"), path.Join(dir, "test.log"))
-		}
-		if err := r.repeat(ctx, bazelcall.Again{Delete: reports}); err != nil || !r.built() {
-			return nil, err
-		}
-	}
-	graph, err := r.bazel.Graph(ctx, r.events)
+	made, err := r.bazel.Inspect(ctx, r.events)
 	if err != nil {
 		return nil, err
 	}
-	for repairs := 0; ; repairs++ {
-		r.build.Graph = bytes.NewReader(graph)
-		r.build.Run = &r.events.Run
-		found, err := r.farm.ConfirmBazel(ctx, r.build)
-		if err != nil || found.Holds(true) || repairs == maxRepairs {
-			return found, err
-		}
-		again := r.nextRepair(found.Shipped)
-		if len(again.Delete) == 0 {
-			return found, nil
-		}
-		if err := r.repeat(ctx, again); err != nil || !r.built() {
-			return nil, err
-		}
+	r.build.Run = &made.Run
+	loop := repairLoop{
+		judge: func(ctx context.Context) (*client.Confirmed, error) {
+			r.build.Graph = bytes.NewReader(made.Graph)
+			return r.farm.ConfirmBazel(ctx, r.build)
+		},
+		repeat: func(ctx context.Context, again bazelcall.Again) (bazelcall.Repeated, error) {
+			return r.bazel.Repeat(ctx, made, again)
+		},
+		say: r.term.Say,
 	}
-}
-
-// nextRepair chooses the outputs that Bazel must make again, because the check could not confirm them.
-//
-// An output that Bazel did not get from this farm is first requested from the farm's cache. If it is still unconfirmed,
-// it is built once without the cache, which may have answered with an unverified upload. An output whose build had too
-// few validators is built without the cache, up to maxRebuilds times.
-func (r *gatedRun) nextRepair(s *client.Shipped) bazelcall.Again {
-	if ask := triedFewerThan(s.Ask, r.asked, 1); len(ask) > 0 {
-		r.term.Say("Bazel runs again, to ask the farm for %s that it has kept from elsewhere, such as %s", words.Count(len(ask), "output"), cli.Visible(ask[0]))
-		return bazelcall.Again{Delete: ask}
+	found, status, err := loop.run(ctx, made.KeptTests)
+	if status != 0 {
+		r.status = status
 	}
-	rebuild := slices.Concat(triedFewerThan(s.Rebuild, r.rebuilt, maxRebuilds), triedFewerThan(s.Ask, r.rebuilt, 1))
-	if len(rebuild) > 0 {
-		r.term.Say("Bazel runs again without the farm's cache, to get better evidence for %s, such as %s", words.Count(len(rebuild), "output"), cli.Visible(rebuild[0]))
-	}
-	return bazelcall.Again{Delete: rebuild, SkipCache: true}
-}
-
-// triedFewerThan returns the outputs whose count in times is below limit, and increments the count of each output that
-// it returns.
-func triedFewerThan(outputs []string, times map[string]int, limit int) (chosen []string) {
-	for _, name := range outputs {
-		if times[name] < limit {
-			times[name]++
-			chosen = append(chosen, name)
-		}
-	}
-	return chosen
-}
-
-func (r *gatedRun) repeat(ctx context.Context, again bazelcall.Again) (err error) {
-	if r.status, err = r.bazel.Repeat(ctx, r.events, again); err != nil || !r.built() {
-		return err
-	}
-	r.events, err = r.bazel.Events()
-	return err
+	return found, err
 }
 
 // report prints the findings of the gate. It returns an error with the command's exit status, or nil for status 0.
@@ -156,6 +94,9 @@ func (r *gatedRun) report(found *client.Confirmed) error {
 	}
 	shown := confirmFlags{strict: true, demanded: r.build.Validators, invocations: r.build.Invocations, ofRun: true}
 	shown.show(r.term, found)
+	if r.bazel.Line.Command == "coverage" {
+		r.term.Print("not verified: the coverage data of the tests, and their merged report")
+	}
 	switch {
 	case found.Failed(true):
 		return exitWith(exitNotConfirmed)

@@ -131,7 +131,7 @@ func (f *confirmFlags) adviseToAccept(term *cli.Terminal, targets []string) {
 		flags = "--graph and " + flags
 	}
 	if f.ofRun {
-		flags += " before the word build or test"
+		flags += " before Bazel's command"
 	}
 	term.Say("or trust those results without confirmation: give %s", flags)
 }

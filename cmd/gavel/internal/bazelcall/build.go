@@ -1,7 +1,6 @@
 package bazelcall
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,9 +8,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/internal/proof/gate"
 )
 
 // Bazel runs Bazel with one command line, and makes the further Bazel calls that are needed to check that build.
@@ -26,22 +26,41 @@ type Bazel struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 
-	isOld bool // the query has shown a Bazel that keeps no remote files in its action cache, and has no regex for downloads
+	isOld       bool // a query has shown a Bazel such as 4: its graph has no texts, and it has no regex for downloads
+	hasAnswered bool // a query has ended, so isOld is known
 }
 
-const eventsOption = "--build_event_json_file="
+// Bazel's exit statuses that gavel reacts to.
+const (
+	ExitCommandLine = 2 // the command line is wrong
+	ExitNoTests     = 4 // all targets were built, but none is a test
+)
 
 func (b *Bazel) eventsFile() string { return filepath.Join(b.Dir, "events.json") }
 
-func (b *Bazel) arguments(more ...string) []string {
+// ownFiles returns the flags that make Bazel write the files that gavel reads.
+func (b *Bazel) ownFiles() []string {
 	// With path conversion, Bazel would upload each output that the events name.
-	events := []string{eventsOption + b.eventsFile(), "--nobuild_event_json_file_path_conversion"}
-	return b.Line.arguments(b.Defaults, slices.Concat(b.Forced, events, more))
+	flags := []string{"--build_event_json_file=" + b.eventsFile(), "--nobuild_event_json_file_path_conversion"}
+	if b.Line.Command == "run" {
+		flags = append(flags, "--script_path="+b.scriptFile())
+	}
+	return flags
 }
 
-// Build runs the command line with the user's terminal, and returns Bazel's exit status.
+// PassOn runs the command line unchanged with the user's terminal, and returns Bazel's exit status.
+func (b *Bazel) PassOn(ctx context.Context) (status int, _ error) {
+	args := slices.Clone(b.Line.Startup)
+	if b.Line.Command != "" {
+		args = append(args, b.Line.Command)
+	}
+	return call(ctx, b.Program, append(args, b.Line.Rest...), b.Stdin, b.Stdout, b.Stderr)
+}
+
+// Build runs the command line with the user's terminal, and returns Bazel's exit status. The command run only builds its
+// program, and RunProgram starts it.
 func (b *Bazel) Build(ctx context.Context) (status int, _ error) {
-	return b.build(ctx, b.arguments(), b.Stdin, b.Stdout, b.Stderr)
+	return b.build(ctx, b.Line.arguments(b.Defaults, slices.Concat(b.Forced, b.ownFiles())), b.Stdin, b.Stdout, b.Stderr)
 }
 
 // exitLostFile is Bazel's exit status if the farm lacks a file that Bazel has not downloaded. The farm may have deleted the file, or
@@ -53,7 +72,7 @@ func (b *Bazel) build(ctx context.Context, args []string, stdin io.Reader, stdou
 		if err := os.Remove(b.eventsFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return 0, err
 		}
-		if status, err = b.call(ctx, args, stdin, stdout, stderr); status != exitLostFile {
+		if status, err = call(ctx, b.Program, args, stdin, stdout, stderr); status != exitLostFile {
 			break
 		}
 	}
@@ -70,108 +89,34 @@ func (b *Bazel) Events() (*Events, error) {
 	return ReadEvents(f)
 }
 
-// CopyEvents copies the events of the last build to the file that the user named with --build_event_json_file, in a
-// flag or an rc file. Bazel itself writes only the last file named, which is gavel's.
+// CopyEvents copies the events of the last build to the file that the user named with --build_event_json_file.
 func (b *Bazel) CopyEvents(e *Events) error {
-	name := ""
-	for _, o := range e.given {
-		if value, ok := strings.CutPrefix(o, eventsOption); ok && strings.Trim(value, "'") != b.eventsFile() {
-			name = strings.Trim(value, "'")
-		}
-	}
+	name := e.usersFile("build_event_json_file", b.eventsFile(), e.Run.Workspace)
 	if name == "" {
 		return nil
 	}
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(e.Run.Workspace, name)
+	return copyFile(b.eventsFile(), name, 0o666)
+}
+
+// usersFile returns the file that the user has named with an option, in a flag or an rc file, or "". Bazel itself writes only
+// the last file named, which is gavel's own. A relative name starts at dir.
+func (e *Events) usersFile(option, own, dir string) (name string) {
+	for _, o := range e.given {
+		value, found := strings.CutPrefix(gate.FromBazel(o), "--"+option+"=")
+		if value = strings.Trim(value, "'"); found && value != own {
+			name = value
+		}
 	}
-	events, err := os.ReadFile(b.eventsFile())
+	if name == "" || filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(dir, name)
+}
+
+func copyFile(from, to string, mode fs.FileMode) error {
+	content, err := os.ReadFile(from)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(name, events, 0o666)
-}
-
-// Again describes a repeated Bazel run, in which Bazel must get some outputs from the farm instead of using its local
-// copies.
-type Again struct {
-	// Delete lists the outputs to delete before the run, as paths relative to the execution root.
-	Delete []string
-	// SkipCache makes the farm run the actions of the deleted outputs again, instead of answering from its cache.
-	SkipCache bool
-}
-
-// Repeat deletes some outputs, and runs the command line again without a disk cache. It shows Bazel's output only if Bazel fails.
-func (b *Bazel) Repeat(ctx context.Context, e *Events, again Again) (status int, _ error) {
-	flags := []string{"--disk_cache=", "--bes_backend="} // a service for events has seen this build already
-	if again.SkipCache {
-		flags = append(flags, "--noremote_accept_cached")
-	}
-	var built []string // without the reports of tests
-	downloaded := true
-	for _, name := range again.Delete {
-		existed, err := deleteOutput(e.Run.ExecRoot, name)
-		if err != nil {
-			return 0, err
-		}
-		if !strings.Contains(name, "/testlogs/") {
-			built = append(built, name)
-			downloaded = downloaded && existed
-		}
-	}
-	if len(built) > 0 {
-		flags = append(flags, b.downloadFlags(built, downloaded)...)
-	}
-	var said bytes.Buffer
-	status, err := b.build(ctx, b.arguments(flags...), nil, &said, &said)
-	if status != 0 && status != ExitNoTests {
-		_, _ = b.Stderr.Write(said.Bytes()) // the exit status says enough without it
-	}
-	return status, err
-}
-
-// ExitNoTests is Bazel's exit status if all targets were built, but none is a test.
-const ExitNoTests = 4
-
-// maxRegexBytes keeps a flag below the system's limit for one argument.
-const maxRegexBytes = 100_000
-
-// downloadFlags returns the flags that make Bazel download the given outputs. Without the flags, Bazel would run
-// nothing for these outputs, because it would trust its cached record that the farm has them.
-func (b *Bazel) downloadFlags(outputs []string, downloaded bool) []string {
-	var each []string
-	for _, name := range outputs {
-		each = append(each, regexp.QuoteMeta(name))
-	}
-	regex := "(" + strings.Join(each, "|") + ")(/.*)?"
-	switch {
-	case b.isOld && downloaded:
-		return nil
-	case b.isOld, len(regex) > maxRegexBytes:
-		return []string{"--remote_download_outputs=all"}
-	}
-	return []string{"--experimental_remote_download_regex=" + regex} // Bazel 6 knows only this name
-}
-
-// deleteOutput deletes a file or a directory below bazel-out/. It first makes the directories writable, because Bazel
-// makes them read-only.
-func deleteOutput(execRoot, name string) (existed bool, _ error) {
-	if !filepath.IsLocal(name) || !strings.HasPrefix(filepath.ToSlash(filepath.Clean(name)), "bazel-out/") {
-		return false, fmt.Errorf("%q is no output of Bazel", name)
-	}
-	local := filepath.Join(execRoot, name)
-	err := filepath.WalkDir(local, func(at string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if entry.IsDir() {
-			return os.Chmod(at, 0o755)
-		}
-		existed = true
-		return nil
-	})
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return false, err
-	}
-	return existed, os.RemoveAll(local)
+	return os.WriteFile(to, content, mode)
 }

@@ -8,10 +8,12 @@ import (
 	"io"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/api/client"
+	"gavel/internal/proof/gate"
 )
 
 // Events holds the information from the build events of one Bazel call.
@@ -22,19 +24,28 @@ type Events struct {
 	// KeptTests are the log directories of the tests for which Bazel used a locally cached result, as far as the events
 	// name them.
 	KeptTests []string
+	// Console is the end of what Bazel has printed to its standard error.
+	Console string
 
 	startup, options []option // of the canonical command line
+	original         []option // the options as Bazel got them, with the words of its rc files
+	residue          []string // the words that are no options, also those of rc files
 	given            []string // all options in their order, also those that a later one overrides
+	coverageFilter   string   // the --instrumentation_filter that bazel coverage has chosen, if any
 }
+
+// maxConsoleBytes limits Events.Console.
+const maxConsoleBytes = 256 << 10
 
 // event has the fields of build_event_stream.proto that gavel reads.
 type event struct {
 	ID struct {
 		NamedSet                    struct{ ID string }
-		TargetCompleted, TestResult struct{ Label string }
+		TargetCompleted, TestResult targetID
 	}
 	LastMessage           bool
-	Started               struct{ WorkspaceDirectory string }
+	Started               struct{ WorkspaceDirectory, WorkingDirectory string }
+	Progress              struct{ Stderr string }
 	WorkspaceInfo         struct{ LocalExecRoot string }
 	OptionsParsed         struct{ CmdLine []string }
 	StructuredCommandLine struct {
@@ -52,17 +63,23 @@ type event struct {
 	}
 }
 
+type targetID struct {
+	Label, Aspect string
+	Configuration struct{ ID string }
+}
+
 type section struct {
 	SectionLabel string
+	ChunkList    struct{ Chunk []string }
 	OptionList   struct{ Option []option }
 }
 
 type option struct {
 	CombinedForm, OptionName, OptionValue string
-	MetadataTags                          []string
 }
 
 type fileSet struct {
+	Name     string // of an output group
 	Files    []file
 	FileSets []struct{ ID string }
 }
@@ -76,15 +93,17 @@ type file struct {
 // before it defines the set.
 type reader struct {
 	Events
-	sets   map[string]*fileSet // by id; nil once a set's files are among the outputs
-	groups []fileSet           // of the targets
-	ended  bool
+	sets    map[string]*fileSet // by id
+	groups  []fileSet           // of the targets
+	console []byte
+	ended   bool
 }
 
 // ReadEvents reads the file of --build_event_json_file.
 func ReadEvents(from io.Reader) (*Events, error) {
 	r := reader{sets: map[string]*fileSet{}}
 	r.Run.Tests = map[string][]string{}
+	r.Run.Configurations = map[string]string{}
 	for events := json.NewDecoder(from); ; {
 		var e event
 		err := events.Decode(&e)
@@ -103,6 +122,8 @@ func ReadEvents(from io.Reader) (*Events, error) {
 		return nil, err
 	}
 	r.Targets = slices.Compact(slices.Sorted(slices.Values(r.Targets)))
+	r.Run.Aspects = slices.Compact(slices.Sorted(slices.Values(r.Run.Aspects)))
+	r.Console = string(r.console[max(0, len(r.console)-maxConsoleBytes):])
 	r.readVariables()
 	return &r.Events, nil
 }
@@ -111,60 +132,95 @@ func (r *reader) read(e *event) {
 	r.ended = r.ended || e.LastMessage
 	switch {
 	case e.Started.WorkspaceDirectory != "":
-		r.Run.Workspace = e.Started.WorkspaceDirectory
+		r.Run.Workspace = gate.FromBazel(e.Started.WorkspaceDirectory)
+		r.Run.WorkingDirectory = gate.FromBazel(e.Started.WorkingDirectory)
+	case e.Progress.Stderr != "":
+		r.readConsole(e.Progress.Stderr)
 	case e.WorkspaceInfo.LocalExecRoot != "":
-		r.Run.ExecRoot = e.WorkspaceInfo.LocalExecRoot
+		r.Run.ExecRoot = gate.FromBazel(e.WorkspaceInfo.LocalExecRoot)
 	case e.OptionsParsed.CmdLine != nil:
 		r.given = e.OptionsParsed.CmdLine
 	case e.StructuredCommandLine.CommandLineLabel == "canonical":
-		r.readCommandLine(e.StructuredCommandLine.Sections)
+		r.startup = sectionOf(e, "startup options").OptionList.Option
+		r.options = sectionOf(e, "command options").OptionList.Option
+		r.residue = sectionOf(e, "residual").ChunkList.Chunk
+	case e.StructuredCommandLine.CommandLineLabel == "original":
+		r.original = sectionOf(e, "command options").OptionList.Option
 	case e.NamedSetOfFiles != nil:
 		r.sets[e.ID.NamedSet.ID] = e.NamedSetOfFiles
 	case e.TestResult != nil:
-		r.readTest(e.ID.TestResult.Label, e.TestResult.TestActionOutput, e.TestResult.CachedLocally)
+		r.readTest(gate.FromBazel(e.ID.TestResult.Label), e.TestResult.TestActionOutput, e.TestResult.CachedLocally)
 	case e.Completed != nil:
-		r.Targets = append(r.Targets, e.ID.TargetCompleted.Label)
+		r.readTarget(e.ID.TargetCompleted)
 		r.groups = append(r.groups, e.Completed.OutputGroup...)
 		r.groups = append(r.groups, fileSet{Files: e.Completed.DirectoryOutput})
 	}
 }
 
-func (r *reader) readCommandLine(sections []section) {
-	for _, s := range sections {
-		switch s.SectionLabel {
-		case "startup options":
-			r.startup = s.OptionList.Option
-		case "command options":
-			r.options = s.OptionList.Option
+func sectionOf(e *event, label string) section {
+	for _, s := range e.StructuredCommandLine.Sections {
+		if s.SectionLabel == label {
+			return s
 		}
+	}
+	return section{}
+}
+
+// chosenFilter matches the line in which bazel coverage states its choice. No event has that value.
+var chosenFilter = regexp.MustCompile(`Using default value for --instrumentation_filter: "(.*)"\.`)
+
+func (r *reader) readConsole(text string) {
+	if match := chosenFilter.FindStringSubmatch(text); match != nil && r.coverageFilter == "" {
+		r.coverageFilter = gate.FromBazel(match[1])
+	}
+	if len(r.console) > 2*maxConsoleBytes {
+		r.console = slices.Clone(r.console[len(r.console)-maxConsoleBytes:])
+	}
+	r.console = append(r.console, text...)
+}
+
+// noConfiguration is the id that the events give as the configuration of a source.
+const noConfiguration = "none"
+
+func (r *reader) readTarget(id targetID) {
+	label := gate.FromBazel(id.Label)
+	r.Targets = append(r.Targets, label)
+	switch checksum := id.Configuration.ID; {
+	case id.Aspect != "":
+		r.Run.Aspects = append(r.Run.Aspects, id.Aspect)
+	case checksum != "" && checksum != noConfiguration:
+		r.Run.Configurations[label] = checksum
 	}
 }
 
-// addOutputs adds the generated files of the queued file sets, and of their nested sets, to the run's outputs. It skips
+// addOutputs adds the generated files of the queued output groups, and of their nested sets, to the run's outputs. It skips
 // source files, which have no path prefix and need no check.
 func (r *reader) addOutputs(queue []fileSet) error {
+	type setInGroup struct{ id, group string }
+	seen := map[setInGroup]bool{}
 	for ; len(queue) > 0; queue = queue[1:] {
+		group := queue[0].Name
 		for _, f := range queue[0].Files {
 			if len(f.PathPrefix) > 0 {
-				r.Run.Outputs = append(r.Run.Outputs, f.output())
+				r.Run.Outputs = append(r.Run.Outputs, f.output(group))
 			}
 		}
 		for _, inner := range queue[0].FileSets {
-			set, named := r.sets[inner.ID]
-			if !named {
+			set := r.sets[inner.ID]
+			if set == nil {
 				return fmt.Errorf("the events of Bazel lack the set of files %q", inner.ID)
 			}
-			if set != nil {
-				queue = append(queue, *set)
-				r.sets[inner.ID] = nil
+			if key := (setInGroup{inner.ID, group}); !seen[key] {
+				seen[key] = true
+				queue = append(queue, fileSet{Name: group, Files: set.Files, FileSets: set.FileSets})
 			}
 		}
 	}
 	return nil
 }
 
-func (f file) output() client.BazelOutput {
-	o := client.BazelOutput{Path: path.Join(path.Join(f.PathPrefix...), f.Name)}
+func (f file) output(group string) client.BazelOutput {
+	o := client.BazelOutput{Path: path.Join(path.Join(f.PathPrefix...), f.Name), Group: group}
 	if sum, err := hex.DecodeString(f.Digest); err == nil && len(sum) == len(o.Sum) {
 		copy(o.Sum[:], sum)
 	}
@@ -232,8 +288,22 @@ func (r *reader) readVariables() {
 func valuesOf(options []option, name string) (values []string) {
 	for _, o := range options {
 		if o.OptionName == name {
-			values = append(values, o.OptionValue)
+			values = append(values, gate.FromBazel(o.OptionValue))
 		}
 	}
 	return values
+}
+
+// lastValue returns the value that counts for an option, or "" if the option was not given.
+func lastValue(options []option, name string) string {
+	values := valuesOf(options, name)
+	if len(values) == 0 {
+		return ""
+	}
+	return values[len(values)-1]
+}
+
+// isOff reports whether a boolean option was switched off.
+func (e *Events) isOff(name string) bool {
+	return slices.Contains([]string{"0", "false", "no"}, lastValue(e.options, name))
 }

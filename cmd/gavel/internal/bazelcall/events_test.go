@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -20,34 +19,28 @@ var sampleEvents = `{"started": {"workspaceDirectory": "/w"}}
  {"combinedForm": "--action_env=UNSET", "optionName": "action_env", "optionValue": "UNSET"},
  {"combinedForm": "--client_env=HOME=/h", "optionName": "client_env", "optionValue": "HOME=/h", "metadataTags": ["HIDDEN"]},
  {"combinedForm": "--client_env=SECRET=s", "optionName": "client_env", "optionValue": "SECRET=s", "metadataTags": ["HIDDEN"]}]}}]}}
+{"progress": {"stderr": "INFO: Using default value for --instrumentation_filter: \"^//[/:]\".\n"}}
+{"id": {"targetCompleted": {"label": "//:Ã¼.txt", "configuration": {"id": "none"}}}, "completed": {}}
+{"id": {"targetCompleted": {"label": "//:app", "aspect": "//:r.bzl%lint", "configuration": {"id": "c2"}}}, "completed": {}}
 {"workspaceInfo": {"localExecRoot": "/root"}}
-{"id": {"targetCompleted": {"label": "//:app"}}, "completed": {"outputGroup": [{"fileSets": [{"id": "1"}]}]}}
+{"id": {"targetCompleted": {"label": "//:app", "configuration": {"id": "c1"}}}, "completed": {"outputGroup": [{"name": "default", "fileSets": [{"id": "1"}]}]}}
 {"id": {"namedSet": {"id": "1"}}, "namedSetOfFiles": {"files": [{"name": "source.txt"}], "fileSets": [{"id": "0"}, {"id": "1"}]}}
 {"id": {"namedSet": {"id": "0"}}, "namedSetOfFiles": {"files": [{"name": "app", "pathPrefix": ["bazel-out", "k8", "bin"], "digest": "` + strings.Repeat("ab", 32) + `"}]}}
 {"id": {"testResult": {"label": "//:t"}}, "testResult": {"cachedLocally": true, "testActionOutput": [{"uri": "file:///root/bazel-out/k8/testlogs/a%20b/test.log"}]}}
 {"lastMessage": true}
 `
 
-func TestEventsSayWhatWasBuiltAndWithWhichOptions(t *testing.T) {
+func TestEventsSayWhatWasBuiltAndWithWhichVariables(t *testing.T) {
 	e, err := ReadEvents(strings.NewReader(sampleEvents))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if outputs := e.Run.Outputs; len(outputs) != 1 || outputs[0].Path != "bazel-out/k8/bin/app" || outputs[0].Sum[31] != 0xab {
+	if outputs := e.Run.Outputs; len(outputs) != 1 || outputs[0].Path != "bazel-out/k8/bin/app" || outputs[0].Sum[31] != 0xab || outputs[0].Group != "default" {
 		t.Errorf("the outputs are %v", outputs)
 	}
-	got := fmt.Sprint(e.Targets, e.KeptTests, e.Run.Variables, e.Run.ActionVariables)
-	if want := "[//:app] [bazel-out/k8/testlogs/a b] map[HOME:[/h]] [HOME]"; got != want {
+	got := fmt.Sprint(e.Targets, e.KeptTests, e.Run.Variables, e.Run.ActionVariables, e.Run.Configurations, e.Run.Aspects, e.computed())
+	if want := "[//:app //:ü.txt] [bazel-out/k8/testlogs/a b] map[HOME:[/h]] [HOME] map[//:app:c1] [//:r.bzl%lint] [--instrumentation_filter=^//[/:]]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
-	}
-	var query []string
-	for _, o := range e.options {
-		if forQueries(o) {
-			query = append(query, o.argument())
-		}
-	}
-	if !slices.Equal(query, []string{"--compilation_mode=opt", "--copt=-D A", "--action_env=HOME", "--action_env=UNSET"}) {
-		t.Errorf("the query gets %q", query)
 	}
 }
 

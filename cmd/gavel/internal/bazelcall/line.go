@@ -1,6 +1,6 @@
 // Package bazelcall runs the bazel program in the PATH for gavel bazel. It runs the build, reads the build's events,
-// and queries the build's action graph. It does not check the results. It adds no flag that changes Bazel's
-// configuration, so that Bazel keeps its analysis cache.
+// queries what the build has made, and repeats parts of it. It does not check the results. It adds no flag that changes
+// Bazel's configuration, so that Bazel keeps its analysis cache, and it puts no word of an rc file on a command line.
 package bazelcall
 
 import (
@@ -15,15 +15,28 @@ import (
 // Line is a command line of Bazel.
 type Line struct {
 	Startup []string
-	Command string // build or test
+	Command string // empty if the startup options ask for something, as --version does
 	Rest    []string
 }
 
-var commands = []string{"build", "test"}
+// The commands of Bazel that gavel checks, and those that build nothing. It refuses any other word, such as mobile-install or a
+// wrapper's own command, because its status 0 would vouch for unchecked files.
+var (
+	building    = []string{"build", "test", "run", "coverage"}
+	notBuilding = []string{
+		"analyze-profile", "aquery", "canonicalize-flags", "clean", "config", "cquery", "dump", "fetch", "help", "info", "license", "mod", "query",
+		"shutdown", "sync", "vendor", "version",
+	}
+)
+
+// Builds reports whether the command builds targets.
+func (l Line) Builds() bool { return slices.Contains(building, l.Command) }
+
+func (l Line) runsTests() bool { return l.Command == "test" || l.Command == "coverage" }
 
 // Split separates the arguments of gavel bazel into gavel's flags, which own defines, and Bazel's command line. Other
-// flags before the word build or test are Bazel's startup options. That word may be missing if the arguments ask for
-// help.
+// flags before Bazel's command are its startup options. The command may be missing if the arguments ask for help or for
+// Bazel's version.
 func Split(args []string, own *pflag.FlagSet) (gavels []string, l Line, _ error) {
 	for len(args) > 0 {
 		word := args[0]
@@ -31,16 +44,16 @@ func Split(args []string, own *pflag.FlagSet) (gavels []string, l Line, _ error)
 		name, _, hasValue := strings.Cut(strings.TrimPrefix(word, "--"), "=")
 		flag := own.Lookup(name)
 		switch {
-		case slices.Contains(commands, word):
+		case slices.Contains(building, word), slices.Contains(notBuilding, word):
 			l.Command = word
 			l.Rest = args
 			return gavels, l, nil
 		case word == "-h", word == "--help":
 			return []string{word}, l, nil
 		case !strings.HasPrefix(word, "-") && len(l.Startup) > 0:
-			return nil, l, fmt.Errorf("%q is neither build nor test. Gavel took %s for a startup option of Bazel, whose value follows an equals sign. Only --farm names the farm", word, l.Startup[len(l.Startup)-1])
+			return nil, l, fmt.Errorf("%q is no command that gavel can check. Gavel took %s for a startup option of Bazel, whose value follows an equals sign. Only --farm names the farm", word, l.Startup[len(l.Startup)-1])
 		case !strings.HasPrefix(word, "-"):
-			return nil, l, fmt.Errorf("%q is neither build nor test. Other commands need no farm: after gavel bazel build, bazel run uses the checked files", word)
+			return nil, l, fmt.Errorf("%q is no command that gavel can check: it takes build, test, run, coverage, and Bazel's commands that build nothing", word)
 		case flag != nil:
 			gavels = append(gavels, word)
 			if !hasValue && flag.NoOptDefVal == "" && len(args) > 0 {
@@ -54,7 +67,10 @@ func Split(args []string, own *pflag.FlagSet) (gavels []string, l Line, _ error)
 			l.Startup = append(l.Startup, word)
 		}
 	}
-	return nil, l, errors.New("build or test is missing, as in `gavel bazel test //...`")
+	if slices.Contains(l.Startup, "--version") {
+		return gavels, l, nil
+	}
+	return nil, l, errors.New("the command for Bazel is missing, as in `gavel bazel test //...`")
 }
 
 // startupValues are Bazel's startup options whose value may be the next argument.
@@ -65,7 +81,7 @@ var startupValues = []string{
 
 // arguments returns Bazel's arguments. The user's flags override the defaults, and the forced flags override both.
 func (l Line) arguments(defaults, forced []string) []string {
-	end := slices.Index(l.Rest, "--") // only targets follow
+	end := slices.Index(l.Rest, "--") // only targets follow, or the arguments of the program to run
 	if end < 0 {
 		end = len(l.Rest)
 	}

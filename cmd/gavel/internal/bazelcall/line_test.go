@@ -17,8 +17,11 @@ func TestFlagsBeforeTheCommandAreGavelsOrStartupOptions(t *testing.T) {
 		"--early --batch --pool build build --pool x -h": "[--early --pool build] {[--batch] build [--pool x -h]}",
 		"--output_base test --pool=a test":               "[--pool=a] {[--output_base=test] test []}",
 		"--early -h":                                     "[-h] {[]  []}",
-		"--batch run //:app":                             `"run" is neither build nor test`,
-		"--pool test":                                    "build or test is missing",
+		"--batch run //:app":                             "[] {[--batch] run [//:app]}",
+		"query --pool":                                   "[] {[] query [--pool]}",
+		"--version":                                      "[] {[--version]  []}",
+		"mobile-install":                                 `"mobile-install" is no command that gavel can check`,
+		"--pool test":                                    "the command for Bazel is missing",
 	} {
 		gavels, l, err := Split(strings.Fields(line), own)
 		got := fmt.Sprint(gavels, l)

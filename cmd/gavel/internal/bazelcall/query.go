@@ -4,84 +4,173 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+
+	"gavel/api/client"
+	"gavel/internal/proof/gate"
 )
 
-// The query must see the build's configuration. It cannot take that from the rc files, because their lines for the command test do not
-// apply to it. So it gets the build's canonical options, and of the rc files only the lines for startup.
+// Made is all that a build has made. Its Run is complete, unlike that of the events alone.
+type Made struct {
+	*Events
+	// Graph is the output of bazel aquery for the targets and all their dependencies.
+	Graph []byte
 
-// notForQueries lists the name prefixes of build options that must not be passed to bazel aquery. Such options are
-// already expanded, select targets, apply only to bazel test, discard the analysis cache, or would overwrite a file
-// that the build wrote.
-var notForQueries = []string{
-	"config", "announce_rc", "invocation_id", "target_pattern_file", "compile_one_dependency",
-	"build_tests_only", "build_tag_filters", "test_tag_filters", "test_size_filters", "test_timeout_filters", "test_lang_filters",
-	"verbose_test_summary", "test_verbose_timeout_warnings", "print_relative_test_log_paths",
-	"discard_analysis_cache", "track_incremental_state", "keep_state_after_build",
-	"bes_", "build_event_", "experimental_build_event_", "profile", "memory_profile", "starlark_cpu_profile", "explain",
-	"execution_log_", "experimental_execution_log_", "remote_grpc_log", "experimental_remote_grpc_log", "experimental_workspace_rules_log_file",
+	graph  *gate.Graph
+	hidden []client.BazelOutput
 }
 
-func forQueries(o option) bool {
-	return !slices.Contains(o.MetadataTags, "HIDDEN") && !slices.ContainsFunc(notForQueries, func(name string) bool {
-		return o.OptionName == name || strings.HasSuffix(name, "_") && strings.HasPrefix(o.OptionName, name)
-	})
-}
-
-// argument returns the option as a single argument. CombinedForm alone does not suffice, because it is the text that
-// the user typed, which may be two words, as in "-c opt".
-func (o option) argument() string {
-	if name, _, _ := strings.Cut(o.CombinedForm, "="); strings.Contains(name, " ") {
-		return "--" + o.OptionName + "=" + o.OptionValue
+// Inspect asks Bazel for the parts of a build that its events lack.
+func (b *Bazel) Inspect(ctx context.Context, e *Events) (*Made, error) {
+	if listener := lastValue(e.options, "experimental_action_listener"); listener != "" {
+		return nil, fmt.Errorf("the graph lacks the extra actions of %s: build without --experimental_action_listener", listener)
 	}
-	return o.CombinedForm
+	made := &Made{Events: e}
+	scope := graphScope{targets: e.Targets}
+	if err := b.queryGraph(ctx, made, scope); err != nil {
+		return nil, err
+	}
+	var err error
+	if made.hidden, err = b.hiddenOutputs(ctx, e); err != nil {
+		return nil, err
+	}
+	made.Run.Outputs = append(made.Run.Outputs, made.hidden...)
+	for scope.widen(made.graph.MissingPackages(&made.Run)) {
+		if err := b.queryGraph(ctx, made, scope); err != nil {
+			return nil, err
+		}
+	}
+	return made, b.queryTexts(ctx, made, scope)
 }
 
-// withTexts is the aquery flag that includes the contents of the files that Bazel writes itself. Bazel 4 refuses this
-// flag, and --query_file too.
-const withTexts = "--include_file_write_contents"
+// graphScope is the part of the workspace that a query covers: the build's targets, and the packages with the tools of its aspects.
+type graphScope struct{ targets, packages []string }
 
-// ExitCommandLine is Bazel's exit status for a wrong command line.
-const ExitCommandLine = 2
+// widen adds packages to the scope, and reports whether one is new.
+func (s *graphScope) widen(packages []string) bool {
+	known := len(s.packages)
+	s.packages = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.packages, packages))))
+	return len(s.packages) > known
+}
 
-// Graph returns the output of bazel aquery for the targets of a build and all their dependencies.
-func (b *Bazel) Graph(ctx context.Context, e *Events) ([]byte, error) {
-	startup, err := b.queryStartup(e)
+// query is a call of bazel aquery or cquery.
+type query struct {
+	command    string
+	flags      []string
+	universe   []string // the targets to analyse, if they are not those of the expression
+	expression []string // Bazel joins these words, and the system limits the length of each
+}
+
+// query returns the query for all actions of the scope. Within the universe of the build's targets, a package stands only for
+// the targets that the build uses, in the configurations in which it uses them.
+func (s graphScope) query(isOld bool) query {
+	q := query{command: "aquery", flags: []string{"--output=proto"}}
+	patterns := slices.Clone(s.targets)
+	for _, pkg := range s.packages {
+		if isOld {
+			pkg = strings.Replace(pkg, "@@", "@", 1)
+		}
+		patterns = append(patterns, pkg+":all")
+		q.universe = s.targets
+	}
+	q.expression = slices.Concat([]string{"deps("}, setOf(patterns), []string{")"})
+	return q
+}
+
+func setOf(labels []string) []string {
+	words := []string{"set("}
+	for _, label := range labels {
+		words = append(words, quoted(label))
+	}
+	return append(words, ")")
+}
+
+func (b *Bazel) queryGraph(ctx context.Context, made *Made, scope graphScope) (err error) {
+	if made.Graph, err = b.ask(ctx, made.Events, scope.query(b.isOld)); err != nil {
+		return err
+	}
+	made.graph, err = gate.ReadRunGraph(bytes.NewReader(made.Graph))
+	return err
+}
+
+// queryTexts asks for the contents of the files that Bazel has written itself.
+func (b *Bazel) queryTexts(ctx context.Context, made *Made, scope graphScope) error {
+	wanted := made.graph.WantedTexts(&made.Run)
+	if b.isOld || len(wanted) == 0 {
+		return nil
+	}
+	q := scope.query(b.isOld)
+	q.flags = append(q.flags, "--include_file_write_contents")
+	q.expression = slices.Concat([]string{"outputs(" + quoted(pathsPattern(wanted)) + ","}, q.expression, []string{")"})
+	printed, err := b.ask(ctx, made.Events, q)
+	if err != nil {
+		return err
+	}
+	made.Run.Texts, err = gate.ReadTexts(bytes.NewReader(printed))
+	return err
+}
+
+// unspellable matches the characters that a query cannot quote, or that Bazel may hold in another encoding.
+var unspellable = regexp.MustCompile(`["'[:^ascii:]]+`)
+
+// pathsPattern returns a regular expression for some paths. It has each directory once, because Bazel tries it on every action.
+func pathsPattern(paths []string) string {
+	below := map[string][]string{}
+	var choices []string
+	for _, name := range paths {
+		if dir, rest, found := strings.Cut(name, "/"); found {
+			below[dir] = append(below[dir], rest)
+		} else {
+			choices = append(choices, namePattern(name))
+		}
+	}
+	for _, dir := range slices.Sorted(maps.Keys(below)) {
+		choices = append(choices, namePattern(dir)+"/"+pathsPattern(below[dir]))
+	}
+	return "(?:" + strings.Join(choices, "|") + ")"
+}
+
+func namePattern(name string) string {
+	return unspellable.ReplaceAllString(regexp.QuoteMeta(name), "[^/]+")
+}
+
+// ask runs a query with the options of the build, and returns its output.
+func (b *Bazel) ask(ctx context.Context, e *Events, q query) ([]byte, error) {
+	var options []string
+	if q.universe != nil { // the list may be too long for a command line
+		options = []string{"--universe_scope=" + strings.Join(q.universe, ",")}
+	}
+	args, err := b.likeTheBuild(e, q.command, options...)
 	if err != nil {
 		return nil, err
 	}
-	args := append(startup, "aquery")
-	for _, o := range e.options {
-		if forQueries(o) {
-			args = append(args, o.argument())
-		}
-	}
-	args = append(args, "--output=jsonproto")
-	expression := []string{"deps(set("} // Bazel joins these words, and the system limits the length of each
-	for _, label := range e.Targets {
-		expression = append(expression, quoted(label))
-	}
-	expression = append(expression, "))")
-	query := filepath.Join(b.Dir, "query")
-	if err := os.WriteFile(query, []byte(strings.Join(expression, "\n")), 0o600); err != nil {
+	args = append(args, q.flags...)
+	file := filepath.Join(b.Dir, "query")
+	if err := os.WriteFile(file, []byte(strings.Join(q.expression, "\n")), 0o600); err != nil {
 		return nil, err
 	}
-
-	var graph, said bytes.Buffer
-	status, err := b.call(ctx, slices.Concat(args, []string{withTexts, "--query_file=" + query}), nil, &graph, &said)
-	if b.isOld = status == ExitCommandLine; b.isOld && err == nil {
-		graph.Reset()
+	var printed, said bytes.Buffer
+	var status int
+	if !b.isOld {
+		status, err = call(ctx, b.Program, append(args, "--query_file="+file), nil, &printed, &said)
+		b.isOld = status == ExitCommandLine && !b.hasAnswered
+	}
+	if b.isOld && err == nil {
+		printed.Reset()
 		said.Reset()
-		status, err = b.call(ctx, slices.Concat(args, []string{"--"}, expression), nil, &graph, &said)
+		status, err = call(ctx, b.Program, slices.Concat(args, []string{"--"}, q.expression), nil, &printed, &said)
 	}
 	if err == nil && status != 0 {
 		_, _ = b.Stderr.Write(said.Bytes()) // the error follows there too
-		err = fmt.Errorf("bazel aquery ended with status %d", status)
+		err = fmt.Errorf("bazel %s ended with status %d", q.command, status)
 	}
-	return graph.Bytes(), err
+	b.hasAnswered = true
+	return printed.Bytes(), err
 }
 
 // quoted quotes a label for a Bazel query. The query language has no escapes, so it uses single quotes if the label
@@ -91,35 +180,4 @@ func quoted(label string) string {
 		return "'" + label + "'"
 	}
 	return `"` + label + `"`
-}
-
-// queryStartup returns the startup options for a query. They select the same Bazel server as the build, and keep Bazel
-// from reading command options from rc files.
-func (b *Bazel) queryStartup(e *Events) ([]string, error) {
-	var lines strings.Builder
-	for _, rc := range valuesOf(e.options, "rc_source") {
-		if text, err := os.ReadFile(rc); err == nil && filepath.IsAbs(rc) { // the first source is the word "client"
-			lines.WriteString(startupLines(string(text)))
-		}
-	}
-	rc := filepath.Join(b.Dir, "startup.bazelrc")
-	if err := os.WriteFile(rc, []byte(lines.String()), 0o600); err != nil {
-		return nil, err
-	}
-	options := slices.DeleteFunc(slices.Clone(b.Line.Startup), func(o string) bool { return strings.HasPrefix(o, "--bazelrc=") })
-	for _, base := range valuesOf(e.startup, "output_base") {
-		options = append(options, "--output_base="+base)
-	}
-	return append(options, "--nosystem_rc", "--noworkspace_rc", "--nohome_rc", "--bazelrc="+rc), nil
-}
-
-// startupLines returns the lines of an rc file that have startup options.
-func startupLines(rc string) string {
-	var kept strings.Builder
-	for line := range strings.Lines(strings.NewReplacer("\\\r\n", "", "\\\n", "").Replace(rc)) {
-		if words := strings.Fields(line); len(words) > 0 && (words[0] == "startup" || strings.HasPrefix(words[0], "startup:")) {
-			kept.WriteString(strings.TrimSpace(line) + "\n")
-		}
-	}
-	return kept.String()
 }

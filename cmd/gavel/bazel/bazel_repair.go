@@ -1,0 +1,96 @@
+package bazel
+
+import (
+	"context"
+	"path"
+	"slices"
+
+	"gavel/api/client"
+	"gavel/api/words"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/bazelcall"
+)
+
+const (
+	// maxRepairs limits how often Bazel is run again to replace outputs that the gate (the check after the build) did not
+	// accept. One repair may not suffice, because it can reveal an older input of the repaired file.
+	maxRepairs = 6
+	// maxRebuilds limits how often a step with too few validators is built again. A forger may be drawn several times
+	// before it is suspended.
+	maxRebuilds = 3
+)
+
+// repairLoop runs the gate, and lets Bazel replace the outputs that the gate cannot confirm.
+type repairLoop struct {
+	judge  func(context.Context) (*client.Confirmed, error)
+	repeat func(context.Context, bazelcall.Again) (bazelcall.Repeated, error)
+	say    func(format string, args ...any)
+
+	// asked and rebuilt count, for each output, how often it was deleted so that Bazel makes it again. asked counts the
+	// runs that use the farm's cache, and rebuilt the runs that skip it.
+	asked, rebuilt map[string]int
+}
+
+// run returns the gate's last findings, or else the exit status of a Bazel that has failed during a repair. keptTests are the log
+// directories of the tests whose results Bazel has kept.
+func (r *repairLoop) run(ctx context.Context, keptTests []string) (_ *client.Confirmed, status int, _ error) {
+	r.asked = map[string]int{}
+	r.rebuilt = map[string]int{}
+	var again bazelcall.Again
+	for _, dir := range keptTests { // the farm's cache answers, and so the tests get evidence under this id
+		again.Delete = append(again.Delete, path.Join(dir, "test.cache_status"), path.Join(dir, "test.log"))
+	}
+	for repairs := 0; ; repairs++ {
+		if status, err := r.repair(ctx, again); err != nil || status != 0 {
+			return nil, status, err
+		}
+		found, err := r.judge(ctx)
+		if err != nil || found.Holds(true) || repairs == maxRepairs {
+			return found, 0, err
+		}
+		again = r.nextRepair(found.Shipped)
+		if len(again.Delete) == 0 {
+			return found, 0, nil
+		}
+	}
+}
+
+func (r *repairLoop) repair(ctx context.Context, again bazelcall.Again) (status int, _ error) {
+	if len(again.Delete) == 0 {
+		return 0, nil
+	}
+	done, err := r.repeat(ctx, again)
+	if n := len(done.Readers); n > 0 {
+		r.say("%s ran again, because the repair has changed an input: %s", words.Count(n, "test"), words.Paths(done.Readers))
+	}
+	return done.Status, err
+}
+
+// nextRepair chooses the outputs that Bazel must make again, because the check could not confirm them.
+//
+// An output that Bazel did not get from this farm is first requested from the farm's cache. If it is still unconfirmed,
+// it is built once without the cache, which may have answered with an unverified upload. An output whose build had too
+// few validators is built without the cache, up to maxRebuilds times.
+func (r *repairLoop) nextRepair(s *client.Shipped) bazelcall.Again {
+	if ask := triedFewerThan(s.Ask, r.asked, 1); len(ask) > 0 {
+		r.say("Bazel runs again, to ask the farm for %s that it has kept from earlier, such as %s", words.Count(len(ask), "output"), cli.Visible(ask[0]))
+		return bazelcall.Again{Delete: ask}
+	}
+	rebuild := slices.Concat(triedFewerThan(s.Rebuild, r.rebuilt, maxRebuilds), triedFewerThan(s.Ask, r.rebuilt, 1))
+	if len(rebuild) > 0 {
+		r.say("Bazel runs again without the farm's cache, to get better evidence for %s, such as %s", words.Count(len(rebuild), "output"), cli.Visible(rebuild[0]))
+	}
+	return bazelcall.Again{Delete: rebuild, SkipCache: true}
+}
+
+// triedFewerThan returns the outputs whose count in times is below limit, and increments the count of each output that
+// it returns.
+func triedFewerThan(outputs []string, times map[string]int, limit int) (chosen []string) {
+	for _, name := range outputs {
+		if times[name] < limit {
+			times[name]++
+			chosen = append(chosen, name)
+		}
+	}
+	return chosen
+}
