@@ -32,6 +32,8 @@ type node struct {
 	unknown error
 	// missing is the action whose output Bazel has not downloaded, if that is why the node's origin is unknown.
 	missing *action
+	// staleRun says how a passed run of the node's test differs from the workspace, if there is such a run.
+	staleRun string
 	// mapped is true if the farm has made the content only with Bazel's path mapping (--experimental_output_paths=strip).
 	mapped bool
 
@@ -173,6 +175,8 @@ func (g *graphWalk) testNode(test *action, runs []*walk.Step) *node {
 	for _, s := range runs {
 		if d := g.derivationOf(n, s); d.fresh() {
 			n.derivations = append(n.derivations, d)
+		} else {
+			n.staleRun = staleness(d)
 		}
 	}
 	switch {

@@ -93,9 +93,10 @@ func (a *action) staysLocal() []string {
 func remoteFlags(local []*action) (flags []string) {
 	var changes []string
 	for _, a := range local {
-		flags = append(flags, fmt.Sprintf("--strategy=%s=remote", a.mnemonic))
+		mnemonic := strings.TrimSuffix(a.mnemonic, "ActionTemplate") // the commands of a template have the shorter name
+		flags = append(flags, fmt.Sprintf("--strategy=%s=remote", mnemonic))
 		for _, requirement := range a.staysLocal() {
-			changes = append(changes, a.mnemonic+"=-"+requirement)
+			changes = append(changes, mnemonic+"=-"+requirement)
 		}
 	}
 	if changes != nil {

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"fmt"
 
 	"gavel/internal/proof/lineage"
@@ -196,7 +197,16 @@ func stepOf(n *node, p *lineage.Producer) *walk.Step {
 
 func (g *graphWalk) reportTestWithoutRun(n *node) {
 	test := n.action
-	if !g.Shipment.excuses(test.target, Local) || n.best.step != nil {
+	if n.best.step != nil {
+		n.staleRun = cmp.Or(staleness(n.best), n.staleRun)
+	}
+	accepted := g.Shipment.excuses(test.target, Local) && n.best.step == nil
+	if !accepted && n.staleRun != "" && g.Shipment.run != nil {
+		g.incomplete(fmt.Errorf("the farm has no passed run of the test %s with today's inputs: it was built %s", test.target, n.staleRun))
+		g.repairs.ask(test)
+		return
+	}
+	if !accepted {
 		g.incomplete(g.noRunOf(test))
 		if g.Shipment.run != nil || len(test.staysLocal()) > 0 {
 			g.repairs.noteLocal(test)
