@@ -5,6 +5,7 @@ package bazel
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -17,7 +18,7 @@ import (
 func TestGavelBazelBehavesLikeBazel(t *testing.T) {
 	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1")
 	c := newCheckout(t, f, filepath.Join(f.Dir, "keys", "local"))
-	for _, part := range []func(){c.writesTheUsersEvents, c.checksARunWithoutTests, c.endsOnCtrlC, c.needsAFarm} {
+	for _, part := range []func(){c.writesTheUsersEvents, c.checksARunWithoutTests, c.passesOtherCommandsOn, c.runsTheCheckedProgram, c.seesHiddenOutputs, c.endsOnCtrlC, c.needsAFarm} {
 		part()
 	}
 }
@@ -47,6 +48,59 @@ func (c *checkout) checksARunWithoutTests() {
 	c.ends(statusNoTests, "because no target is a test", "test", "//:notes")
 	c.notes++
 	c.ends(statusNotConfirmed, "//:notes", "test", "--strategy=Genrule=local", "//:notes")
+}
+
+func (c *checkout) passesOtherCommandsOn() {
+	c.ends(0, "genrule rule //:notes", "query", "--output=label_kind", "//:notes")
+	c.ends(statusQueryFailed, "no such target", "query", "//:nothing")
+}
+
+const statusQueryFailed = 7
+
+// Gavel advised a plain bazel run after its build. Bazel then built steps again locally, and ran that program.
+func (c *checkout) runsTheCheckedProgram() {
+	c.addPackage("tool", `
+genrule(name = "make", outs = ["tool.sh"], executable = True, cmd = "(echo '#!/bin/sh'; echo 'cat; echo \"$$1\"; exit 7') >$@")
+sh_binary(name = "tool", srcs = ["tool.sh"])
+genrule(name = "here", outs = ["here.sh"], executable = True, local = True, cmd = "(echo '#!/bin/sh'; echo 'echo it ran') >$@")
+`)
+	call := c.gavel(nil, "run", "-c", "fastbuild", "//tool", "--", "an argument")
+	call.Stdin = strings.NewReader("the input, ")
+	var said strings.Builder
+	call.Stderr = &said
+	printed, _ := call.Output()
+	if string(printed) != "the input, an argument\n" || call.ProcessState.ExitCode() != 7 || !strings.Contains(said.String(), "all results held") {
+		c.t.Errorf("the program prints %q and ends with %v, after:\n%s", printed, call.ProcessState, &said)
+	}
+	for _, args := range [][]string{{"run", "//tool:here"}, {"run", "--run_under=//tool:here", "//tool"}} {
+		if status, said := statusOf(c.t, c.gavel(nil, args...)); status != statusNotConfirmed || strings.Contains(said, "it ran\n") {
+			c.t.Errorf("%q has a local program, and ends with %d:\n%s", args, status, said)
+		}
+	}
+	c.ends(0, "accepted: //tool:here, with 1 result", "--accept", "tool:here", "run", "//tool:here")
+	c.ends(0, "all results held", "run", "--script_path", "start.sh", "//tool")
+	if printed, _ := exec.Command(filepath.Join(c.dir, "start.sh"), "by hand").Output(); string(printed) != "by hand\n" {
+		c.t.Errorf("the user's script prints %q", printed)
+	}
+}
+
+// The events name none of these files, and the gate passed them.
+func (c *checkout) seesHiddenOutputs() {
+	c.addPackage("hidden", `
+genrule(name = "here", outs = ["here.txt"], local = True, cmd = "echo here >$@")
+filegroup(name = "site", srcs = ["BUILD"], data = [":here"])
+`)
+	for range 2 {
+		c.ends(statusNotConfirmed, "//hidden:here", "build", "//hidden:site")
+	}
+	c.ends(0, "all results held", "build", "//hidden:BUILD")
+}
+
+func (c *checkout) addPackage(name, build string) {
+	dir := filepath.Join(c.dir, name)
+	if err := errors.Join(os.Mkdir(dir, 0o755), os.WriteFile(filepath.Join(dir, "BUILD"), []byte(build), 0o644)); err != nil {
+		c.t.Fatal(err)
+	}
 }
 
 func (c *checkout) endsOnCtrlC() {
