@@ -54,7 +54,7 @@ the workspace, after Bazel and before you publish its files:
 
   id=$(uuidgen)
   bazel build --build_request_id=$id //:app &&
-    bazel aquery --output=jsonproto 'deps(//:app)' |
+    bazel aquery --output=proto 'deps(//:app)' |
     gavel confirm --strict --invocation $id --graph - bazel-bin/app
 
 Each command below the FILEs and below the graph's tests needs a step that other
@@ -149,7 +149,7 @@ the log names this job, as gavel verify --release demands.`,
 	cli.FarmFlag(c, &f.farm)
 	cli.KeyFlag(c, &f.key)
 	c.Flags().StringArrayVar(&f.invocations, "invocation", nil, "look at the answers that Bazel got with this --build_request_id or --invocation_id `ID`; can be repeated")
-	c.Flags().StringVar(&f.graph, "graph", "", "check the FILEs and the tests by this output of bazel aquery --output=jsonproto; `PATH` or - for standard input")
+	c.Flags().StringVar(&f.graph, "graph", "", "check the FILEs and the tests by this output of bazel aquery --output=proto or jsonproto; `PATH` or - for standard input")
 	c.Flags().StringArrayVar(&f.accept, "accept", nil, "with --graph, pass the outputs of the target `LABEL` without confirmation; can be repeated")
 	c.Flags().DurationVar(&f.since, "since", time.Hour, "look at the results of the last `TIME`")
 	c.Flags().BoolVar(&f.strict, "strict", false, "also fail on results that nobody built again, or that do not reproduce")
@@ -173,7 +173,7 @@ func (f *confirmFlags) checkForm(c *cobra.Command, files []string) error {
 	case f.validators == 0:
 		return cli.Usage("--validators 0 confirms nothing: give 1 or more")
 	case changed("graph") && f.graph == "":
-		return cli.Usage("--graph is empty: give a file with the output of bazel aquery --output=jsonproto, or - for standard input")
+		return cli.Usage("--graph is empty: give a file with the output of bazel aquery --output=proto, or - for standard input")
 	case f.graph != "" && len(f.invocations) == 0:
 		return cli.Usage("--graph needs --invocation: give the id that Bazel got with --build_request_id")
 	case f.graph == "" && len(f.accept) > 0:
