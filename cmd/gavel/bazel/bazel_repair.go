@@ -73,7 +73,7 @@ func (r *repairLoop) repair(ctx context.Context, again bazelcall.Again) (status 
 // few validators is built without the cache, up to maxRebuilds times.
 func (r *repairLoop) nextRepair(s *client.Shipped) bazelcall.Again {
 	if ask := triedFewerThan(s.Ask, r.asked, 1); len(ask) > 0 {
-		r.say("Bazel runs again, to ask the farm for %s that it has kept from earlier, such as %s", words.Count(len(ask), "output"), cli.Visible(ask[0]))
+		r.say("Bazel runs again, to ask the farm for %s that the gate cannot confirm yet, such as %s", words.Count(len(ask), "output"), cli.Visible(ask[0]))
 		return bazelcall.Again{Delete: ask}
 	}
 	rebuild := slices.Concat(triedFewerThan(s.Rebuild, r.rebuilt, maxRebuilds), triedFewerThan(s.Ask, r.rebuilt, 1))

@@ -115,6 +115,11 @@ func (j *judging) judgeShipment(ctx context.Context, twins []*walk.Step) {
 	for _, a := range g.Shipment.absent {
 		all.need(g.current(a))
 	}
+	for _, a := range g.Shipment.ifAnswered {
+		if len(g.recorded[a.path]) > 0 {
+			all.need(g.current(a))
+		}
+	}
 	for _, test := range g.Shipment.tests {
 		all.need(g.testNode(test, testRuns[test]))
 	}

@@ -21,8 +21,12 @@ type reach struct {
 // reachOf returns the artifacts on which the outputs and the tests of a run depend, including these themselves.
 func (g *Graph) reachOf(run *Run) reach {
 	r := reach{map[*artifact]bool{}, map[*depset]bool{}}
-	for _, o := range slices.Concat(run.Outputs, g.aspectOutputs(run)) {
+	for _, o := range run.Outputs {
 		r.add(g.artifactAt(o.Path))
+	}
+	onDisk, _ := g.aspectOutputs(run)
+	for _, a := range onDisk {
+		r.add(a)
 	}
 	for test := range g.testsOf(run) {
 		r.add(test.outputs[0])
@@ -71,7 +75,12 @@ func (g *Graph) WantedTexts(run *Run) (paths []string) {
 // packages of tools that only a top-level aspect uses, because deps() does not lead to them.
 func (g *Graph) MissingPackages(run *Run) (packages []string) {
 	d := &disk{workspace: run.Workspace, execRoot: run.ExecRoot}
-	for a := range g.reachOf(run).artifacts {
+	r := g.reachOf(run)
+	_, perhapsBuilt := g.aspectOutputs(run)
+	for _, a := range perhapsBuilt {
+		r.add(a)
+	}
+	for a := range r.artifacts {
 		if a.maker != nil || !needsStep(a.path) {
 			continue
 		}

@@ -66,8 +66,9 @@ func ShipmentOf(g *Graph, run *Run, accepted []string) (_ *Shipment, err error) 
 	s.compareConfigurations()
 	s.chooseTests()
 	var artifacts, hidden []*artifact
+	hidden, s.ifAnswered = g.aspectOutputs(run)
 	listed := map[*artifact][]Output{}
-	for _, o := range slices.Concat(run.Outputs, g.aspectOutputs(run)) {
+	for _, o := range run.Outputs {
 		a := g.artifactAt(o.Path)
 		switch {
 		case a == nil || a.maker == nil:
@@ -105,21 +106,24 @@ func (s *Shipment) compareConfigurations() {
 	}
 }
 
-// aspectOutputs returns the outputs of top-level aspects that are on disk. Bazel does not tell which files an aspect has in
-// hidden output groups, such as that of validations. But a command that ran locally has left its outputs on disk.
-func (g *Graph) aspectOutputs(run *Run) (outputs []Output) {
+// aspectOutputs returns the outputs of the commands of top-level aspects, divided into those on disk and the others. Bazel does not tell
+// which files an aspect has in hidden output groups, such as that of validations. But a command that ran locally has left its
+// outputs on disk, and the farm has a record of any other.
+func (g *Graph) aspectOutputs(run *Run) (onDisk, others []*artifact) {
+	topLevel := func(name string) bool { return slices.ContainsFunc(run.Aspects, sameAspectAs(name)) }
 	for _, a := range g.ofAspects {
-		topLevel := func(name string) bool { return slices.ContainsFunc(run.Aspects, sameAspectAs(name)) }
 		if !a.command() || !slices.ContainsFunc(a.aspects, topLevel) {
 			continue
 		}
 		for _, o := range a.outputs {
 			if hasContent(filepath.Join(run.ExecRoot, o.path)) {
-				outputs = append(outputs, Output{Path: o.path, Group: "_of_an_aspect"})
+				onDisk = append(onDisk, o)
+			} else {
+				others = append(others, o)
 			}
 		}
 	}
-	return outputs
+	return onDisk, others
 }
 
 // hasContent reports whether there is a file, a link or a directory with entries at a local path.

@@ -53,6 +53,22 @@ func TestTheOutputsOfATopLevelAspectAreJudgedIfTheyAreOnDisk(t *testing.T) {
 	}
 }
 
+func TestTheInputsOfAnAspectsRemoteCommandAreJudged(t *testing.T) {
+	for answered, want := range map[bool]string{false: "", true: "local lib, local app with lib"} {
+		s := newScene()
+		if answered {
+			s.got(s.link())
+		}
+		work := workspace(t, files{"lib.c": "source"})
+		g := must(ReadGraph(bytes.NewReader(printGraph(s.rules...))))
+		link := g.artifacts[bin+"app"].maker
+		link.aspects = paths("//:r.bzl%lint")
+		g.add(link)
+		s.Shipment = must(ShipmentOf(g, &Run{Workspace: work, ExecRoot: execRootOf(work), Aspects: link.aspects}, nil))
+		s.fakeFarm.wants(t, s.Question, want)
+	}
+}
+
 func TestTheGraphMustHaveTheRunsConfiguration(t *testing.T) {
 	work := workspace(t, nil)
 	g := must(ReadRunGraph(bytes.NewReader(printGraph(compileLib))))

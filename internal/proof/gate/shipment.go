@@ -27,6 +27,8 @@ type Shipment struct {
 	files  []shipped
 	absent []*artifact // shipped too, but Bazel has not downloaded them
 	tests  []*action
+	// ifAnswered are outputs that belong to the run only if the farm has answered with them.
+	ifAnswered []*artifact
 	// systemLinks are the links to this machine's own files that the graph states, each with its target.
 	systemLinks []string
 	// undownloaded counts the files whose content is only known from Bazel's events.
