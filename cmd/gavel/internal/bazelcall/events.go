@@ -29,6 +29,7 @@ type Events struct {
 
 	startup, options []option // of the canonical command line
 	original         []option // the options as Bazel got them, with the words of its rc files
+	typedStartup     []option // the startup options as Bazel got them, also from a wrapper
 	residue          []string // the words that are no options, also those of rc files
 	given            []string // all options in their order, also those that a later one overrides
 	coverageFilter   string   // the --instrumentation_filter that bazel coverage has chosen, if any
@@ -145,6 +146,7 @@ func (r *reader) read(e *event) {
 		r.options = sectionOf(e, "command options").OptionList.Option
 		r.residue = sectionOf(e, "residual").ChunkList.Chunk
 	case e.StructuredCommandLine.CommandLineLabel == "original":
+		r.typedStartup = sectionOf(e, "startup options").OptionList.Option
 		r.original = sectionOf(e, "command options").OptionList.Option
 	case e.NamedSetOfFiles != nil:
 		r.sets[e.ID.NamedSet.ID] = e.NamedSetOfFiles

@@ -76,6 +76,25 @@ func TestALaterCallHasTheBuildsOptions(t *testing.T) {
 	}
 }
 
+// The query got the wrapper's options twice, and so another configuration.
+func TestAWrappersRCFileIsReadOnceAndInItsPlace(t *testing.T) {
+	b := &Bazel{Line: Line{Command: "test"}, Dir: t.TempDir()}
+	wrappers := filepath.Join(b.Dir, "ci.bazelrc")
+	if err := os.WriteFile(wrappers, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	e := eventsWith([]string{"build --copt=-a -- //..."}, "--rc_source=client", "--rc_source=.bazelrc", "--rc_source="+wrappers,
+		"--default_override=2:build=--copt=-b", "--default_override=2:test=--copt=-c")
+	e.typedStartup = []option{{}, {CombinedForm: "--bazelrc=" + wrappers}}
+	if _, err := b.likeTheBuild(e, "aquery"); err != nil {
+		t.Fatal(err)
+	}
+	rc, _ := os.ReadFile(filepath.Join(b.Dir, "private.bazelrc"))
+	if want := "common --noannounce_rc --copt=-a \nbuild --noannounce_rc --copt=-c \n"; string(rc) != want {
+		t.Errorf("the private rc file is %q, want %q", rc, want)
+	}
+}
+
 func TestTheHiddenGroupsAreThoseThatBazelBuilds(t *testing.T) {
 	for flags, want := range map[string][]string{
 		"":                                  {runfilesGroup, validationGroup},

@@ -4,7 +4,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
+
+	"gavel/internal/proof/gate"
 )
 
 // A later call of Bazel must have the build's configuration, although its command reads other lines of the rc files. It gets the
@@ -25,6 +28,7 @@ var sectionsOf = map[string][]string{
 
 // rcLine is a run of words from the rc files, all for one section and one --config.
 type rcLine struct {
+	file    int    // its place among the options rc_source
 	section string // such as build
 	config  string // with its colon, such as :ci, or empty
 	words   []string
@@ -34,13 +38,14 @@ type rcLine struct {
 func (e *Events) rcLines() (lines []rcLine) {
 	for _, override := range valuesOf(e.original, "default_override") {
 		head, word, _ := strings.Cut(override, "=")
-		file, name, _ := strings.Cut(head, ":")
-		if file == "0" { // Bazel's client describes the terminal
+		number, name, _ := strings.Cut(head, ":")
+		file, err := strconv.Atoi(number)
+		if err != nil || file == 0 { // as file 0, Bazel's client describes the terminal
 			continue
 		}
 		section, _, _ := strings.Cut(name, ":")
-		line := rcLine{section: section, config: strings.TrimPrefix(name, section)}
-		if n := len(lines); n == 0 || lines[n-1].section != line.section || lines[n-1].config != line.config {
+		line := rcLine{file: file, section: section, config: strings.TrimPrefix(name, section)}
+		if n := len(lines); n == 0 || lines[n-1].file != file || lines[n-1].section != line.section || lines[n-1].config != line.config {
 			lines = append(lines, line)
 		}
 		last := &lines[len(lines)-1]
@@ -66,7 +71,7 @@ func (b *Bazel) startupFor(e *Events, command string, more []string) ([]string, 
 		missing := slices.DeleteFunc(slices.Clone(sections), func(s string) bool { return slices.Contains(sectionsOf[command], s) })
 		rc = e.rcText(lines, missing, command)
 	} else {
-		rc = e.startupText() + e.rcText(lines, sections, "build")
+		rc = e.startupText() + e.rcText(b.aroundWrapper(e, lines, command), sections, "build")
 		startup = slices.DeleteFunc(startup, namesRCFile)
 		for _, base := range valuesOf(e.startup, "output_base") {
 			startup = append(startup, "--output_base="+base)
@@ -81,6 +86,51 @@ func (b *Bazel) startupFor(e *Events, command string, more []string) ([]string, 
 	}
 	private := filepath.Join(b.Dir, "private.bazelrc")
 	return append(startup, "--bazelrc="+private), os.WriteFile(private, []byte(rc), 0o600)
+}
+
+// aroundWrapper adapts the lines of all rc files to a call to which a wrapper of Bazel adds its own rc file again. It leaves out the
+// lines that the call reads there. It keeps the order, because the private file is read last, but lines for common come first.
+func (b *Bazel) aroundWrapper(e *Events, lines []rcLine, command string) (adapted []rcLine) {
+	first, end := b.wrappersFiles(e)
+	for _, line := range lines {
+		switch {
+		case line.file < first && line.section == "build":
+			line.section = "common"
+		case line.file >= first && line.file < end && slices.Contains(sectionsOf[command], line.section):
+			continue
+		}
+		adapted = append(adapted, line)
+	}
+	return adapted
+}
+
+// wrappersFiles returns the range of rcLine.file that a wrapper has added by --bazelrc, with the files that these import. Both
+// numbers are 0 if there is no such file.
+func (b *Bazel) wrappersFiles(e *Events) (first, end int) {
+	sources := valuesOf(e.original, "rc_source")
+	for _, o := range e.typedStartup {
+		option := gate.FromBazel(o.CombinedForm)
+		name, found := strings.CutPrefix(option, "--bazelrc=")
+		at := slices.IndexFunc(sources, func(source string) bool { return found && isSameFile(source, name) })
+		switch ofUser := slices.Contains(b.Line.Startup, option); {
+		case at < 0:
+		case !ofUser && first == 0:
+			first = at
+			end = len(sources)
+		case ofUser && first > 0:
+			return first, at
+		}
+	}
+	return first, end
+}
+
+func isSameFile(a, b string) bool {
+	one, err := os.Stat(a)
+	if err != nil {
+		return false
+	}
+	other, err := os.Stat(b)
+	return err == nil && os.SameFile(one, other)
 }
 
 func namesRCFile(option string) bool { return strings.HasPrefix(option, "--bazelrc=") }
