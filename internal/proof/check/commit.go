@@ -166,7 +166,7 @@ func (q *inquiry) checkComplete(s *step) {
 	var why string
 	var selects bool
 	if t.recipe != nil && !t.whole && t.top == "" {
-		g := givenTo(t, t.prefix)
+		g := c.givenTo(t, t.prefix)
 		why = c.unlikeJobs(g)
 		if submodule := c.unseenSubmodule(g); submodule != "" {
 			r.addStrictFailure("a submodule is not checked out", fmt.Sprintf("the job of step %s may read the submodule %s, whose files the clone lacks: run git submodule update --init --recursive", s.name(), quoted(submodule)))

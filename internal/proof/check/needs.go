@@ -22,6 +22,8 @@ type commitJob struct {
 	locks   []string          // the lock files that it names
 	outputs []string
 	needs   []need
+	// definedInDir is true if the job's gavel.toml lies in dir.
+	definedInDir bool
 }
 
 // need is an output that a job gets from another job.

@@ -31,6 +31,7 @@ func (c *Checkout) readJobs() {
 
 func commitJobOf(j *jobfile.Job, project string) *commitJob {
 	out := &commitJob{name: j.Name, dir: strings.TrimPrefix(path.Join(project, j.Dir)+"/", "./"), command: j.Command, inputs: j.Inputs}
+	out.definedInDir = path.Clean(j.Dir) == "."
 	out.noGit = j.NoGit
 	out.limited = j.Inputs != nil || j.NoGit
 	for _, o := range j.Options {

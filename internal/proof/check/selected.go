@@ -24,19 +24,31 @@ type given struct {
 }
 
 // givenTo returns what the step of a tree got, if its inputs come from dir.
-func givenTo(t *tree, dir string) given {
+func (c *Checkout) givenTo(t *tree, dir string) given {
 	g := given{recipe: t.recipe, dir: dir, files: map[string]bool{}}
 	for _, in := range t.inputs {
 		if name, ok := in.sourcePath(); ok {
-			g.files[name] = !t.packages[in.sum]
+			g.files[name] = !c.isDownload(dir+name, t.packages[in.sum])
 		}
 	}
 	return g
 }
 
+// isDownload reports whether an input at a path of the commit is a download. listed says that the action has its digest among its
+// packages. That is only the requester's word, so it does not count for a file of the commit.
+func (c *Checkout) isDownload(name string, listed bool) bool {
+	_, committed := c.files[name]
+	return listed && !committed
+}
+
 // pinned reports whether the step had a file that changes with each job of the commit. Its command needs no comparison
 // then, because a step of another commit fails by that file.
 func (g given) pinned() bool { return g.files[".git/HEAD"] || g.files[jobsName] }
+
+// pins is like pinned, for one job. A gavel.toml in the job's directory counts only if it is the one that defines the job.
+func (g given) pins(j *commitJob) bool {
+	return g.files[".git/HEAD"] || g.files[jobsName] && j.definedInDir
+}
 
 // jobsFor returns the jobs that decide about a step's files: those whose command it ran, and the limited jobs that have
 // one of its outputs.
@@ -76,7 +88,7 @@ func (c *Checkout) unlikeJobs(g given) (why string) {
 func (c *Checkout) unlikeJob(j *commitJob, g given, lacking []string) string {
 	job := "job " + quoted(j.name) + " of the commit"
 	whole, marked := len(lacking) == 0, g.recipe.Limits() != nil
-	if whole && (g.pinned() || !j.limited && !marked) {
+	if whole && (g.pins(j) || !j.limited && !marked) {
 		return ""
 	}
 	if !j.ran(g.recipe) || !j.ranNoMore(g.recipe) {
@@ -169,8 +181,8 @@ func (c *Checkout) jobDir(t *tree, votes func(dir string) int, most int) (dir st
 	}
 	best := -1
 	for _, j := range jobs {
-		g := givenTo(t, j.dir)
-		if votes(j.dir) < most && (!j.ran(t.recipe) || g.pinned()) {
+		g := c.givenTo(t, j.dir)
+		if votes(j.dir) < most && (!j.ran(t.recipe) || g.pins(j)) {
 			continue
 		}
 		merit := 2 * votes(j.dir)
@@ -194,13 +206,13 @@ func (c *Checkout) Outdated(r *lineage.Recipe, inputs []lineage.File) bool {
 	for _, p := range r.Packages {
 		downloads[p.Digest.SHA256] = true
 	}
-	files := map[string]bool{}
-	for _, f := range inputs {
-		if name, ok := lineage.SourcePath(r.Beside, f.Path); ok {
-			files[name] = !downloads[f.SHA256]
-		}
-	}
 	return !slices.ContainsFunc(jobs, func(j *commitJob) bool {
+		files := map[string]bool{}
+		for _, f := range inputs {
+			if name, ok := lineage.SourcePath(r.Beside, f.Path); ok {
+				files[name] = !c.isDownload(j.dir+name, downloads[f.SHA256])
+			}
+		}
 		return c.unlikeJobs(given{recipe: r, dir: j.dir, files: files}) == ""
 	})
 }

@@ -95,6 +95,33 @@ func TestAJobWithoutACommitMustHaveHadItsCommand(t *testing.T) {
 	fails(t, f.prove("app"), under(replaceOnce(t, jobs, "gcc", "clang")), `"CC"`)
 }
 
+// The step had a gavel.toml, but not the one that defines its job. Its old command passed.
+func TestOnlyAJobsOwnFileSparesTheComparisonOfItsCommand(t *testing.T) {
+	const inner = "[jobs.other]\ncommand = 'true'"
+	jobs := replaceOnce(t, selectingJob, "inputs =", `dir = "part" #`)
+	f := newFarm(t)
+	f.Alone(twice, task{In: files{"a.c": "a", "gavel.toml": inner}, Out: files{"app": "app"}, Change: withCC})
+	under := func(jobs string) Options {
+		checkout, _ := checkoutWithJobs(jobs, files{"part/a.c": "a", "part/gavel.toml": inner})
+		return Options{Cluster: &f.World.Cluster, Checkout: checkout}
+	}
+	passes(t, f.prove("app"), under(jobs))
+	fails(t, f.prove("app"), under(replaceOnce(t, jobs, `"make"`, `"ninja"`)), "has another command")
+}
+
+func TestAFileOfTheCommitDoesNotPassAsADownload(t *testing.T) {
+	checkout, _ := checkoutWithJobs(selectingJob, files{"src/a.c": "a", "debug.c": "debug"})
+	source := lineage.File{Path: "src/a.c", Digest: lineage.Digest{SHA256: lineage.Sum{1}}}
+	for name, outdated := range map[string]bool{"debug.c": true, "fetched.c": false} {
+		extra := lineage.File{Path: name, Digest: lineage.Digest{SHA256: lineage.Sum{2}}}
+		r := &lineage.Recipe{Argv: []string{"make", "app"}, Outputs: []string{"app"}, Env: []attest.EnvVar{{Name: "CC", Value: "gcc"}}}
+		r.Packages = append(r.Packages, attest.Dependency{Digest: attest.Digest{SHA256: extra.SHA256}})
+		if got := checkout.Outdated(r, []lineage.File{source, extra}); got != outdated {
+			t.Errorf("with the package %s the step is outdated: %v", name, got)
+		}
+	}
+}
+
 func TestAJobsProgramMayComeFromTheImagesWorkingDirectory(t *testing.T) {
 	checkout, _ := checkoutWithJobs(replaceOnce(t, selectingJob, `"make"`, `"./gen"`), files{"src/a.c": "a"})
 	f := newFarm(t)
