@@ -35,6 +35,8 @@ type Place struct {
 	Silo                            string   // a cache namespace; actions in different silos do not share results
 	Pool, Kind                      string   // the required pool and build.Terms.Kind; by default the pool of the client's order, and any kind
 	Warnings                        []string // warnings for the client about ignored properties
+	// Logs has patterns of path.Match. An output whose path ends in a match becomes one of Action.Reports.
+	Logs []string
 }
 
 // Routed reports whether the client's platform properties ask for a particular pool or machine kind.
@@ -121,6 +123,9 @@ func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *A
 		return nil, err
 	}
 	a.Test = a.Annexed && a.runsTest() // runsTest must not see the image's variables, which are added below
+	if err := a.declareLogs(at.Logs); err != nil {
+		return nil, err
+	}
 	further := at.Env
 	if a.Annexed && a.Root != build.PlatformHost {
 		further = slices.Concat(further, imageLocale)

@@ -24,8 +24,9 @@ type checkedResult struct {
 	blobs  []blob             // of its outputs, in directories too
 	// streams are the blobs of standard output and standard error. Only the result's owner and its team may read them.
 	streams []blob
-	// public is true if accounts outside the team may get the result once it is verified. It is false for test reports. It
-	// is also false if an output is missing, because only the requesting client knows whether that is acceptable.
+	// public is true if accounts outside the team may get the result once it is verified. It is false for test reports and
+	// declared logs. It is also false if an output is missing, because only the requesting client knows whether that is
+	// acceptable.
 	public bool
 }
 
@@ -110,7 +111,7 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 	} else if len(missing) > 0 {
 		return nil, fmt.Errorf("its stdout or stderr blob %s has not been uploaded", missing[0])
 	}
-	c.public = c.public && !p.Action.Test && hasAll(m, p.Action.Outputs)
+	c.public = c.public && !p.Action.Test && len(p.Action.Reports) == 0 && hasAll(m, p.Action.Outputs)
 	pipeline.Describe(got.ExecutionMetadata, false, pipeline.ComparedOf(p.Action, m, b.StreamsCompared(), row))
 	return c, nil
 }

@@ -167,6 +167,7 @@ func (s *Server) outcomeOf(ctx context.Context, who reader, d cas.Digest, p *pip
 	if err != nil {
 		return nil, err
 	}
-	made.ExecutionMetadata = r.ExecutionMetadata
+	made.ExecutionMetadata = trustedMetadata(r.ExecutionMetadata)
+	pipeline.Describe(made.ExecutionMetadata, false, pipeline.ComparedOf(p.Action, m, b.StreamsCompared(), row))
 	return &outcome{made, who.author(), p.Action.Test}, nil
 }

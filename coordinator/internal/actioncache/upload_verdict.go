@@ -96,8 +96,10 @@ func (s uploads) applyVerdict(ctx context.Context, who reader, q Query, n name, 
 		return err // only a verified result says anything about another
 	}
 	outputs, test := &repb.ActionResult{ExitCode: o.result.ExitCode}, o.test || hasReport(o.result)
+	logs := pipeline.LogsOf(o.result)
 	if !test {
 		outputs = proto.CloneOf(o.result)
+		dropLogs(outputs, logs)
 		outputs.StdoutDigest, outputs.StderrDigest = nil, nil
 	}
 	farm, err := s.listingOf(ctx, who.id, false, outputs)
@@ -110,13 +112,13 @@ func (s uploads) applyVerdict(ctx context.Context, who reader, q Query, n name, 
 			copyVerdict(j, u.withdrawal)
 		} else {
 			var decided bool
-			if j.Differs, decided = s.difference(ctx, n, &u.upload, farm, test); !decided {
+			if j.Differs, decided = s.difference(ctx, n, &u.upload, farm, test, logs); !decided {
 				continue
 			}
 			j.Build, j.Row = id[:], int32(row)
 			if j.Differs != "" {
 				if !test {
-					j.Wrong = s.wrongFiles(ctx, n, &u.upload, farm)
+					j.Wrong = s.wrongFiles(ctx, n, &u.upload, farm, logs)
 				}
 				if j.Command = u.Command; j.Command == nil {
 					j.Command = s.describe(ctx, who.id, n).command
@@ -172,9 +174,24 @@ func hasReport(r *repb.ActionResult) bool {
 	})
 }
 
+// dropLogs removes the declared logs from a result, because they may differ between honest runs.
+func dropLogs(r *repb.ActionResult, logs []string) {
+	r.OutputFiles = withoutPaths(r.OutputFiles, logs)
+	r.OutputDirectories = withoutPaths(r.OutputDirectories, logs)
+	r.OutputSymlinks = withoutPaths(r.OutputSymlinks, logs)
+	//lint:ignore SA1019 clients of REAPI 2.0 list links here
+	for _, links := range []*[]*repb.OutputSymlink{&r.OutputFileSymlinks, &r.OutputDirectorySymlinks} {
+		*links = withoutPaths(*links, logs)
+	}
+}
+
+func withoutPaths[O interface{ GetPath() string }](outputs []O, paths []string) []O {
+	return slices.DeleteFunc(outputs, func(o O) bool { return slices.Contains(paths, path.Clean(o.GetPath())) })
+}
+
 // difference describes how an upload differs from the farm's result, or returns "" if they agree. For a test, only the
 // exit code is compared. decided is false if the comparison is inconclusive.
-func (s uploads) difference(ctx context.Context, n name, u *upload, farm *listing, test bool) (differs string, decided bool) {
+func (s uploads) difference(ctx context.Context, n name, u *upload, farm *listing, test bool, logs []string) (differs string, decided bool) {
 	r := &repb.ActionResult{}
 	switch err := proto.Unmarshal(u.Result, r); {
 	case err != nil:
@@ -184,6 +201,7 @@ func (s uploads) difference(ctx context.Context, n name, u *upload, farm *listin
 	case test, u.Content == farm.sum():
 		return "", true
 	}
+	dropLogs(r, logs)
 	theirs, err := s.listingOf(ctx, u.Owner, n.blake3, r)
 	if err != nil { // its blobs may be gone
 		return "its outputs differ", !farm.hasLinks()
@@ -198,11 +216,12 @@ const maxWrongFiles, maxWrongPathBytes = 1000, 200
 
 // wrongFiles returns the files of an upload whose content appears nowhere in the farm's result. Empty files are
 // ignored. It returns nil if one of the upload's blobs is gone.
-func (s uploads) wrongFiles(ctx context.Context, n name, u *upload, farm *listing) (wrong []*gavelv1.UploadedFile) {
+func (s uploads) wrongFiles(ctx context.Context, n name, u *upload, farm *listing, logs []string) (wrong []*gavelv1.UploadedFile) {
 	r := &repb.ActionResult{}
 	if proto.Unmarshal(u.Result, r) != nil {
 		return nil
 	}
+	dropLogs(r, logs)
 	theirs, err := s.listingOf(ctx, u.Owner, n.blake3, r)
 	if err != nil {
 		return nil

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc/codes"
@@ -27,8 +29,8 @@ type Opener func(context.Context) ([]byte, error)
 // ResultOf converts a command's result to a REAPI ActionResult. It also returns the Tree messages that the result refers to, and
 // the digests of all output files. `run` holds the side outputs, and is nil if the farm's rules have none.
 func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.ActionResult, trees map[cas.Digest][]byte, files []cas.Digest, err error) {
-	if run != nil && len(m.Outputs) == 0 { // use the side outputs: test reports, or the files written before a timeout
-		m = &build.Manifest{Status: m.Status, ExitCode: m.ExitCode, Signal: m.Signal, Outputs: run.Files}
+	if run != nil && len(run.Files) > 0 {
+		m = withSideOutputs(m, run.Files)
 	}
 	if r, trees, err = a.Result(m); err != nil || run == nil {
 		return r, trees, filesOf(m), err
@@ -38,6 +40,15 @@ func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.Acti
 		r.ExitCode = 1
 	}
 	return r, trees, filesOf(m), nil
+}
+
+// withSideOutputs returns a result that also has the files that no other machine has compared: a test's reports, declared
+// logs, or the files written before a timeout. A side output never replaces a file of the result.
+func withSideOutputs(m *build.Manifest, side []build.Output) *build.Manifest {
+	all := slices.Concat(m.Outputs, side)
+	slices.SortStableFunc(all, func(a, b build.Output) int { return strings.Compare(a.Path, b.Path) })
+	all = slices.CompactFunc(all, func(a, b build.Output) bool { return a.Path == b.Path })
+	return &build.Manifest{Status: m.Status, ExitCode: m.ExitCode, Signal: m.Signal, Outputs: all}
 }
 
 // readAnnex reads a build's side outputs. It returns one run for each row of a shift, or one run for a single action.

@@ -19,6 +19,8 @@ import (
 type Compared struct {
 	Stdout, Stderr bool // other machines printed the same bytes
 	Reports        bool // the output files were NOT compared, because they are test reports or the command hit a limit
+	// Logs are the outputs that were NOT compared, because the client has declared them as logs.
+	Logs []string
 }
 
 // ComparedOf returns which parts of one result were compared between machines. `all` is the build's streams_compared field, which
@@ -28,7 +30,7 @@ func ComparedOf(a *action.Action, m *build.Manifest, all []byte, row int) *Compa
 	if row = max(0, row); row < len(all) {
 		streams = all[row]
 	}
-	return &Compared{streams&annex.StdoutCompared != 0, streams&annex.StderrCompared != 0, a.Test || m.Status.ResourceLimit()}
+	return &Compared{streams&annex.StdoutCompared != 0, streams&annex.StderrCompared != 0, a.Test || m.Status.ResourceLimit(), a.Reports}
 }
 
 // Describe sets a result's auxiliary metadata: the location of the proof, whether the result is provisional, and (if c
@@ -41,6 +43,11 @@ func Describe(m *repb.ExecutedActionMetadata, provisional bool, c *Compared) {
 	list := new(repb.Platform)
 	add := func(name, value string) {
 		list.Properties = append(list.Properties, &repb.Platform_Property{Name: "gavel-" + name, Value: value})
+	}
+	if c != nil {
+		for _, log := range c.Logs {
+			add("log", log)
+		}
 	}
 	if id, row, err := BuildOf(m.Worker); err == nil && row < 0 {
 		add("proof", fmt.Sprintf("%x", id))
@@ -72,7 +79,7 @@ func described(m *repb.ExecutedActionMetadata) *repb.Platform {
 func MarkNotReproducible(m *repb.ExecutedActionMetadata) {
 	list := described(m)
 	list.Properties = append(list.Properties, &repb.Platform_Property{Name: reproducibleProperty, Value: "false"})
-	slices.SortFunc(list.Properties, func(a, b *repb.Platform_Property) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(list.Properties, func(a, b *repb.Platform_Property) int { return strings.Compare(a.Name, b.Name) })
 	packed, _ := anypb.New(list) // fails only for text that is not UTF-8
 	m.AuxiliaryMetadata = []*anypb.Any{packed}
 }
@@ -82,4 +89,14 @@ func IsNotReproducible(r *repb.ActionResult) bool {
 	return slices.ContainsFunc(described(r.GetExecutionMetadata()).Properties, func(p *repb.Platform_Property) bool {
 		return p.Name == reproducibleProperty && p.Value == "false"
 	})
+}
+
+// LogsOf returns the clean paths of the outputs that Describe has marked as logs.
+func LogsOf(r *repb.ActionResult) (logs []string) {
+	for _, p := range described(r.GetExecutionMetadata()).Properties {
+		if p.Name == "gavel-log" {
+			logs = append(logs, p.Value)
+		}
+	}
+	return logs
 }

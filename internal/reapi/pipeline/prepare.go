@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
@@ -12,6 +13,7 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/proof/lineage"
 	"gavel/internal/reapi/platform"
 )
 
@@ -74,15 +76,19 @@ func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []b
 	if what := inputs.Unusual(); what != "" && !a.Annexed {
 		return nil, fmt.Errorf("%w: the inputs have %s; %s", action.ErrMalformed, what, action.NeedsRules9)
 	}
+	if i := slices.IndexFunc(a.Reports, lineage.WrittenByBazel); i >= 0 { // a check would take such an input for Bazel's own
+		return nil, fmt.Errorf("%w: the output %q cannot be a log, because Bazel writes files of such names itself: give %s a narrower pattern", action.ErrMalformed, a.Reports[i], platform.LogsProperty)
+	}
+	outputs := a.Declared()
 	// The working directory may be missing only if the command has outputs. It is then added below.
-	if is := inputs.TypeOf(a.WorkDir); a.WorkDir != "" && is != tree.Dir && (is != 0 || len(a.Outputs) == 0) {
+	if is := inputs.TypeOf(a.WorkDir); a.WorkDir != "" && is != tree.Dir && (is != 0 || len(outputs) == 0) {
 		return nil, fmt.Errorf("%w: the working directory %q is not a directory in the input root", action.ErrMalformed, a.WorkDir)
 	}
 	leading := []string{}
 	if a.OutputsAtRoot && a.WorkDir != "" {
 		leading = append(leading, a.WorkDir)
 	}
-	for _, out := range a.Outputs {
+	for _, out := range outputs {
 		if _, err := tree.NewComponent(path.Base(out)); err != nil && out != "." {
 			return nil, fmt.Errorf("%w: invalid output path: %w", action.ErrMalformed, err)
 		}
@@ -91,7 +97,7 @@ func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []b
 		}
 	}
 	var m repb.Action
-	p := &Prepared{Action: a, InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries + outputWeight*int64(len(a.Outputs)), files: inputs.Files, inputTree: inputs, cacheless: proto.Unmarshal(raw, &m) != nil || m.DoNotCache}
+	p := &Prepared{Action: a, InputBytes: inputs.Totals.Bytes, inputs: inputs.Totals.Entries + outputWeight*int64(len(outputs)), files: inputs.Files, inputTree: inputs, cacheless: proto.Unmarshal(raw, &m) != nil || m.DoNotCache}
 	if a.InputRoot, p.Blobs, err = inputs.WithDirectories(leading); err != nil {
 		return nil, fmt.Errorf("%w: %w", action.ErrMalformed, err)
 	}

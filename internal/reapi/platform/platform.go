@@ -126,6 +126,9 @@ func (r *propertyParser) read(properties []*repb.Platform_Property) error {
 // applyProperty applies one property, as the platform table defines it.
 func (r *propertyParser) applyProperty(name, value string) (err error) {
 	row := findRow(r.Settings.Rows, name, value)
+	if declaresLogs(name, row) {
+		return r.takeLogs(value)
+	}
 	if row == nil {
 		return fmt.Errorf("the platform property %.100q is unknown on this farm. If it does not affect results, %s; gavel platform set --help lists the other ways to treat a property", name, r.adminAdvice("set", name, "ignore"))
 	}
