@@ -77,6 +77,7 @@ func (b *batch) add(ctx context.Context, r *indexedRun) error {
 			b.put(bucketMade, []byte(path), file[:], r.Account[:8], []byte{r.rank()}, newestFirst[:])
 		}
 	}
+	b.addLogs(r)
 	var uses []node
 	for _, id := range r.worker {
 		uses = append(uses, workerNode(id))

@@ -39,6 +39,7 @@ type fakeStep struct {
 	outputs []string
 	forged  []string // what the builder gave early in their place; nil if it was honest
 	purl    string
+	logs    []string
 	dir     string // of the outputs; ends with a slash
 
 	lineage.Step // these are set by settle
@@ -153,6 +154,8 @@ func (f *fakeFarm) settle(o order, steps ...*fakeStep) {
 	var actions []*action.Action
 	for i, s := range steps {
 		a := &action.Action{Argv: []string{"make", fmt.Sprint(s.inputs)}, Outputs: []string{"out"}, Root: root, InputRoot: f.directory(s.inputs), TimeoutMillis: 1000}
+		a.Reports = s.logs
+		a.Annexed = s.logs != nil
 		if s.purl != "" {
 			a.WorkDir, a.DependencyRoot, a.Dependencies = attest.SourceDir, cas.Empty, []attest.Dependency{{URL: s.purl, Digest: attest.Digest{SHA256: sumOf("package"), SizeBytes: 7}}}
 		}

@@ -28,6 +28,20 @@ func (b *batch) addDisputed(r *indexedRun) {
 	}
 }
 
+// addLogs indexes the outputs that a delivered run has declared as logs. No result has their digests, so they are found by
+// their paths alone. A query by a log's digest finds nothing.
+func (b *batch) addLogs(r *indexedRun) {
+	if r.action == nil || r.Refuted {
+		return
+	}
+	newestFirst := r.key.inverted()
+	for _, log := range r.action.Reports {
+		if name := lineage.LogAt(log).Name(); lineage.Generated(log) {
+			b.put(bucketMade, []byte(log), name[:], r.Account[:8], []byte{r.rank()}, newestFirst[:])
+		}
+	}
+}
+
 // namesOf returns the keys under which the index lists the outputs of the result m, each with its output's path. Every
 // file has its digest as a key. If several files have the same digest, the first path is used. An output of Bazel has a
 // second key, from lineage.Output.Name. Each whole output has its names too. m may be nil.

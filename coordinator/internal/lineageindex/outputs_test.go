@@ -48,3 +48,16 @@ func TestADisputedAnswerIsFoundOnlyByItsPath(t *testing.T) {
 		t.Errorf("by its path the answer has the makers %+v, and by its digest %+v", byPath, makers(sumOf("old")))
 	}
 }
+
+// Bazel keeps a log from an earlier run, and no result lists it.
+func TestADeclaredLogIsFoundByItsPath(t *testing.T) {
+	const dir = "bazel-out/k8-fastbuild/bin/"
+	f := newFakeFarm(t)
+	f.settle(order{account: 1, worker: 1}, &fakeStep{outputs: []string{"right"}, forged: []string{"wrong"}, dir: dir, logs: []string{dir + "build.log"}})
+	x := f.index()
+	for name, want := range map[lineage.Output]int{lineage.LogAt(dir + "build.log"): 1, lineage.LogAt(dir + "out0"): 0, {Path: dir + "build.log"}: 0} {
+		if found := must(x.makers(name.Name(), build.ID{1}, func(owner) bool { return true })); len(found) != want || want == 1 && found[0].Refuted {
+			t.Errorf("%v has the makers %+v, want %d", name, found, want)
+		}
+	}
+}

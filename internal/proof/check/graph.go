@@ -35,6 +35,7 @@ type graph struct {
 	usedBlob     map[lineage.Sum]bool
 	shared       [2]*tree // the trees that steps share: [1] for Bazel, [0] for other Remote Execution clients
 	trees        []*tree
+	logs         lineage.LogSet // of the steps that the file depends on
 }
 
 type step struct {
@@ -81,6 +82,8 @@ type input struct {
 	sizeBytes int64
 	// otherMode says that the input differs from the commit's file only in its executable bit.
 	otherMode bool
+	// log says that a step of the proof has declared the input as a log.
+	log bool
 	// An input that is no file stands in for an empty directory, or for the output of the job with the name neededJob.
 	emptyDirectory bool
 	neededJob      string
@@ -227,9 +230,10 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 	if err := g.use(s.action.Digest, r.Command.SHA256); err != nil {
 		return err
 	}
-	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Packages)) / 16); err != nil { // 16 of these cost one directory entry
+	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Reports) + len(r.Packages)) / 16); err != nil { // 16 of these cost one directory entry
 		return err
 	}
+	g.logs.Add(r.Logs()...)
 	s.tree = g.treeOf(s)
 	for i := 1; !s.tree.bazel && r.WorkDir != "" && i <= min(len(r.WorkDir), lineage.MaxPathBytes); i++ {
 		if i == len(r.WorkDir) || r.WorkDir[i] == '/' {

@@ -133,6 +133,8 @@ func (q *inquiry) describeFault(in *input) string {
 	switch {
 	case in.class == classFaulty:
 		return cameFrom(in.made)
+	case in.log:
+		return "is unexplained: it is a declared log, which no other machine compares. " + in.pinHint()
 	case in.neededJob != "":
 		return fmt.Sprintf("must be the whole output of the needed job %s, but no step of the proof made exactly that. %s", quoted(in.neededJob), proveAgain)
 	case in.class == classUnmade:

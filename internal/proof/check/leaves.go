@@ -51,6 +51,7 @@ func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, input
 	}
 	for _, t := range g.trees {
 		for _, in := range slices.Concat(t.inputs, t.standIns) {
+			in.log = g.logs.Find(in.path) != "" && !in.madeAtItsPath()
 			if in.class = in.classify(checkout); in.class == classMade {
 				in.needs = []*node{&in.made.node}
 			}
@@ -78,13 +79,16 @@ func adoptLinks(inputs []*input) {
 		}
 	}
 	for _, in := range inputs {
-		if c, ok := originals[in.identity]; ok && (in.class == classUnexplained || in.class == classRunfile) && generated(in.path) {
+		if c, ok := originals[in.identity]; ok && (in.class == classUnexplained || in.class == classRunfile) && generated(in.path) && !in.log {
 			in.class = c
 		}
 	}
 }
 
 func (in *input) classify(checkout *Checkout) class {
+	if in.log { // its worker may have left it empty, or copied a source or another step's output
+		return classUnexplained
+	}
 	if c := in.compare(checkout); (c == classSource || c == classRewritten) && !in.madeAtItsPath() {
 		return c
 	}

@@ -145,7 +145,7 @@ type commandID struct {
 }
 
 func commandOf(s *walk.Step) commandID {
-	return commandID{strings.Join(s.Recipe.Outputs, "\x00"), s.Recipe.Test}
+	return commandID{strings.Join(s.Recipe.Declared(), "\x00"), s.Recipe.Test}
 }
 
 // repeatedCommands returns the commands for which this run of Bazel got at least one result that is neither refuted nor
@@ -221,6 +221,9 @@ func (j *judging) judgeUploads(wrong map[lineage.Sum]string) {
 // machines confirm the result.
 func (j *judging) judgeAnswer(a *Answer, s *walk.Step) Finding {
 	f := Finding{Answer: a, Step: s, Target: a.Target, Outputs: s.Recipe.Outputs, Lacks: j.unconfirmed(s.Assurance)}
+	if len(f.Outputs) == 0 {
+		f.Outputs = s.Recipe.Logs()
+	}
 	r, told := j.runsOf(s), sumOf(s.Result)
 	if a.Early != nil {
 		f.Outvoted = a.Early.Result != told || s.Result == nil

@@ -27,12 +27,12 @@ func (j *judging) noteOutvoted(s *walk.Step) {
 }
 
 // countFinding updates the report's count of the machines that vouch for the weakest step. If fewer machines vouch for
-// the result in f, the count drops to that number. A result that no step on the farm made has 0 machines. Findings that
-// are Refuted, Flaky or Once, or that only blame an input, leave the count unchanged.
+// the result in f, the count drops to that number. A log, or a result that no step on the farm made, has 0 machines.
+// Findings that are Refuted, Flaky or Once, or that only blame an input, leave the count unchanged.
 func (j *judging) countFinding(f Finding) {
 	switch {
 	case f.With != "", f.Kind == Refuted, f.Kind == Flaky, f.Kind == Once:
-	case f.Step == nil:
+	case f.Step == nil, f.Kind == Log:
 		j.lowerCount(assurance.Count{})
 	default:
 		j.lowerCount(f.Step.Assurance.Count)

@@ -44,6 +44,7 @@ type fakeFarm struct {
 	steps  []*fakeStep
 	silent string
 	calls  int
+	logs   []string // that the next step declares
 }
 
 // fakeStep is a build of one action.
@@ -51,6 +52,7 @@ type fakeStep struct {
 	lineage.Step
 	lineage.Checked
 	action  lineage.Sum
+	logs    []string
 	refuted bool // the result is an early answer that the verdict did not uphold
 }
 
@@ -64,13 +66,16 @@ func (f *fakeFarm) run(command string, in, out files, is assurance.Assurance) *f
 			name, value, _ := strings.Cut(a.Argv[0], "=")
 			a.Env = append(a.Env, attest.EnvVar{Name: name, Value: value})
 		}
+		a.Reports = f.logs
+		a.Annexed = a.Annexed || f.logs != nil
 		if strings.HasSuffix(command, "test") {
 			a.Test = true
 			a.Annexed = true
 			a.Outputs = []string{logDir(command) + "/test.xml"}
 		}
 	}}
-	s := &fakeStep{action: task.Action(f.blobs).Digest.Sum()}
+	s := &fakeStep{action: task.Action(f.blobs).Digest.Sum(), logs: f.logs}
+	f.logs = nil
 	s.Step = lineage.Step{Build: sha256.Sum256(fmt.Append(nil, len(f.steps))), Row: lineage.Alone}
 	s.Checked = lineage.Checked{Assurance: is, Result: prooftest.Manifest(out, 0)}
 	f.steps = append(f.steps, s)
@@ -114,9 +119,17 @@ func (f *fakeFarm) Producers(_ context.Context, sums []lineage.Sum, _ ...lineage
 }
 
 func (f *fakeFarm) Makers(_ context.Context, outputs []lineage.Output) ([]lineage.Producer, error) {
-	return f.producers(func(o build.Output) bool {
+	found := f.producers(func(o build.Output) bool {
 		return slices.Contains(outputs, lineage.Output{Path: o.Path, Sum: o.Digest})
-	}), nil
+	})
+	for _, s := range f.steps {
+		for _, log := range s.logs {
+			if name := lineage.LogAt(log); slices.Contains(outputs, name) {
+				found = append(found, lineage.Producer{Step: s.Step, File: name.Sum, Path: log, Assurance: s.Assurance, Own: true, Readable: true})
+			}
+		}
+	}
+	return found, nil
 }
 
 func (f *fakeFarm) SilentCoordinator() string { return f.silent }
@@ -153,7 +166,7 @@ func (f *fakeFarm) check(p *lineage.Proof) (map[lineage.Step]lineage.Checked, er
 	return checked, nil
 }
 
-var kindNames = map[Kind]string{Refuted: "refuted", Weak: "weak", NotReproducible: "varies", Local: "local", Outdated: "outdated", Uploaded: "uploaded", Flaky: "flaky", Once: "once"}
+var kindNames = map[Kind]string{Refuted: "refuted", Weak: "weak", NotReproducible: "varies", Local: "local", Outdated: "outdated", Uploaded: "uploaded", Flaky: "flaky", Once: "once", Log: "log"}
 
 // wants judges a question. want has the findings, each as "KIND OUTPUT" or "KIND OUTPUT with INPUT", then the excused targets, and
 // then "incomplete: " with a part of the reason. They are joined by commas.

@@ -107,6 +107,8 @@ const (
 	Flaky
 	// Once marks a test that ran only once, because the user asked for that.
 	Once
+	// Log marks a declared log that is shipped, or that a step has read.
+	Log
 )
 
 // Finding is a result that is not confirmed.
@@ -144,6 +146,9 @@ type Report struct {
 	Excused map[string]int
 	// Unexplained are the paths of generated inputs that no step made. Without a graph, the gate cannot tell whether Bazel wrote them.
 	Unexplained []string
+	// Logs are the sorted paths of the declared logs that the client got, and whose bytes nobody has verified. With a Shipment,
+	// they are only those of output groups that ship nothing.
+	Logs []string
 	// Commands counts the commands that the shipment's files and tests depend on.
 	Commands int
 	// Count says how many machines and operators vouch for the weakest step. It is nil if there is no step. It leaves out
@@ -193,11 +198,13 @@ func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Re
 		j.report.Unexplained = j.survey.Unexplained()
 		if err == nil {
 			j.countBelow(steps)
+			j.judgeLogsOfAnswers(ctx, steps)
 		}
 	} else if err == nil {
 		j.judgeShipment(ctx, twins)
 	}
 	slices.SortStableFunc(j.report.Findings, func(a, b Finding) int { return cmp.Compare(min(len(a.With), 1), min(len(b.With), 1)) })
+	j.report.Logs = sortedSet(j.report.Logs)
 	j.report.Repair = j.repairs.result()
 	return &j.report, ctx.Err()
 }

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -62,6 +63,8 @@ type derivation struct {
 	uncompared bool
 	// copied is true if Bazel made the file by copying its input locally.
 	copied bool
+	// log is true if the step declares the file as a log, so that it vouches for none of its bytes.
+	log bool
 }
 
 // fresh reports whether the derivation and its input directories match the current workspace. It does not examine the
@@ -112,8 +115,11 @@ func (j *judging) judgeShipment(ctx context.Context, twins []*walk.Step) {
 		shipped[n] = f.artifact
 		all.need(n)
 	}
+	absent := map[*node]*artifact{}
 	for _, a := range g.Shipment.absent {
-		all.need(g.current(a))
+		n := g.current(a)
+		absent[n] = a
+		all.need(n)
 	}
 	for _, a := range g.Shipment.ifAnswered {
 		if len(g.recorded[a.path]) > 0 {
@@ -133,7 +139,7 @@ func (j *judging) judgeShipment(ctx context.Context, twins []*walk.Step) {
 	g.checkNamedLikeBazels(ctx)
 	for _, n := range all.needs {
 		g.rate(n)
-		g.reportOn(n)
+		g.reportOn(g.setLogAside(n, cmp.Or(shipped[n], absent[n])))
 		if a := shipped[n]; a != nil && n.action == nil && n.rating == ratedStale {
 			g.repairs.ask(a.maker)
 		}
@@ -170,6 +176,9 @@ func (g *graphWalk) record(s *walk.Step) {
 	}
 	for name := range g.outputsOf(s) {
 		g.recorded[name] = append(g.recorded[name], s)
+	}
+	for _, log := range s.Recipe.Logs() {
+		g.recorded[log] = append(g.recorded[log], s)
 	}
 }
 
@@ -241,6 +250,7 @@ func (g *graphWalk) explainByRecord(ctx context.Context, nodes []*node) (unexpla
 			steps = append(steps, g.recorded[o.Path]...)
 		}
 		g.addDerivations(n, steps)
+		g.addLogDerivations(n, g.recorded[n.output()])
 	}
 	g.readHeaders(ctx)
 	for _, n := range nodes {
@@ -287,6 +297,9 @@ func (g *graphWalk) explainByFarm(ctx context.Context, nodes []*node) error {
 		g.explainBy(n, makers)
 	}
 	g.readHeaders(ctx)
+	if err := g.findLogs(ctx, nodes); err != nil {
+		return err
+	}
 	if err := g.findPathMapping(ctx, nodes); err != nil {
 		return err
 	}
@@ -309,11 +322,12 @@ func isDoubtful(p lineage.Producer) bool {
 
 func (g *graphWalk) explainBy(n *node, makers map[lineage.Output][]lineage.Producer) {
 	var steps []*walk.Step
+	var disputes []lineage.Producer
 	for _, name := range n.names() {
 		for _, p := range makers[name] {
 			disputed := p.Own && p.Assurance.Verdict == assurance.NotReproducible && !p.Assurance.Withdrawn
 			if disputed {
-				n.disputed = &p
+				disputes = append(disputes, p)
 			}
 			switch {
 			case isDoubtful(p) && disputed:
@@ -325,6 +339,11 @@ func (g *graphWalk) explainBy(n *node, makers map[lineage.Output][]lineage.Produ
 		}
 	}
 	g.addDerivations(n, steps)
+	for _, p := range disputes {
+		if !g.predatesLog(p.Step, n) {
+			n.disputed = &p
+		}
+	}
 }
 
 // addDerivations records each of the given steps as a possible origin (derivation) of n. It skips a step that is

@@ -14,6 +14,7 @@ type rating uint8
 
 const (
 	ratedConfirmed rating = iota
+	ratedLog              // all steps are confirmed, but a file is a declared log
 	ratedUnconfirmed
 	ratedUnknown
 	ratedRefuted
@@ -70,7 +71,10 @@ func (g *graphWalk) rateDerivation(n *node, d *derivation) rating {
 	switch flaw := g.flawOf(n, d); {
 	case flaw.Kind == Refuted:
 		r = ratedRefuted
-	case flaw.Kind != 0 && !g.Shipment.excuses(n.action.target, flaw.Kind):
+	case flaw.Kind == 0 || g.Shipment.excuses(n.action.target, flaw.Kind):
+	case flaw.Kind == Log:
+		r = ratedLog
+	default:
 		r = ratedUnconfirmed
 	}
 	for _, need := range d.needs {
@@ -103,6 +107,8 @@ func (g *graphWalk) flawOf(n *node, d *derivation) Finding {
 	default:
 		if f.Lacks = g.lacks(d.step.Assurance); f.Lacks != nil {
 			f.Kind = kindOf(f.Lacks)
+		} else if d.log {
+			f.Kind = Log
 		} else if d.uncompared && g.Shipment.run != nil {
 			f.Kind = Outdated
 			f.Why = "it is from an earlier build, and the graph lacks a part of its command"
@@ -157,6 +163,9 @@ func (g *graphWalk) reportDerivation(n *node) {
 	if n.disputed != nil && flaw.Kind != Refuted && flaw.Kind != NotReproducible {
 		flaw.Kind = NotReproducible
 		flaw.Step = stepOf(n, n.disputed)
+	}
+	if flaw.Kind == Log {
+		flaw.Why = g.Shipment.whyNoLog(n.path)
 	}
 	if flaw.Kind != 0 {
 		g.addCause(n, flaw)

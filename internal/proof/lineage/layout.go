@@ -28,7 +28,7 @@ func (r *Recipe) Workspace() string {
 		rest, ok := strings.CutPrefix(output, r.WorkDir+"/")
 		return ok && Generated(rest)
 	}
-	if !slices.ContainsFunc(r.Outputs, generated) {
+	if !slices.ContainsFunc(r.Outputs, generated) && !slices.ContainsFunc(r.Reports, generated) {
 		return ""
 	}
 	return r.WorkDir

@@ -25,8 +25,10 @@ type Recipe struct {
 	Source             string // git+URL@COMMIT if the requester says that the inputs are that commit's tree
 	// Packages lists the packages that were fetched for a lock file. Beside is true if the input root consists of the
 	// directories attest.SourceDir and attest.DependenciesDir.
-	Packages      []attest.Dependency
-	Beside        bool
+	Packages []attest.Dependency
+	Beside   bool
+	// Reports are the paths that the command may write besides its outputs. Nobody compares them.
+	Reports       []string
 	OutputsAtRoot bool // outputs are relative to the input root, not to WorkDir
 	Test          bool // only the exit status is compared
 	hasRows       bool // the platform says so, and workers that know no shifts refuse that
@@ -162,6 +164,8 @@ func (r *Recipe) readPlatform(raw []byte) error {
 			r.OutputsAtRoot = text == "root"
 		case "annex":
 			r.Test = text == "reports"
+		case "report":
+			r.Reports = append(r.Reports, text)
 		case "rows":
 			r.hasRows = true
 		case "dependencies":
