@@ -78,6 +78,7 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 	if err := l.judge(ctx, f.evidence(), f.checker(), out); err != nil {
 		return nil, err
 	}
+	f.nameDifferences(ctx, out)
 	return out, nil
 }
 

@@ -103,6 +103,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	if err := l.judge(ctx, f.evidence(), f.checker(), out); err != nil {
 		return nil, err
 	}
+	f.nameDifferences(ctx, out)
 	return out, nil
 }
 

@@ -100,6 +100,7 @@ func (l *checkList) judge(ctx context.Context, farm gate.Farm, checker walk.Chec
 	}
 	out.Unchecked = len(out.NotReproducible)
 	out.Unexplained = report.Unexplained
+	out.Logs = report.Logs
 	out.Count = report.Count
 	for worker, builds := range report.Outvoted {
 		var ids []string
@@ -143,7 +144,7 @@ func (c *Confirmed) addFinding(f gate.Finding, from origin, mayBeFlaky bool) {
 	switch {
 	case f.Kind == gate.Refuted:
 		c.Fallen = append(c.Fallen, fallen(f, x, from))
-	case f.With != "", f.Kind == gate.Weak, f.Kind == gate.Local, f.Kind == gate.Outdated:
+	case f.With != "", f.Kind == gate.Weak, f.Kind == gate.Local, f.Kind == gate.Outdated, f.Kind == gate.Log:
 		c.NotRebuilt = append(c.NotRebuilt, x)
 	case f.Kind == gate.Once:
 		c.TestsOnce++
@@ -178,6 +179,8 @@ func causeOf(f gate.Finding) (cause, why string) {
 		return CauseLocal, cmp.Or(f.Why, "no worker made it")
 	case f.Kind == gate.Outdated:
 		return CauseOutdated, cmp.Or(f.Why, "it is old")
+	case f.Kind == gate.Log:
+		return CauseLog, cmp.Or(f.Why, "it is a declared log, which no other machine compares")
 	case f.Kind == gate.NotReproducible, f.Kind == gate.Flaky:
 		return CauseNotReproducible, "its result differs from build to build"
 	case errors.Is(f.Lacks, assurance.ErrNotRebuilt):

@@ -106,7 +106,7 @@ func (b *givenBuild) reportedStep(a numberedAction) *walk.Step {
 
 // undecidedStep returns a walk.Step that describes action a and has no verdict.
 func undecidedStep(step lineage.Step, a *action.Action) *walk.Step {
-	s := &walk.Step{Step: step, Recipe: &lineage.Recipe{Argv: a.Argv, Outputs: a.Outputs, Test: a.Test}}
+	s := &walk.Step{Step: step, Recipe: &lineage.Recipe{Argv: a.Argv, Outputs: a.Outputs, Reports: a.Reports, Test: a.Test}}
 	s.Assurance.Verdict = assurance.Undecided
 	if a.Digest != (cas.Digest{}) {
 		s.Action = a.Digest.Sum()

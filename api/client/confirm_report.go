@@ -56,6 +56,9 @@ type Confirmed struct {
 	// Unexplained lists the generated inputs that no step of the farm made. Either Bazel itself or a local command wrote
 	// them. Only a check with Bazel's action graph can tell the two cases apart.
 	Unexplained []string `json:"unexplained,omitempty"`
+	// Logs lists the outputs that their targets have declared as logs. Each comes from one worker, and is not verified. A
+	// check with Bazel's action graph lists only the logs that were asked for through an output group.
+	Logs []string `json:"logs,omitempty"`
 	// Count says how many independent parties vouch for the weakest step, the one with the fewest such parties. It is nil
 	// if there is no step. It ignores tests that ran only once. It also ignores unconfirmed results of targets that the
 	// caller has exempted from the check.
@@ -159,6 +162,7 @@ const (
 	CauseTooFew          = "too-few"          // fewer machines vouch for the result than the caller demands
 	CauseLocal           = "local"            // no worker made the file
 	CauseOutdated        = "outdated"         // the farm made the file only from other sources, or by another command
+	CauseLog             = "log"              // the file is a declared log, but it is shipped or a step has read it
 	CauseOther           = "other"
 )
 
@@ -178,6 +182,10 @@ type Unconfirmed struct {
 	// sentence. If With is set, both describe that input.
 	Cause string `json:"cause,omitempty"`
 	Why   string `json:"why,omitempty"`
+	// Differing and Matching split the action's outputs by whether its runs differed in them. They are set only for a result
+	// that does not reproduce, and only if all its runs could be compared.
+	Differing []string `json:"differing,omitempty"`
+	Matching  []string `json:"matching,omitempty"`
 }
 
 // Failed reports whether any result was refuted. If strict is true, it also reports true if any result is not
@@ -220,6 +228,7 @@ func (c *Confirmed) Add(o *Confirmed) {
 	}
 	c.Shipped = cmp.Or(c.Shipped, o.Shipped)
 	c.Unexplained = union(c.Unexplained, o.Unexplained)
+	c.Logs = union(c.Logs, o.Logs)
 	c.Invocations = union(c.Invocations, o.Invocations)
 	c.Unrecorded = slices.DeleteFunc(union(c.Unrecorded, o.Unrecorded), func(id string) bool { return slices.Contains(c.Invocations, id) })
 }

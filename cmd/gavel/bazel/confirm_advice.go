@@ -1,7 +1,9 @@
 package bazel
 
 import (
+	"cmp"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -10,6 +12,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/reapi/platform"
 )
 
 // advise prints how to fix each kind of problem that the check found, and then how to build again.
@@ -22,7 +25,7 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	var acceptable []string // targets
 	for _, x := range slices.Concat(found.NotReproducible, found.NotRebuilt) {
 		counts[x.Cause]++
-		if x.With == "" && (x.Cause == client.CauseNotReproducible || x.Cause == client.CauseLocal) {
+		if x.With == "" && (x.Cause == client.CauseNotReproducible || x.Cause == client.CauseLocal || x.Cause == client.CauseLog) {
 			acceptable = append(acceptable, x.Target)
 		}
 	}
@@ -35,6 +38,10 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	}
 	if counts[client.CauseNotReproducible] > 0 {
 		term.Say("nothing can confirm an action whose result differs from build to build: gavel flaky says why it differs")
+	}
+	adviseOnLogs(term, found.NotReproducible)
+	if counts[client.CauseLog] > 0 {
+		term.Say("a declared log must not be shipped or read by a step: move it to an output group of its own, or take it out of the target's %s", platform.LogsProperty)
 	}
 	if f.ofRun {
 		f.adviseOnRun(term, found, counts)
@@ -68,12 +75,42 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	if counts[client.CauseOther] > 0 {
 		term.Say("gavel worker list shows which workers can check each other, and gavel confirm FILE repeats the steps of one file")
 	}
-	if len(counts) == 1 && counts[client.CauseNotReproducible] > 0 && len(found.Fallen)+len(found.Uploads) == 0 {
+	if len(counts) == 1 && counts[client.CauseNotReproducible]+counts[client.CauseLog] > 0 && len(found.Fallen)+len(found.Uploads) == 0 {
 		term.Say("repair the action, and then %s", f.onlyNewAnswers())
 	} else {
 		term.Say("run bazel clean, and empty Bazel's --disk_cache if you use one: both keep these results. Then %s", f.onlyNewAnswers())
 	}
 	f.adviseToAccept(term, acceptable)
+}
+
+// adviseOnLogs says how to declare outputs as logs, for each target whose runs differ in only some outputs.
+func adviseOnLogs(term *cli.Terminal, varying []client.Unconfirmed) {
+	patterns := map[string][]string{} // by target
+	for _, x := range varying {
+		if len(x.Matching) > 0 && len(x.Differing) <= words.ShownPaths {
+			for _, output := range x.Differing {
+				patterns[x.Target] = append(patterns[x.Target], logPattern(output, x.Matching))
+			}
+		}
+	}
+	for _, target := range slices.Sorted(maps.Keys(patterns)) {
+		value := strings.Join(slices.Compact(slices.Sorted(slices.Values(patterns[target]))), ",")
+		term.Say("if only logs differ, and no step reads them, declare them in %s: exec_properties = {%q: %q}", cli.Visible(cmp.Or(target, "their target")), platform.LogsProperty, value)
+	}
+}
+
+// patternEscapes makes a pattern from a path. A comma would end the pattern, so ? stands for it.
+var patternEscapes = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`, `,`, `?`)
+
+// logPattern returns a pattern for the shortest end of a log's path that none of the other outputs has.
+func logPattern(log string, others []string) string {
+	dir, end := path.Split(log)
+	hasEnd := func(other string) bool { return strings.HasSuffix("/"+other, "/"+end) }
+	for dir != "" && slices.ContainsFunc(others, hasEnd) {
+		dir, _ = path.Split(strings.TrimSuffix(dir, "/"))
+		end = log[len(dir):]
+	}
+	return patternEscapes.Replace(end)
 }
 
 // adviseOnFlags prints the Bazel flags that move locally run actions to the farm. Removing tags from a target is not

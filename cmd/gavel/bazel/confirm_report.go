@@ -44,6 +44,9 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	list.show(term, !f.ofRun)
 	showUnfollowed(term, found)
 	showTrusted(term, found.Shipped)
+	if n := len(found.Logs); n > 0 {
+		term.Print("unverified: %s, which no other machine compares: %s", words.Count(n, "declared log"), words.Paths(found.Logs))
+	}
 	if n := len(found.Unexplained); n > 0 {
 		term.Print("not checked: %s that no step of the farm made: %s", words.Count(n, "generated input"), words.Paths(found.Unexplained))
 		term.Say("Bazel wrote these inputs, or a local command did. The gate with --graph tells which: see gavel confirm --help")
@@ -66,6 +69,8 @@ func gravestCaveat(found *client.Confirmed) string {
 		return ", but some commands are not compared"
 	case found.TestsOnce > 0:
 		return ", but some tests ran only once"
+	case len(found.Logs) > 0:
+		return ", apart from declared logs"
 	}
 	return ""
 }
@@ -219,9 +224,22 @@ func (c *causes) addUnconfirmed(list []client.Unconfirmed) {
 		if x.With != "" {
 			c.count(x.With, x.Why, x.Outputs)
 		} else {
-			c.add(console.ResultLine(x.Build, x.Action, x.Target, x.Outputs, cli.Visible(x.Why)), x.Outputs)
+			c.add(unconfirmedLine(x), slices.Concat(x.Outputs, x.Differing, x.Matching))
 		}
 	}
+}
+
+// unconfirmedLine describes a result that is not confirmed. If its runs differ in only some outputs, it names these.
+func unconfirmedLine(x client.Unconfirmed) string {
+	if len(x.Matching) == 0 {
+		return console.ResultLine(x.Build, x.Action, x.Target, x.Outputs, cli.Visible(x.Why))
+	}
+	why := "only this output differs"
+	if len(x.Differing) > 1 {
+		why = fmt.Sprintf("only these %d outputs differ", len(x.Differing))
+	}
+	why += " from build to build, but that leaves the action's " + words.Count(len(x.Matching), "other output") + " unconfirmed too"
+	return console.ResultLine(x.Build, x.Action, x.Target, x.Differing, why)
 }
 
 func (c *causes) addUploads(list []client.UsedUpload) {
