@@ -170,15 +170,16 @@ func (f *runFlags) build(ctx context.Context, r *gatedRun, order tokens.Order) e
 	if err != nil {
 		return withStatus(ctx, exitNoFarm, err)
 	}
-	address, stop, err := f.startProxy(ctx, r.term, farm, order)
+	proxy, stop, err := f.startProxy(ctx, r.term, farm, order)
 	if err != nil {
 		return withStatus(ctx, exitNoFarm, err)
 	}
 	defer stop()
 	id := uuid.NewString()
 	r.bazel.Defaults = []string{fmt.Sprintf("--jobs=%d", jobsFor(slots)), fmt.Sprintf("--remote_retries=%d", retries)}
-	r.bazel.Forced = []string{"--remote_executor=grpc://" + address, "--remote_cache=grpc://" + address, "--build_request_id=" + id, "--noremote_upload_local_results"}
+	r.bazel.Forced = []string{"--remote_executor=grpc://" + proxy.address, "--remote_cache=grpc://" + proxy.address, "--build_request_id=" + id, "--noremote_upload_local_results"}
 	r.farm = farm
+	r.proxy = proxy
 	r.build = client.BazelBuild{Invocations: []string{id}, Accept: f.accept, Validators: int(f.validators)}
 	return r.run(ctx)
 }
@@ -194,17 +195,20 @@ func explainLateFlags(term *cli.Terminal, c *cobra.Command, args []string) {
 	}
 }
 
+// runProxy says where Bazel reaches the farm, and where the farm's web pages are. pages may be empty.
+type runProxy struct{ address, pages string }
+
 // startProxy serves Bazel on a free port of this machine until stop is called. Ctrl-C does not end it, so Bazel can cancel its actions.
-func (f *runFlags) startProxy(ctx context.Context, term *cli.Terminal, farm *client.Farm, order tokens.Order) (address string, stop func(), _ error) {
+func (f *runFlags) startProxy(ctx context.Context, term *cli.Terminal, farm *client.Farm, order tokens.Order) (none runProxy, stop func(), _ error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return "", nil, fmt.Errorf("listening for Bazel: %w", err)
+		return none, nil, fmt.Errorf("listening for Bazel: %w", err)
 	}
 	serving, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	ready, ended := make(chan struct{}), make(chan error, 1)
+	ready, ended := make(chan string, 1), make(chan error, 1)
 	go func() {
 		defer listener.Close()
-		ended <- f.serve(serving, term, farm, order, listener, connectionFlags(f.farm, f.key), func(string, time.Time) { close(ready) })
+		ended <- f.serve(serving, term, farm, order, listener, connectionFlags(f.farm, f.key), func(pages string, _ time.Time) { ready <- pages })
 	}()
 	stop = func() {
 		cancel()
@@ -213,14 +217,14 @@ func (f *runFlags) startProxy(ctx context.Context, term *cli.Terminal, farm *cli
 		}
 	}
 	select {
-	case <-ready:
-		return listener.Addr().String(), stop, nil
+	case pages := <-ready:
+		return runProxy{listener.Addr().String(), pages}, stop, nil
 	case err := <-ended:
 		cancel()
-		return "", nil, err
+		return none, nil, err
 	case <-ctx.Done():
 		stop()
-		return "", nil, ctx.Err()
+		return none, nil, ctx.Err()
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 type gatedRun struct {
 	bazel *bazelcall.Bazel
 	farm  *client.Farm
+	proxy runProxy
 	term  *cli.Terminal
 	build client.BazelBuild
 
@@ -33,7 +34,10 @@ func (r *gatedRun) run(ctx context.Context) (err error) {
 	// The first Ctrl-C takes gavel's own handler away, and a second one must not end gavel before Bazel.
 	held := make(chan os.Signal, 1)
 	signal.Notify(held, os.Interrupt, syscall.SIGTERM)
+	ended, wait := r.startPage()
+	defer wait()
 	r.status, err = r.bazel.Build(ctx)
+	ended()
 	signal.Stop(held)
 	if err != nil {
 		return withStatus(ctx, exitNotChecked, err)

@@ -137,14 +137,17 @@ func (s *Shipment) roleOf(a *artifact) string {
 	return ""
 }
 
-// groupsOf returns the output groups in which the run's events list an artifact.
+// groupsOf returns the output groups through which the run has built an artifact.
 func (s *Shipment) groupsOf(a *artifact) (groups []string) {
 	if s.run == nil {
 		return nil
 	}
-	for _, o := range s.run.Outputs {
-		if within(o.Path, a.path) {
+	for _, o := range slices.Concat(s.run.Outputs, s.graph.aspectOutputs(s.run)) {
+		switch listed := s.graph.artifactAt(o.Path); {
+		case listed == a:
 			groups = append(groups, o.Group)
+		case listed != nil && listed.maker.gathers() && slices.Contains(allInputs(listed.maker), a):
+			groups = append(groups, runfilesGroup)
 		}
 	}
 	return groups

@@ -38,6 +38,9 @@ const (
 
 func (b *Bazel) eventsFile() string { return filepath.Join(b.Dir, "events.json") }
 
+// EventsFile returns the file into which Bazel writes the events of a build. Each build deletes it first.
+func (b *Bazel) EventsFile() string { return b.eventsFile() }
+
 // ownFiles returns the flags that make Bazel write the files that gavel reads.
 func (b *Bazel) ownFiles() []string {
 	// With path conversion, Bazel would upload each output that the events name.
