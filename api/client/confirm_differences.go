@@ -10,6 +10,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/base/retry"
+	"gavel/raftfsm/build"
 	"gavel/verify/result"
 )
 
@@ -48,10 +49,11 @@ func (f *Farm) nameDifferences(ctx context.Context, c *Confirmed) {
 	})
 }
 
-// differencesIn compares the lists of files of all runs of a build. It returns nil unless it can read them all before
-// ctx ends, because a missing run may differ in other files.
+// differencesIn compares the lists of files of a build's runs, apart from rechecks, which no worker uploads. It returns
+// nil unless it can read them all before ctx ends, because a missing run may differ in other files.
 func differencesIn(ctx context.Context, store cas.Store, b *gavelv1.Build) (all []result.Difference) {
 	first, others := splitByResult(b)
+	others = slices.DeleteFunc(others, func(p *party) bool { return p.attempt.Round == build.RoundRecheck.String() })
 	read := func(p *party) bool { return p.read(ctx, store) }
 	for _, group := range byResult(others) {
 		for !read(first) || !slices.ContainsFunc(group, read) { // workers upload a differing result after the verdict

@@ -183,7 +183,7 @@ type Unconfirmed struct {
 	Cause string `json:"cause,omitempty"`
 	Why   string `json:"why,omitempty"`
 	// Differing and Matching split the action's outputs by whether its runs differed in them. They are set only for a result
-	// that does not reproduce, and only if all its runs could be compared.
+	// that does not reproduce, and only if the first runs of all its workers could be compared.
 	Differing []string `json:"differing,omitempty"`
 	Matching  []string `json:"matching,omitempty"`
 }

@@ -68,7 +68,9 @@ func (c *checkout) refusesALogThatIsUsed() {
 
 func (c *checkout) getsItsPage() {
 	c.failing = true
-	said := c.says(statusTestsFailed, "test --build_metadata=BRANCH_NAME=topic //:verdict_test", "the page of this run: ")
-	logIn(c.t, c.farm, "local").shows(said, `topic`)
-	logInWith(c.t, c.farm, "--key", c.key).shows(said, `//:verdict_test.*Build completed, 1 test FAILED`)
+	said := c.says(statusTestFailed, "test --build_metadata=BRANCH_NAME=topic //:sh_test", "the page of this run: ")
+	page := logInWith(c.t, c.farm, "--key", c.key)
+	for _, pattern := range []string{`topic`, `//:sh_test failed`, `1 test FAILED`} { // the branch, the test and the console
+		page.shows(said, pattern)
+	}
 }

@@ -154,7 +154,7 @@ func (q *inquiry) describeFault(in *input) string {
 	case q.Checkout != nil:
 		return fmt.Sprintf("is unexplained: no step made it, and the commit does not have it. %s", in.pinHint())
 	}
-	return fmt.Sprintf("is unexplained: no step made it, so it was built outside the farm. %s", in.pinHint())
+	return fmt.Sprintf("is unexplained: no step made it, so it was built outside the farm, or is a declared log. %s", in.pinHint())
 }
 
 func cameFrom(c *content) string {
