@@ -123,7 +123,9 @@ func (j *judging) judgeShipment(ctx context.Context, twins []*walk.Step) {
 	}
 	for _, a := range g.Shipment.ifAnswered {
 		if len(g.recorded[a.path]) > 0 {
-			all.need(g.current(a))
+			n := g.current(a)
+			absent[n] = a
+			all.need(n)
 		}
 	}
 	for _, test := range g.Shipment.tests {

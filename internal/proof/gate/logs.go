@@ -18,6 +18,9 @@ const (
 	runfilesGroup = "_hidden_top_level_INTERNAL_"
 )
 
+// aspectGroup stands for the output groups of top-level aspects, whose names the gate may not know.
+const aspectGroup = "_of_an_aspect"
+
 const (
 	whyLog      = "no other machine compares a declared log, but this one is "
 	whyLogInput = whyLog + "an input of a step"
@@ -142,7 +145,10 @@ func (s *Shipment) groupsOf(a *artifact) (groups []string) {
 	if s.run == nil {
 		return nil
 	}
-	for _, o := range slices.Concat(s.run.Outputs, s.graph.aspectOutputs(s.run)) {
+	if onDisk, _ := s.graph.aspectOutputs(s.run); slices.Contains(onDisk, a) {
+		groups = append(groups, aspectGroup)
+	}
+	for _, o := range s.run.Outputs {
 		switch listed := s.graph.artifactAt(o.Path); {
 		case listed == a:
 			groups = append(groups, o.Group)
