@@ -11,6 +11,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/bazelcall"
+	"gavel/cmd/gavel/internal/runpage"
 )
 
 // gatedRun is the state of one call of gavel bazel after its proxy has started. It runs Bazel and then the gate, which
@@ -59,6 +60,24 @@ func (r *gatedRun) run(ctx context.Context) (err error) {
 		return withStatus(ctx, exitNotChecked, fmt.Errorf("nothing is confirmed: %w", err))
 	}
 	return r.report(found)
+}
+
+// startPage sends the events of Bazel's next build to the farm, and prints the link to their page. Call ended as soon as
+// Bazel has ended, and wait before the proxy stops.
+func (r *gatedRun) startPage() (ended, wait func()) {
+	var link string
+	page := runpage.Start(r.bazel.EventsFile(), r.proxy.address, func(invocation string) {
+		if r.proxy.pages != "" {
+			link = r.proxy.pages + "/bazel/" + invocation
+			r.term.Say("the page of this run: %s", link)
+		}
+	})
+	return page.End, func() {
+		page.Close()
+		if link != "" && cli.IsTerminal(r.term.Err) { // Bazel's progress bar may have erased the first line
+			r.term.Say("the page of this run: %s", link)
+		}
+	}
 }
 
 // check runs the gate, which checks Bazel's results, and runs Bazel again for outputs that can be repaired. It returns

@@ -221,7 +221,7 @@ func TestWhatCountsAsADifference(t *testing.T) {
 		w.must(err)
 		farm, err := w.server.listingOf(t.Context(), owner, false, c.farm)
 		w.must(err)
-		if differs, decided := w.server.difference(t.Context(), n, u, farm, c.test); (differs != "") != c.differs || decided != c.decided {
+		if differs, decided := w.server.difference(t.Context(), n, u, farm, c.test, nil); (differs != "") != c.differs || decided != c.decided {
 			t.Errorf("%s: %q, decided: %v", what, differs, decided)
 		}
 	}

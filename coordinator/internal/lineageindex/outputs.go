@@ -36,7 +36,8 @@ func (b *batch) addLogs(r *indexedRun) {
 	}
 	newestFirst := r.key.inverted()
 	for _, log := range r.action.Reports {
-		if name := lineage.LogAt(log).Name(); lineage.Generated(log) {
+		if lineage.Generated(log) {
+			name := lineage.LogAt(log).Name()
 			b.put(bucketMade, []byte(log), name[:], r.Account[:8], []byte{r.rank()}, newestFirst[:])
 		}
 	}

@@ -140,7 +140,8 @@ func TestWithoutAGraphAStepMustNotReadALog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newLogScene()
-			if compile := s.compileWithLog(confirmed); !c.earlier {
+			compile := s.compileWithLog(confirmed)
+			if !c.earlier {
 				s.got(compile)
 				if r := s.fakeFarm.wants(t, s.Question, ""); !slices.Equal(r.Logs, paths(buildLog)) {
 					t.Errorf("the listed logs are %q", r.Logs)

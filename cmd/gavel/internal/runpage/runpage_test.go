@@ -138,7 +138,8 @@ func TestEachAttemptHasItsPage(t *testing.T) {
 		r := newRig(t, nil)
 		r.write(os.O_APPEND, started(firstID))
 		<-r.started
-		if again := started(secondID) + printed("again\n") + succeeded; truncates {
+		again := started(secondID) + printed("again\n") + succeeded
+		if truncates {
 			r.write(os.O_TRUNC, again)
 		} else {
 			r.replace(again)
