@@ -11,6 +11,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/bazelcall"
+	"gavel/cmd/gavel/internal/bazelrepair"
 	"gavel/cmd/gavel/internal/runpage"
 )
 
@@ -91,17 +92,17 @@ func (r *gatedRun) check(ctx context.Context) (*client.Confirmed, error) {
 		return nil, err
 	}
 	r.build.Run = &made.Run
-	loop := repairLoop{
-		judge: func(ctx context.Context) (*client.Confirmed, error) {
+	loop := bazelrepair.Loop{
+		Judge: func(ctx context.Context) (*client.Confirmed, error) {
 			r.build.Graph = bytes.NewReader(made.Graph)
 			return r.farm.ConfirmBazel(ctx, r.build)
 		},
-		repeat: func(ctx context.Context, again bazelcall.Again) (bazelcall.Repeated, error) {
+		Repeat: func(ctx context.Context, again bazelcall.Again) (bazelcall.Repeated, error) {
 			return r.bazel.Repeat(ctx, made, again)
 		},
-		say: r.term.Say,
+		Say: r.term.Say,
 	}
-	found, status, err := loop.run(ctx, made.KeptTests)
+	found, status, err := loop.Run(ctx, made.KeptTests)
 	if status != 0 {
 		r.status = status
 	}

@@ -6,7 +6,6 @@
 //
 //	bazel.go             gavel bazel: its flags, its proxy and the run of Bazel
 //	bazel_gate.go        the check after that run (the gate)
-//	bazel_repair.go      the repairs if the gate fails
 //	bazelrc.go           gavel bazelrc
 //	confirm.go           gavel confirm: its flags, and its query to the farm
 //	confirm_file.go      gavel confirm FILE

@@ -36,15 +36,13 @@ const (
 	ExitNoTests     = 4 // all targets were built, but none is a test
 )
 
-func (b *Bazel) eventsFile() string { return filepath.Join(b.Dir, "events.json") }
-
 // EventsFile returns the file into which Bazel writes the events of a build. Each build deletes it first.
-func (b *Bazel) EventsFile() string { return b.eventsFile() }
+func (b *Bazel) EventsFile() string { return filepath.Join(b.Dir, "events.json") }
 
 // ownFiles returns the flags that make Bazel write the files that gavel reads.
 func (b *Bazel) ownFiles() []string {
 	// With path conversion, Bazel would upload each output that the events name.
-	flags := []string{"--build_event_json_file=" + b.eventsFile(), "--nobuild_event_json_file_path_conversion"}
+	flags := []string{"--build_event_json_file=" + b.EventsFile(), "--nobuild_event_json_file_path_conversion"}
 	if b.Line.Command == "run" {
 		flags = append(flags, "--script_path="+b.scriptFile())
 	}
@@ -72,7 +70,7 @@ const exitLostFile = 39
 
 func (b *Bazel) build(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) (status int, err error) {
 	for range 2 {
-		if err := os.Remove(b.eventsFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(b.EventsFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return 0, err
 		}
 		if status, err = call(ctx, b.Program, args, stdin, stdout, stderr); status != exitLostFile {
@@ -84,7 +82,7 @@ func (b *Bazel) build(ctx context.Context, args []string, stdin io.Reader, stdou
 
 // Events reads the events of the last build.
 func (b *Bazel) Events() (*Events, error) {
-	f, err := os.Open(b.eventsFile())
+	f, err := os.Open(b.EventsFile())
 	if err != nil {
 		return nil, fmt.Errorf("reading Bazel's events: %w", err)
 	}
@@ -94,11 +92,11 @@ func (b *Bazel) Events() (*Events, error) {
 
 // CopyEvents copies the events of the last build to the file that the user named with --build_event_json_file.
 func (b *Bazel) CopyEvents(e *Events) error {
-	name := e.usersFile("build_event_json_file", b.eventsFile(), e.Run.Workspace)
+	name := e.usersFile("build_event_json_file", b.EventsFile(), e.Run.Workspace)
 	if name == "" {
 		return nil
 	}
-	return copyFile(b.eventsFile(), name, 0o666)
+	return copyFile(b.EventsFile(), name, 0o666)
 }
 
 // usersFile returns the file that the user has named with an option, in a flag or an rc file, or "". Bazel itself writes only

@@ -1,4 +1,4 @@
-package bazel
+package bazelrepair
 
 import (
 	"context"
@@ -44,23 +44,23 @@ func TestTheRepairLoopEndsAndRepeatsOnlyWhatCanHelp(t *testing.T) {
 		},
 	} {
 		var log []string
-		loop := repairLoop{
-			judge: func(context.Context) (*client.Confirmed, error) {
+		loop := Loop{
+			Judge: func(context.Context) (*client.Confirmed, error) {
 				found := c.findings[0]
 				c.findings = c.findings[min(1, len(c.findings)-1):]
 				return found, nil
 			},
-			repeat: func(_ context.Context, again bazelcall.Again) (bazelcall.Repeated, error) {
+			Repeat: func(_ context.Context, again bazelcall.Again) (bazelcall.Repeated, error) {
 				log = append(log, fmt.Sprint(map[bool]string{false: "ask ", true: "rebuild "}[again.SkipCache], again.Delete))
 				return c.outcome, nil
 			},
-			say: func(format string, args ...any) {
+			Say: func(format string, args ...any) {
 				if strings.Contains(fmt.Sprintf(format, args...), "//:t") {
 					log = append(log, "names //:t")
 				}
 			},
 		}
-		switch found, status, err := loop.run(t.Context(), c.kept); {
+		switch found, status, err := loop.Run(t.Context(), c.kept); {
 		case err != nil:
 			t.Fatal(err)
 		case status != 0:

@@ -1,4 +1,6 @@
-package bazel
+// Package bazelrepair decides which outputs Bazel must make again after a red gate, and how often. It neither runs Bazel nor checks
+// a result itself. Each output has a limited number of tries, so the loop always ends.
+package bazelrepair
 
 import (
 	"context"
@@ -20,20 +22,21 @@ const (
 	maxRebuilds = 3
 )
 
-// repairLoop runs the gate, and lets Bazel replace the outputs that the gate cannot confirm.
-type repairLoop struct {
-	judge  func(context.Context) (*client.Confirmed, error)
-	repeat func(context.Context, bazelcall.Again) (bazelcall.Repeated, error)
-	say    func(format string, args ...any)
+// Loop runs the gate, and lets Bazel replace the outputs that the gate cannot confirm.
+type Loop struct {
+	// Judge runs the gate, Repeat runs Bazel, and Say prints a line of progress.
+	Judge  func(context.Context) (*client.Confirmed, error)
+	Repeat func(context.Context, bazelcall.Again) (bazelcall.Repeated, error)
+	Say    func(format string, args ...any)
 
 	// asked and rebuilt count, for each output, how often it was deleted so that Bazel makes it again. asked counts the
 	// runs that use the farm's cache, and rebuilt the runs that skip it.
 	asked, rebuilt map[string]int
 }
 
-// run returns the gate's last findings, or else the exit status of a Bazel that has failed during a repair. keptTests are the log
+// Run returns the gate's last findings, or else the exit status of a Bazel that has failed during a repair. keptTests are the log
 // directories of the tests whose results Bazel has kept.
-func (r *repairLoop) run(ctx context.Context, keptTests []string) (_ *client.Confirmed, status int, _ error) {
+func (r *Loop) Run(ctx context.Context, keptTests []string) (_ *client.Confirmed, status int, _ error) {
 	r.asked = map[string]int{}
 	r.rebuilt = map[string]int{}
 	var again bazelcall.Again
@@ -44,7 +47,7 @@ func (r *repairLoop) run(ctx context.Context, keptTests []string) (_ *client.Con
 		if status, err := r.repair(ctx, again); err != nil || status != 0 {
 			return nil, status, err
 		}
-		found, err := r.judge(ctx)
+		found, err := r.Judge(ctx)
 		if err != nil || found.Holds(true) || repairs == maxRepairs {
 			return found, 0, err
 		}
@@ -55,13 +58,13 @@ func (r *repairLoop) run(ctx context.Context, keptTests []string) (_ *client.Con
 	}
 }
 
-func (r *repairLoop) repair(ctx context.Context, again bazelcall.Again) (status int, _ error) {
+func (r *Loop) repair(ctx context.Context, again bazelcall.Again) (status int, _ error) {
 	if len(again.Delete) == 0 {
 		return 0, nil
 	}
-	done, err := r.repeat(ctx, again)
+	done, err := r.Repeat(ctx, again)
 	if n := len(done.Readers); n > 0 {
-		r.say("%s ran again, because the repair has changed an input: %s", words.Count(n, "test"), words.Paths(done.Readers))
+		r.Say("%s ran again, because the repair has changed an input: %s", words.Count(n, "test"), words.Paths(done.Readers))
 	}
 	return done.Status, err
 }
@@ -71,14 +74,14 @@ func (r *repairLoop) repair(ctx context.Context, again bazelcall.Again) (status 
 // An output that Bazel did not get from this farm is first requested from the farm's cache. If it is still unconfirmed,
 // it is built once without the cache, which may have answered with an unverified upload. An output whose build had too
 // few validators is built without the cache, up to maxRebuilds times.
-func (r *repairLoop) nextRepair(s *client.Shipped) bazelcall.Again {
+func (r *Loop) nextRepair(s *client.Shipped) bazelcall.Again {
 	if ask := triedFewerThan(s.Ask, r.asked, 1); len(ask) > 0 {
-		r.say("Bazel runs again, to ask the farm for %s that the gate cannot confirm yet, such as %s", words.Count(len(ask), "output"), cli.Visible(ask[0]))
+		r.Say("Bazel runs again, to ask the farm for %s that the gate cannot confirm yet, such as %s", words.Count(len(ask), "output"), cli.Visible(ask[0]))
 		return bazelcall.Again{Delete: ask}
 	}
 	rebuild := slices.Concat(triedFewerThan(s.Rebuild, r.rebuilt, maxRebuilds), triedFewerThan(s.Ask, r.rebuilt, 1))
 	if len(rebuild) > 0 {
-		r.say("Bazel runs again without the farm's cache, to get better evidence for %s, such as %s", words.Count(len(rebuild), "output"), cli.Visible(rebuild[0]))
+		r.Say("Bazel runs again without the farm's cache, to get better evidence for %s, such as %s", words.Count(len(rebuild), "output"), cli.Visible(rebuild[0]))
 	}
 	return bazelcall.Again{Delete: rebuild, SkipCache: true}
 }
