@@ -34,6 +34,7 @@ type runFlags struct {
 	proxyFlags
 	farm, key string
 	accept    []string
+	noBES     bool
 }
 
 // Command returns the command gavel bazel.
@@ -101,6 +102,7 @@ Any other status is Bazel's own, or that of the program which run has started.`,
 	f.addSpeed(c)
 	c.Flags().Lookup("validators").Usage = "demand that `N` machines besides the builder vouch for each step"
 	c.Flags().StringArrayVar(&f.accept, "accept", nil, "pass the outputs of the target `LABEL` without confirmation; can be repeated")
+	c.Flags().BoolVar(&f.noBES, "no-bes", false, "send the farm no build events, so that the run's page has no tests and no console")
 	return c
 }
 
@@ -139,7 +141,7 @@ func (f *runFlags) run(ctx context.Context, c *cobra.Command, line bazelcall.Lin
 	if line.Command == "run" {
 		c.SetOut(c.ErrOrStderr()) // the standard output belongs to the program
 	}
-	r := &gatedRun{bazel: b, term: cli.NewTerminal(c)}
+	r := &gatedRun{bazel: b, term: cli.NewTerminal(c), noPage: f.noBES}
 	err = f.build(ctx, r, order)
 	if r.status == bazelcall.ExitCommandLine {
 		explainLateFlags(r.term, c, line.Rest)

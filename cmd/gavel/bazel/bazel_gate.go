@@ -3,6 +3,7 @@ package bazel
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -18,11 +19,12 @@ import (
 // gatedRun is the state of one call of gavel bazel after its proxy has started. It runs Bazel and then the gate, which
 // checks Bazel's results.
 type gatedRun struct {
-	bazel *bazelcall.Bazel
-	farm  *client.Farm
-	proxy runProxy
-	term  *cli.Terminal
-	build client.BazelBuild
+	bazel  *bazelcall.Bazel
+	farm   *client.Farm
+	proxy  runProxy
+	term   *cli.Terminal
+	build  client.BazelBuild
+	noPage bool // the farm gets no events
 
 	events *bazelcall.Events // of the user's own call of Bazel
 	status int               // of that call, or of a repair that has failed
@@ -66,6 +68,9 @@ func (r *gatedRun) run(ctx context.Context) (err error) {
 // startPage sends the events of Bazel's next build to the farm, and prints the link to their page. Call ended as soon as
 // Bazel has ended, and wait before the proxy stops.
 func (r *gatedRun) startPage() (ended, wait func()) {
+	if r.noPage {
+		return func() {}, func() {}
+	}
 	var link string
 	page := runpage.Start(r.bazel.EventsFile(), r.proxy.address, func(invocation string) {
 		if r.proxy.pages != "" {
@@ -112,6 +117,9 @@ func (r *gatedRun) check(ctx context.Context) (*client.Confirmed, error) {
 // report prints the findings of the gate. It returns an error with the command's exit status, or nil for status 0.
 // found is nil if Bazel has built no target.
 func (r *gatedRun) report(found *client.Confirmed) error {
+	if found == nil && r.bazel.Line.Command == "run" {
+		return &cli.Exit{Code: exitNotChecked, Err: errors.New("the events of Bazel name no target, so gavel starts no program")}
+	}
 	if found == nil {
 		r.term.Print("nothing to confirm: Bazel has built no target")
 		return exitWith(r.status)

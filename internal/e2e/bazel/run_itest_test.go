@@ -18,7 +18,7 @@ import (
 func TestGavelBazelBehavesLikeBazel(t *testing.T) {
 	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1")
 	c := newCheckout(t, f, filepath.Join(f.Dir, "keys", "local"))
-	for _, part := range []func(){c.writesTheUsersEvents, c.checksARunWithoutTests, c.passesOtherCommandsOn, c.runsTheCheckedProgram, c.seesHiddenOutputs, c.endsOnCtrlC, c.needsAFarm} {
+	for _, part := range []func(){c.writesTheUsersEvents, c.checksARunWithoutTests, c.passesOtherCommandsOn, c.runsTheCheckedProgram, c.seesHiddenOutputs, c.followsAWrapper, c.endsOnCtrlC, c.needsAFarm} {
 		part()
 	}
 }
@@ -64,7 +64,7 @@ genrule(name = "make", outs = ["tool.sh"], executable = True, cmd = "(echo '#!/b
 sh_binary(name = "tool", srcs = ["tool.sh"])
 genrule(name = "here", outs = ["here.sh"], executable = True, local = True, cmd = "(echo '#!/bin/sh'; echo 'echo it ran') >$@")
 `)
-	call := c.gavel(nil, "run", "-c", "fastbuild", "//tool", "--", "an argument")
+	call := c.gavel(nil, "run", "-c", "fastbuild", "--ui_event_filters=-info,-stdout,-stderr", "//tool", "--", "an argument")
 	call.Stdin = strings.NewReader("the input, ")
 	var said strings.Builder
 	call.Stderr = &said
@@ -72,7 +72,7 @@ genrule(name = "here", outs = ["here.sh"], executable = True, local = True, cmd 
 	if string(printed) != "the input, an argument\n" || call.ProcessState.ExitCode() != 7 || !strings.Contains(said.String(), "all results held") {
 		c.t.Errorf("the program prints %q and ends with %v, after:\n%s", printed, call.ProcessState, &said)
 	}
-	for _, args := range [][]string{{"run", "//tool:here"}, {"run", "--run_under=//tool:here", "//tool"}} {
+	for _, args := range [][]string{{"run", "//tool:here"}, {"run", "--run_under=//tool:here", "//tool"}, {"run", "--output_groups=none", "//tool:here"}} {
 		if status, said := statusOf(c.t, c.gavel(nil, args...)); status != statusNotConfirmed || strings.Contains(said, "it ran\n") {
 			c.t.Errorf("%q has a local program, and ends with %d:\n%s", args, status, said)
 		}
@@ -89,11 +89,32 @@ func (c *checkout) seesHiddenOutputs() {
 	c.addPackage("hidden", `
 genrule(name = "here", outs = ["here.txt"], local = True, cmd = "echo here >$@")
 filegroup(name = "site", srcs = ["BUILD"], data = [":here"])
+alias(name = "alias", actual = ":site")
 `)
-	for range 2 {
-		c.ends(statusNotConfirmed, "//hidden:here", "build", "//hidden:site")
+	for _, target := range []string{"//hidden:site", "//hidden:alias"} { // Bazel has nothing to do for the second
+		c.ends(statusNotConfirmed, "//hidden:here", "build", target)
 	}
 	c.ends(0, "all results held", "build", "//hidden:BUILD")
+}
+
+// A wrapper may add its options to the queries too, or only to the build. A second --copt would give another configuration.
+func (c *checkout) followsAWrapper() {
+	bazel, err := exec.LookPath("bazel")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, commands := range []string{"build", "build|aquery|cquery"} {
+		dir := c.t.TempDir()
+		script := "#!/bin/bash\nfor a; do all+=(\"$a\"); case $a in " + commands + ") all+=(--copt -DWRAPPED) ;; esac; done\nexec " + bazel + " \"${all[@]}\"\n"
+		if err := os.WriteFile(filepath.Join(dir, "bazel"), []byte(script), 0o755); err != nil {
+			c.t.Fatal(err)
+		}
+		call := c.gavel(nil, "build", "//:branch")
+		call.Env = append(call.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
+		if status, said := statusOf(c.t, call); status != 0 {
+			c.t.Errorf("a wrapper for %s gives the status %d:\n%s", commands, status, said)
+		}
+	}
 }
 
 func (c *checkout) addPackage(name, build string) {

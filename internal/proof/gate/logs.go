@@ -15,7 +15,7 @@ import (
 // The output groups through which Bazel builds what a target ships.
 const (
 	defaultGroup  = "default"
-	runfilesGroup = "_hidden_top_level_INTERNAL_"
+	RunfilesGroup = "_hidden_top_level_INTERNAL_"
 )
 
 // aspectGroup stands for the output groups of top-level aspects, whose names the gate may not know.
@@ -113,24 +113,18 @@ func (s *Shipment) whyNoLog(name string) string {
 // roleOf says in which way an artifact is shipped, such as "a runfile". It returns "" if the artifact is not shipped, or
 // if Bazel has built it only for an output group that ships nothing.
 func (s *Shipment) roleOf(a *artifact) string {
-	if a == nil {
-		return ""
+	if s.groups == nil {
+		s.groups = s.groupsByArtifact()
 	}
-	tops := slices.Clone(s.absent)
-	for _, f := range s.files {
-		tops = append(tops, f.artifact)
-	}
-	if !slices.Contains(tops, a) {
-		return ""
-	}
-	groups := s.groupsOf(a)
-	hasAsRunfile := func(program *artifact) bool { return slices.Contains(s.graph.runfilesOf(program), a) }
+	groups, isTop := s.groups[a]
 	switch {
+	case !isTop:
+		return ""
 	case s.graph.runfilesOf(a) != nil:
 		return "an executable"
 	case slices.Contains(groups, defaultGroup):
 		return "a default output"
-	case slices.Contains(groups, runfilesGroup), slices.ContainsFunc(tops, hasAsRunfile):
+	case slices.Contains(groups, RunfilesGroup):
 		return "a runfile"
 	case s.isBehindLink(a):
 		return "the target of a shipped link"
@@ -140,22 +134,40 @@ func (s *Shipment) roleOf(a *artifact) string {
 	return ""
 }
 
-// groupsOf returns the output groups through which the run has built an artifact.
-func (s *Shipment) groupsOf(a *artifact) (groups []string) {
-	if s.run == nil {
-		return nil
+// groupsByArtifact maps each artifact of the shipment to the output groups through which the run has built it. The runfiles of a
+// shipped program are in RunfilesGroup.
+func (s *Shipment) groupsByArtifact() map[*artifact][]string {
+	groups := map[*artifact][]string{}
+	for _, a := range s.absent {
+		groups[a] = nil
 	}
-	if onDisk, _ := s.graph.aspectOutputs(s.run); slices.Contains(onDisk, a) {
-		groups = append(groups, aspectGroup)
+	for _, f := range s.files {
+		groups[f.artifact] = nil
 	}
-	for _, o := range s.run.Outputs {
-		switch listed := s.graph.artifactAt(o.Path); {
-		case listed == a:
-			groups = append(groups, o.Group)
-		case listed != nil && listed.maker.gathers() && slices.Contains(allInputs(listed.maker), a):
-			groups = append(groups, runfilesGroup)
+	add := func(group string, artifacts ...*artifact) {
+		for _, a := range artifacts {
+			if known, isTop := groups[a]; isTop && !slices.Contains(known, group) {
+				groups[a] = append(known, group)
+			}
 		}
 	}
+	for program := range groups {
+		add(RunfilesGroup, s.graph.runfilesOf(program)...)
+	}
+	if s.run == nil {
+		return groups
+	}
+	onDisk, _ := s.graph.aspectOutputs(s.run)
+	add(aspectGroup, onDisk...)
+	var gatherers []*action
+	for _, o := range s.run.Outputs {
+		listed := s.graph.artifactAt(o.Path)
+		add(o.Group, listed)
+		if listed != nil && listed.maker.gathers() {
+			gatherers = append(gatherers, listed.maker)
+		}
+	}
+	add(RunfilesGroup, allInputs(gatherers...)...)
 	return groups
 }
 

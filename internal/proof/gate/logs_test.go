@@ -42,7 +42,7 @@ func TestADeclaredLogPassesOnlyIfNothingShipsIt(t *testing.T) {
 		"in a group":           {asked, "", "", true},
 		"a validation's":       {func(s *scene) { s.lists(buildLog, "_validation") }, "", "", true},
 		"a default output too": {func(s *scene) { s.lists(buildLog, "logs", "default") }, "log build.log", "a default output", false},
-		"a hidden output":      {func(s *scene) { s.lists(buildLog, runfilesGroup) }, "log build.log", "a runfile", false},
+		"a hidden output":      {func(s *scene) { s.lists(buildLog, RunfilesGroup) }, "log build.log", "a runfile", false},
 		"in an unknown group":  {func(s *scene) { s.lists(buildLog, "") }, "log build.log", "a file to ship", false},
 		"named by hand":        {func(s *scene) { s.events = nil; s.named = paths("build.log") }, "log build.log", "a file to ship", false},
 		"accepted":             {func(s *scene) { s.lists(buildLog, "default"); s.accepted = paths("//:lib") }, "excused //:lib 1", "", false},

@@ -34,6 +34,15 @@ func (g *Graph) reachOf(run *Run) reach {
 	return r
 }
 
+// withAllAspects adds to r the outputs of top-level aspects that Bazel may have built without downloading them. It returns r.
+func (g *Graph) withAllAspects(r reach, run *Run) reach {
+	_, perhapsBuilt := g.aspectOutputs(run)
+	for _, a := range perhapsBuilt {
+		r.add(a)
+	}
+	return r
+}
+
 func (r reach) add(a *artifact) {
 	if a == nil || r.artifacts[a] {
 		return
@@ -63,8 +72,14 @@ var textsInGraph = slices.Concat(linksInput, gathersRunfile, []string{"TemplateE
 // WantedTexts returns the paths whose contents belong into Run.Texts. It leaves out the files that the run has not built, because
 // Bazel fails if it is asked for a manifest with a link that does not exist.
 func (g *Graph) WantedTexts(run *Run) (paths []string) {
-	for a := range g.reachOf(run).artifacts {
+	built := g.reachOf(run)
+	for a := range built.artifacts {
 		if a.maker != nil && !a.maker.command() && !a.maker.is(textsInGraph) {
+			paths = append(paths, a.path)
+		}
+	}
+	for a := range g.withAllAspects(built, run).artifacts {
+		if a.maker != nil && a.maker.is([]string{"FileWrite"}) { // Bazel knows such a text without building anything
 			paths = append(paths, a.path)
 		}
 	}
@@ -75,12 +90,7 @@ func (g *Graph) WantedTexts(run *Run) (paths []string) {
 // packages of tools that only a top-level aspect uses, because deps() does not lead to them.
 func (g *Graph) MissingPackages(run *Run) (packages []string) {
 	d := &disk{workspace: run.Workspace, execRoot: run.ExecRoot}
-	r := g.reachOf(run)
-	_, perhapsBuilt := g.aspectOutputs(run)
-	for _, a := range perhapsBuilt {
-		r.add(a)
-	}
-	for a := range r.artifacts {
+	for a := range g.withAllAspects(g.reachOf(run), run).artifacts {
 		if a.maker != nil || !needsStep(a.path) {
 			continue
 		}

@@ -108,7 +108,8 @@ func (s *Shipment) compareConfigurations() {
 
 // aspectOutputs returns the outputs of the commands of top-level aspects, divided into those on disk and the others. Bazel does not tell
 // which files an aspect has in hidden output groups, such as that of validations. But a command that ran locally has left its
-// outputs on disk, and the farm has a record of any other.
+// outputs on disk, and the farm has a record of those that it ran for this run. Only an output that Bazel has taken from
+// another cache or an earlier run, without downloading it, stays unseen.
 func (g *Graph) aspectOutputs(run *Run) (onDisk, others []*artifact) {
 	topLevel := func(name string) bool { return slices.ContainsFunc(run.Aspects, sameAspectAs(name)) }
 	for _, a := range g.ofAspects {

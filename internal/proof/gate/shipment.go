@@ -45,7 +45,8 @@ type Shipment struct {
 	tested         map[string]bool // the targets that are tests of the run
 	sourceTargets  map[string]bool // see resolvesToRunfileSource
 	textSums       sumsByArtifact
-	runfileSources map[string]bool // real paths; nil until they are needed
+	groups         map[*artifact][]string // see groupsByArtifact; nil until they are needed
+	runfileSources map[string]bool        // real paths; nil until they are needed
 }
 
 // shipped is a file or directory of the shipment, with the content that it has on disk.

@@ -10,6 +10,8 @@ var (
 	// secretOption matches an option with a header or a variable, and the rest of its line. Bazel prints options with
 	// --announce_rc and in some errors.
 	secretOption = regexp.MustCompile(`(--[a-z_]+_(?:header|env))[= ].*`)
+	// announced matches a line of --announce_rc up to its options. Any option of an rc file may hold a secret, such as a --define.
+	announced = regexp.MustCompile(`(^\s+(?:Inherited )?'[a-z-]+' options:|Found applicable config definition \S+ in file [^:]*:) .*`)
 	// urlUser matches the user and the password in an address.
 	urlUser = regexp.MustCompile(`://[^/@\s]+@`)
 	// envBegins ends the line after which Bazel prints a command's environment, one variable per line. Bazel does so with
@@ -48,6 +50,7 @@ func (w *redactor) redactLine(line []byte) []byte {
 		return slices.Concat(m[0], []byte("[withheld] \\\n"))
 	}
 	w.inEnv = bytes.HasSuffix(bytes.TrimRight(line, "\r"), envBegins)
+	line = announced.ReplaceAll(line, []byte("$1 [withheld to the end of the line]"))
 	line = secretOption.ReplaceAll(line, []byte("$1 [withheld to the end of the line]"))
 	return append(urlUser.ReplaceAll(line, []byte("://[withheld]@")), '\n')
 }

@@ -26,7 +26,9 @@ type Bazel struct {
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 
-	isOld       bool // a query has shown a Bazel such as 4: its graph has no texts, and it has no regex for downloads
+	isOld bool // a query has shown a Bazel such as 4: its graph has no texts, and it has no regex for downloads
+	// missing caches missingFromWrapper, by command.
+	missing     map[string][]string
 	hasAnswered bool // a query has ended, so isOld is known
 }
 
@@ -39,10 +41,15 @@ const (
 // EventsFile returns the file into which Bazel writes the events of a build. Each build deletes it first.
 func (b *Bazel) EventsFile() string { return filepath.Join(b.Dir, "events.json") }
 
+// eventsFlags returns the flags that make Bazel write EventsFile. With path conversion, Bazel would upload each output that the
+// events name.
+func (b *Bazel) eventsFlags() []string {
+	return []string{"--build_event_json_file=" + b.EventsFile(), "--nobuild_event_json_file_path_conversion"}
+}
+
 // ownFiles returns the flags that make Bazel write the files that gavel reads.
 func (b *Bazel) ownFiles() []string {
-	// With path conversion, Bazel would upload each output that the events name.
-	flags := []string{"--build_event_json_file=" + b.EventsFile(), "--nobuild_event_json_file_path_conversion"}
+	flags := b.eventsFlags()
 	if b.Line.Command == "run" {
 		flags = append(flags, "--script_path="+b.scriptFile())
 	}
@@ -61,7 +68,16 @@ func (b *Bazel) PassOn(ctx context.Context) (status int, _ error) {
 // Build runs the command line with the user's terminal, and returns Bazel's exit status. The command run only builds its
 // program, and RunProgram starts it.
 func (b *Bazel) Build(ctx context.Context) (status int, _ error) {
-	return b.build(ctx, b.Line.arguments(b.Defaults, slices.Concat(b.Forced, b.ownFiles())), b.Stdin, b.Stdout, b.Stderr)
+	return b.build(ctx, b.arguments(), b.Stdin, b.Stdout, b.Stderr)
+}
+
+// arguments returns the user's command line with gavel's flags. The flags in `more` override the user's.
+func (b *Bazel) arguments(more ...string) []string {
+	forced := slices.Concat(b.Forced, more, b.ownFiles())
+	if b.Line.Command == "run" { // with other output groups, Bazel would start a program that an earlier build has left
+		forced = append(forced, "--output_groups=+default,+"+gate.RunfilesGroup)
+	}
+	return b.Line.arguments(b.Defaults, forced)
 }
 
 // exitLostFile is Bazel's exit status if the farm lacks a file that Bazel has not downloaded. The farm may have deleted the file, or

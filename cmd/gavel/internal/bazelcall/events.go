@@ -77,6 +77,7 @@ type section struct {
 
 type option struct {
 	CombinedForm, OptionName, OptionValue string
+	MetadataTags                          []string
 }
 
 type fileSet struct {

@@ -44,13 +44,15 @@ func takesValueApart(options []option, flag, word string) bool {
 	return slices.ContainsFunc(options, func(o option) bool { return gate.FromBazel(o.CombinedForm) == flag+" "+word })
 }
 
-// ownOptions are the options that only the commands test or run know. None of them changes what Bazel builds.
+// ownOptions are the options that only the commands test or run know, and one that can hide a query's answer. None of them changes
+// what Bazel builds.
 var ownOptions = []string{
+	"ui_event_filters",
 	"verbose_test_summary", "test_verbose_timeout_warnings", "print_relative_test_log_paths",
 	"script_path", "run", "run_env", "run_in_cwd", "portable_paths", "omit_run_args", "emit_script_path_in_exec_request",
 }
 
-// forOtherCommands returns the words of those options that each building command knows.
+// forOtherCommands returns the words of those options that a later call may have.
 func forOtherCommands(options [][]string) (words []string) {
 	for _, o := range options {
 		name, _, _ := strings.Cut(strings.TrimPrefix(o[0], "--"), "=")

@@ -3,10 +3,13 @@ package bazelcall
 import (
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"gavel/internal/proof/gate"
 )
 
 // eventsWith returns the events of a build whose rc file has some lines, and whose options are given as Bazel prints them.
@@ -57,6 +60,10 @@ func TestALaterCallHasTheBuildsOptions(t *testing.T) {
 		"run has arguments of its own": {
 			line: "run --script_path s -k //:app one -- --two", command: "aquery", options: []string{"--script_path s"}, args: "aquery -k",
 		},
+		"a filter would hide the answer": {
+			line: "run --ui_event_filters=-stdout //:app", command: "aquery", rc: []string{"common --ui_event_filters=-stdout -k"},
+			args: replaced + "aquery", privateRC: "common -k",
+		},
 		"side effects happen once": {
 			line: "build //:app", command: "aquery", options: []string{"--bes_backend=x", "--profile=p", "--target_pattern_file=t"},
 			args: "aquery --bes_backend= --profile=DIR/profile --target_pattern_file=",
@@ -83,25 +90,25 @@ func TestAWrappersRCFileIsReadOnceAndInItsPlace(t *testing.T) {
 	if err := os.WriteFile(wrappers, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	e := eventsWith([]string{"build --copt=-a -- //..."}, "--rc_source=client", "--rc_source=.bazelrc", "--rc_source="+wrappers,
+	e := eventsWith([]string{"build --copt=-a -- //...", "common --copt=-first"}, "--rc_source=client", "--rc_source=.bazelrc", "--rc_source="+wrappers,
 		"--default_override=2:build=--copt=-b", "--default_override=2:test=--copt=-c")
 	e.typedStartup = []option{{}, {CombinedForm: "--bazelrc=" + wrappers}}
 	if _, err := b.likeTheBuild(e, "aquery"); err != nil {
 		t.Fatal(err)
 	}
 	rc, _ := os.ReadFile(filepath.Join(b.Dir, "private.bazelrc"))
-	if want := "common --noannounce_rc --copt=-a \nbuild --noannounce_rc --copt=-c \n"; string(rc) != want {
+	if want := "common --noannounce_rc --copt=-first \ncommon --noannounce_rc --copt=-a \nbuild --noannounce_rc --copt=-c \n"; string(rc) != want {
 		t.Errorf("the private rc file is %q, want %q", rc, want)
 	}
 }
 
 func TestTheHiddenGroupsAreThoseThatBazelBuilds(t *testing.T) {
 	for flags, want := range map[string][]string{
-		"":                                  {runfilesGroup, validationGroup},
-		"--output_groups=+_source_jars,+a":  {runfilesGroup, "_source_jars", validationGroup},
-		"--output_groups=_source_jars":      {"_source_jars", validationGroup},
-		"--output_groups=-" + runfilesGroup: {validationGroup},
-		"--run_validations=0 --output_groups=+_a --output_groups=-_a": {runfilesGroup},
+		"":                                       {gate.RunfilesGroup, validationGroup},
+		"--output_groups=+_source_jars,+a":       {gate.RunfilesGroup, "_source_jars", validationGroup},
+		"--output_groups=_source_jars":           {"_source_jars", validationGroup},
+		"--output_groups=-" + gate.RunfilesGroup: {validationGroup},
+		"--run_validations=0 --output_groups=+_a --output_groups=-_a": {gate.RunfilesGroup},
 	} {
 		if got := eventsWith(nil, strings.Fields(flags)...).hiddenGroups(); !slices.Equal(got, want) {
 			t.Errorf("%q builds %q, want %q", flags, got, want)
@@ -110,11 +117,12 @@ func TestTheHiddenGroupsAreThoseThatBazelBuilds(t *testing.T) {
 }
 
 func TestEachTargetsGroupsMustBeListed(t *testing.T) {
-	const printed = ".\n_a\tbazel-out/a b\n.\n_a\tbazel-out/a b\n"
-	if outputs, err := readGroups(printed, 2); err != nil || len(outputs) != 1 || outputs[0].Path != "bazel-out/a b" || outputs[0].Group != "_a" {
-		t.Errorf("the outputs are %v (%v)", outputs, err)
+	printed := []byte(". //:a\n= _a\nbazel-out/a b\nsource\n? //:c\n. //:b\n= _a\nbazel-out/a b\n")
+	want := groupList{outputs: []gate.Output{{Path: "bazel-out/a b", Group: "_a"}}, unknown: []string{"//:c"}}
+	if list, err := readGroups(printed, 3); err != nil || !reflect.DeepEqual(list, want) {
+		t.Errorf("the list is %v (%v)", list, err)
 	}
-	if _, err := readGroups(printed, 3); err == nil {
+	if _, err := readGroups(printed, 4); err == nil {
 		t.Error("a list without one target is taken")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 )
 
 // With --script_path, bazel run builds its program and writes a script that starts it. So gavel can check the program first.
@@ -26,7 +27,16 @@ func (b *Bazel) RunProgram(ctx context.Context, e *Events) (status int, _ error)
 	if e.isOff("run") {
 		return 0, nil
 	}
-	return call(ctx, b.scriptFile(), nil, b.Stdin, b.Stdout, b.Stderr)
+	script, err := os.ReadFile(b.scriptFile())
+	if err != nil {
+		return 0, fmt.Errorf("reading the script of bazel run: %w", err)
+	}
+	command := []string{b.scriptFile()}
+	firstLine, _, _ := strings.Cut(string(script), "\n")
+	if interpreter, found := strings.CutPrefix(firstLine, "#!"); found { // the temporary directory may forbid programs
+		command = append(strings.Fields(interpreter), command...)
+	}
+	return call(ctx, command[0], command[1:], b.Stdin, b.Stdout, b.Stderr)
 }
 
 func writeScript(from, to string) error {

@@ -66,10 +66,13 @@ type query struct {
 	expression []string // Bazel joins these words, and the system limits the length of each
 }
 
+// wholeGraph are the flags that make aquery leave nothing out, whatever the rc files say for other queries.
+var wholeGraph = []string{"--output=proto", "--implicit_deps", "--tool_deps", "--include_aspects", "--include_commandline", "--include_artifacts"}
+
 // query returns the query for all actions of the scope. Within the universe of the build's targets, a package stands only for
 // the targets that the build uses, in the configurations in which it uses them.
 func (s graphScope) query(isOld bool) query {
-	q := query{command: "aquery", flags: []string{"--output=proto"}}
+	q := query{command: "aquery", flags: slices.Clone(wholeGraph)}
 	patterns := slices.Clone(s.targets)
 	for _, pkg := range s.packages {
 		if isOld {
@@ -141,9 +144,12 @@ func namePattern(name string) string {
 
 // ask runs a query with the options of the build, and returns its output.
 func (b *Bazel) ask(ctx context.Context, e *Events, q query) ([]byte, error) {
-	var options []string
+	options, err := b.missingFromWrapper(ctx, e, q.command)
+	if err != nil {
+		return nil, err
+	}
 	if q.universe != nil { // the list may be too long for a command line
-		options = []string{"--universe_scope=" + strings.Join(q.universe, ",")}
+		options = append(options, "--universe_scope="+strings.Join(q.universe, ","))
 	}
 	args, err := b.likeTheBuild(e, q.command, options...)
 	if err != nil {

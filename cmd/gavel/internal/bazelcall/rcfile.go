@@ -92,16 +92,17 @@ func (b *Bazel) startupFor(e *Events, command string, more []string) ([]string, 
 // lines that the call reads there. It keeps the order, because the private file is read last, but lines for common come first.
 func (b *Bazel) aroundWrapper(e *Events, lines []rcLine, command string) (adapted []rcLine) {
 	first, end := b.wrappersFiles(e)
+	var moved []rcLine
 	for _, line := range lines {
 		switch {
 		case line.file < first && line.section == "build":
 			line.section = "common"
-		case line.file >= first && line.file < end && slices.Contains(sectionsOf[command], line.section):
-			continue
+			moved = append(moved, line)
+		case line.file < first || line.file >= end || !slices.Contains(sectionsOf[command], line.section):
+			adapted = append(adapted, line)
 		}
-		adapted = append(adapted, line)
 	}
-	return adapted
+	return append(adapted, moved...)
 }
 
 // wrappersFiles returns the range of rcLine.file that a wrapper has added by --bazelrc, with the files that these import. Both
@@ -136,11 +137,11 @@ func isSameFile(a, b string) bool {
 func namesRCFile(option string) bool { return strings.HasPrefix(option, "--bazelrc=") }
 
 // canKeepRCFiles reports whether a command can read the user's rc files. It cannot if it would read a line that the build has not
-// read, or get a target from them. Bazel 4 also reads only one file of --bazelrc.
+// read, or get a target or one of ownOptions from them. Bazel 4 also reads only one file of --bazelrc.
 func (b *Bazel) canKeepRCFiles(e *Events, lines []rcLine, command string) bool {
 	harms := func(line rcLine) bool {
-		hasTargets := len(slices.Concat(e.optionsIn(line)...)) < len(line.words)
-		return slices.Contains(sectionsOf[command], line.section) && (hasTargets || !slices.Contains(sectionsOf[b.Line.Command], line.section))
+		hasOtherWords := len(forOtherCommands(e.optionsIn(line))) < len(line.words)
+		return slices.Contains(sectionsOf[command], line.section) && (hasOtherWords || !slices.Contains(sectionsOf[b.Line.Command], line.section))
 	}
 	return !slices.ContainsFunc(lines, harms) && !slices.ContainsFunc(b.Line.Startup, namesRCFile)
 }

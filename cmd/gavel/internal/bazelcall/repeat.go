@@ -85,7 +85,7 @@ func (b *Bazel) buildAgain(ctx context.Context, made *Made, flags []string) (sta
 	if b.Line.runsTests() {
 		status, err = b.callFor(ctx, made.Events, "build", made.Targets, flags)
 	} else {
-		status, err = b.buildQuietly(ctx, b.Line.arguments(b.Defaults, slices.Concat(b.Forced, b.overrides(made.Events), b.ownFiles(), flags)))
+		status, err = b.buildQuietly(ctx, b.arguments(slices.Concat(b.overrides(made.Events), flags)...))
 	}
 	if err != nil || status != 0 {
 		return status, err
