@@ -93,6 +93,7 @@ type Order struct {
 	Once bool
 
 	Pool       string // empty means the farm's default pool
+	Kind       string // unless empty, only workers of this kind or architecture run the build: big, linux/arm64 or linux/arm64/big
 	Validators uint32 // how many other workers rebuild the action
 	SamplePPM  uint32 // the probability of a rebuild, in millionths; 0 means always
 	Vary       build.Dimensions
@@ -383,7 +384,7 @@ func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms
 
 func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.Estimate) (*build.Terms, error) {
 	t := &build.Terms{
-		Pool: pool.Name, Platform: o.Action.Root, TimeoutMillis: o.Action.TimeoutMillis, Validators: o.Validators,
+		Pool: pool.Name, Kind: o.Kind, Platform: o.Action.Root, TimeoutMillis: o.Action.TimeoutMillis, Validators: o.Validators,
 		SamplePPM: o.SamplePPM, DeadlineMillis: info.FarmMillis + deadlineMillis, Cached: o.Cached, Vary: o.Vary, Expect: o.Expect,
 	}
 	if t.SamplePPM == 0 {

@@ -38,7 +38,7 @@ func (d *draft) digest() [32]byte {
 		t.ActionDigest, t.Pool, t.LogKey, t.Validators, t.Vary, t.Expect, t.Warm,
 		o.Cached, o.SamplePPM, o.Once, o.ExpectTime, o.MaxPrice, o.Budget, o.ValueAtRisk, o.Priority, o.WorthPerMinute,
 	})
-	return sha256.Sum256(raw)
+	return sha256.Sum256(append(raw, t.Kind...)) // an order without a kind has the digest that earlier releases gave it
 }
 
 // canResume reports whether the earlier build b can be used instead of submitting the draft as a new build. It decides by

@@ -23,6 +23,7 @@ import (
 	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/internal/toolchain"
 	"gavel/internal/base/durable"
 	"gavel/internal/reapi/tokens"
 )
@@ -43,6 +44,10 @@ const retries = 20
 type bazelrcFlags struct {
 	address, certificate string
 	helper, noBES, proxy bool
+
+	toolchain  bool
+	image      string
+	properties []string
 }
 
 // BazelrcCommand returns the command gavel bazelrc.
@@ -50,7 +55,7 @@ func BazelrcCommand() *cobra.Command {
 	var f bazelrcFlags
 	c := connect.Command(&cobra.Command{
 		Use:   "bazelrc",
-		Short: "print the lines with which Bazel uses a token or a proxy",
+		Short: "print the lines with which Bazel uses a token, a proxy or the farm's compiler",
 		Long: `Prints the lines of a .bazelrc with which Bazel builds on a farm, with a token of
 gavel keys token. The lines have no secret, so you can commit them. They are for
 a plain bazel, because gavel bazel needs none.
@@ -67,40 +72,120 @@ If the coordinator's certificate is self-signed, it is written to the file of
 Bazel 4 needs --no-bes, because it cannot send the token with its events.
 
 With --proxy the lines are for gavel proxy, and need no token or certificate.
-In both forms Bazel retries for a minute, so a build outlasts a restart.`,
+In both forms Bazel retries for a minute, so a build outlasts a restart.
+
+With --toolchain, Bazel compiles C and C++ with the farm's compiler, so your
+machine may have another one or none. One verified build asks the workers, or
+the image of --image, for their tools. Gavel writes a platform and a toolchain
+into the directory gavel_toolchain, and prints the lines that select them. Run
+it at the top of the workspace, and commit both.
+
+  gavel bazelrc --toolchain >> .bazelrc
+  gavel bazelrc --toolchain --image gcc:14    # replaces the toolchain
+
+These lines name no farm, so they also serve gavel bazel. With a flag for a
+proxy or a token, such as --proxy, those lines are printed too. Gavel never
+replaces a file that you have written or edited.`,
 		Args: cli.Wants(),
-	}, connect.Requester, connect.NoJSON, connect.First(f.run))
+	}, connect.Requester, connect.NoJSON, f.run)
 	flags := c.Flags()
 	flags.StringVar(&f.address, "address", "", "the `HOST:PORT` at which Bazel reaches the coordinator, its load balancer or the proxy (default: the farm's public address, the coordinator's own, or "+proxyAddress+")")
 	flags.StringVar(&f.certificate, "certificate", "gavel-farm.crt", "the `FILE` with the certificate that Bazel trusts, if it needs one")
 	flags.BoolVar(&f.helper, "helper", false, "take the token from gavel credential-helper")
 	flags.BoolVar(&f.proxy, "proxy", false, "print the lines for gavel proxy")
 	flags.BoolVar(&f.noBES, "no-bes", false, "send no build events, so that the farm's pages do not show Bazel's runs")
+	flags.BoolVar(&f.toolchain, "toolchain", false, "write a toolchain for the farm's C and C++ compiler, and print the lines for it")
+	flags.StringVar(&f.image, "image", "", "with --toolchain: build in the image with this `NAME` or digest (default: the workers' own tools)")
+	flags.StringArrayVar(&f.properties, "property", nil, "with --toolchain: give the platform the property `NAME=VALUE`, such as Pool=arm64; can be repeated")
 	return c
 }
 
-func (f *bazelrcFlags) run(ctx context.Context, farm *client.Farm, call *connect.Call) error {
+func (f *bazelrcFlags) check() error {
 	if host, _, err := net.SplitHostPort(f.address); f.address != "" && (err != nil || host == "") {
 		return cli.Usage("--address %q: want HOST:PORT, such as farm.example:7300", f.address)
 	}
 	if f.proxy && f.helper {
 		return cli.Usage("--helper gives Bazel a token, and a proxy needs none: leave --helper or --proxy out")
 	}
-	pages, err := farm.Pages(ctx) // it picks the first coordinator, which then answers the next calls too
-	if err != nil {
-		return refusal.Plain(err)
+	if !f.toolchain && (f.image != "" || len(f.properties) > 0) {
+		return cli.Usage("--image and --property describe the platform of a toolchain: add --toolchain")
 	}
-	rc := bazelrc{address: cmp.Or(f.address, proxyAddress), proxy: f.proxy, helper: f.helper, bes: !f.noBES, pages: pages}
-	if rc.slots, err = slotsOf(ctx, farm); err != nil {
+	return nil
+}
+
+// run prints nothing if it fails, because users append the lines to a file.
+func (f *bazelrcFlags) run(ctx context.Context, call *connect.Call) error {
+	if err := f.check(); err != nil {
 		return err
 	}
-	if !f.proxy {
-		if err := f.forToken(ctx, farm, &rc, call.Term); err != nil {
+	request, err := toolchain.NewRequest(f.image, f.properties)
+	if err == nil && f.toolchain {
+		err = toolchain.CheckWorkspace(".")
+	}
+	if err != nil {
+		return err
+	}
+	farm, err := call.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	var connection, compiler string
+	if !f.toolchain || slices.ContainsFunc([]string{"proxy", "helper", "address", "certificate", "no-bes"}, call.Command.Flags().Changed) {
+		if connection, err = f.connectionLines(ctx, farm, call.Term); err != nil {
 			return err
 		}
 	}
-	_, err = io.WriteString(call.Term.Out, rc.String())
+	if f.toolchain {
+		if compiler, err = writeToolchain(ctx, farm, request, call.Term); err != nil {
+			return err
+		}
+	}
+	_, err = io.WriteString(call.Term.Out, compiler+connection) // user.bazelrc comes last, so it can override every line
 	return err
+}
+
+// writeToolchain writes the farm's compiler into the workspace of the working directory, and returns the lines that
+// select it.
+func writeToolchain(ctx context.Context, farm *client.Farm, request *toolchain.Request, term *cli.Terminal) (string, error) {
+	warn := func(text string) { term.Say("warning: %s", text) }
+	target, err := toolchain.Locate(ctx, farm, request, warn)
+	if err != nil {
+		return "", err
+	}
+	stop := term.During(ctx, "asking for the compiler "+cli.Visible(target.Where()))
+	compiler, err := toolchain.Ask(ctx, farm, target, warn)
+	stop()
+	if err != nil {
+		return "", err
+	}
+	lines, err := toolchain.Write(".", target, compiler)
+	if err != nil {
+		return "", err
+	}
+	term.Say("found %s %s", compiler.Version, target.Where())
+	if !compiler.HasCXX {
+		term.Say("warning: %s cannot build a C++ program there, so the toolchain is only for C. Debian needs the package g++", compiler.Path)
+	}
+	term.Say("wrote the directory %s. Commit it, and keep the printed lines in .bazelrc", toolchain.Dir)
+	return lines, nil
+}
+
+// connectionLines returns the lines with which Bazel reaches a proxy, or the farm with a token.
+func (f *bazelrcFlags) connectionLines(ctx context.Context, farm *client.Farm, term *cli.Terminal) (string, error) {
+	pages, err := farm.Pages(ctx) // it picks the first coordinator, which then answers the next calls too
+	if err != nil {
+		return "", refusal.Plain(err)
+	}
+	rc := bazelrc{address: cmp.Or(f.address, proxyAddress), proxy: f.proxy, helper: f.helper, bes: !f.noBES, pages: pages}
+	if rc.slots, err = slotsOf(ctx, farm); err != nil {
+		return "", err
+	}
+	if !f.proxy {
+		if err := f.forToken(ctx, farm, &rc, term); err != nil {
+			return "", err
+		}
+	}
+	return rc.String(), nil
 }
 
 // slotsOf returns the total number of slots of the farm's workers, without the workers that are absent or draining.

@@ -1,0 +1,3 @@
+#include <stdio.h>
+
+int broken(void) { return puts(undeclared); }
