@@ -10,7 +10,7 @@ const (
 	// systemHeader matches a header of a compiler or a C library. A user's own absolute include does not match.
 	systemHeader = `/usr/include/[^'\n]*|/[^'\n]*/(?:lib(?:64)?/(?:gcc|clang)|include/c\+\+)/[^'\n]*`
 	// compilerTool matches the path of a tool that Bazel has detected, such as /usr/bin/x86_64-linux-gnu-gcc-16.
-	compilerTool = `/\S*[/-](?:gcc|cc|clang|ar|libtool)(?:-[\d.]+)?`
+	compilerTool = `(?:/[^\s/]+)*/(?:[\w.]+-)*(?:gcc|cc|clang|ar|libtool)(?:-[\d.]+)?`
 	// detectedOption matches the options that Bazel adds if the client's compiler or linker accepts them.
 	detectedOption = `-Wthread-safety|-Wself-assign|-Wunused-but-set-parameter|-Wno-free-nonheap-object|-fcolor-diagnostics|` +
 		`-fno-canonical-system-headers|-no-canonical-prefixes|-pass-exit-codes|-fuse-ld=[^'’\s]+|--start-lib|--push-state|-mmacosx?-version-min=[\d.]+`
@@ -30,7 +30,7 @@ var symptoms = []struct{ pattern, cause, remedy string }{
 	{`Cannot find gcc or CC\b`, "Bazel has looked for a C compiler on this machine, and has found none", useFarmsCompiler},
 	{`(?:absolute path|undeclared) inclusion\(s\)[^\n]*\n(?:[^\n]*\n)?(?: +'[^\n]*\n)*? +'(` + systemHeader + `)'`,
 		"the compilers differ: the farm's compiler has read %s, and Bazel's toolchain does not know that directory", useFarmsCompiler},
-	{`(?:error executing (?:Cpp\w+ )?command[^\n]*\n(?:[^\n]*\n){0,8}?gavel: |cc_wrapper\.sh: line \d+: )(` + compilerTool + `): (?:command not found in the sandbox|not found in the sandbox|No such file)`,
+	{`(?:gavel|cc_wrapper\.sh: line \d+): (` + compilerTool + `): (?:not found in the sandbox|No such file)`,
 		"the compilers differ: Bazel's toolchain names %s, and the farm has no such file", useFarmsCompiler},
 	{`collect2: fatal error: cannot find ['‘]ld['’]`, "the compilers differ: the farm lacks the linker that Bazel's toolchain names", useFarmsCompiler},
 	{refusedOption + `(` + detectedOption + `)['’]`, "the compilers differ: Bazel's toolchain has the option %s, and the farm's compiler refuses it", useFarmsCompiler},
