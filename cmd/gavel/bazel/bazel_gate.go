@@ -14,6 +14,7 @@ import (
 	"gavel/cmd/gavel/internal/bazelcall"
 	"gavel/cmd/gavel/internal/bazelrepair"
 	"gavel/cmd/gavel/internal/runpage"
+	"gavel/cmd/gavel/internal/toolchain"
 )
 
 // gatedRun is the state of one call of gavel bazel after its proxy has started. It runs Bazel and then the gate, which
@@ -58,6 +59,7 @@ func (r *gatedRun) run(ctx context.Context) (err error) {
 	}
 	switch {
 	case !r.built():
+		r.explainCompilers()
 		return &cli.Exit{Code: r.status}
 	case err != nil:
 		return withStatus(ctx, exitNotChecked, fmt.Errorf("nothing is confirmed: %w", err))
@@ -83,6 +85,16 @@ func (r *gatedRun) startPage() (ended, wait func()) {
 		if link != "" && cli.IsTerminal(r.term.Err) { // Bazel's progress bar may have erased the first line
 			r.term.Say("the page of this run: %s", link)
 		}
+	}
+}
+
+// explainCompilers gives advice if Bazel has failed because this machine's compiler and the farm's differ.
+func (r *gatedRun) explainCompilers() {
+	if r.events == nil {
+		return
+	}
+	if advice := toolchain.Explain(r.events.Console); advice != "" {
+		r.term.Say("%s", advice)
 	}
 }
 

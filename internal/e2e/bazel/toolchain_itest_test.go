@@ -17,7 +17,10 @@ import (
 	"gavel/internal/testkit/farmtest"
 )
 
-var clientRoot = flag.String("client-root", "", "the folder of clients-root, in which the clients of TestTheClientsCompilerDoesNotMatter run")
+var (
+	clientRoot  = flag.String("client-root", "", "the folder of clients-root, in which the clients of TestTheClientsCompilerDoesNotMatter run")
+	debianImage = flag.String("debian-image", "debootstrap:bookworm?include=g++", "the source of that test's image; a copy in dir:DIR saves minutes")
+)
 
 // toolchainAdvice is the end of the advice after a build that has failed because the compilers differ.
 const toolchainAdvice = "gavel bazelrc --toolchain >> .bazelrc"
@@ -51,7 +54,7 @@ func (c *compilingClient) configure(home, more string) {
 
 // on returns a command that runs on the client.
 func (c *compilingClient) on(args ...string) *exec.Cmd {
-	args = slices.Concat(c.enter, []string{"env", farmtest.PlayVariable + "=1", "GAVEL_FARM=" + c.farm}, args)
+	args = slices.Concat(c.enter, []string{"env", farmtest.PlayVariable + "=1", "GAVEL_FARM=" + c.farm, "GAVEL_KEY=" + c.farm + "/keys/requester"}, args)
 	call := exec.Command(args[0], args[1:]...)
 	call.Dir = c.dir
 	return call
@@ -156,7 +159,7 @@ func TestTheClientsCompilerDoesNotMatter(t *testing.T) {
 		t.Skip("this test needs Debian sid: make bazel7 runs it")
 	}
 	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1")
-	f.AddImage("cc:12", "debootstrap:bookworm?include=g++")
+	f.AddImage("cc:12", *debianImage)
 	version := gccVersion(t, onThisMachine)
 	onWorkers, inImage := "42 "+version+" redacted", "42 12.2.0 redacted"
 	const withoutMake = " without make" // only the image lacks it
