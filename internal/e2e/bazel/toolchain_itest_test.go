@@ -205,7 +205,7 @@ func (c *compilingClient) useBzlmod() {
 	c.replace("MODULE.bazel", "")
 	rc := "common --noenable_workspace --registry=file://%workspace%/third_party --lockfile_mode=off --repository_disable_download\n" +
 		"common --override_repository=bazel_tools~remote_coverage_tools_extension~remote_coverage_tools=%workspace%/third_party/coverage\n"
-	for _, name := range []string{"apple_support", "buildozer", "protobuf", "rules_shell", "zlib"} {
+	for _, name := range []string{"apple_support", "buildozer", "protobuf", "zlib"} {
 		if err := os.Mkdir(filepath.Join(c.dir, "third_party", name), 0o755); err != nil {
 			c.t.Fatal(err)
 		}
