@@ -81,7 +81,7 @@ real-clients: build ## Bazel 7, Siso, recc and Justbuild build, fail and prove o
 	@case " $${CLIENTS:-bazel} " in *" bazel "*) GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$(sh $(SCRIPTS)/clients-root)" ;; esac
 
 bazel7: $(INIT) ## the gate, gavel bazel and the farm's compiler with Bazel 7; WHOLE=1 plays a week of 40 steps (needs root); not in CI
-	@root=$$(sh $(SCRIPTS)/clients-root) && $(GO) test $(TAGS) -vet=off -count=1 -timeout 0 ./internal/e2e/bazel -v -run TestTheClientsCompilerDoesNotMatter -args -client-root "$$root"
+	@root=$$(sh $(SCRIPTS)/clients-root) && $(GO) test -tags itest,gavel_init,sid -count=1 -vet=off -timeout 0 ./internal/e2e/bazel -v -run TestTheClientsCompilerDoesNotMatter -args -client-root "$$root"
 	@root=$$(sh $(SCRIPTS)/clients-root) && GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$root"
 
 real-managers: build ## go, npm, cargo, pip, Poetry and Meson of Debian sid build and test on a farm (needs root); not in CI

@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -68,9 +67,6 @@ func TestUnusableAnswersAreRefusedWithTheirReason(t *testing.T) {
 
 // runProbe runs probe.sh on this machine.
 func runProbe(t *testing.T, env ...string) (*Compiler, error) {
-	if runtime.GOOS != "linux" {
-		t.Skip("workers run only on Linux")
-	}
 	probe := exec.Command("/bin/sh", slices.Concat([]string{"-c", probeScript, "probe.sh"}, probeArguments())...)
 	probe.Dir = t.TempDir()
 	probe.Env = env
