@@ -18,6 +18,9 @@ import (
 // command writes the package.
 const command = "gavel bazelrc --toolchain"
 
+// attributesFile keeps git from changing the line ends of the files, which workers run.
+const attributesFile = ".gitattributes"
+
 // CheckWorkspace returns an error unless dir is the top of a workspace, and Write would replace no file of the user.
 func CheckWorkspace(dir string) error {
 	isTop := slices.ContainsFunc([]string{"MODULE.bazel", "REPO.bazel", "WORKSPACE.bazel", "WORKSPACE"}, func(name string) bool {
@@ -30,7 +33,7 @@ func CheckWorkspace(dir string) error {
 	if info, err := os.Lstat(filepath.Join(dir, Dir)); err == nil && !info.IsDir() {
 		return refusal.Because(fmt.Errorf("%s is a file or a link, and gavel needs that name for a directory: move it away", Dir))
 	}
-	for _, name := range []string{"BUILD", buildFile, constraintsFile, guardFile} { // BUILD.bazel would hide a BUILD
+	for _, name := range []string{"BUILD", buildFile, constraintsFile, guardFile, attributesFile} { // BUILD.bazel would hide a BUILD
 		if err := checkOwn(dir, name); err != nil {
 			return refusal.Because(err)
 		}
@@ -93,7 +96,7 @@ func (s *settings) writeFiles(dir string) error {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return err
 	}
-	for _, name := range slices.Concat(s.Files, []string{constraintsFile, buildFile}) {
+	for _, name := range slices.Concat(s.Files, []string{attributesFile, constraintsFile, buildFile}) {
 		body, err := s.render(name)
 		if err != nil {
 			return err
