@@ -101,21 +101,29 @@ type reader struct {
 	ended   bool
 }
 
-// ReadEvents reads the file of --build_event_json_file.
-func ReadEvents(from io.Reader) (*Events, error) {
-	r := reader{sets: map[string]*fileSet{}}
+// readAll reads events up to the end of their file, without checking that they describe a build.
+func readAll(from io.Reader) (*reader, error) {
+	r := &reader{sets: map[string]*fileSet{}}
 	r.Run.Tests = map[string][]string{}
 	r.Run.Configurations = map[string]string{}
 	for events := json.NewDecoder(from); ; {
 		var e event
 		err := events.Decode(&e)
 		if errors.Is(err, io.EOF) {
-			break
+			return r, nil
 		}
 		if err != nil {
 			return nil, fmt.Errorf("reading Bazel's events: %w", err)
 		}
 		r.read(&e)
+	}
+}
+
+// ReadEvents reads the file of --build_event_json_file.
+func ReadEvents(from io.Reader) (*Events, error) {
+	r, err := readAll(from)
+	if err != nil {
+		return nil, err
 	}
 	if !r.ended || r.options == nil || r.Run.Workspace == "" {
 		return nil, errors.New("the events of Bazel are not complete, so they do not say what it has built")

@@ -1,8 +1,10 @@
 package bazelcall
 
 import (
+	"bytes"
 	"context"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -47,9 +49,13 @@ func (b *Bazel) missingFromWrapper(ctx context.Context, e *Events, command strin
 	if _, err := b.build(ctx, slices.Concat(args, b.eventsFlags(), []string{"("}), nil, io.Discard, io.Discard); err != nil {
 		return nil, err
 	}
-	ofQuery, err := b.Events()
+	events, err := os.ReadFile(b.EventsFile())
 	if err != nil {
-		return nil, nil // the real query will show why Bazel does not start, or else the gate compares the configurations
+		return nil, nil // Bazel has refused an option, and the real query will show that
+	}
+	ofQuery, err := readAll(bytes.NewReader(events))
+	if err != nil {
+		return nil, err
 	}
 	var missing [][]string
 	for _, o := range added {
