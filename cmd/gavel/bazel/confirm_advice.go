@@ -41,7 +41,7 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	}
 	adviseOnLogs(term, found.NotReproducible)
 	if counts[client.CauseLog] > 0 {
-		term.Say("a declared log must not be shipped or read by a step: move it to an output group of its own, or take it out of the target's %s", platform.LogsProperty)
+		term.Say("a declared log must not be shipped or read by a step: build only the target's other outputs, move the log to an output group of its own, or take it out of the target's %s", platform.LogsProperty)
 	}
 	if f.ofRun {
 		f.adviseOnRun(term, found, counts)

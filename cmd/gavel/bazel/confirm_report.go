@@ -131,7 +131,7 @@ func showTrusted(term *cli.Terminal, shipped *client.Shipped) {
 		term.Print("not followed: %s to files of the system, as Bazel's graph states them: %s", words.Count(n, "link"), words.Paths(shipped.SystemLinks))
 	}
 	if shipped.Unread > 0 {
-		term.Print("not read: %s that Bazel has not downloaded, so only their digests were judged", words.Count(shipped.Unread, "file"))
+		term.Print("not read: %s that Bazel has not downloaded, so the gate has judged only digests", words.Count(shipped.Unread, "file"))
 	}
 	if shipped.Uncompared > 0 {
 		term.Print("not compared: %s, because the graph lacks a part of their arguments or variables. gavel bazel closes this gap", words.Count(shipped.Uncompared, "command"))
@@ -140,7 +140,7 @@ func showTrusted(term *cli.Terminal, shipped *client.Shipped) {
 		if a.Unconfirmed > 0 {
 			term.Print("accepted: %s, with %s that no other machine has confirmed", cli.Visible(a.Target), words.Count(a.Unconfirmed, "result"))
 		} else {
-			term.Print("accepted: %s, which has no unconfirmed result of its own", cli.Visible(a.Target))
+			term.Print("accepted: %s, which has no unconfirmed result of its own, or is no rule of this build", cli.Visible(a.Target))
 		}
 	}
 }
