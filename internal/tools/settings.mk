@@ -12,7 +12,7 @@ ROOMS       = api cas coordinator daemon $(filter-out internal/e2e internal/repo
 RACED      ?= ./raftfsm/... ./verify/... $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
 # What is another thing with these tags.
 TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd coordinator daemon internal lab raftfsm sandbox verify worker)
-TAGS        = -tags itest,gavel_init
+TAGS        = -tags itest,gavel_init,sid
 # Tests wait for a part of their time, so more packages than processors run at once.
 PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + 2))
 # Go starts packages in their order. Those that wait most come first and apart from each other,

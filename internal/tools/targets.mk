@@ -2,7 +2,7 @@
 
 SCRIPTS = internal/tools/scripts
 
-.PHONY: clients installed gavel-verify self promise sim-load sim-money lineage churn budget adversary machines real-clients bazel7 real-managers chart kubernetes cgroup2 container chaos cover-reapi fuzz bench-builds bench-start bench-reapi bench-ceiling bench-gate bench-warm footprint profile-reapi pictures proto bin/bench
+.PHONY: clients installed gavel-verify self promise sim-load sim-money lineage churn budget adversary machines real-clients bazel7 bzlmod real-managers chart kubernetes cgroup2 container chaos cover-reapi fuzz bench-builds bench-start bench-reapi bench-ceiling bench-gate bench-warm footprint profile-reapi pictures proto bin/bench
 
 ## Releases
 
@@ -83,6 +83,9 @@ real-clients: build ## Bazel 7, Siso, recc and Justbuild build, fail and prove o
 bazel7: $(INIT) ## the gate, gavel bazel and the farm's compiler with Bazel 7; WHOLE=1 plays a week of 40 steps (needs root); not in CI
 	@root=$$(sh $(SCRIPTS)/clients-root) && $(GO) test -tags itest,gavel_init,sid -count=1 -vet=off -timeout 0 ./internal/e2e/bazel -v -run TestTheClientsCompilerDoesNotMatter -args -client-root "$$root"
 	@root=$$(sh $(SCRIPTS)/clients-root) && GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$root"
+
+bzlmod: $(INIT) ## gavel bazel in a workspace with Bzlmod and Debian's rule sets; WHOLE=1 tries each target and kind of action (needs root); not in CI
+	@root=$$(sh $(SCRIPTS)/clients-root) && GO="$(GO)" sh $(SCRIPTS)/gate-in-root "$$root" clients TestBzlmod
 
 real-managers: build ## go, npm, cargo, pip, Poetry and Meson of Debian sid build and test on a farm (needs root); not in CI
 	@sh $(SCRIPTS)/real-managers

@@ -1,0 +1,3 @@
+#include "price.h"
+
+int main(void) { return price(6) != 42; }

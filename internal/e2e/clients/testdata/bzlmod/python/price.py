@@ -1,0 +1,2 @@
+def of(items):
+    return 7 * items

@@ -1,0 +1,3 @@
+from python import price
+
+assert price.of(6) == 42

@@ -1,0 +1,3 @@
+fn main() {
+    println!("Rust: {}", price::of(std::env::args().count() - 1));
+}

@@ -1,0 +1,3 @@
+#!/bin/sh
+. shell/price.sh
+echo "shell: $(price $#)"
