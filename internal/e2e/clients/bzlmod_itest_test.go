@@ -38,9 +38,15 @@ func TestBzlmod(t *testing.T) {
 		}
 	})
 	t.Run("local program", s.runsNoLocalProgram)
+	t.Run("flags", func(t *testing.T) {
+		for _, name := range part.Some(t, 3, slices.Sorted(maps.Keys(otherBuilds))) {
+			words := strings.Fields(otherBuilds[name])
+			t.Run(name, func(t *testing.T) { s.isGreenTwice(t, words[0], words[1:]...) })
+		}
+	})
 	t.Run("target", func(t *testing.T) {
 		tests := strings.Fields(s.bazel(t, "query", `kind("_test rule|test_suite", //...)`))
-		for _, target := range part.Some(t, 6, strings.Fields(s.bazel(t, "query", "//... - //toolchains/..."))) {
+		for _, target := range part.Some(t, 6, strings.Fields(s.bazel(t, "query", "//... - attr(target_compatible_with, windows, //...)"))) {
 			command := "build"
 			if slices.Contains(tests, target) {
 				command = "test"
@@ -50,10 +56,26 @@ func TestBzlmod(t *testing.T) {
 	})
 }
 
-// isGreenTwice builds one target alone, so that no other target can lead the gate to its commands.
-func (s *shop) isGreenTwice(t *testing.T, command, target string) {
-	first, logged := s.cleanBuild(t, command, target)
-	for _, g := range []gated{first, s.gavel(t, command, target)} {
+// otherBuilds are command lines that change which commands Bazel runs, or what its events say about them.
+var otherBuilds = map[string]string{
+	"debugging":          "build -c dbg --fission=yes --save_temps //cc/...",
+	"files":              "build //java:till_deploy.jar //data:index.txt //data:stock.txt",
+	"hidden group alone": "build --output_groups=_source_jars //java/...",
+	"no downloads":       "test --remote_download_minimal //...",
+	"no links":           "test --nobuild_runfile_links //python/... //shell/...",
+	"no validations":     "build --norun_validations //data/...",
+	"repeated tests":     "test --runs_per_test=2 //shell/...",
+	"run under":          "test --run_under=//shell:traced //cc:price_test",
+	"stamped":            "build --stamp //java:till_deploy.jar",
+	"tests alone":        "test --build_tests_only //data/... //python/...",
+	"validation aspect":  "test --experimental_use_validation_aspect //data/...",
+}
+
+// isGreenTwice checks a clean build, and then a build with nothing to do. If it builds one target alone, no other target can lead
+// the gate to that target's commands.
+func (s *shop) isGreenTwice(t *testing.T, command string, rest ...string) {
+	first, logged := s.cleanBuild(t, command, rest...)
+	for _, g := range []gated{first, s.gavel(t, command, rest...)} {
 		g.wantGreen(t)
 		g.wantCount(t, logged)
 	}

@@ -24,6 +24,13 @@ cc_binary(
     deps = [":price"],
 )
 
+cc_binary(
+    name = "till_for_windows",
+    srcs = ["till.c"],
+    target_compatible_with = ["@platforms//os:windows"],
+    deps = [":price"],
+)
+
 cc_test(
     name = "price_test",
     size = "small",

@@ -46,6 +46,7 @@ def _exported(ctx):
 
 exported = rule(
     _exported,
-    attrs = {"src": attr.label(cfg = transition(implementation = _export, inputs = [], outputs = ["//data:regions"]))},
-    doc = "A target in a second configuration.",
+    attrs = {"src": attr.label()},
+    cfg = transition(implementation = _export, inputs = [], outputs = ["//data:regions"]),
+    doc = "A target that changes its own configuration.",
 )

@@ -13,6 +13,12 @@ sh_binary(
     deps = [":price"],
 )
 
+sh_binary(
+    name = "traced",
+    srcs = ["traced.sh"],
+    visibility = ["//visibility:public"],
+)
+
 sh_test(
     name = "till_test",
     size = "small",
