@@ -53,6 +53,7 @@ type event struct {
 		CommandLineLabel string
 		Sections         []section
 	}
+	Aborted         struct{ Reason string }
 	NamedSetOfFiles *fileSet
 	Completed       *struct {
 		OutputGroup     []fileSet
@@ -97,13 +98,14 @@ type reader struct {
 	Events
 	sets    map[string]*fileSet // by id
 	groups  []fileSet           // of the targets
+	skipped map[string]bool     // the labels of incompatible targets
 	console []byte
 	ended   bool
 }
 
 // readAll reads events up to the end of their file, without checking that they describe a build.
 func readAll(from io.Reader) (*reader, error) {
-	r := &reader{sets: map[string]*fileSet{}}
+	r := &reader{sets: map[string]*fileSet{}, skipped: map[string]bool{}}
 	r.Run.Tests = map[string][]string{}
 	r.Run.Configurations = map[string]string{}
 	for events := json.NewDecoder(from); ; {
@@ -131,6 +133,7 @@ func ReadEvents(from io.Reader) (*Events, error) {
 	if err := r.addOutputs(r.groups); err != nil {
 		return nil, err
 	}
+	r.Targets = slices.DeleteFunc(r.Targets, r.isSkipped)
 	r.Targets = slices.Compact(slices.Sorted(slices.Values(r.Targets)))
 	r.Run.Aspects = slices.Compact(slices.Sorted(slices.Values(r.Run.Aspects)))
 	r.Console = string(r.console[max(0, len(r.console)-maxConsoleBytes):])
@@ -161,6 +164,8 @@ func (r *reader) read(e *event) {
 		r.sets[e.ID.NamedSet.ID] = e.NamedSetOfFiles
 	case e.TestResult != nil:
 		r.readTest(gate.FromBazel(e.ID.TestResult.Label), e.TestResult.TestActionOutput, e.TestResult.CachedLocally)
+	case e.Aborted.Reason == "SKIPPED":
+		r.skipped[gate.FromBazel(e.ID.TargetCompleted.Label)] = true
 	case e.Completed != nil:
 		r.readTarget(e.ID.TargetCompleted)
 		r.groups = append(r.groups, e.Completed.OutputGroup...)
@@ -202,6 +207,12 @@ func (r *reader) readTarget(id targetID) {
 	case checksum != "" && checksum != noConfiguration:
 		r.Run.Configurations[label] = checksum
 	}
+}
+
+// isSkipped reports whether Bazel has built a target in no configuration, because it is incompatible with the platform. A top-level
+// aspect still reports such a target as completed, but a query that names the target fails.
+func (r *reader) isSkipped(label string) bool {
+	return r.skipped[label] && r.Run.Configurations[label] == ""
 }
 
 // addOutputs adds the generated files of the queued output groups, and of their nested sets, to the run's outputs. It skips

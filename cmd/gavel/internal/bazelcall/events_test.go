@@ -44,6 +44,21 @@ func TestEventsSayWhatWasBuiltAndWithWhichVariables(t *testing.T) {
 	}
 }
 
+// With --aspects, a workspace with a target for another platform ended with status 81, because the query named that target.
+func TestEventsLeaveOutATargetThatBazelHasSkipped(t *testing.T) {
+	skipped := `{"id": {"targetCompleted": {"label": "//:windows", "aspect": "//:r.bzl%lint", "configuration": {"id": "c1"}}}, "completed": {"success": true}}
+{"id": {"targetCompleted": {"label": "//:windows", "configuration": {"id": "c1"}}}, "aborted": {"reason": "SKIPPED"}}
+{"id": {"targetCompleted": {"label": "//:app", "configuration": {"id": "c3"}}}, "aborted": {"reason": "SKIPPED"}}
+`
+	e, err := ReadEvents(strings.NewReader(skipped + sampleEvents))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fmt.Sprint(e.Targets), "[//:app //:ü.txt]"; got != want {
+		t.Errorf("the targets are %s, want %s", got, want)
+	}
+}
+
 func TestEventsThatLackAPartAreRefused(t *testing.T) {
 	for name, text := range map[string]string{
 		"the end":        strings.Replace(sampleEvents, `{"lastMessage": true}`, "", 1),
