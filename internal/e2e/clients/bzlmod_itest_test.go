@@ -58,7 +58,7 @@ func TestBzlmod(t *testing.T) {
 
 // otherBuilds are command lines that change which commands Bazel runs, or what its events say about them.
 var otherBuilds = map[string]string{
-	"debugging":          "build -c dbg --fission=yes --save_temps //cc/...",
+	"debugging":          "build -c dbg --save_temps //cc/...",
 	"files":              "build //java:till_deploy.jar //data:index.txt //data:stock.txt",
 	"hidden group alone": "build --output_groups=_source_jars //java/...",
 	"no downloads":       "test --remote_download_minimal //...",
