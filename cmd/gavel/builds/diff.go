@@ -68,11 +68,12 @@ to diffoscope only with --diffoscope.
 
 With --release it says where each file in a published package comes from: the
 commit has it, or it is metadata that means what the commit says, or this
-machine builds the same bytes. It lists all other files, with their diffs. It
-needs a clone and no farm. It builds only if files remain, and only on Linux.
+machine builds the same bytes. It lists all other files, with their digests and
+diffs, and --accept passes those that you have read. It needs a clone and no
+farm. It builds only if files remain, and only on Linux.
 
 Exit status:
-  0  equal; with --release, each file comes from the commit
+  0  equal; with --release, each file comes from the commit, or is accepted
   1  different; with --release, something contradicts the commit or its recipe
   2  wrong usage, or it could not compare them; with --release, files remain
      that you must read

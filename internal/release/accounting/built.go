@@ -17,6 +17,8 @@ type Output struct {
 	// Path is the output's path in the project, and Placed its path in a release's folder.
 	Path, Placed string
 	Local        string // on this machine; it is read only during Offer
+	// Pinned is true if the recipe names the job's image by its digest, and so do the jobs that it needs.
+	Pinned bool
 }
 
 // counterpart is the single built file with which a published file is compared. A published archive cannot be explained
@@ -24,7 +26,8 @@ type Output struct {
 type counterpart struct {
 	*listing
 	job     string
-	fit     int // of the names, as published.File.Fit has it
+	pinned  bool // see Output.Pinned
+	fit     int  // of the names, as published.File.Fit has it
 	cleared int
 	shared  int                          // paths
 	made    map[string]*remainder        // its members for which the commit does not account
@@ -75,7 +78,7 @@ func (c *counterpart) rank() []int { return []int{c.fit, c.cleared, c.shared} }
 // package and share at least half of the smaller one's paths.
 func (a *Account) newCounterpart(o Output, built *listing) *counterpart {
 	theirs := a.listing
-	c := &counterpart{listing: built, job: o.Job, fit: a.File.Fit(o.Path, o.Placed)}
+	c := &counterpart{listing: built, job: o.Job, pinned: o.Pinned, fit: a.File.Fit(o.Path, o.Placed)}
 	if (theirs.archive == nil) != (built.archive == nil) {
 		return nil
 	}

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/cas/tree/ignore"
 	"gavel/internal/base/checkout"
 	"gavel/verify/source"
 )
@@ -35,6 +34,7 @@ type repository struct {
 	*source.Repository
 	dir, commit string
 	at          string // its path in the outermost commit: empty, or with a slash at its end
+	tag         string // the release's name; empty for a submodule
 	listing     *source.Listing
 }
 
@@ -49,9 +49,8 @@ type commit struct {
 	links        map[string]bool
 	unexported   map[string][]string // the patterns with export-ignore, by directory
 	repositories []*repository
-	ignores      map[string]*ignore.Rules // by directory
-	attributes   bool                     // it has a .gitattributes
-	err          error                    // the first failure of Read
+	attributes   bool  // it has a .gitattributes
+	err          error // the first failure of Read
 }
 
 var commitID = regexp.MustCompile(`^[0-9a-f]{7,64}$`)
@@ -95,14 +94,14 @@ func findRelease(ctx context.Context, clone, name string) (*checkout.Tag, error)
 // read lists the commit of a tag. The caller must call close, also after an error.
 func (c *commit) read(ctx context.Context, tag *checkout.Tag) error {
 	c.ctx, c.files, c.directories = ctx, map[string]*entry{}, map[string]bool{".": true}
-	c.lacking, c.ignores = map[string]bool{}, map[string]*ignore.Rules{}
+	c.lacking = map[string]bool{}
 	c.links = map[string]bool{}
 	c.unexported = map[string][]string{}
 	top, err := filepath.Abs(tag.Top)
 	if err != nil {
 		return err
 	}
-	if err := c.add(&repository{dir: top, commit: tag.Commit}); err != nil {
+	if err := c.add(&repository{dir: top, commit: tag.Commit, tag: tag.Name}); err != nil {
 		return err
 	}
 	c.paths = slices.Sorted(maps.Keys(c.files))
@@ -203,30 +202,4 @@ func (c *commit) Read(p string) (content []byte, ok bool) {
 		_, c.err = e.in.Blob(e.ID, e.SizeBytes, &text)
 	}
 	return text.Bytes(), c.err == nil
-}
-
-// ignored reports whether the commit's .gitignore files match a path. That suggests a generated file, because a project
-// ignores the files that it generates.
-func (c *commit) ignored(p string) bool {
-	for at := p; at != "." && at != "/"; at = path.Dir(at) {
-		if rules := c.ignoresIn(path.Dir(at)); rules != nil && rules.Ignored(at, at != p) {
-			return true
-		}
-	}
-	return false
-}
-
-func (c *commit) ignoresIn(dir string) *ignore.Rules {
-	rules, known := c.ignores[dir]
-	if known || dir == "/" {
-		return rules
-	}
-	if dir != "." {
-		rules = c.ignoresIn(path.Dir(dir))
-	}
-	if text, ok := c.Read(path.Join(dir, ".gitignore")); ok {
-		rules = rules.Below(dir, ignore.Parse(text))
-	}
-	c.ignores[dir] = rules
-	return rules
 }

@@ -38,7 +38,7 @@ func (r *repository) export(ctx context.Context, paths []string, use func(path s
 	if len(r.commit) == 64 {
 		config += "repositoryformatversion = 1\n[extensions]\nobjectformat = sha256\n"
 	}
-	for name, text := range map[string]string{"HEAD": r.commit, "config": config, "refs/.keep": "", "info/attributes": "* -export-ignore"} {
+	for name, text := range map[string]string{"HEAD": "ref: refs/heads/unborn", "config": config, "refs/.keep": "", "info/attributes": "* -export-ignore"} {
 		name = filepath.Join(temp, ".git", filepath.FromSlash(name))
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(text+"\n"), 0o600)); err != nil {
 			return err
@@ -47,11 +47,31 @@ func (r *repository) export(ctx context.Context, paths []string, use func(path s
 	if err := r.copyObjects(temp, paths); err != nil {
 		return err
 	}
+	if err := r.copyTag(ctx, temp); err != nil {
+		return err
+	}
 	for some := range slices.Chunk(paths, pathsAtOnce) {
 		git := checkout.Isolated(ctx, temp, append([]string{"--git-dir=.git", "--literal-pathspecs", "archive", "--format=tar", r.commit, "--"}, some...)...)
 		if err := readExport(git, use); err != nil {
 			return fmt.Errorf("applying the commit's .gitattributes: %w", err)
 		}
+	}
+	return nil
+}
+
+// copyTag gives the repository in dir the release's tag, for placeholders such as $Format:%(describe)$. It makes an annotated tag if the
+// clone's is one, because git describe knows no others by default.
+func (r *repository) copyTag(ctx context.Context, dir string) error {
+	kind, err := output(checkout.Git(ctx, r.dir, "cat-file", "-t", "refs/tags/"+r.tag))
+	if err != nil {
+		return ctx.Err() // the release is a commit without a tag
+	}
+	args := []string{"--git-dir=.git", "-c", "user.name=gavel", "-c", "user.email=gavel@example.invalid", "tag"}
+	if strings.TrimSpace(kind) == "tag" {
+		args = append(args, "--annotate", "--message=release")
+	}
+	if _, err := output(checkout.Isolated(ctx, dir, append(args, "--", r.tag, r.commit)...)); err != nil {
+		return fmt.Errorf("applying the commit's .gitattributes: %w", err)
 	}
 	return nil
 }

@@ -3,10 +3,12 @@ package accounting
 import (
 	"bytes"
 	"cmp"
+	"encoding/hex"
 	"fmt"
 	"path"
 	"regexp"
 	"slices"
+	"sync"
 
 	"github.com/rogpeppe/go-internal/diff"
 
@@ -17,7 +19,7 @@ import (
 
 // Report returns the final verdict on all published files. It reads an archive again if a diff needs its content.
 func (l *Ledger) Report() (*Report, error) {
-	r := &Report{Release: l.Release.Name, Commit: l.Release.Commit, Result: Accounted, Build: l.Build}
+	r := &Report{Release: l.Release.Name, Commit: l.Release.Commit, Result: Accounted, Build: l.Build, Skipped: l.skipped}
 	for _, a := range l.Accounts {
 		f, err := l.judge(a)
 		if err != nil {
@@ -43,7 +45,12 @@ func resultOf(o ecosystem.Outcome) Result {
 func (l *Ledger) judge(a *Account) (*File, error) {
 	f := &File{Name: a.File.Name, Kind: a.Kind(), Result: Accounted, Remaining: []*Member{}}
 	findings := a.findings
-	if a.listing != nil {
+	switch {
+	case a.listing == nil:
+	case a.isUnsupported():
+		why := "this format is unsupported, so gavel has compared no member with the commit. It passes only if a job makes the same members"
+		findings = append(slices.Clone(findings), ecosystem.Verdict{Outcome: ecosystem.Unread, Why: why})
+	default:
 		findings = slices.Concat(findings, a.doubts(), a.built.missingCode(a.listing))
 		if err := l.judgeMembers(a, f); err != nil {
 			return nil, err
@@ -76,112 +83,164 @@ func (l *Ledger) judgeMembers(a *Account, f *File) error {
 			f.FromCommit++
 		}
 	}
-	j := judgement{Ledger: l, Account: a, generates: a.built != nil && a.built.generates()}
-	var compared []string
-	against := map[string]side{}
-	for _, p := range remaining {
-		m, other := j.member(p)
-		f.Remaining = append(f.Remaining, m)
-		f.worsen(m.Result)
-		if other.read != nil {
-			compared, against[p] = append(compared, p), other
-		}
-	}
-	if err := a.listing.load(compared); err != nil {
+	if err := a.listing.load(changedFirst(remaining, a.left)); err != nil {
 		return err
 	}
-	for _, m := range f.Remaining {
-		if other, ok := against[m.Path]; ok {
-			m.addDiff(a.listing, other)
+	j := judgement{Ledger: l, Account: a}
+	j.hook = sync.OnceValue(j.unrunHook)
+	for _, p := range remaining {
+		m := j.member(p)
+		if m.Acceptable && l.Accepted.has(m, a.listing.top) {
+			f.Accepted++
+			continue
 		}
+		f.Remaining = append(f.Remaining, m)
+		f.worsen(m.Result)
 	}
 	slices.SortStableFunc(f.Remaining, byGravity)
 	return nil
+}
+
+// changedFirst returns the paths with those of new files last, because only a limited content can be loaded.
+func changedFirst(paths []string, left map[string]*remainder) []string {
+	isNew := func(p string) int {
+		if left[p].reason == absent {
+			return 1
+		}
+		return 0
+	}
+	return slices.SortedStableFunc(slices.Values(paths), func(a, b string) int { return isNew(a) - isNew(b) })
 }
 
 // side is the file against which a diff is shown.
 type side struct {
 	name string
 	read func() ([]byte, bool)
+	// executable is nil if there is no file with a mode.
+	executable *bool
 }
+
+// nothing is the side for a file that neither the commit nor a job has.
+var nothing = side{name: "nothing", read: func() ([]byte, bool) { return nil, true }}
 
 // judgement decides the status of the unexplained members of one published file.
 type judgement struct {
 	*Ledger
 	*Account
-	generates bool
+	hook func() string // caches unrunHook
+}
+
+// convicts reports whether a difference from the built file is a contradiction. The recipe must have made this archive. It must
+// also pin its tools, because other versions make other files, unless the reader has chosen it.
+func (j judgement) convicts() bool {
+	made := j.built != nil && (j.Exhausted || j.MetByName()) // a job that has failed may be the one that makes this file
+	return made && (j.Build.Recipe == OfReader || j.Build.Recipe == OfCommit && j.built.pinned)
 }
 
 // rewrittenByDist matches the committed files that the command `make dist` usually rewrites. These are the translations
 // (.po and .pot), which gettext merges, and ChangeLog, which a hook often generates.
 var rewrittenByDist = regexp.MustCompile(`(\.pot?|^ChangeLog)$`)
 
-// member returns the status of the unexplained member p, and the file against which its diff is shown. It implements
+// member returns the report on the unexplained member p.
+func (j judgement) member(p string) *Member {
+	m, other := j.status(p)
+	theirs := j.listing.members[p]
+	if theirs.Kind == archive.File {
+		m.SHA256 = hex.EncodeToString(theirs.SHA256[:])
+		sameMode := other.executable == nil || j.listing.layout.IgnoresModes || !theirs.HasMode || theirs.Executable == *other.executable
+		m.compare(j.listing, other, sameMode)
+		m.Acceptable = m.Result == Unchecked && sameMode
+	}
+	if m.Result == Contradicts {
+		m.class = contradicting
+	}
+	return m
+}
+
+// status returns the status of the unexplained member p, and the file with which its text is compared. It implements
 // the table of statuses in docs/guides/PROJECTS.md.
-func (j judgement) member(p string) (*Member, side) {
+func (j judgement) status(p string) (*Member, side) {
 	r, built := j.left[p], j.built
 	verdict := r.Verdict
 	if built != nil && r.reason == metadata && built.judged[p].Outcome != 0 {
 		verdict = built.judged[p]
 	}
 	m := &Member{Path: p, Result: resultOf(verdict.Outcome), Why: verdict.Why, class: notCompared}
-	var other side
-	if verdict.Against != "" {
-		other = side{"commit/" + verdict.Against, func() ([]byte, bool) {
-			if r.exported != nil {
-				return r.exported, true
-			}
-			return j.commit.Read(verdict.Against)
-		}}
-	}
-	// A job that has failed may be the one that makes this file, unless another job has made its name.
-	conclusive := j.Exhausted || j.MetByName()
-	strict := conclusive && j.Build.Recipe != Guessed
+	other := j.commitSide(r, verdict.Against)
 	generated := built != nil && (built.made[built.pathOf(p)] != nil || r.reason == absent && built.members[built.pathOf(p)] != nil)
 	switch {
 	case r.reason == undecided:
 	case r.reason == metadata:
-		if built != nil && built.members[p] != nil && other.read == nil {
+		if built != nil && built.members[p] != nil && verdict.Against == "" {
 			other = j.builtSide(p)
 		}
 	case generated:
 		m.Result, m.class, other = Unchecked, builtOtherwise, j.builtSide(p)
 		m.Why = fmt.Sprintf("it differs from the one that job %s has made", built.job)
-		if strict {
+		if j.convicts() {
 			m.Result = Contradicts
 		}
+	case r.reason == changed && verdict.Against == "": // its kind, its target or its mode differs
+		other = side{}
 	case r.reason == changed:
-		if !strict && verdict.Against != "" && j.IsMakeDist() && rewrittenByDist.MatchString(p) {
-			m.Result, m.Why = Unchecked, m.Why+". make dist may rewrite such a file"
-		}
+		j.excuseRewriting(m, other)
 	case built != nil:
 		m.class, m.Why = notMade, fmt.Sprintf("%s, and job %s has not made it", m.Why, built.job)
-		other = side{"nothing", func() ([]byte, bool) { return nil, true }}
-		if strict || conclusive && !j.generates && j.listing.members[p].Kind != archive.Directory && !j.commit.ignored(j.listing.source(p)) {
+		if j.convicts() {
 			m.Result = Contradicts
 		}
 	case j.Exhausted:
 		m.class, m.Why = notMade, m.Why+", and no job has made it"
-		if strict && j.listing.archive != nil { // a plain file may be a signature or a list of checksums
-			m.Result = Contradicts
-		}
-	}
-	if m.Result == Contradicts {
-		m.class = contradicting
 	}
 	return m, other
 }
 
-func (j judgement) builtSide(p string) side {
-	return side{"built/" + p, func() ([]byte, bool) { return j.built.content(j.built.pathOf(p)) }}
+// excuseRewriting lowers the status of a changed file, if the commit's own way of packing may have changed it.
+func (j judgement) excuseRewriting(m *Member, committed side) {
+	theirs := j.listing.members[m.Path]
+	switch {
+	case j.convicts(), !j.listing.layout.IgnoresModes && theirs.HasMode && theirs.Executable != *committed.executable:
+	case j.IsMakeDist() && rewrittenByDist.MatchString(m.Path):
+		m.Result = Unchecked
+		m.Why += ". make dist may rewrite such a file"
+	case j.hook() != "":
+		m.Result = Unchecked
+		m.class = rewritten
+		m.Why += fmt.Sprintf(". The commit's %s may rewrite files for a release, and gavel could not run it", quote(j.hook()))
+	}
 }
 
-func (m *Member) addDiff(published *listing, other side) {
-	if published.members[m.Path].Kind != archive.File {
+// commitSide returns the commit's file at the path `against`, or nothing if that path is empty.
+func (j judgement) commitSide(r *remainder, against string) side {
+	if against == "" {
+		return nothing
+	}
+	s := side{name: "commit/" + against, read: func() ([]byte, bool) { return j.commit.Read(against) }}
+	if r.exported != nil {
+		s.read = func() ([]byte, bool) { return r.exported, true }
+	}
+	if e := j.commit.files[against]; e != nil && r.reason != metadata { // a tool chooses the mode of metadata
+		s.executable = &e.Executable
+	}
+	return s
+}
+
+func (j judgement) builtSide(p string) side {
+	s := side{name: "built/" + p, read: func() ([]byte, bool) { return j.built.content(j.built.pathOf(p)) }}
+	if ours := j.built.members[j.built.pathOf(p)]; ours != nil && ours.Kind == archive.File && ours.HasMode {
+		s.executable = &ours.Executable
+	}
+	return s
+}
+
+// compare adds the diff between a regular member and its other side. If only the line ends differ, that is no contradiction.
+func (m *Member) compare(published *listing, other side, sameMode bool) {
+	if other.read == nil {
 		return
 	}
 	theirs, loaded := published.content(m.Path)
 	ours, ok := other.read()
+	m.isNew = other.name == nothing.name
 	switch {
 	case !loaded || !ok:
 		m.Why += ". Gavel shows no diff, because one side is too large, damaged or no file"
@@ -189,10 +248,32 @@ func (m *Member) addDiff(published *listing, other side) {
 		m.Why += fmt.Sprintf(". It is binary, and has %s", words.Count(len(theirs), "byte"))
 	case bytes.Equal(theirs, ours) && len(ours) > 0:
 		m.Why += ". Its bytes are the same"
+	case !m.isNew && len(ours) > 0 && bytes.Equal(withLF(theirs), withLF(ours)):
+		m.Why = "only its line ends differ from " + quote(other.name)
+		if sameMode {
+			m.Result = Unchecked
+			m.class = otherLineEnds
+		}
 	default:
-		_, unified, _ := bytes.Cut(diff.Diff(quote(other.name), ours, quote("published/"+m.Path), theirs), []byte("\n")) // the first line repeats the names
-		m.Diff = string(unified)
+		m.Diff = m.unified(other.name, ours, theirs)
 	}
+	if !sameMode {
+		m.Why += ". Its execute bit differs"
+	}
+}
+
+func withLF(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
+
+// unified returns the diff of two texts. If only one of them has CRLF, it leaves that out, so that the real changes can be seen.
+func (m *Member) unified(otherName string, ours, theirs []byte) string {
+	crlf := []byte("\r\n")
+	if !m.isNew && bytes.Contains(ours, crlf) != bytes.Contains(theirs, crlf) {
+		m.Why += ". Its line ends differ too, which the diff leaves out"
+		ours = withLF(ours)
+		theirs = withLF(theirs)
+	}
+	_, text, _ := bytes.Cut(diff.Diff(quote(otherName), ours, quote("published/"+m.Path), theirs), []byte("\n")) // the first line repeats the names
+	return string(text)
 }
 
 // byGravity orders members by severity: first by class, and then by directory. Within a class, m4 macros come first,
@@ -211,9 +292,6 @@ func (m *Member) isMacro() bool {
 	return path.Ext(m.Path) == ".m4" && path.Base(m.Path) != "aclocal.m4"
 }
 
-// checksumOrSignature matches the usual names of checksum and signature files.
-var checksumOrSignature = regexp.MustCompile(`(?i)((sha\d+|md5|check)sums?(\.txt)?|\.(sha\d+|md5|asc|sig|minisig))$`)
-
 // describe adds information to f that does not affect its result, such as notes and the commit's files that the archive
 // omits.
 func (l *Ledger) describe(a *Account, f *File) {
@@ -222,8 +300,8 @@ func (l *Ledger) describe(a *Account, f *File) {
 		f.Job, f.Counterpart = a.built.job, a.built.name
 	}
 	if listed.archive == nil {
-		if len(f.Remaining) > 0 && checksumOrSignature.MatchString(listed.name) {
-			f.Notes = append(f.Notes, "gavel checks no checksums and no signatures. If this file holds only those, leave it out")
+		if len(f.Remaining) > 0 && (checksumName.MatchString(listed.name) || signatureSuffix.MatchString(listed.name)) {
+			f.Notes = append(f.Notes, "gavel skips checksums only in a folder, and only if they all match files there. It skips a signature only beside its file")
 		}
 		return
 	}

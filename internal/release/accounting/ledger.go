@@ -1,6 +1,7 @@
 // Package accounting determines where each member of a published file comes from. A member is accounted for if the
 // commit has it at that path, if it is metadata equivalent to the commit's manifest, or if a job has built the same
-// bytes at that path. The report lists every other member. Equal content at another path is never enough. An archive passes
+// bytes at that path. The report lists every other member, unless the reader accepts its digest.
+// Equal content at another path is never enough. An archive passes
 // only as a whole: one that lacks a part of its package or of the commit gets a finding.
 //
 // The package builds nothing, and runs no code from the published file or the clone.
@@ -30,8 +31,11 @@ type Ledger struct {
 	Accounts []*Account
 	// Build describes the jobs that ran, or why none could run. The caller sets it.
 	Build Build
+	// Accepted is the reader's list, which the caller may set.
+	Accepted Accepted
 
-	commit commit
+	commit  commit
+	skipped []Skipped
 }
 
 // Account tracks which members of one published file are still unexplained.
@@ -54,6 +58,7 @@ func Open(ctx context.Context, clone, release string, paths []string) (_ *Ledger
 		return nil, err
 	}
 	l := &Ledger{}
+	files, l.skipped = withoutCompanions(files)
 	if l.Release, err = findRelease(ctx, clone, release); err != nil {
 		return nil, fmt.Errorf("%w. The check needs a clone with the release: --source names the clone, and --release takes a tag or a commit's id, but no branch", err)
 	}
@@ -149,6 +154,14 @@ const (
 	kindPlain   = "file"
 )
 
+// unsupported maps the suffixes of packages whose members gavel cannot find in a commit to their kinds.
+var unsupported = map[string]string{".gem": "gem", ".jar": "jar"}
+
+// isUnsupported reports whether the file is such a package, and no job has made one with which to compare it.
+func (a *Account) isUnsupported() bool {
+	return a.built == nil && len(a.left) > 0 && a.Kind() == unsupported[path.Ext(a.listing.name)]
+}
+
 // Kind returns the kind of the published file, such as "crate" or KindSources.
 func (a *Account) Kind() string {
 	switch l := a.listing; {
@@ -156,6 +169,8 @@ func (a *Account) Kind() string {
 		return kindPlain
 	case l.layout.Kind != "":
 		return l.layout.Kind
+	case unsupported[path.Ext(l.name)] != "":
+		return unsupported[path.Ext(l.name)]
 	case slices.ContainsFunc(buildFiles, func(name string) bool { return l.members[name] != nil }):
 		return KindSources
 	}

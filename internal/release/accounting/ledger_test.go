@@ -47,6 +47,8 @@ func TestOneBuiltArchiveClearsMembers(t *testing.T) {
 	expect(t, check(t, clone, tarball(t, honest), Guessed, built), Accounted)
 	expect(t, check(t, clone, planted, Guessed, built), Unchecked, "m4/x.m4")
 	expect(t, check(t, clone, planted, OfCommit, built), Contradicts, "m4/x.m4")
+	expect(t, check(t, clone, planted, OfCommit+withoutImage, built), Unchecked, "m4/x.m4")
+	expect(t, check(t, clone, other, OfCommit+withoutImage, built), Unchecked, "configure")
 	expect(t, check(t, clone, other, Guessed, built), Unchecked, "configure")
 	expect(t, check(t, clone, other, OfReader, built), Contradicts, "configure")
 	expect(t, check(t, clone, tarball(t, with(honest, file("main.c", "evil\n"))), Guessed, built), Contradicts, "main.c")
@@ -55,8 +57,14 @@ func TestOneBuiltArchiveClearsMembers(t *testing.T) {
 	expect(t, check(t, clone, tarball(t, honest), OfCommit, first, second), Contradicts, "configure")
 
 	onlyPacks := tarball(t, sources)
-	expect(t, check(t, clone, tarball(t, with(sources, file("setup.js", "x\n"))), Guessed, onlyPacks), Contradicts, "setup.js")
-	expect(t, check(t, clone, tarball(t, with(sources, file("dist/a.js", "x\n"))), Guessed, onlyPacks), Unchecked, "dist/a.js")
+	expect(t, check(t, clone, tarball(t, with(sources, file("setup.js", "x\n"))), Guessed, onlyPacks), Unchecked, "setup.js")
+}
+
+func TestARecipeThatMakesNoSuchArchiveConvictsNothing(t *testing.T) {
+	published := tarball(t, with(sources, file("VERSION", "1\n")))
+	for _, recipe := range []string{OfCommit, OfReader} {
+		expect(t, check(t, cloneOf(t, sources...), published, recipe, written(t, "program", []byte("code"))), Unchecked, "VERSION")
+	}
 }
 
 // The honest tarballs of xz have translations that gettext has merged anew.
@@ -89,12 +97,22 @@ func TestAttributesCountAndNoFilterRuns(t *testing.T) {
 	git(t, clone, "config", "filter.own.smudge", "touch "+ran)
 	honest := with(items, file("a.bat", "one\r\n"), file("id", git(t, clone, "rev-parse", "v1")))
 	expect(t, check(t, clone, tarball(t, honest), ""), Accounted)
-	expect(t, check(t, clone, tarball(t, with(honest, file("refs", "tags: tag: v1\nend\n"))), ""), Unchecked, "refs")
+	expect(t, check(t, clone, tarball(t, with(honest, file("refs", "tags: tag: v1\nend\n"))), ""), Accounted)
+	expect(t, check(t, clone, tarball(t, with(honest, file("refs", "tags: HEAD -> main, tag: v1\nend\n"))), ""), Unchecked, "refs")
 	expect(t, check(t, clone, tarball(t, with(honest, file("refs", "tags: tag: v1\nevil\n"))), ""), Contradicts, "refs")
 	expect(t, check(t, clone, tarball(t, with(honest, file("id", strings.Repeat("0", 40)+"\n"))), ""), Contradicts, "id")
 	if _, err := os.Stat(ran); err == nil {
 		t.Error("a filter of the clone has run")
 	}
+}
+
+func TestExportSubstDescribesTheGivenTag(t *testing.T) {
+	items := with(sources, file(".gitattributes", "version export-subst\n"), file("version", "$Format:%(describe)$\n"))
+	clone := cloneOf(t, items...)
+	git(t, clone, "commit", "--allow-empty", "-qm", "two")
+	git(t, clone, "tag", "-f", "-a", "-m", "the release", "v1")
+	expect(t, check(t, clone, tarball(t, with(items, file("version", "v1\n"))), ""), Accounted)
+	expect(t, check(t, clone, tarball(t, with(items, file("version", "v2\n"))), ""), Unchecked, "version")
 }
 
 func TestSubmodulesAndLFSCountIfTheCloneHasThem(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"gavel/internal/release/archive"
 	"gavel/internal/release/ecosystem"
 	"gavel/internal/release/ecosystem/crate"
+	"gavel/internal/release/ecosystem/gomodule"
 	"gavel/internal/release/ecosystem/npm"
 	"gavel/internal/release/ecosystem/python"
 )
@@ -61,7 +62,7 @@ func list(ctx context.Context, name, local string, c *commit, id string) (*listi
 	}
 	l.archive = a
 	l.index(topFolder(name, a))
-	for _, lay := range []ecosystem.Rules{crate.Lay, npm.Lay, python.Lay} {
+	for _, lay := range []ecosystem.Rules{gomodule.Lay, crate.Lay, npm.Lay, python.Lay} {
 		if layout := lay(l.asPackage(), ecosystem.Commit{Files: c, ID: id, Links: c.links, Unexported: c.isUnexported}); layout != nil {
 			l.layout = layout
 			return l, l.err
@@ -92,6 +93,9 @@ func topFolder(name string, a *archive.Archive) (top string) {
 	if a.Zip && slices.Contains([]string{".whl", ".jar"}, path.Ext(name)) {
 		return ""
 	}
+	if top = moduleFolder(a); top != "" {
+		return top
+	}
 	for _, m := range a.Members {
 		first, _, below := strings.Cut(m.Path, "/")
 		switch {
@@ -101,6 +105,23 @@ func topFolder(name string, a *archive.Archive) (top string) {
 		default:
 			top = first
 		}
+	}
+	return top
+}
+
+// moduleFolder returns the folder MODULE@VERSION if it holds all members of a zip, and otherwise "".
+func moduleFolder(a *archive.Archive) string {
+	at := slices.IndexFunc(a.Members, func(m archive.Member) bool { return m.Kind != archive.Directory })
+	if !a.Zip || at < 0 {
+		return ""
+	}
+	top := gomodule.Top(a.Members[at].Path)
+	outside := func(m archive.Member) bool {
+		above := m.Kind == archive.Directory && strings.HasPrefix(top+"/", m.Path+"/")
+		return !above && !strings.HasPrefix(m.Path, top+"/")
+	}
+	if slices.ContainsFunc(a.Members, outside) {
+		return ""
 	}
 	return top
 }

@@ -22,6 +22,8 @@ type Report struct {
 	Result  Result  `json:"result"`
 	Files   []*File `json:"files"` // the gravest first
 	Build   Build   `json:"build"`
+	// Skipped lists the files of a folder that are no packages, such as checksums.
+	Skipped []Skipped `json:"skipped,omitempty"`
 }
 
 // Build describes the jobs that ran for the check. It is empty if the commit alone explains all files.
@@ -55,6 +57,8 @@ type File struct {
 	FromCommit int `json:"from_commit"`
 	Metadata   int `json:"metadata"`
 	Built      int `json:"built"`
+	// Accepted counts the members that only the reader's list explains.
+	Accepted int `json:"accepted,omitempty"`
 	// Counterpart is the built file with which the published file was compared. Job is the job that made it.
 	Job         string    `json:"job,omitempty"`
 	Counterpart string    `json:"counterpart,omitempty"`
@@ -88,7 +92,13 @@ type Member struct {
 	Why    string `json:"why"`
 	Diff   string `json:"diff,omitempty"` // unified and whole
 
+	// SHA256 is the digest of a regular file, in hex.
+	SHA256 string `json:"sha256,omitempty"`
+	// Acceptable is true if a line with that digest in the reader's list would clear the member.
+	Acceptable bool `json:"acceptable,omitempty"`
+
 	class class
+	isNew bool // Diff has the whole file, because nothing else has its path
 }
 
 // class is the category under which a report lists an unexplained member. Lower values are more severe.
@@ -96,11 +106,17 @@ type class uint8
 
 const (
 	contradicting class = iota
+	rewritten
 	notMade
 	builtOtherwise
 	notCompared
+	otherLineEnds
 )
 
 func (c class) String() string {
-	return [...]string{"against the commit or its recipe", "in no commit, and no tool made it here", "not as this machine builds it", "not accounted for"}[c]
+	return [...]string{
+		contradicting: "against the commit or its recipe", rewritten: "changed, perhaps by the commit's own code for packing",
+		notMade: "in no commit, and no tool made it here", builtOtherwise: "not as this machine builds it", notCompared: "not accounted for",
+		otherLineEnds: "equal apart from the line ends (CRLF or LF)",
+	}[c]
 }

@@ -136,16 +136,19 @@ func tarball(t *testing.T, items []item) string {
 	return written(t, "tool-1.tar.gz", gzipped(tarOf(under("tool-1", items))))
 }
 
+// withoutImage follows the name of a recipe whose jobs use the machine's own tools. OfCommit alone pins them.
+const withoutImage = " without an image"
+
 // check returns the report on a file. With a recipe, jobs have succeeded and made the outputs.
 func check(t *testing.T, clone, published, recipe string, outputs ...string) *Report {
 	t.Helper()
 	l, err := Open(t.Context(), clone, "v1", []string{published})
 	must(t, err)
 	defer l.Close()
-	l.Build.Recipe, l.Accounts[0].Exhausted = recipe, recipe != ""
+	l.Build.Recipe, l.Accounts[0].Exhausted = strings.TrimSuffix(recipe, withoutImage), recipe != ""
 	for _, local := range outputs {
 		name := filepath.Base(local)
-		must(t, l.Offer(t.Context(), Output{Job: "pack", Path: name, Placed: name, Local: local}))
+		must(t, l.Offer(t.Context(), Output{Job: "pack", Path: name, Placed: name, Local: local, Pinned: recipe == OfCommit}))
 	}
 	r, err := l.Report()
 	must(t, err)

@@ -1,8 +1,8 @@
 package accounting
 
 import (
+	"cmp"
 	"fmt"
-	"html/template"
 	"io"
 	"path"
 	"slices"
@@ -12,25 +12,59 @@ import (
 	"gavel/internal/base/printable"
 )
 
-// Text writes the report for a terminal: the overall result, the most severe findings, the full list, and then the
-// diffs.
+// Text writes the report for a terminal: the overall result, the most severe findings, the full list, a bounded part of the diffs,
+// and the lines with which the reader can accept members.
 func (r *Report) Text(w io.Writer) error {
-	lines := r.head()
+	blocks := [][]string{r.head()}
 	for _, f := range r.Files {
-		lines = append(append(lines, ""), f.lines()...)
+		blocks = append(blocks, f.lines())
 	}
-	if build := r.buildLines(); len(build) > 0 {
-		lines = append(append(lines, ""), build...)
-	}
-	for _, m := range r.diffs() {
-		lines = append(append(lines, ""), m.diffLines()...)
-	}
+	blocks = append(blocks, r.skippedLines(), r.buildLines())
+	blocks = append(blocks, boundedDiffs(r.diffs())...)
+	blocks = append(blocks, r.acceptLines())
 	var text strings.Builder
-	for _, line := range lines {
-		text.WriteString(visible(line) + "\n")
+	for i, block := range slices.DeleteFunc(blocks, func(lines []string) bool { return len(lines) == 0 }) {
+		if i > 0 {
+			text.WriteString("\n")
+		}
+		for _, line := range block {
+			text.WriteString(visible(line) + "\n")
+		}
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
+}
+
+// Compared returns the lines that say how the files compare with the commit alone. A build may explain the rest, so they have no verdict.
+func (l *Ledger) Compared() (lines []string) {
+	for _, a := range l.Accounts {
+		if a.listing == nil {
+			continue
+		}
+		names := map[bool][]string{} // by whether the commit has the path
+		for _, p := range sortedKeys(a.left) {
+			committed := a.left[p].reason != absent
+			names[committed] = append(names[committed], quote(p))
+		}
+		lines = append(lines, fmt.Sprintf("%s: the commit accounts for %d of %s", quote(a.File.Name), len(a.listing.members)-len(a.left), words.Count(len(a.listing.members), "member")))
+		if a.isUnsupported() {
+			continue
+		}
+		if len(names[true]) > 0 {
+			lines = append(lines, "  not as in the commit: "+firstNames(names[true]))
+		}
+		if len(names[false]) > 0 {
+			lines = append(lines, "  not in the commit: "+firstNames(names[false]))
+		}
+	}
+	return lines
+}
+
+func firstNames(names []string) string {
+	if more := len(names) - headNames; more > 0 {
+		return fmt.Sprintf("%s, and %d more", strings.Join(names[:headNames], ", "), more)
+	}
+	return strings.Join(names, ", ")
 }
 
 // quote puts a name into quotes if it could be mistaken for several names, or for a part of the report.
@@ -45,10 +79,11 @@ func quote(name string) string {
 func visible(line string) string { return strings.ReplaceAll(printable.Text(line), "\n", `\n`) }
 
 func (r *Report) head() []string {
-	accounted, remaining := 0, 0
+	accounted, accepted, remaining := 0, 0, 0
 	var gravest []string
 	for _, f := range r.Files {
-		accounted += f.FromCommit + f.Metadata + f.Built
+		accounted += f.FromCommit + f.Metadata + f.Built + f.Accepted
+		accepted += f.Accepted
 		remaining += len(f.Remaining)
 		gravest = append(gravest, f.gravest()...)
 	}
@@ -56,6 +91,10 @@ func (r *Report) head() []string {
 	switch {
 	case r.Result == Contradicts:
 		answer = "what was published is not what the commit says. Do not trust it"
+	case r.Result == Accounted && accepted > 0:
+		answer = fmt.Sprintf("each file comes from the commit, apart from the %d that you accept (%s)", accepted, words.Count(accounted, "file"))
+	case r.Result == Unchecked && !slices.ContainsFunc(r.Files, (*File).differsBeyondLineEnds):
+		answer = fmt.Sprintf("%d of %s have other line ends than the commit's, as in a checkout on Windows. Nothing else differs", remaining, words.Count(accounted+remaining, "file"))
 	case r.Result == Unchecked && remaining > 0:
 		answer = fmt.Sprintf("nothing accounts for %d of %s, which could hold anything. Trust the release only after you have read them", remaining, words.Count(accounted+remaining, "file"))
 	case r.Result == Unchecked:
@@ -64,10 +103,14 @@ func (r *Report) head() []string {
 	return append([]string{fmt.Sprintf("%s  %s, commit %.12s: %s", r.Result, quote(r.Release), r.Commit, answer)}, gravest...)
 }
 
+func (f *File) differsBeyondLineEnds() bool {
+	return len(f.Findings) > 0 || slices.ContainsFunc(f.Remaining, func(m *Member) bool { return m.class != otherLineEnds })
+}
+
 // gravest returns the summary lines for a file: one for its first finding, and one for each class of unexplained
 // members. It shortens long lists, but names every m4 macro.
 func (f *File) gravest() (lines []string) {
-	for c := contradicting; c <= notCompared; c++ {
+	for c := contradicting; c <= otherLineEnds; c++ {
 		var names []string
 		more := 0
 		for _, m := range f.Remaining {
@@ -100,6 +143,9 @@ func (f *File) lines() []string {
 		kind += " of " + quote(f.Root)
 	}
 	lines := []string{fmt.Sprintf("%s (%s): %d from the commit, %d of metadata, %d built here, %d remaining", quote(f.Name), kind, f.FromCommit, f.Metadata, f.Built, len(f.Remaining))}
+	if f.Accepted > 0 {
+		lines[0] += fmt.Sprintf(", %d accepted by you", f.Accepted)
+	}
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if f.Job != "" {
 		add("  compared with %s of job %s", quote(f.Counterpart), f.Job)
@@ -107,11 +153,19 @@ func (f *File) lines() []string {
 	for _, finding := range f.Findings {
 		add("  %s: %s", finding.Result, finding.Why)
 	}
+	var otherEnds []string
 	for i, m := range f.Remaining {
+		if m.class == otherLineEnds {
+			otherEnds = append(otherEnds, quote(m.Path))
+			continue
+		}
 		if i == 0 || m.class != f.Remaining[i-1].class {
 			add("  %s:", m.class)
 		}
 		add("    %s: %s", quote(m.Path), m.Why)
+	}
+	if len(otherEnds) > 0 {
+		add("  %s: %s", otherLineEnds, strings.Join(otherEnds, ", "))
 	}
 	if len(f.LeftOut) > 0 {
 		add("  left out: %s of the commit. Their choice was not checked", words.Count(len(f.LeftOut), "file"))
@@ -141,6 +195,31 @@ func byDirectory(paths []string) (lines []string) {
 	return lines
 }
 
+func (r *Report) skippedLines() (lines []string) {
+	for _, s := range r.Skipped {
+		lines = append(lines, fmt.Sprintf("skipped %s: %s", quote(s.Name), s.Why))
+	}
+	return lines
+}
+
+// acceptLines returns the lines with which a reader can accept the remaining members, below a heading that is a comment in her list.
+func (r *Report) acceptLines() (lines []string) {
+	for _, f := range r.Files {
+		for _, m := range f.Remaining {
+			if m.Acceptable {
+				lines = append(lines, summed{m.Path, m.SHA256}.line())
+			}
+		}
+	}
+	if len(lines) == 0 || r.Result == Contradicts {
+		return nil
+	}
+	return slices.Insert(lines, 0, "# After you have read a file, copy its line into a list, and give that list with --accept:")
+}
+
+// FileWarning must follow each advice to give --file.
+const FileWarning = "With --file, each difference from the built archive gives status 1, also one that comes from other versions of your tools"
+
 func (r *Report) buildLines() (lines []string) {
 	b := r.Build
 	if b.Obstacle != "" {
@@ -159,7 +238,7 @@ func (r *Report) buildLines() (lines []string) {
 	}
 	switch b.Recipe {
 	case Guessed:
-		lines = append(lines, "note: the recipe is gavel's guess, and not the commit's. gavel init --write writes it, and --file runs it after your changes")
+		lines = append(lines, "note: the recipe is gavel's guess, and not the commit's. gavel init --write writes it, and --file runs it after your changes. "+FileWarning)
 	case OfReader:
 		lines = append(lines, "note: the recipe is your file, and not the commit's")
 	}
@@ -177,47 +256,47 @@ func (r *Report) diffs() (members []*Member) {
 			}
 		}
 	}
+	slices.SortStableFunc(members, func(a, b *Member) int { return cmp.Compare(a.class, b.class) })
 	return members
 }
 
-func (m *Member) diffLines() []string { return strings.Split(strings.TrimSuffix(m.Diff, "\n"), "\n") }
-
-const page = `<!doctype html>
-<html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
-<title>{{visible (index .Head 0)}}</title>
-<style>
-:root { color-scheme: light dark }
-body { font-family: system-ui, sans-serif; max-width: 70rem; margin: 2rem auto; padding: 0 1rem }
-h1 { font-size: 1.3rem } h2 { font-size: 1.05rem }
-pre { white-space: pre-wrap; overflow-wrap: anywhere }
-ins, del { text-decoration: none } ins { background: #2a42 } del { background: #e332 }
-</style>
-{{define "lines"}}<pre>{{range .}}{{visible .}}
-{{end}}</pre>{{end -}}
-<h1>{{visible (index .Head 0)}}</h1>
-{{template "lines" slice .Head 1}}
-{{range .Files}}<h2>{{visible (index . 0)}}</h2>
-{{template "lines" slice . 1}}
-{{end}}{{template "lines" .Build}}
-{{range .Diffs}}<details open><summary>{{visible (index . 1)}}</summary><pre>{{range .}}
-{{- if starts . "+"}}<ins>{{visible .}}</ins>{{else if starts . "-"}}<del>{{visible .}}</del>{{else}}{{visible .}}{{end}}
-{{end}}</pre></details>
-{{end}}</html>
-`
-
-// HTML writes the report as one web page, which loads nothing and has no script.
-func (r *Report) HTML(w io.Writer) error {
-	t, err := template.New("report").Funcs(template.FuncMap{"visible": visible, "starts": strings.HasPrefix}).Parse(page)
-	if err != nil {
-		return err
+// boundedDiffs returns the diffs that a terminal shows, and a line that counts the rest. Short diffs come through also after long ones,
+// because a generated file of a few lines is the easiest to read.
+func boundedDiffs(members []*Member) (blocks [][]string) {
+	left, shortened := terminalDiffLines, 0
+	for _, m := range members {
+		lines := m.diffLines()
+		shown := min(len(lines), memberDiffLines)
+		if shown < len(lines) && (m.isNew && m.class != contradicting || left < terminalDiffLines/2) || shown > left {
+			shortened++
+			continue
+		}
+		left -= shown
+		block, whole := shortenLines(lines[:shown])
+		if more := len(lines) - shown; more > 0 {
+			block = append(block, fmt.Sprintf("[and %s]", words.Count(more, "more line")))
+		}
+		if !whole || shown < len(lines) {
+			shortened++
+		}
+		blocks = append(blocks, block)
 	}
-	var files, diffs [][]string
-	for _, f := range r.Files {
-		files = append(files, f.lines())
+	if shortened > 0 {
+		blocks = append(blocks, []string{fmt.Sprintf("not shown whole: the diffs of %s. --html FILE has all of them", words.Count(shortened, "file"))})
 	}
-	for _, m := range r.diffs() {
-		diffs = append(diffs, m.diffLines())
-	}
-	return t.Execute(w, map[string]any{"Head": r.head(), "Files": files, "Build": r.buildLines(), "Diffs": diffs})
+	return blocks
 }
+
+// shortenLines cuts each line at lineRunes, and reports whether all lines are whole.
+func shortenLines(lines []string) (_ []string, whole bool) {
+	whole = true
+	for i, line := range lines {
+		if start := fmt.Sprintf("%.*s", lineRunes, line); len(start) < len(line) {
+			lines[i] = fmt.Sprintf("%s[and %s]", start, words.Count(len(line)-len(start), "more byte"))
+			whole = false
+		}
+	}
+	return lines, whole
+}
+
+func (m *Member) diffLines() []string { return strings.Split(strings.TrimSuffix(m.Diff, "\n"), "\n") }

@@ -24,6 +24,8 @@ type File struct {
 	Job  string `json:"job,omitempty"` // that made a file of that name
 	Comparison
 	Path string `json:"-"` // on this machine; "" if it is no regular file
+	// InFolder is true if the user has named a folder with the file, and not the file itself.
+	InFolder bool `json:"-"`
 
 	fit int // of the output that it was compared with
 }
@@ -58,6 +60,9 @@ func List(paths []string) (files []*File, _ error) {
 		}
 		if err != nil {
 			return nil, fmt.Errorf("reading the published files: %w", err)
+		}
+		for _, f := range files[before:] {
+			f.InFolder = info.IsDir()
 		}
 		if len(files) == before {
 			return nil, fmt.Errorf("the folder %s has no published file to compare", given)

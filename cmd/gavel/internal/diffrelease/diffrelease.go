@@ -31,7 +31,10 @@ func NoSandbox(context.Context, *cli.Terminal, *accounting.Ledger, string, strin
 	return errors.New("gavel builds only on Linux")
 }
 
-type flags struct{ source, release, jobFile, image string }
+type flags struct {
+	source, release, jobFile, image, accept string
+	noBuild                                 bool
+}
 
 // Extend adds --release and its related flags to the command gavel diff, which must already have --json and --html.
 func Extend(diff *cobra.Command, build Builder) *cobra.Command {
@@ -40,6 +43,8 @@ func Extend(diff *cobra.Command, build Builder) *cobra.Command {
 	diff.Flags().StringVar(&f.source, "source", "", "the `CLONE` that has the release (default with --release: the working directory)")
 	diff.Flags().StringVar(&f.jobFile, "file", "", "with --release: build the jobs of this `FILE`, and not those of the commit")
 	diff.Flags().StringVar(&f.image, "image", "", "with --release: take the jobs' image from `SOURCE`, as for gavel image add")
+	diff.Flags().StringVar(&f.accept, "accept", "", "with --release: pass the members that you have read, given in `FILE` as lines of sha256sum")
+	diff.Flags().BoolVar(&f.noBuild, "no-build", false, "with --release: only compare with the commit, and run none of its code")
 	chosen := func() bool { return diff.Flags().Changed("release") || diff.Flags().Changed("source") }
 	otherArgs, otherRun := diff.Args, diff.RunE
 	diff.Args = func(c *cobra.Command, args []string) error {
@@ -48,8 +53,8 @@ func Extend(diff *cobra.Command, build Builder) *cobra.Command {
 			return cli.Usage("the published files are missing: gavel diff FILE… --release TAG")
 		case chosen():
 			return nil
-		case c.Flags().Changed("file") || c.Flags().Changed("image"):
-			return cli.Usage("--file and --image need --release TAG")
+		case slices.ContainsFunc([]string{"file", "image", "accept", "no-build"}, c.Flags().Changed):
+			return cli.Usage("--file, --image, --accept and --no-build need --release TAG")
 		}
 		return otherArgs(c, args)
 	}
@@ -73,9 +78,19 @@ func (f *flags) trace(ctx context.Context, c *cobra.Command, paths []string, bui
 	if _, err := os.Stat(f.jobFile); f.jobFile != "" && err != nil {
 		return cli.Refused(fmt.Errorf("--file: %w", err))
 	}
+	if f.noBuild && (f.jobFile != "" || f.image != "") {
+		return cli.Usage("--no-build runs no job: leave it out, or leave --file and --image out")
+	}
+	var accepted accounting.Accepted
+	if c.Flags().Changed("accept") {
+		var err error
+		if accepted, err = accounting.ReadAccepted(f.accept); err != nil {
+			return cli.Refused(fmt.Errorf("--accept: %w", err))
+		}
+	}
 	term := cli.NewTerminal(c)
 	suggestVerify(term, paths)
-	report, err := f.account(ctx, term, paths, build)
+	report, err := f.account(ctx, term, paths, accepted, build)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -104,13 +119,22 @@ func suggestVerify(term *cli.Terminal, paths []string) {
 	}
 }
 
-func (f *flags) account(ctx context.Context, term *cli.Terminal, paths []string, build Builder) (*accounting.Report, error) {
+func (f *flags) account(ctx context.Context, term *cli.Terminal, paths []string, accepted accounting.Accepted, build Builder) (*accounting.Report, error) {
 	l, err := accounting.Open(ctx, cmp.Or(f.source, "."), f.release, paths)
 	if err != nil {
 		return nil, err
 	}
 	defer l.Close()
-	if slices.ContainsFunc(l.Accounts, (*accounting.Account).Remains) {
+	l.Accepted = accepted
+	switch {
+	case !slices.ContainsFunc(l.Accounts, (*accounting.Account).Remains):
+	case f.noBuild:
+		l.Build.Obstacle = "you gave --no-build"
+	default:
+		for _, line := range l.Compared() {
+			term.Say("%s", line)
+		}
+		term.Say("gavel now builds the commit in a sandbox, to explain the rest. --no-build stops before that")
 		if err := build(ctx, term, l, f.jobFile, f.image); err != nil {
 			l.Build.Obstacle = err.Error()
 		}

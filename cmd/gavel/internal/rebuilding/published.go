@@ -41,12 +41,15 @@ const (
 	guessed  = accounting.Guessed
 )
 
+var errNoGuess = errors.New("the tag has no " + jobfile.Name + ", and gavel cannot guess its jobs. Write them into a file, and name it with --file")
+
 // comparer builds a tag's jobs, and compares their outputs with published files. No job sees these files.
 type comparer struct {
 	builder
 	term   *cli.Terminal
 	answer *Answer
 	passed map[*jobfile.Job]bool // has each job that has run
+	pinned map[*jobfile.Job]bool // has each job whose recipe names its image by digest
 	// automake says that guessed jobs must use Autotools, even if the project has another build system too.
 	automake bool
 	// examine is called for each job that has succeeded and whose outputs are part of the release.
@@ -82,7 +85,7 @@ func Compare(ctx context.Context, term *cli.Terminal, q Question, o rebuild.Opti
 func newComparer(term *cli.Terminal, commit *recipe.Commit, q Question, o rebuild.Options) *comparer {
 	o.Progress = func(string) {} // the report comes first, and the terminal shows which job runs
 	return &comparer{
-		builder: builder{Options: o, commit: commit, source: q.ImageSource}, term: term, passed: map[*jobfile.Job]bool{},
+		builder: builder{Options: o, commit: commit, source: q.ImageSource}, term: term, passed: map[*jobfile.Job]bool{}, pinned: map[*jobfile.Job]bool{},
 		answer: &Answer{Tag: commit.Tag, Commit: commit.ID, Jobs: []string{}},
 	}
 }
@@ -119,7 +122,7 @@ func (c *comparer) chooseJobs(ctx context.Context, file string, committed []byte
 	default:
 		c.answer.Recipe = guessed
 		if err := c.guessJobs(ctx); err != nil {
-			return fmt.Errorf("the tag has no %s, and gavel cannot guess its jobs. Write them into a file, and name it with --file: %w", jobfile.Name, err)
+			return fmt.Errorf("%w: %w", errNoGuess, err)
 		}
 	}
 	return nil
@@ -164,6 +167,7 @@ func (c *comparer) pinImages(ctx context.Context) error {
 	given := ""
 	for _, j := range c.commit.All {
 		root, pinned := recipe.Image(j)
+		c.pinned[j] = pinned && root != sandbox.HostRoot
 		switch {
 		case len(j.Outputs()) == 0, pinned && (root != sandbox.HostRoot || c.source == ""):
 			continue

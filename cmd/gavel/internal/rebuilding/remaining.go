@@ -5,6 +5,7 @@ package rebuilding
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -36,7 +37,9 @@ func BuildRemaining(ctx context.Context, term *cli.Terminal, l *accounting.Ledge
 		}
 		err = errors.Join(err, c.close())
 	}()
-	if err := c.prepare(ctx, q, committed); err != nil {
+	if err := c.prepare(ctx, q, committed); errors.Is(err, errNoGuess) {
+		return fmt.Errorf("%w. %s", err, accounting.FileWarning)
+	} else if err != nil {
 		return err
 	}
 	if slices.ContainsFunc([]string{".goreleaser.yml", ".goreleaser.yaml", "goreleaser.yml", "goreleaser.yaml", ".config/goreleaser.yml", ".config/goreleaser.yaml"}, l.Has) {
@@ -80,7 +83,7 @@ func (c *comparer) buildFor(ctx context.Context, a *accounting.Account) error {
 	}
 	jobs := c.candidates(a)
 	if len(jobs) == 0 {
-		return errors.New("gavel knows no job that makes " + a.File.Name + ". Write one into a file, and name it with --file")
+		return errors.New("gavel knows no job that makes " + a.File.Name + ". Write one into a file, and name it with --file. " + accounting.FileWarning)
 	}
 	for _, j := range jobs {
 		if !a.Remains() || a.MetByName() && c.commit.Flat { // in a flat release no two outputs have one name
@@ -117,12 +120,18 @@ func (c *comparer) candidates(a *accounting.Account) []*jobfile.Job {
 	return slices.DeleteFunc(jobs, func(j *jobfile.Job) bool { return a.File.Likeness(j.Name) < most })
 }
 
+// isPinned reports whether the recipe itself names the image of a job by its digest, and those of the jobs whose outputs it gets.
+func (c *comparer) isPinned(j *jobfile.Job) bool {
+	unpinned := func(need *jobfile.Job) bool { return len(need.Outputs()) > 0 && !c.isPinned(need) }
+	return c.pinned[j] && !slices.ContainsFunc(j.Needs, unpinned)
+}
+
 func (c *comparer) offer(ctx context.Context, l *accounting.Ledger, j *jobfile.Job) error {
 	for _, m := range c.results[j] {
 		if m.Type != tree.File {
 			continue
 		}
-		output := accounting.Output{Job: j.Name, Path: path.Join(j.Dir, m.Path), Placed: c.commit.Place(c.commit.Tag, j, m.Path), Local: m.Local}
+		output := accounting.Output{Job: j.Name, Path: path.Join(j.Dir, m.Path), Placed: c.commit.Place(c.commit.Tag, j, m.Path), Local: m.Local, Pinned: c.isPinned(j)}
 		if err := l.Offer(ctx, output); err != nil {
 			c.passed[j] = false // not all of its outputs were compared
 			return err

@@ -77,12 +77,14 @@ func (c *crate) lockVerdict(against string, hasPrograms bool) ecosystem.Verdict 
 		return manifest.Judge(ecosystem.Contradicts, "it cannot be read: %q", err)
 	}
 	ours, _ := readLock(c.commit, against) // without it, no version is the commit's
-	var others []string
+	var others, siblings []string
 	for _, p := range theirs.Package {
 		switch {
 		case p.Source == "" && p.Name == c.name && p.Version == c.version:
 		case !slices.Contains(registrySources, p.Source):
 			return manifest.Judge(ecosystem.Contradicts, "it takes %q from %q, which is not the registry", p.Name, p.Source)
+		case ours.hasInWorkspace(p):
+			siblings = append(siblings, fmt.Sprintf("%q", p.Name+" "+p.Version))
 		case !ours.pins(p):
 			others = append(others, fmt.Sprintf("%q", p.Name+" "+p.Version))
 		}
@@ -98,7 +100,18 @@ func (c *crate) lockVerdict(against string, hasPrograms bool) ecosystem.Verdict 
 	case !ours.hasEdgesOf(theirs):
 		return manifest.Judge(ecosystem.Unread, "it links its packages otherwise than the commit's lock file")
 	}
+	if len(siblings) > 0 {
+		c.note("its lock file takes crates of the same workspace from the registry, and these were not checked: %s", strings.Join(siblings, ", "))
+	}
 	return manifest.Judge(ecosystem.Agrees, "it names only versions that the commit pins")
+}
+
+// hasInWorkspace reports whether the lock file has a package in this version as a member of its workspace. When cargo packs a crate,
+// it takes such a sibling from the registry.
+func (l lock) hasInWorkspace(p locked) bool {
+	return p.Checksum != "" && slices.ContainsFunc(l.Package, func(own locked) bool {
+		return own.Name == p.Name && own.Version == p.Version && own.Source == ""
+	})
 }
 
 func (l lock) pins(p locked) bool {

@@ -1,0 +1,134 @@
+package accounting
+
+import (
+	"crypto"
+	_ "crypto/md5"  // old release pages list these sums, and gavel only compares them
+	_ "crypto/sha1" // likewise
+	_ "crypto/sha256"
+	_ "crypto/sha512"
+	"encoding/hex"
+	"io"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"gavel/internal/release/published"
+	"gavel/verify/typed"
+)
+
+// A folder of packages often has companions, which nobody installs: a .gitignore, checksums and signatures. They are skipped only
+// in a folder. A file that the user has named is always checked, and so is each member of an archive.
+
+// Skipped is a companion that was not compared with the commit.
+type Skipped struct {
+	Name string `json:"name"`
+	Why  string `json:"why"`
+}
+
+var (
+	checksumName = regexp.MustCompile(`(?i)((sha\d+|md5|check)sums?(\.txt)?|\.(sha\d+|md5))$`)
+	// signatureSuffix matches what the name of a signature or an attestation adds to the name of its file.
+	signatureSuffix = regexp.MustCompile(`(?i)\.(asc|sig|sign|minisig|pem|cert|sigstore|sigstore\.json|publish\.attestation)$`)
+	// taggedSum matches a line of BSD's checksum programs.
+	taggedSum = regexp.MustCompile(`^[A-Za-z0-9-]+ ?\((.+)\) ?= ([0-9a-fA-F]+)$`)
+)
+
+// hashes are the algorithms of checksums, by the length of a digest in hex.
+var hashes = map[int]crypto.Hash{32: crypto.MD5, 40: crypto.SHA1, 64: crypto.SHA256, 96: crypto.SHA384, 128: crypto.SHA512}
+
+// releaseFolder has published files by their paths on this machine.
+type releaseFolder map[string]*published.File
+
+// withoutCompanions returns the files to check, and the companions. It skips nothing if no other file would remain.
+func withoutCompanions(files []*published.File) (checked []*published.File, skipped []Skipped) {
+	others := releaseFolder{}
+	for _, f := range files {
+		if f.Path != "" && !signatureSuffix.MatchString(f.Name) {
+			others[slashed(f)] = f
+		}
+	}
+	for _, f := range files {
+		if why := others.whySkipped(f); why != "" {
+			skipped = append(skipped, Skipped{f.Name, why})
+		} else {
+			checked = append(checked, f)
+		}
+	}
+	if len(checked) == 0 {
+		return files, nil
+	}
+	return checked, skipped
+}
+
+func slashed(f *published.File) string {
+	return path.Clean(strings.ReplaceAll(f.Path, string(os.PathSeparator), "/"))
+}
+
+// whySkipped returns why a file is a companion, or "" if it is none.
+func (others releaseFolder) whySkipped(f *published.File) string {
+	raw, small := readCompanion(f)
+	if !small {
+		return ""
+	}
+	signed := others[signatureSuffix.ReplaceAllString(slashed(f), "")]
+	text, _ := typed.Text(raw) // a binary file has no text, and so is neither of the first two
+	switch {
+	case path.Base(f.Name) == ".gitignore" && slices.Equal(linesOf(text), []string{"*"}):
+		return "it only makes git ignore the folder"
+	case checksumName.MatchString(f.Name) && others.match(f, linesOf(text)):
+		return "its checksums match the files beside it"
+	case signed != nil && signed != f && len(raw) <= maxSignatureBytes:
+		return "it is named as a signature of " + quote(signed.Name) + ", and gavel verifies no signatures"
+	}
+	return ""
+}
+
+// readCompanion returns the content of a file that may be a companion by its place and its size.
+func readCompanion(f *published.File) (raw []byte, ok bool) {
+	if !f.InFolder || f.Path == "" {
+		return nil, false
+	}
+	if info, err := os.Stat(f.Path); err != nil || info.Size() > maxChecksumsBytes {
+		return nil, false
+	}
+	raw, err := os.ReadFile(f.Path) // the check of the file will report an error
+	return raw, err == nil
+}
+
+// linesOf returns the lines of a text, without the empty ones.
+func linesOf(text []byte) []string {
+	return strings.FieldsFunc(strings.TrimSpace(string(text)), func(r rune) bool { return r == '\n' })
+}
+
+// match reports whether each line of a list of checksums has the right digest of another file of the folder.
+func (others releaseFolder) match(list *published.File, lines []string) bool {
+	dir, base := path.Split(slashed(list))
+	wrong := func(line string) bool {
+		entry, ok := parseSumLine(line)
+		if parts := taggedSum.FindStringSubmatch(line); parts != nil {
+			entry = summed{parts[1], strings.ToLower(parts[2])}
+		} else if !ok { // app.tar.gz.sha256 may have the digest alone
+			entry = summed{strings.TrimSuffix(base, path.Ext(base)), strings.ToLower(line)}
+		}
+		f := others[path.Join(dir, entry.path)]
+		return f == nil || f == list || !hasSum(f.Path, entry.sum)
+	}
+	return len(lines) > 0 && !slices.ContainsFunc(lines, wrong)
+}
+
+func hasSum(name, sum string) bool {
+	algorithm, known := hashes[len(sum)]
+	if !known {
+		return false
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	h := algorithm.New()
+	_, err = io.Copy(h, f)
+	return err == nil && hex.EncodeToString(h.Sum(nil)) == sum
+}
