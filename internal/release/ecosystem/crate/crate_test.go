@@ -3,6 +3,7 @@ package crate
 import (
 	"maps"
 	"slices"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -176,4 +177,14 @@ func FuzzLay(f *testing.F) {
 			t.Errorf("the outcome is %d: %q", outcome, why)
 		}
 	})
+}
+
+// cargo takes a sibling of the workspace from the registry when it packs a crate.
+func TestASiblingNeedsNoChecksumInTheCommit(t *testing.T) {
+	committed := regexp.MustCompile(`(?m)^(source|checksum) = .*\n?`).ReplaceAllString(generated, "")
+	for text, want := range map[string]ecosystem.Outcome{committed: ecosystem.Agrees, strings.ReplaceAll(committed, "'shared'", "'other'"): ecosystem.Unread} {
+		if outcome, why := worst(layOf(files{"src/main.rs": ""}, files{"a/src/main.rs": "", lockFile: text})); outcome != want || text == generated {
+			t.Errorf("%q: %s", text, why)
+		}
+	}
 }

@@ -89,14 +89,14 @@ func (c *crate) lockVerdict(against string, hasPrograms bool) ecosystem.Verdict 
 			others = append(others, fmt.Sprintf("%q", p.Name+" "+p.Version))
 		}
 	}
-	switch {
+	switch lost := theirs.lostPinsOf(ours, c.name); {
 	case !hasPrograms:
 		c.note("cargo generated Cargo.lock when it packed the crate. It ignores that file when another crate uses this library")
 		return manifest.Judge(ecosystem.Agrees, "it is a library's generated lock file, and names only the registry")
 	case len(others) > 0:
 		return manifest.Judge(ecosystem.Unread, "cargo install --locked takes versions that the commit does not pin: %s", strings.Join(others, ", "))
-	case !theirs.keepsPinsOf(ours, c.name):
-		return manifest.Judge(ecosystem.Unread, "it lacks a part of the commit's lock file, so cargo install --locked may take other versions")
+	case len(lost) > 0:
+		return manifest.Judge(ecosystem.Unread, "it lacks a part of the commit's lock file, so cargo install --locked may take other versions of: %s", strings.Join(lost, ", "))
 	case !ours.hasEdgesOf(theirs):
 		return manifest.Judge(ecosystem.Unread, "it links its packages otherwise than the commit's lock file")
 	}
@@ -120,9 +120,9 @@ func (l lock) pins(p locked) bool {
 	})
 }
 
-// keepsPinsOf reports whether l keeps every dependency version that the commit's lock file pins for the crate. cargo
-// install would resolve a missing one anew.
-func (l lock) keepsPinsOf(committed lock, crate string) bool {
+// lostPinsOf returns the dependencies that the commit's lock file pins for the crate, and that l lacks. cargo install resolves
+// such a dependency anew, unless it is optional or only for a sibling's tests.
+func (l lock) lostPinsOf(committed lock, crate string) (lost []string) {
 	has := map[[2]string]bool{}
 	for _, p := range l.Package {
 		has[[2]string{p.Name, p.Version}] = true
@@ -131,10 +131,10 @@ func (l lock) keepsPinsOf(committed lock, crate string) bool {
 	for edge := range committed.edges() {
 		isNeeded := edge[0] == crate || has[[2]string(edge[:2])]
 		if isNeeded && (!edges[edge] || !has[[2]string(edge[2:])]) {
-			return false
+			lost = append(lost, fmt.Sprintf("%q for %q", edge[2], edge[0]))
 		}
 	}
-	return true
+	return slices.Compact(slices.Sorted(slices.Values(lost)))
 }
 
 // hasEdgesOf reports whether the lock file l agrees with another lock file, the argument `part`. They agree if each
