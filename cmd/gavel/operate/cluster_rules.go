@@ -54,40 +54,11 @@ If the farm has older rules, the command first lists each worker's release, and
 the workers that the newer rules leave without work. It asks no question, so run
 it without a number first: it then changes nothing.
 
---worker-timeout needs rules 10, the admin's key and every coordinator. It holds
-for builds that are submitted afterwards. --json shows the present timeout.
+Upgrade or drain every worker before you switch. The farm does not check this.
+docs/guides/operating/UPGRADING.md has the steps.
 
-Upgrade every worker before you switch to rules 9. The farm does not check this.
-A pool with prices goes on drawing a worker of an earlier release, and fines it
-for each result with any bytes, because it sends no salted digest.
-
-  rules 2  An honest worker keeps its stake when a build depends on chance, or
-           when a run hits a limit.
-  rules 3  Attestations say more: a summary says FAILED if the command failed,
-           or if an output is not what was published.
-  rules 4  Builds may list the packages that they use.
-  rules 5  On a large farm only some workers are invited to bid.
-  rules 6  A coalition of operators cannot buy the market.
-  rules 7  Machines have kinds, and a batch pool does not wait for a few late
-           asks.
-  rules 8  Builds that only occupy workers raise no price cheaply, and a worker
-           pays for a delay or a dispute that it causes.
-  rules 9  No result is delivered that more machines contradict than confirm,
-           and a private pool suspends a worker that sends wrong results. A rate
-           pool pays by time, and a treasurer lets money in and out.
-  rules 10 A build waits for workers that were silent, and tries them again.
-           The admin can change the worker timeout.
-  rules 11 A team can share its logs, and coordinators record the answers that
-           each invocation of Bazel got. A pool has one sandbox profile, and
-           workers of earlier releases get no work in pools with prices.
-  rules 12 Workers cannot choose a build's validators by the tools, images or
-           sizes that they claim. A private pool draws more validators if few
-           machines can take a build.
-  rules 13 The machines of a pool may differ in processors and memory. A build
-           goes to one that has room for it, and waits for a drained worker. A
-           pool has one architecture, and accounts take turns in a private one.
-           In a new pool with prices, a command without --cpus gets one
-           processor.`,
+--worker-timeout needs the admin's key and every coordinator. It holds for
+builds that are submitted afterwards. --json shows the present timeout.`,
 		Args: cobra.MaximumNArgs(1),
 	}, connect.Admin, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if !build.ValidReason(reason) {

@@ -47,9 +47,10 @@ results: see gavel worker reinstate) or understaked (it lacks the stake for a
 build with default terms: see gavel worker stake). "1/2" means that one of its
 two slots is busy. "1/8cpus" and "2048/16384MiB" are the processors and memory
 that its running builds have declared, and those that it has.
-Since rules 11 a worker states its sandbox profiles and its release. Lines below
-the list say who lacks the profile of a pool. The last column is its kind of
-machine, if it has one.
+
+The list also has each worker's sandbox profiles and release. Lines below the
+list say who lacks the profile of a pool. The last column is the worker's kind
+of machine, if it has one.
 
 Who validates a build is secret until its verdict. Only the admin, the worker's
 operator and the build's requester see that work here.
