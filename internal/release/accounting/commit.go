@@ -203,3 +203,5 @@ func (c *commit) Read(p string) (content []byte, ok bool) {
 	}
 	return text.Bytes(), c.err == nil
 }
+
+func (c *commit) inSubmodule(p string) bool { return c.files[p] != nil && c.files[p].in.at != "" }

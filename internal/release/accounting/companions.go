@@ -38,15 +38,23 @@ var (
 // hashes are the algorithms of checksums, by the length of a digest in hex.
 var hashes = map[int]crypto.Hash{32: crypto.MD5, 40: crypto.SHA1, 64: crypto.SHA256, 96: crypto.SHA384, 128: crypto.SHA512}
 
-// releaseFolder has published files by their paths on this machine.
-type releaseFolder map[string]*published.File
+// releaseFolder has the files that a checksum or a signature may name, by their paths on this machine.
+type releaseFolder struct {
+	files map[string]*published.File
+	sums  map[fileSum]string // caches sumOf
+}
+
+type fileSum struct {
+	file      *published.File
+	algorithm crypto.Hash
+}
 
 // withoutCompanions returns the files to check, and the companions. It skips nothing if no other file would remain.
 func withoutCompanions(files []*published.File) (checked []*published.File, skipped []Skipped) {
-	others := releaseFolder{}
+	others := releaseFolder{map[string]*published.File{}, map[fileSum]string{}}
 	for _, f := range files {
-		if f.Path != "" && !signatureSuffix.MatchString(f.Name) {
-			others[slashed(f)] = f
+		if f.Path != "" && !signatureSuffix.MatchString(f.Name) && path.Base(f.Name) != ".gitignore" {
+			others.files[slashed(f)] = f
 		}
 	}
 	for _, f := range files {
@@ -72,7 +80,7 @@ func (others releaseFolder) whySkipped(f *published.File) string {
 	if !small {
 		return ""
 	}
-	signed := others[signatureSuffix.ReplaceAllString(slashed(f), "")]
+	signed := others.files[signatureSuffix.ReplaceAllString(slashed(f), "")]
 	text, _ := typed.Text(raw) // a binary file has no text, and so is neither of the first two
 	switch {
 	case path.Base(f.Name) == ".gitignore" && slices.Equal(linesOf(text), []string{"*"}):
@@ -106,29 +114,36 @@ func linesOf(text []byte) []string {
 func (others releaseFolder) match(list *published.File, lines []string) bool {
 	dir, base := path.Split(slashed(list))
 	wrong := func(line string) bool {
+		if strings.Contains(line, "..") { // it could hide any text in a name
+			return true
+		}
 		entry, ok := parseSumLine(line)
 		if parts := taggedSum.FindStringSubmatch(line); parts != nil {
 			entry = summed{parts[1], strings.ToLower(parts[2])}
 		} else if !ok { // app.tar.gz.sha256 may have the digest alone
 			entry = summed{strings.TrimSuffix(base, path.Ext(base)), strings.ToLower(line)}
 		}
-		f := others[path.Join(dir, entry.path)]
-		return f == nil || f == list || !hasSum(f.Path, entry.sum)
+		f := others.files[path.Join(dir, entry.path)]
+		algorithm, known := hashes[len(entry.sum)]
+		return f == nil || f == list || !known || others.sumOf(fileSum{f, algorithm}) != entry.sum
 	}
 	return len(lines) > 0 && !slices.ContainsFunc(lines, wrong)
 }
 
-func hasSum(name, sum string) bool {
-	algorithm, known := hashes[len(sum)]
-	if !known {
-		return false
+// sumOf returns a file's digest in hex, or "" if the file cannot be read.
+func (others releaseFolder) sumOf(wanted fileSum) string {
+	if sum, known := others.sums[wanted]; known {
+		return sum
 	}
-	f, err := os.Open(name)
+	others.sums[wanted] = ""
+	f, err := os.Open(wanted.file.Path)
 	if err != nil {
-		return false
+		return ""
 	}
 	defer f.Close()
-	h := algorithm.New()
-	_, err = io.Copy(h, f)
-	return err == nil && hex.EncodeToString(h.Sum(nil)) == sum
+	h := wanted.algorithm.New()
+	if _, err := io.Copy(h, f); err == nil {
+		others.sums[wanted] = hex.EncodeToString(h.Sum(nil))
+	}
+	return others.sums[wanted]
 }

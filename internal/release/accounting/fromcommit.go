@@ -126,6 +126,9 @@ func (c *commit) compareLFS(m *archive.Member, e *entry, anyMode bool) *remainde
 	if pointer == nil || string(pointer[1]) != sum {
 		return contradiction(e.Name, "it differs from the commit's file")
 	}
+	if r := compareMode(m, e, anyMode); r != nil {
+		return r
+	}
 	local, err := checkout.LFSPath(c.ctx, e.in.dir, sum)
 	if err == nil {
 		_, err = os.Stat(local)
@@ -133,7 +136,7 @@ func (c *commit) compareLFS(m *archive.Member, e *entry, anyMode bool) *remainde
 	if err != nil {
 		return unread(undecided, "the commit names its digest for Git LFS, but the clone lacks the content. Run `git lfs fetch`")
 	}
-	return compareMode(m, e, anyMode)
+	return nil
 }
 
 // matchExports compares the changed members again, with the commit's files as git archive exports them under

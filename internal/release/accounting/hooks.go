@@ -1,11 +1,13 @@
 package accounting
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"gavel/internal/proof/jobfile"
+	"gavel/internal/release/ecosystem/gomodule"
 )
 
 // A project may rewrite its own files when it packs them, for example to insert a version. A changed file contradicts such a commit
@@ -45,12 +47,12 @@ func (j judgement) unrunHook() string {
 	if j.convicts() {
 		return ""
 	}
-	if j.built == nil && !j.Exhausted && j.Has(jobfile.Name) {
+	if j.built == nil && !j.Exhausted && j.Kind() != gomodule.Kind && j.hasJobWithOutputs() { // go packs a module without running anything
 		return jobfile.Name
 	}
 	root := strings.TrimPrefix(j.listing.layout.Root+"/", "/")
 	for _, rule := range hookRules {
-		if !slices.Contains(rule.kinds, j.Kind()) || rule.byTool && j.built != nil {
+		if !slices.Contains(rule.kinds, j.Kind()) || rule.byTool && j.toolHasRun() {
 			continue
 		}
 		for _, p := range j.commit.paths {
@@ -60,6 +62,22 @@ func (j judgement) unrunHook() string {
 		}
 	}
 	return ""
+}
+
+// toolHasRun reports whether a job has made the package with the tool of its kind. A job may pack sources with git archive, and only
+// make dist generates a configure.
+func (j judgement) toolHasRun() bool {
+	return j.built != nil && (j.listing.layout.Kind != "" || j.built.made["configure"] != nil)
+}
+
+// hasJobWithOutputs reports whether the commit's gavel.toml has a job that makes files. A file that gavel cannot read may have one.
+func (l *Ledger) hasJobWithOutputs() bool {
+	text, found := l.commit.Read(path.Join(l.Release.Prefix, jobfile.Name))
+	if !found {
+		return false
+	}
+	jobs, err := jobfile.Read(text)
+	return err != nil || slices.ContainsFunc(jobs, func(j *jobfile.Job) bool { return len(j.Outputs()) > 0 })
 }
 
 // matches reports whether a file's content matches a pattern, which may be nil.

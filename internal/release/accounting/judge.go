@@ -8,6 +8,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/rogpeppe/go-internal/diff"
@@ -130,11 +131,10 @@ type judgement struct {
 	hook func() string // caches unrunHook
 }
 
-// convicts reports whether a difference from the built file is a contradiction. The recipe must have made this archive. It must
+// convicts reports whether a difference from the built file is a contradiction. The recipe must have made an archive of this name. It must
 // also pin its tools, because other versions make other files, unless the reader has chosen it.
 func (j judgement) convicts() bool {
-	made := j.built != nil && (j.Exhausted || j.MetByName()) // a job that has failed may be the one that makes this file
-	return made && (j.Build.Recipe == OfReader || j.Build.Recipe == OfCommit && j.built.pinned)
+	return j.MetByName() && (j.Build.Recipe == OfReader || j.Build.Recipe == OfCommit && j.built.pinned)
 }
 
 // rewrittenByDist matches the committed files that the command `make dist` usually rewrites. These are the translations
@@ -150,11 +150,26 @@ func (j judgement) member(p string) *Member {
 		sameMode := other.executable == nil || j.listing.layout.IgnoresModes || !theirs.HasMode || theirs.Executable == *other.executable
 		m.compare(j.listing, other, sameMode)
 		m.Acceptable = m.Result == Unchecked && sameMode
+		if j.lostBitOnWindows(p, m) {
+			m.Result = Unchecked
+			m.Why += ", as in each crate that was packed on Windows"
+		}
 	}
 	if m.Result == Contradicts {
 		m.class = contradicting
 	}
 	return m
+}
+
+// lostBitOnWindows reports whether a crate's member has only lost its execute bit, and perhaps changed its line ends. Windows has no
+// such bit, so cargo then packs no executable file at all.
+func (j judgement) lostBitOnWindows(p string, m *Member) bool {
+	e := j.commit.files[j.listing.source(p)]
+	if j.Kind() != "crate" || j.left[p].reason != changed || e == nil || !e.Executable {
+		return false
+	}
+	isProgram := func(other archive.Member) bool { return other.Kind == archive.File && other.Executable }
+	return (m.onlyLineEnds || e.SHA256 == j.listing.members[p].SHA256) && !slices.ContainsFunc(j.listing.archive.Members, isProgram)
 }
 
 // status returns the status of the unexplained member p, and the file with which its text is compared. It implements
@@ -203,6 +218,9 @@ func (j judgement) excuseRewriting(m *Member, committed side) {
 	case j.IsMakeDist() && rewrittenByDist.MatchString(m.Path):
 		m.Result = Unchecked
 		m.Why += ". make dist may rewrite such a file"
+		if m.Path == "ChangeLog" {
+			m.class = rewritten
+		}
 	case j.hook() != "":
 		m.Result = Unchecked
 		m.class = rewritten
@@ -250,10 +268,13 @@ func (m *Member) compare(published *listing, other side, sameMode bool) {
 		m.Why += ". Its bytes are the same"
 	case !m.isNew && len(ours) > 0 && bytes.Equal(withLF(theirs), withLF(ours)):
 		m.Why = "only its line ends differ from " + quote(other.name)
+		m.onlyLineEnds = true
 		if sameMode {
 			m.Result = Unchecked
 			m.class = otherLineEnds
 		}
+	case m.isNew:
+		m.Diff = asNew(quote("published/"+m.Path), string(theirs))
 	default:
 		m.Diff = m.unified(other.name, ours, theirs)
 	}
@@ -262,12 +283,25 @@ func (m *Member) compare(published *listing, other side, sameMode bool) {
 	}
 }
 
+// asNew returns the diff that adds a whole file. It needs no list of lines, which would take far more memory than the text.
+func asNew(name, text string) string {
+	if text == "" {
+		return ""
+	}
+	body, endsLine := strings.CutSuffix(text, "\n")
+	unified := fmt.Sprintf("--- %s\n+++ %s\n@@ -0,0 +1,%d @@\n+%s\n", nothing.name, name, strings.Count(body, "\n")+1, strings.ReplaceAll(body, "\n", "\n+"))
+	if !endsLine {
+		unified += "\\ No newline at end of file\n"
+	}
+	return unified
+}
+
 func withLF(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
 
 // unified returns the diff of two texts. If only one of them has CRLF, it leaves that out, so that the real changes can be seen.
 func (m *Member) unified(otherName string, ours, theirs []byte) string {
 	crlf := []byte("\r\n")
-	if !m.isNew && bytes.Contains(ours, crlf) != bytes.Contains(theirs, crlf) {
+	if bytes.Contains(ours, crlf) != bytes.Contains(theirs, crlf) {
 		m.Why += ". Its line ends differ too, which the diff leaves out"
 		ours = withLF(ours)
 		theirs = withLF(theirs)

@@ -26,8 +26,25 @@ func TestOtherLineEndsAloneAreNoContradiction(t *testing.T) {
 	}
 }
 
+func TestACrateFromWindowsMayLoseItsExecuteBits(t *testing.T) {
+	manifest := "[package]\nname = 'tool'\nversion = '1.0.0'\n"
+	items := []item{file("Cargo.toml", manifest), file("src/lib.rs", ""), program("a.sh", "a\n"), program("b.sh", "b\n")}
+	clone := cloneOf(t, items...)
+	crate := func(others ...item) string {
+		return written(t, "tool-1.0.0.crate", gzipped(tarOf(under("tool-1.0.0", with(items, others...)))))
+	}
+	r := check(t, clone, crate(file("a.sh", "a\r\n"), file("b.sh", "b\n")), "")
+	expect(t, r, Unchecked, "a.sh", "b.sh")
+	if strings.Contains(textOf(t, r), "--accept") {
+		t.Errorf("a mode can be accepted:\n%s", textOf(t, r))
+	}
+	expect(t, check(t, clone, crate(file("a.sh", "a\n")), ""), Contradicts, "a.sh")
+	expect(t, check(t, clone, crate(file("a.sh", "evil\n"), file("b.sh", "b\n")), ""), Contradicts, "a.sh", "b.sh")
+}
+
 func TestAChangedFileIsNoContradictionIfAHookCouldNotRun(t *testing.T) {
 	hook := file("Makefile.am", "dist-hook:\n\tsed -i s/main/one/ $(distdir)/main.c\n")
+	const job = "[jobs.one]\ncommand = 'make'\n"
 	script := program("maketgz", "#!/bin/sh\n")
 	for name, c := range map[string]struct {
 		code    item
@@ -39,7 +56,9 @@ func TestAChangedFileIsNoContradictionIfAHookCouldNotRun(t *testing.T) {
 		"a hook that has run":              {hook, file("main.c", "int one;\n"), Guessed, Contradicts},
 		"a script that no job runs":        {script, file("main.c", "int one;\n"), Guessed, Unchecked},
 		"a script beside a pinned recipe":  {script, file("main.c", "int one;\n"), OfCommit, Contradicts},
-		"a gavel.toml that has not run":    {file("gavel.toml", ""), file("main.c", "int one;\n"), "", Unchecked},
+		"a gavel.toml that has not run":    {file("gavel.toml", job+"outputs = ['dist']"), file("main.c", "int one;\n"), "", Unchecked},
+		"a gavel.toml that only tests":     {file("gavel.toml", job), file("main.c", "int one;\n"), "", Contradicts},
+		"a hook that git archive skips":    {hook, file("main.c", "int one;\n"), OfCommit + withoutImage, Unchecked},
 		"no hook":                          {file("Makefile.am", "# no dist-hook\n"), file("main.c", "int one;\n"), "", Contradicts},
 		"notes that are named like one":    {file("release", "What is new\n"), file("main.c", "int one;\n"), "", Contradicts},
 		"a hook, and a new execute bit":    {hook, program("main.c", "int one;\n"), "", Contradicts},
@@ -49,7 +68,9 @@ func TestAChangedFileIsNoContradictionIfAHookCouldNotRun(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			items := with(sources, c.code)
 			var built []string
-			if c.recipe != "" {
+			if c.recipe == Guessed { // it runs make dist
+				built = []string{tarball(t, with(items, file("configure", "a\n")))}
+			} else if c.recipe != "" {
 				built = []string{tarball(t, items)}
 			}
 			expect(t, check(t, cloneOf(t, items...), tarball(t, with(items, c.changed)), c.recipe, built...), c.want, "main.c")
@@ -93,10 +114,11 @@ func TestAJarIsUnsupportedUnlessAJobMakesIt(t *testing.T) {
 }
 
 func TestAGoModulesZipIsComparedWithItsCommit(t *testing.T) {
-	top := []item{file("go.mod", "module example.org/team/words/v2\n"), file("words.go", "package words\n"), file("LICENSE", "free\n"), file("run.sh", "")}
+	top := []item{file("go.mod", "module example.org/team/words/v2\n"), file("words.go", "package words\n"), file("LICENSE", "free\n"), file("run.sh", ""),
+		file(".gitattributes", "words.go export-ignore\n")}
 	sub := []item{file("go.mod", "module example.org/team/words/sub\n"), file("sub.go", "package sub\n")}
 	vendored := file("vendor/example.org/x/x.go", "package x\n")
-	clone := cloneOf(t, with(with(top, under("sub", sub)...), program("run.sh", ""), vendored, link("alias.go", "words.go"))...)
+	clone := cloneOf(t, with(with(top, under("sub", sub)...), program("run.sh", ""), vendored, link("alias.go", "words.go"), link("x", "vendor/example.org/x"))...)
 	const module = "example.org/team/words/v2@v2.0.0"
 	for name, c := range map[string]struct {
 		folder    string
@@ -110,6 +132,8 @@ func TestAGoModulesZipIsComparedWithItsCommit(t *testing.T) {
 		"an added file":             {module, with(top, file("init.go", "package words\n")), Unchecked, []string{"init.go"}},
 		"a missing file":            {module, without(top, "words.go"), Unchecked, nil},
 		"a file that go leaves out": {module, with(top, vendored), Unchecked, nil},
+		"a file behind a link":      {module, with(top, file("x/x.go", "package x\n")), Unchecked, nil},
+		"a missing licence":         {"example.org/team/words/sub@v1.0.0", sub, Unchecked, nil},
 		"another module's name":     {"example.org/other/words/v2@v2.0.0", top, Unchecked, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -117,5 +141,7 @@ func TestAGoModulesZipIsComparedWithItsCommit(t *testing.T) {
 			expect(t, check(t, clone, written(t, version+".zip", zipOf(under(c.folder, c.items))), ""), c.result, c.remaining...)
 		})
 	}
-	expect(t, check(t, clone, written(t, "v2.0.1.zip", zipOf(under(module, top))), ""), Unchecked)
+	for name, want := range map[string]Result{"v2.0.1.zip": Unchecked, "other-2.0.0.zip": Unchecked, "words-v2.0.0.zip": Accounted, "module.zip": Accounted} {
+		expect(t, check(t, clone, written(t, name, zipOf(under(module, top))), ""), want)
+	}
 }

@@ -46,6 +46,8 @@ func TestOneBuiltArchiveClearsMembers(t *testing.T) {
 	planted, other := tarball(t, with(honest, file("m4/x.m4", "x\n"))), tarball(t, with(honest, file("configure", "c\n")))
 	expect(t, check(t, clone, tarball(t, honest), Guessed, built), Accounted)
 	expect(t, check(t, clone, planted, Guessed, built), Unchecked, "m4/x.m4")
+	expect(t, check(t, clone, planted, OfCommit, built), Unchecked, "m4/x.m4")
+	built = tarball(t, honest) // only an archive of the published name convicts
 	expect(t, check(t, clone, planted, OfCommit, built), Contradicts, "m4/x.m4")
 	expect(t, check(t, clone, planted, OfCommit+withoutImage, built), Unchecked, "m4/x.m4")
 	expect(t, check(t, clone, other, OfCommit+withoutImage, built), Unchecked, "configure")

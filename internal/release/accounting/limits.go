@@ -18,8 +18,8 @@ const (
 	maxSignatureBytes = 32 << 10
 	// maxChecksumsBytes limits a list of checksums that is skipped. That is enough for 1,000 files with SHA-512.
 	maxChecksumsBytes = 256 << 10
-	// terminalDiffLines limits all diffs of a text report together, and memberDiffLines the diff of one member. A new file is shown
-	// only if it is within the second limit. lineRunes limits one line, because minified code has no line ends.
+	// terminalDiffLines limits all diffs of a text report together, and memberDiffLines the diff of one member. Diffs that are cut
+	// use only the first half. lineRunes limits one line, because minified code has no line ends.
 	terminalDiffLines, memberDiffLines, lineRunes = 500, 80, 300
 	// headNames is how many files a summary line at the top of a report names. The list below the summary has all of them.
 	headNames = 8

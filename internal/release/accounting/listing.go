@@ -63,7 +63,7 @@ func list(ctx context.Context, name, local string, c *commit, id string) (*listi
 	l.archive = a
 	l.index(topFolder(name, a))
 	for _, lay := range []ecosystem.Rules{gomodule.Lay, crate.Lay, npm.Lay, python.Lay} {
-		if layout := lay(l.asPackage(), ecosystem.Commit{Files: c, ID: id, Links: c.links, Unexported: c.isUnexported}); layout != nil {
+		if layout := lay(l.asPackage(), ecosystem.Commit{Files: c, ID: id, Links: c.links, Unexported: c.isUnexported, InSubmodule: c.inSubmodule}); layout != nil {
 			l.layout = layout
 			return l, l.err
 		}

@@ -97,8 +97,9 @@ type Member struct {
 	// Acceptable is true if a line with that digest in the reader's list would clear the member.
 	Acceptable bool `json:"acceptable,omitempty"`
 
-	class class
-	isNew bool // Diff has the whole file, because nothing else has its path
+	class        class
+	onlyLineEnds bool // nothing else differs in its text
+	isNew        bool // Diff has the whole file, because nothing else has its path
 }
 
 // class is the category under which a report lists an unexplained member. Lower values are more severe.

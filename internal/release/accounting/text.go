@@ -41,23 +41,26 @@ func (l *Ledger) Compared() (lines []string) {
 		if a.listing == nil {
 			continue
 		}
-		names := map[bool][]string{} // by whether the commit has the path
-		for _, p := range sortedKeys(a.left) {
-			committed := a.left[p].reason != absent
-			names[committed] = append(names[committed], quote(p))
-		}
-		lines = append(lines, fmt.Sprintf("%s: the commit accounts for %d of %s", quote(a.File.Name), len(a.listing.members)-len(a.left), words.Count(len(a.listing.members), "member")))
 		if a.isUnsupported() {
+			lines = append(lines, fmt.Sprintf("%s: a %s is unsupported, so only a build can explain it", quote(a.File.Name), a.Kind()))
 			continue
 		}
-		if len(names[true]) > 0 {
-			lines = append(lines, "  not as in the commit: "+firstNames(names[true]))
+		lines = append(lines, fmt.Sprintf("%s: the commit accounts for %d of %s", quote(a.File.Name), len(a.listing.members)-len(a.left), words.Count(len(a.listing.members), "member")))
+		names := map[reason][]string{}
+		for _, p := range sortedKeys(a.left) {
+			names[a.left[p].reason] = append(names[a.left[p].reason], quote(p))
 		}
-		if len(names[false]) > 0 {
-			lines = append(lines, "  not in the commit: "+firstNames(names[false]))
+		for _, r := range []reason{changed, absent, metadata, undecided} {
+			if len(names[r]) > 0 {
+				lines = append(lines, fmt.Sprintf("  %s: %s", comparedAs[r], firstNames(names[r])))
+			}
 		}
 	}
 	return lines
+}
+
+var comparedAs = map[reason]string{
+	changed: "not as in the commit", absent: "not in the commit", metadata: "metadata that the commit does not confirm", undecided: "not decided by this clone",
 }
 
 func firstNames(names []string) string {
@@ -94,7 +97,7 @@ func (r *Report) head() []string {
 	case r.Result == Accounted && accepted > 0:
 		answer = fmt.Sprintf("each file comes from the commit, apart from the %d that you accept (%s)", accepted, words.Count(accounted, "file"))
 	case r.Result == Unchecked && !slices.ContainsFunc(r.Files, (*File).differsBeyondLineEnds):
-		answer = fmt.Sprintf("%d of %s have other line ends than the commit's, as in a checkout on Windows. Nothing else differs", remaining, words.Count(accounted+remaining, "file"))
+		answer = fmt.Sprintf("%d of %s differ only in their line ends, as after a checkout on Windows. No other file remains", remaining, words.Count(accounted+remaining, "file"))
 	case r.Result == Unchecked && remaining > 0:
 		answer = fmt.Sprintf("nothing accounts for %d of %s, which could hold anything. Trust the release only after you have read them", remaining, words.Count(accounted+remaining, "file"))
 	case r.Result == Unchecked:
@@ -265,18 +268,18 @@ func (r *Report) diffs() (members []*Member) {
 func boundedDiffs(members []*Member) (blocks [][]string) {
 	left, shortened := terminalDiffLines, 0
 	for _, m := range members {
-		lines := m.diffLines()
-		shown := min(len(lines), memberDiffLines)
-		if shown < len(lines) && (m.isNew && m.class != contradicting || left < terminalDiffLines/2) || shown > left {
+		all := strings.Count(m.Diff, "\n")
+		shown := min(all, memberDiffLines)
+		if shown < all && left < terminalDiffLines/2 || shown > left {
 			shortened++
 			continue
 		}
 		left -= shown
-		block, whole := shortenLines(lines[:shown])
-		if more := len(lines) - shown; more > 0 {
+		block, whole := shortenLines(strings.SplitN(m.Diff, "\n", shown+1)[:shown])
+		if more := all - shown; more > 0 {
 			block = append(block, fmt.Sprintf("[and %s]", words.Count(more, "more line")))
 		}
-		if !whole || shown < len(lines) {
+		if !whole || shown < all {
 			shortened++
 		}
 		blocks = append(blocks, block)

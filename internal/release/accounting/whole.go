@@ -84,7 +84,7 @@ func (c *counterpart) missingCode(published *listing) []ecosystem.Verdict {
 // isUnexported reports whether git archive leaves a file out. It knows export-ignore only where a line of a
 // .gitattributes names it, and not in a macro.
 func (c *commit) isUnexported(p string) bool {
-	if e := c.files[p]; e != nil && e.in.at != "" {
+	if c.inSubmodule(p) {
 		return true
 	}
 	for dir := p; dir != "." && dir != "/"; {

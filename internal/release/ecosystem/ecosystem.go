@@ -2,7 +2,11 @@
 // crates, npm and Python each have a function Lay of the type Rules. These functions only read text, and run nothing.
 package ecosystem
 
-import "crypto/sha256"
+import (
+	"crypto/sha256"
+	"path"
+	"slices"
+)
 
 // Files are the files of a commit or of a package. Paths have slashes.
 type Files interface {
@@ -47,6 +51,17 @@ type Commit struct {
 	Links map[string]bool
 	// Unexported, unless nil, reports whether git archive leaves a file out: it has export-ignore, or lies in a submodule.
 	Unexported func(path string) bool
+	// InSubmodule, unless nil, reports whether a file lies in a submodule.
+	InSubmodule func(path string) bool
+}
+
+// Reaches reports whether the commit has a file or a link at a path, or a link at one of its directories.
+func (c Commit) Reaches(file string) bool {
+	_, found := slices.BinarySearch(c.Paths(), file)
+	for dir := path.Dir(file); !found && dir != "." && dir != "/"; dir = path.Dir(dir) {
+		found = c.Links[dir]
+	}
+	return found
 }
 
 // Exports reports whether git archive writes a file of the commit.

@@ -134,7 +134,7 @@ func (f *flags) account(ctx context.Context, term *cli.Terminal, paths []string,
 		for _, line := range l.Compared() {
 			term.Say("%s", line)
 		}
-		term.Say("gavel now builds the commit in a sandbox, to explain the rest. --no-build stops before that")
+		term.Say("gavel now builds the commit in a sandbox, to explain the rest, and may download the packages of its lock files. --no-build stops before that")
 		if err := build(ctx, term, l, f.jobFile, f.image); err != nil {
 			l.Build.Obstacle = err.Error()
 		}

@@ -2,8 +2,8 @@ package crate
 
 import (
 	"maps"
-	"slices"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 

@@ -44,10 +44,7 @@ func Lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 	l := &ecosystem.Layout{Kind: Kind, IgnoresModes: true}
 	l.Notes = []string{"it is the module " + name + " in version " + version + ". The version was not compared with the tag"}
 	l.Root, l.Findings = findRoot(commit, name)
-	l.Findings = append(l.Findings, whole.Identity{Name: name, Version: version, Root: l.Root}.Findings(name+"-"+version)...)
-	if named, isProxyName := strings.CutSuffix(pkg.Name, ".zip"); isProxyName && module.CanonicalVersion(named) == named && named != version {
-		l.Findings = append(l.Findings, manifest.Judge(ecosystem.Unread, "it holds the version %q, which is not what the file's name says", version))
-	}
+	l.Findings = append(l.Findings, nameFindings(pkg.Name, whole.Identity{Name: name, Version: version, Root: l.Root})...)
 	packed := packedFiles(commit, l.Root)
 	inheritsLicence := l.Root != "" && !packed.Has(licenceFile) // go then adds the one at the top
 	l.Source = func(member string) string {
@@ -56,13 +53,29 @@ func Lay(pkg ecosystem.Package, commit ecosystem.Commit) *ecosystem.Layout {
 		}
 		return path.Join(l.Root, member)
 	}
-	shipped, committed := manifest.Paths(pkg.Paths()), manifest.Below(commit.Paths(), l.Root)
-	missing := slices.DeleteFunc(slices.Clone(packed), func(file string) bool { return shipped.Has(file) || !commit.Exports(l.Source(file)) })
-	l.Findings = append(l.Findings, whole.Lacks(missing, "which go puts into the module")...)
-	if at := slices.IndexFunc(shipped, func(file string) bool { return committed.Has(file) && !packed.Has(file) }); at >= 0 {
+	if inheritsLicence && manifest.Paths(commit.Paths()).Has(licenceFile) {
+		packed = slices.Sorted(slices.Values(append(packed, licenceFile)))
+	}
+	shipped := manifest.Paths(pkg.Paths())
+	l.Findings = append(l.Findings, whole.Lacks(slices.DeleteFunc(slices.Clone(packed), shipped.Has), "which go puts into the module")...)
+	leftOut := func(file string) bool { return !packed.Has(file) && commit.Reaches(l.Source(file)) } // any other new file remains
+	if at := slices.IndexFunc(shipped, leftOut); at >= 0 {
 		l.Findings = append(l.Findings, manifest.Judge(ecosystem.Unread, "it has %.200q, which go leaves out of the module", shipped[at]))
 	}
 	return l
+}
+
+// nameFindings returns the reasons why a module cannot pass under a file's name. A proxy calls the file VERSION.zip, and a user may
+// name it after the module's last path element.
+func nameFindings(fileName string, id whole.Identity) []ecosystem.Verdict {
+	if named := strings.TrimSuffix(fileName, ".zip"); module.CanonicalVersion(named) == named {
+		fileName = id.Name + "-" + named
+	} else {
+		unversioned, _, _ := module.SplitPathVersion(id.Name)
+		id.Name = path.Base(unversioned)
+	}
+	id.Version = strings.TrimPrefix(id.Version, "v")
+	return id.Findings(fileName)
 }
 
 // findRoot returns the directory of the commit whose go.mod names a module. A commit without that file at its top is one module.
@@ -89,11 +102,13 @@ func findRoot(commit ecosystem.Commit, name string) (root string, findings []eco
 	return "", nil
 }
 
-// packedFiles returns the paths below root of the files that go puts into the module's zip.
+// packedFiles returns the paths below root of the files that go puts into the module's zip. It ignores export-ignore.
 func packedFiles(commit ecosystem.Commit, root string) manifest.Paths {
 	var files []zip.File
 	for _, name := range manifest.Below(commit.Paths(), root) {
-		files = append(files, committedFile{commit, root, name})
+		if commit.InSubmodule == nil || !commit.InSubmodule(path.Join(root, name)) {
+			files = append(files, committedFile{commit, root, name})
+		}
 	}
 	checked, _ := zip.CheckFiles(files) // the error only repeats the invalid files, which no zip can have
 	return slices.Sorted(slices.Values(checked.Valid))
