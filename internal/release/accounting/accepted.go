@@ -91,3 +91,11 @@ func parseAccepted(raw []byte) (Accepted, error) {
 func (a Accepted) has(m *Member, top string) bool {
 	return a[summed{m.Path, m.SHA256}] || a[summed{path.Join(top, m.Path), m.SHA256}]
 }
+
+func (a Accepted) paths() map[string]bool {
+	paths := map[string]bool{}
+	for entry := range a {
+		paths[entry.path] = true
+	}
+	return paths
+}

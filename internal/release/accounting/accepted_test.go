@@ -42,7 +42,11 @@ func TestTheReportsOwnListClearsExactlyThoseBytes(t *testing.T) {
 		t.Errorf("the report does not count them:\n%s", textOf(t, r))
 	}
 	expect(t, checkAccepting(t, clone, tarball(t, honest), listOf(under("tool-1", honest)...)), Accounted)
-	expect(t, checkAccepting(t, clone, tarball(t, with(honest, program("configure", "b\n"))), list), Unchecked, "configure")
+	r = checkAccepting(t, clone, tarball(t, with(honest, program("configure", "b\n"))), list)
+	expect(t, r, Unchecked, "configure")
+	if !strings.Contains(textOf(t, r), "Your list has this path with other bytes") {
+		t.Errorf("the report does not say that the file has changed:\n%s", textOf(t, r))
+	}
 	expect(t, checkAccepting(t, clone, tarball(t, with(honest, program("other", "a\n"))), list), Unchecked, "other")
 }
 

@@ -124,6 +124,9 @@ func (others releaseFolder) match(list *published.File, lines []string) bool {
 			entry = summed{strings.TrimSuffix(base, path.Ext(base)), strings.ToLower(line)}
 		}
 		f := others.files[path.Join(dir, entry.path)]
+		if f == nil && path.Base(path.Dir(entry.path)) == path.Base(dir) { // as after sha256sum dist/* >dist/SHA256SUMS
+			f = others.files[path.Join(dir, strings.TrimPrefix(entry.path, path.Base(dir)+"/"))]
+		}
 		algorithm, known := hashes[len(entry.sum)]
 		return f == nil || f == list || !known || others.sumOf(fileSum{f, algorithm}) != entry.sum
 	}

@@ -20,6 +20,7 @@ func TestOnlyAFoldersTrueCompanionsAreSkipped(t *testing.T) {
 		"uv's .gitignore":         {file(".gitignore", "*"), true},
 		"another .gitignore":      {file(".gitignore", "*\n!evil\n"), false},
 		"checksums":               {file("SHA256SUMS", strings.ReplaceAll(listOf(tar), "\n", "\r\n")), true},
+		"checksums from above":    {file("SHA256SUMS", listOf(file("dist/"+tar.name, tar.text))), true},
 		"a digest alone":          {file("tool-1.tar.gz.sha512", long+"\n"), true},
 		"checksums of BSD":        {file("checksums.txt", "SHA512 (tool-1.tar.gz) = "+long), true},
 		"a wrong checksum":        {file("SHA256SUMS", listOf(file(tar.name, "other"))), false},
@@ -32,7 +33,8 @@ func TestOnlyAFoldersTrueCompanionsAreSkipped(t *testing.T) {
 		"a large signature":       {file("tool-1.tar.gz.sig", strings.Repeat("x", maxSignatureBytes+1)), false},
 		"a script under its name": {file("tool-1.tar.gz.sh", "evil"), false},
 	} {
-		dir := t.TempDir()
+		dir := filepath.Join(t.TempDir(), "dist")
+		must(t, os.Mkdir(dir, 0o755))
 		for _, i := range []item{tar, c.companion} {
 			must(t, os.WriteFile(filepath.Join(dir, i.name), []byte(i.text), 0o644))
 		}

@@ -88,12 +88,16 @@ func (l *Ledger) judgeMembers(a *Account, f *File) error {
 		return err
 	}
 	j := judgement{Ledger: l, Account: a}
+	listed := l.Accepted.paths()
 	j.hook = sync.OnceValue(j.unrunHook)
 	for _, p := range remaining {
 		m := j.member(p)
 		if m.Acceptable && l.Accepted.has(m, a.listing.top) {
 			f.Accepted++
 			continue
+		}
+		if m.Acceptable && (listed[p] || listed[path.Join(a.listing.top, p)]) {
+			m.Why += ". Your list has this path with other bytes"
 		}
 		f.Remaining = append(f.Remaining, m)
 		f.worsen(m.Result)
@@ -224,7 +228,7 @@ func (j judgement) excuseRewriting(m *Member, committed side) {
 	case j.hook() != "":
 		m.Result = Unchecked
 		m.class = rewritten
-		m.Why += fmt.Sprintf(". The commit's %s may rewrite files for a release, and gavel could not run it", quote(j.hook()))
+		m.Why += fmt.Sprintf(". The commit's %s may rewrite files for a release, and it has not run here", quote(j.hook()))
 	}
 }
 

@@ -146,6 +146,9 @@ func (f *File) lines() []string {
 		kind += " of " + quote(f.Root)
 	}
 	lines := []string{fmt.Sprintf("%s (%s): %d from the commit, %d of metadata, %d built here, %d remaining", quote(f.Name), kind, f.FromCommit, f.Metadata, f.Built, len(f.Remaining))}
+	if f.FromCommit+f.Metadata+f.Built+f.Accepted+len(f.Remaining) == 0 {
+		lines[0] = fmt.Sprintf("%s (%s): no member was compared", quote(f.Name), kind)
+	}
 	if f.Accepted > 0 {
 		lines[0] += fmt.Sprintf(", %d accepted by you", f.Accepted)
 	}
