@@ -224,7 +224,7 @@ func (r *Report) acceptLines() (lines []string) {
 }
 
 // FileWarning must follow each advice to give --file.
-const FileWarning = "With --file, each difference from the built archive gives status 1, also one that comes from other versions of your tools"
+const FileWarning = "With --file, each difference from a built archive of the same name gives status 1, also one that comes from other versions of your tools"
 
 func (r *Report) buildLines() (lines []string) {
 	b := r.Build

@@ -99,9 +99,9 @@ func (j judge) aspect(member string, a aspect, stated []string, built facts) eco
 	case a == projectVersion && isDeclared:
 		return verdict(ecosystem.Unread, "the version %.100q was set at publishing: the commit has %.100q", stated[0], declared[0])
 	case a == projectVersion && j.root.versionFromTag:
-		return verdict(ecosystem.Unread, "the version %.100q comes from a tag, and no build has confirmed it", stated[0])
+		return verdict(ecosystem.Unread, "its version comes from a tag, and no build has confirmed it")
 	case !isBuilt:
-		return verdict(ecosystem.NeedsBuild, "the commit computes its %s", a)
+		return verdict(ecosystem.NeedsBuild, "only a build of the commit shows its %s", a)
 	}
 	outcome := ecosystem.Unread
 	if (a == dependencies || a == entryPoints || a == links) && !isDeclared && !machineDependent.MatchString(j.root.script) {
@@ -277,7 +277,7 @@ func (j judge) choiceOfFiles() ecosystem.Verdict {
 		return ecosystem.Verdict{Outcome: ecosystem.Agrees}
 	}
 	if j.built == nil || !j.built.wheel {
-		return verdict(ecosystem.NeedsBuild, "setup.py chooses the wheel's files")
+		return verdict(ecosystem.NeedsBuild, "setup.py chooses the wheel's files, and no build has shown its choice. Read this list for files that are missing or misplaced")
 	}
 	for _, member := range j.paths {
 		if strings.HasPrefix(member, j.infoDir+"/") || !j.root.paths.has(j.source(j.root, member)) {

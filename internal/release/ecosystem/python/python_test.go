@@ -198,7 +198,7 @@ func TestTheRoot(t *testing.T) {
 func TestComputedMetadataNeedsABuild(t *testing.T) {
 	old := head + "Provides-Extra: fast\n" // as setuptools before 68 writes it
 	built := sdistOf(sdistFiles.with(files{"PKG-INFO": old, "words.egg-info/PKG-INFO": old}))
-	expect(t, "no build", worst(sdistOf(sdistFiles), scriptCommit), ecosystem.NeedsBuild, "computes")
+	expect(t, "no build", worst(sdistOf(sdistFiles), scriptCommit), ecosystem.NeedsBuild, "only a build")
 	for _, c := range []struct {
 		changes files
 		want    ecosystem.Outcome
