@@ -41,6 +41,7 @@ type distribution struct {
 	paths         listing
 	wheel         bool
 	name, version string // canonical
+	sdistVersion  string // as the tool spells it in a file's name
 	infoDir       string // of a wheel
 	// stated maps each metadata file of the package to the facts in it. damaged maps each metadata file that cannot be
 	// parsed to the error.
@@ -100,13 +101,31 @@ func (d *distribution) openWheel() {
 }
 
 func (d *distribution) openSdist() {
-	d.name, d.version = splitName(d.Top)
+	d.identifySdist()
 	d.read("PKG-INFO", d.parseMetadata)
 	for _, dir := range d.eggInfoDirs() {
 		d.read(dir+"/PKG-INFO", d.parseMetadata)
 		d.read(dir+"/requires.txt", parseRequires)
 		d.readLists(dir)
 	}
+}
+
+// identifySdist sets the name and the version. They come from the top folder, unless PKG-INFO states others. Whoever packs
+// an sdist again, as a distribution does, may rename that folder.
+func (d *distribution) identifySdist() {
+	d.name, d.version = splitName(d.Top)
+	d.sdistVersion = d.Top[strings.LastIndex(d.Top, "-")+1:]
+	text, _ := d.Read("PKG-INFO")
+	h, _ := parseHeaders(string(text), metadataKeys) // parseMetadata reports a damaged file
+	name := canonicalName(h.one("name"))
+	version := canonicalVersion(h.one("version"))
+	if name == "" || h.one("version") == "" || name == d.name && version == d.version {
+		return
+	}
+	d.name = name
+	d.version = version
+	d.sdistVersion = h.one("version")
+	d.findings = append(d.findings, verdict(ecosystem.Unread, "its folder %.200q does not have the name and the version that its PKG-INFO states", d.Top))
 }
 
 // eggInfoDirs returns the folders in which setuptools describes this package. Those of other packages are ordinary members.
@@ -171,7 +190,7 @@ func (d *distribution) parseMetadata(text string) (facts, error) {
 		return nil, fmt.Errorf("the Metadata-Version %.100q is unknown", format)
 	}
 	if canonicalName(h.one("name")) != d.name || canonicalVersion(h.one("version")) != d.version {
-		return nil, fmt.Errorf("the name %.100q and the version %.100q are not those of the package's folder", h.one("name"), h.one("version"))
+		return nil, fmt.Errorf("the name %.100q and the version %.100q are not those of the package", h.one("name"), h.one("version"))
 	}
 	f := facts{projectName: {d.name}, projectVersion: {d.version}, extras: canonicalNames(h["provides-extra"])}
 	if f[pythonVersions], err = canonicalSpecifiers(h.one("requires-python")); err != nil {

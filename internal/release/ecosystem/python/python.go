@@ -50,7 +50,7 @@ func (d *distribution) identityFindings(m *manifest) []ecosystem.Verdict {
 	if d.wheel { // parseWheel compares its name
 		return id.Findings(d.name + "-" + d.version)
 	}
-	id.Version = d.Top[strings.LastIndex(d.Top, "-")+1:] // as the tool spells it
+	id.Version = d.sdistVersion
 	return id.Findings(d.Name)
 }
 

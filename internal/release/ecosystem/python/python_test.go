@@ -217,6 +217,20 @@ func TestComputedMetadataNeedsABuild(t *testing.T) {
 	}
 }
 
+func TestARenamedFolderContradictsNothing(t *testing.T) {
+	built := sdistOf(sdistFiles)
+	for _, top := range []string{"python-words_1.0.orig", "words-1.0+dfsg", "words"} {
+		repacked := func(changes files) ecosystem.Verdict {
+			p := sdistOf(sdistFiles.with(changes))
+			p.Top = top
+			return worst(p, scriptCommit, built)
+		}
+		expect(t, top, repacked(nil), ecosystem.Unread, "its folder")
+		expect(t, top, repacked(files{"PKG-INFO": metadata + "Requires-Dist: evil\n"}), ecosystem.Contradicts, "evil")
+		expect(t, top, repacked(files{"PKG-INFO": strings.Replace(metadata, "words", "other", 1)}), ecosystem.Contradicts, "no manifest")
+	}
+}
+
 func TestABuildConfirmsTheFilesThatSetupPyChooses(t *testing.T) {
 	honest := files{"words.py": code, info + "METADATA": metadata, info + "WHEEL": tags}
 	commit := scriptCommit.with(files{"requests.py": "mock"})
