@@ -72,7 +72,7 @@ forge() {
 	printf '%s %s\n' "$@" >&8
 	slow_down
 	{
-		await "gavel asks for Bazel's graph" on ci sh -c 'ls /tmp/gavel-bazel-*/startup.bazelrc'
+		await "gavel asks for Bazel's graph" on ci sh -c 'ls /tmp/gavel-bazel-*/query'
 		speed_up
 	} &
 }
