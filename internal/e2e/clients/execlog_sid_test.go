@@ -1,4 +1,4 @@
-//go:build itest && sid
+//go:build sid
 
 package clients
 
