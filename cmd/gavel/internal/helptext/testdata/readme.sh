@@ -49,7 +49,10 @@ gavel down
 examples README GAVEL_FARM 'gavel bazel'
 test "$(cat bazel-bin/app.txt)" = two
 echo 'genrule(name = "stamp", outs = ["stamp.txt"], cmd = "echo today >$@")' >>BUILD
+sed -i 's/outs = \["app.txt"\]/&, executable = True/' BUILD
+printf '#!/bin/sh\ntouch ~/app-has-run\n' >in
 examples 'gavel bazel'
+test -e ~/app-has-run
 
 # The gate's manual expects a .bazelrc that names the farm.
 echo three >in
