@@ -75,7 +75,7 @@ for name in $(<"$WORK/built"); do
 done
 switched_during=$(<"$WORK/built")
 await "the coordinators have the same state" alike
-say "the farm of $(on host gavel version | cut -d, -f1) has switched from rules $old_rules to $rules during $(wc -l <"$WORK/built") builds"
+say "the farm has switched from rules $old_rules to $rules during $(wc -l <"$WORK/built") builds"
 
 build by-the-old-client
 say "the farm has rules $rules, and the old client still builds"
