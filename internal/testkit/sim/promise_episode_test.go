@@ -90,7 +90,7 @@ func (w *world) playAll() {
 
 func (w *world) playDeck() {
 	w.damageLog()
-	if w.lane != build.LaneHouse { // each machine has its own operator
+	if w.lane != build.LaneHouse && w.workers >= sceneOperators { // each machine has its own operator
 		w.playScene(honestJobs)
 	}
 	var told []lie

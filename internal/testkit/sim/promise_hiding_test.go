@@ -25,6 +25,10 @@ const (
 	strongValidators = 3
 )
 
+// sceneOperators is how many operators a pool with prices needs for the second step: a builder, its validators and a panel of three.
+// A smaller pool refuses the step.
+const sceneOperators = 1 + strongValidators + 3
+
 // hiding is one of these lies.
 type hiding struct {
 	name string
