@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
 	"gavel/coordinator/members"
 	"gavel/daemon"
 	"gavel/internal/node/watch"
@@ -68,8 +70,10 @@ func (n *node) readiness(info *gavelv1.InfoResponse, err error) (daemon.Conditio
 	if err != nil {
 		return daemon.Waiting, status.Convert(err).Message()
 	}
-	if err := n.vitals.Load().Fault(); err != nil && n.catchUp.reached.Load() {
-		return daemon.Waiting, err.Error()
+	fault := n.vitals.Load().Fault()
+	_, ofStore := errors.AsType[*cas.StoreError](fault) // watchReadiness judges the store
+	if fault != nil && !ofStore && n.catchUp.reached.Load() {
+		return daemon.Waiting, fault.Error()
 	}
 	raft := n.catchUp.raft.Load()
 	self, _ := n.links.Now()

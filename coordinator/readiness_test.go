@@ -43,6 +43,10 @@ func TestALoadBalancerKeepsCoordinatorsThatAllLackTheBucket(t *testing.T) {
 		view, err := admin.Farm().Cluster(t.Context(), &gavelv1.ClusterRequest{})
 		return err == nil && len(view.Nodes) == 2 && strings.Contains(view.Nodes[0].StoreTrouble, "s3://builds/farm") && strings.Contains(view.Nodes[1].StoreTrouble, "s3://builds/farm")
 	})
+	eventually(t, "the health monitor of both coordinators counts the bucket as a fault", func() bool {
+		view, err := admin.Farm().Cluster(t.Context(), &gavelv1.ClusterRequest{})
+		return err == nil && len(view.Nodes) == 2 && len(view.Nodes[0].Faults) > 0 && len(view.Nodes[1].Faults) > 0
+	})
 	passes := func(i int, path string) bool {
 		code, _ := fetch(t, metrics[i], path)
 		return code == http.StatusOK
