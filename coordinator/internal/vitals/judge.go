@@ -20,7 +20,8 @@ type observation struct {
 	raft    consensus.Health
 	applied uint64
 	hung    error // a probe of its directories does not return
-	full    error // a probe of its directories fails, or its store does
+	failed  error // a probe of its directories fails
+	store   error // its store does not work
 	peers   []peer
 }
 
@@ -62,7 +63,8 @@ func countStreak(looks *int, holds bool) int {
 }
 
 func (j *judge) evaluate(s observation) *verdict {
-	v := &verdict{leader: s.raft.Leader, peers: s.peers, full: s.full != nil}
+	full := cmp.Or(s.store, s.failed)
+	v := &verdict{leader: s.raft.Leader, peers: s.peers, full: full != nil}
 	for _, p := range s.peers {
 		if p.silent != nil {
 			v.unreached = append(v.unreached, p.id)
@@ -70,8 +72,8 @@ func (j *judge) evaluate(s observation) *verdict {
 	}
 	clock := s.clockFault()
 	own, link := cmp.Or(s.diskFault(), clock), j.linkFault(s)
-	fault := cmp.Or(own, link, s.full)
-	v.sound, v.well = own == nil && s.full == nil, fault == nil
+	fault := cmp.Or(own, link, full)
+	v.sound, v.well = own == nil && full == nil, fault == nil
 
 	// A node that only lacks room goes on serving: uploads move on by themselves, and reads are right.
 	grave := own != nil || link != nil
@@ -83,7 +85,7 @@ func (j *judge) evaluate(s observation) *verdict {
 	}
 
 	switch faulty := countStreak(&j.faulty, fault != nil); {
-	case j.fenced, faulty >= slowLooks, faulty >= actLooks && (s.raft.Leader == "" || s.raft.Failure != nil || s.full != nil):
+	case j.fenced, faulty >= slowLooks, faulty >= actLooks && (s.raft.Leader == "" || s.raft.Failure != nil || full != nil):
 		v.fault = fault
 	case s.raft.Waiting > waitLimit:
 		v.fault = fmt.Errorf("commands have been waiting for a Raft commit for more than %v", waitLimit)
@@ -93,7 +95,7 @@ func (j *judge) evaluate(s observation) *verdict {
 	if s.raft.Leader == s.self {
 		var unreachable error
 		v.successors, v.deaf, unreachable = s.succession()
-		unfit = cmp.Or(own, s.full, unreachable)
+		unfit = cmp.Or(own, full, unreachable)
 	}
 	if countStreak(&j.unfit, unfit != nil && len(v.successors) > 0) >= actLooks {
 		v.resign = unfit
@@ -101,10 +103,12 @@ func (j *judge) evaluate(s observation) *verdict {
 	return v
 }
 
+// diskFault returns an error if the node cannot write Raft's log, or if a disk hangs. It never returns the store's error,
+// because all coordinators may share that, and a load balancer keeps them then.
 func (s *observation) diskFault() error {
 	switch {
 	case s.raft.Failure != nil:
-		return cmp.Or(s.full, fmt.Errorf("it cannot write Raft's log: %w", s.raft.Failure))
+		return cmp.Or(s.failed, fmt.Errorf("it cannot write Raft's log: %w", s.raft.Failure))
 	case s.raft.Stalled > stallLimit:
 		return errors.New("the disk of Raft's log does not answer")
 	}

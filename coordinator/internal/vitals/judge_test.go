@@ -41,7 +41,8 @@ func TestVerdicts(t *testing.T) {
 		unled    = func(s *observation) { s.raft.Leader = "" }
 		stalls   = func(s *observation) { s.raft.Stalled = time.Minute }
 		fails    = func(s *observation) { s.raft.Failure = syscall.ENOSPC }
-		full     = func(s *observation) { s.full = errors.New("no room") }
+		full     = func(s *observation) { s.store = errors.New("no room") }
+		readOnly = func(s *observation) { s.failed = syscall.EROFS }
 		waits    = func(s *observation) { s.raft.Waiting = time.Minute }
 		silent   = func(p *peer) { p.pulse, p.silent = nil, status.Error(codes.Unavailable, "") }
 		refuses  = func(p *peer) { p.pulse, p.silent, p.offset = nil, status.Error(codes.Unauthenticated, ""), -time.Hour }
@@ -71,6 +72,9 @@ func TestVerdicts(t *testing.T) {
 		"all disks are slow, and it leads":  {3, "a", []change{stalls, all(sick)}, "does not answer", false, false},
 		"the leader's store is full":        {3, "a", []change{full}, "no room", false, true},
 		"all stores are full":               {3, "a", []change{full, all(sick)}, "no room", false, false},
+		"all stores and its own log fail":   {3, "b", []change{full, fails, all(sick)}, "cannot write Raft's log", false, false},
+		"the probe knows why its log fails": {3, "b", []change{full, fails, readOnly, all(sick)}, "read-only", false, false},
+		"only the probe fails":              {3, "a", []change{readOnly}, "read-only", false, true},
 		"alone with a hung disk":            {1, "a", []change{stalls}, "does not answer", false, false},
 		"alone with a full disk":            {1, "a", []change{unled, fails}, "no space", false, false},
 		"alone, and commands wait":          {1, "a", []change{waits}, "waiting", false, false},

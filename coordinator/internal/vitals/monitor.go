@@ -102,9 +102,10 @@ func (m *Monitor) voters() map[string]bool {
 func (m *Monitor) observe() observation {
 	self, others := m.config.Members.Now()
 	voters := m.voters()
-	s := observation{self: self.RaftID, voters: len(voters), raft: m.config.Raft.Health(), applied: m.config.Hashes.applied(), full: m.config.Store()}
+	s := observation{self: self.RaftID, voters: len(voters), raft: m.config.Raft.Health(), applied: m.config.Hashes.applied(), store: m.config.Store()}
 	for _, p := range m.probes {
-		s.hung, s.full = cmp.Or(s.hung, p.Hung(stallLimit)), cmp.Or(s.full, p.Failure())
+		s.hung = cmp.Or(s.hung, p.Hung(stallLimit))
+		s.failed = cmp.Or(s.failed, p.Failure())
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
