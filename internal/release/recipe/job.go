@@ -189,12 +189,20 @@ func (j *Job) fetchDependencies(ctx context.Context, c *Commit, config []byte) (
 		web.Release.Python = o.Action.Env[at].Value // the official Python images set this variable
 	}
 	if j.fetched, err = deps.Files(ctx, web, o.Fetch, c.Observer); err != nil {
-		return refusal.OfOption("fetch", errors.Join(err, unread))
+		return refusal.OfOption("fetch", errors.Join(withoutSubmission(err), unread))
 	}
 	if j.packages, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, c.Observer); err != nil {
-		return errors.Join(err, unread)
+		return errors.Join(withoutSubmission(err), unread)
 	}
 	return nil
+}
+
+// withoutSubmission removes "Nothing was submitted" from an error of package deps. A job is also prepared for checks that use no farm.
+func withoutSubmission(err error) error {
+	if refused, ok := errors.AsType[*refusal.Error](err); ok {
+		return refusal.Because(refused.Err)
+	}
+	return err
 }
 
 // FromLFS lists the files in the job's directory that are stored in Git LFS.

@@ -239,7 +239,8 @@ func TestPackagesComeFromTheFolderOnlyIfTheLockHasThem(t *testing.T) {
 	c := must(Open(t.Context(), dir, "v1"))
 	defer c.Close()
 	c.Packages.Copies = copies
-	if _, err := c.Prepare(t.Context(), c.All[0], nil); err == nil || !strings.Contains(err.Error(), "example.org/lib") {
+	_, err := c.Prepare(t.Context(), c.All[0], nil)
+	if err == nil || !strings.Contains(err.Error(), "example.org/lib") || strings.Contains(err.Error(), "submitted") {
 		t.Errorf("with a changed copy: %v", err)
 	}
 }
