@@ -179,6 +179,17 @@ func TestWithoutAGraphUnexplainedRunfilesAreNamed(t *testing.T) {
 	}
 }
 
+func TestWithoutAGraphAnUnexplainedInputIsNamedAtEachPath(t *testing.T) {
+	f := newFakeFarm()
+	generate := f.run("generate", files{bin + "tool": "T", bin + "tool.runfiles/main/tool": "T"}, files{bin + "a": "A"}, confirmed)
+	pack := f.run("pack", files{bin + "twin": "T"}, files{bin + "zip": "Z"}, confirmed)
+	test := f.run("a_test", files{bin + "a_test.runfiles/main/tool": "T"}, nil, confirmed)
+	want := []string{bin + "a_test.runfiles", bin + "tool", bin + "tool.runfiles", bin + "twin"}
+	if report := f.wants(t, answers(generate, pack, test), ""); !slices.Equal(report.Unexplained, want) {
+		t.Errorf("the unexplained inputs are %q, want %q", report.Unexplained, want)
+	}
+}
+
 func TestWithoutAGraphGeneratedInputsAreNamed(t *testing.T) {
 	f := newFakeFarm()
 	f.run("compile", nil, files{bin + "lib": "L"}, confirmed)

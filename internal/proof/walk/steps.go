@@ -129,11 +129,8 @@ func (w *walker) readStep(s *step, b lineage.Build) error {
 		w.noteHead(f, recipe, in)
 		f.generated = f.generated || lineage.Generated(in.Path)
 		f.source = f.source || !lineage.Generated(in.Path)
-		if f.made == "" && needsCommand(in.Path) {
-			f.made = in.Path
-		}
-		if program, _, below := strings.Cut(in.Path, ".runfiles/"); below && lineage.Generated(in.Path) && !lineage.WrittenByBazel(in.Path) {
-			f.runfiles = program + ".runfiles"
+		if w.surveying {
+			f.notePlace(in.Path)
 		}
 		s.await(f, seen)
 	}

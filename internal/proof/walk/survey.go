@@ -1,7 +1,6 @@
 package walk
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -187,12 +186,28 @@ func (w *walker) unconfirmedFiles(s *Step) (files []*file) {
 // their directory, because a runfile's path does not show whether it is a source or a local command's output.
 func (v *Survey) Unexplained() (paths []string) {
 	for _, f := range v.w.files {
-		if path := cmp.Or(f.made, f.runfiles); f.settled && !v.w.includesMaker(f) && path != "" && !f.source {
-			paths = append(paths, path)
+		if f.settled && !v.w.includesMaker(f) && !f.source {
+			paths = slices.AppendSeq(paths, maps.Keys(f.places))
 		}
 	}
 	slices.Sort(paths)
 	return slices.Compact(paths)
+}
+
+// notePlace records a path at which a step reads the file, if a command may have put the file there. The same bytes may
+// come from Bazel at one path and from a local command at another, so each path counts.
+func (f *file) notePlace(path string) {
+	program, _, isRunfile := strings.Cut(path, ".runfiles/")
+	switch {
+	case isRunfile && lineage.Generated(path) && !lineage.WrittenByBazel(path):
+		path = program + ".runfiles"
+	case !needsCommand(path):
+		return
+	}
+	if f.places == nil {
+		f.places = map[string]bool{}
+	}
+	f.places[path] = true
 }
 
 // needsCommand reports whether an input's path shows that a command must have made the input.

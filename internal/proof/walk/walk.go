@@ -60,16 +60,15 @@ type file struct {
 	stray   bool  // it lies among the sources, and neither the commit nor a step has it
 	maker   *step // of a settled file; nil for a leaf
 
-	wholePaths []string // for a whole output, the paths at which steps read it
+	wholePaths []string        // for a whole output, the paths at which steps read it
+	places     map[string]bool // the names that Survey.Unexplained gives it if no step made it
 
-	otherHead bool   // it is a .git/HEAD that names another commit than walker.head
-	wanted    bool   // it is no input, so any step may have made it
-	generated bool   // a step reads it below bazel-out/
-	source    bool   // a step reads it elsewhere
-	made      string // a path at which a step reads it, and which tells that a command made it
-	runfiles  string // a directory of runfiles in which a step reads it
-	judged    bool   // flaw is known
-	flaw      *file  // see walker.flaw
+	otherHead bool  // it is a .git/HEAD that names another commit than walker.head
+	wanted    bool  // it is no input, so any step may have made it
+	generated bool  // a step reads it below bazel-out/
+	source    bool  // a step reads it elsewhere
+	judged    bool  // flaw is known
+	flaw      *file // see walker.flaw
 }
 
 // step is a step that made a file, together with the evidence of its build.
