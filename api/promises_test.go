@@ -2,7 +2,9 @@ package api_test
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -12,7 +14,7 @@ import (
 	"gavel/internal/testkit/promised"
 )
 
-// Every method, field and value of a release's protocol has its number and type today, so
+// Every method, field and value of the last release's protocol has its number and type today, so
 // programs that were built then still talk to coordinators and workers.
 func TestPromisedProtocol(t *testing.T) {
 	var today []string
@@ -21,8 +23,13 @@ func TestPromisedProtocol(t *testing.T) {
 		return true
 	})
 	slices.Sort(today)
-	promised.Lines(t, "..", "proto", today)
+	promised.Lines(t, "..", "proto", today, func(line string) string {
+		part := protocolLine.FindStringSubmatch(line)
+		return strings.TrimSuffix(part[1]+"."+part[2], ".")
+	})
 }
+
+var protocolLine = regexp.MustCompile(`^\w+ ([\w.]+)(?:, (\w+))?`)
 
 // protocol describes a file's services, messages and enums, one line for each part.
 func protocol(file protoreflect.FileDescriptor) []string {

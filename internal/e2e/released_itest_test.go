@@ -33,6 +33,7 @@ import (
 	"gavel/internal/store/oldstore"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/promised"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -54,7 +55,7 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 	for _, archive := range archives {
 		name := strings.TrimSuffix(filepath.Base(archive), ".tar.xz")
 		t.Run(name, func(t *testing.T) {
-			if _, err := os.Stat(filepath.Join(releasedFarms, name+"-commands.txt")); err != nil && !strings.HasPrefix(name, "format-") {
+			if !slices.Contains(promised.Releases, name) && !strings.HasPrefix(name, "format-") {
 				part.Long(t) // a format between two releases
 			}
 			f := farmtest.Unpack(t, archive)

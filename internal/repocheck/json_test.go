@@ -16,7 +16,7 @@ import (
 // next release's listing is written from them. `lab odds`, `lab stake`, `lab clear`, `image add`,
 // `image gc` and `worker rate` print maps, which cmd/gavel tests. `explain` prints a message of the protocol.
 var encoded = []struct{ by, name string }{
-	{"submit, status, cancel, download", "cmd/gavel.buildReport"},
+	{"submit, status, cancel, download", "api/client.Report"},
 	{"account deposit, account transfer, account payout", "cmd/gavel/market.moneyReport"},
 	{"account payout list (each), account payout cancel, treasurer list (each)", "cmd/gavel/market.payoutReport"},
 	{"account, account grant, account mint, account burn", "cmd/gavel.ledgerReport"},
@@ -46,7 +46,7 @@ var encoded = []struct{ by, name string }{
 	{"lab attack --deviations", "cmd/gavel/study.deviationsReport"},
 	{"lab candle", "cmd/gavel.candleReport"},
 	{"lab compare (each)", "cmd/gavel.compareRow"},
-	{"lab mechanisms (each)", "lab.Mechanism"},
+	{"lab mechanisms (each)", "lab.Measured"},
 	{"lab simulate", "lab.Report"},
 	{"lease bid --up-to", "cmd/gavel/market.rebidReport"},
 	{"lease list", "cmd/gavel.leaseReport"},
@@ -58,14 +58,14 @@ var encoded = []struct{ by, name string }{
 	{"quote", "api/client.Quote"},
 	{"rebuild", "cmd/gavel.rebuildReport"},
 	{"rebuild deb, rebuild gotoolchain", "cmd/gavel.publishedReport"},
-	{"rebuild --release", "cmd/gavel/internal/releasing.Rebuilt"},
-	{"rebuild --published", "cmd/gavel/internal/releasing.Answer"},
+	{"rebuild --release", "cmd/gavel/internal/rebuilding.Rebuilt"},
+	{"rebuild --published", "cmd/gavel/internal/rebuilding.Answer"},
 	{"recall", "cmd/gavel/proof.recallReport"},
-	{"run", "cmd/gavel/internal/running.Result"},
-	{"run --list (each)", "cmd/gavel/internal/running.listedJob"},
+	{"run", "cmd/gavel/internal/runrelease.Result"},
+	{"run --list (each)", "cmd/gavel/internal/runrelease.listedJob"},
 	{"statement", "cmd/gavel/proof.statementReport"},
 	{"status without a build (each)", "api/client.Recent"},
-	{"store status, store gc", "cmd/gavel/internal/storing.Report"},
+	{"store status, store gc", "cmd/gavel/internal/store.Report"},
 	{"team list (each)", "api/client.Team"},
 	{"team withdrawn (each)", "api/client.Fallen"},
 	{"ticket list", "cmd/gavel.lotteryReport"},
@@ -80,23 +80,14 @@ var encoded = []struct{ by, name string }{
 	{"lines of treasurer run --bank: an answer", "internal/money/bank.answerLine"},
 	{"lines of treasurer run --bank: a payment", "internal/money/bank.paymentLine"},
 	{"file of lab clear", "lab/cases.Case"},
-	{"file of verify --policy", "verify/policy.written"},
+	{"file of verify --policy", "verify/policy.policyFile"},
 	{"file farm.json", "api/client/farmdir.File"},
 	{"file up.json", "cmd/gavel/founding.Settings"},
 }
 
 // renamed says where a type of encoded is today, if it has another name there. A type that
 // moved and kept its name, but for its first letter's case, is found without a line here.
-var renamed = map[string]string{
-	"cmd/gavel.buildReport":                "api/client.Report",
-	"cmd/gavel/internal/releasing.Answer":  "cmd/gavel/internal/rebuilding.Answer",
-	"cmd/gavel/internal/releasing.Rebuilt": "cmd/gavel/internal/rebuilding.Rebuilt",
-	"cmd/gavel/internal/running.Result":    "cmd/gavel/internal/runrelease.Result",
-	"cmd/gavel/internal/running.listedJob": "cmd/gavel/internal/runrelease.listedJob",
-	"cmd/gavel/internal/storing.Report":    "cmd/gavel/internal/store.Report",
-	"lab.Mechanism":                        "lab.Measured",
-	"verify/policy.written":                "verify/policy.policyFile",
-}
+var renamed = map[string]string{}
 
 // Programs that read what a command prints as JSON find every key that they know, with the
 // same kind of value; and the files that people wrote for gavel have only keys that it knows.
@@ -118,31 +109,29 @@ func TestPromisedJSON(t *testing.T) {
 		return lines
 	}
 	promised.Hold(t, ".", "json", list, func(t *testing.T, release string, lines []string) {
-		for _, broken := range p.brokenJSON(release, lines) {
-			t.Error(broken)
-		}
+		promised.Announced(t, ".", p.brokenJSON(release, lines))
 	})
 }
 
 var jsonLine = regexp.MustCompile(`^(.+): (\S+): (.+)$`)
 
 // brokenJSON says which keys of a release's listing today's types do not have.
-func (p *program) brokenJSON(release string, listing []string) []string {
+func (p *program) brokenJSON(release string, listing []string) []promised.Break {
 	keys := map[string][]string{}
 	by := map[string]string{}
 	for _, line := range listing {
 		part := jsonLine.FindStringSubmatch(line)
 		if part == nil {
-			return []string{"not a line of this listing: " + line}
+			return []promised.Break{{Text: "not a line of this listing: " + line}}
 		}
 		keys[part[2]] = append(keys[part[2]], part[3])
 		by[part[2]] = part[1]
 	}
-	var broken []string
+	var broken []promised.Break
 	for name, wanted := range keys {
 		found := p.typesNamed(name)
 		if len(found) == 0 {
-			broken = append(broken, fmt.Sprintf("No type is called %s, which made the JSON of: %s. If it has another name now, add that to renamed in json_test.go.", name, by[name]))
+			broken = append(broken, promised.Break{Name: by[name], Text: fmt.Sprintf("No type is called %s, which made the JSON of: %s. If it has another name now, add that to renamed in json_test.go.", name, by[name])})
 			continue
 		}
 		var least []string // of several types with this name, the one that lacks least is meant
@@ -154,10 +143,11 @@ func (p *program) brokenJSON(release string, listing []string) []string {
 			}
 		}
 		for _, key := range least {
-			broken = append(broken, fmt.Sprintf("The JSON of %s had this key at %s, and has not now: %s (%s)", by[name], release, key, name))
+			path, _, _ := strings.Cut(key, " ")
+			broken = append(broken, promised.Break{Name: path, Text: fmt.Sprintf("The JSON of %s had this key at %s, and has not now: %s (%s)", by[name], release, key, name)})
 		}
 	}
-	slices.Sort(broken)
+	slices.SortFunc(broken, func(a, b promised.Break) int { return strings.Compare(a.Text, b.Text) })
 	return broken
 }
 

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gavel/internal/testkit/promised"
 )
 
 // sketch is a program of small packages, by their directories.
@@ -28,6 +30,13 @@ func sketch(t *testing.T, sources map[string]string) *program {
 	return p
 }
 
+func texts(breaks []promised.Break) (all string) {
+	for _, b := range breaks {
+		all += b.Name + ": " + b.Text + "\n"
+	}
+	return all
+}
+
 const beforeMove = `
 const N = 4
 const Manual = "first\nsecond"
@@ -45,9 +54,9 @@ func Map[K comparable](c Chain[K]) K { return c.Keys[0] }
 
 // What moved and left an alias, and what only grew, is kept.
 func TestPromisesAllowMoves(t *testing.T) {
-	promised := sketch(t, map[string]string{"old": beforeMove}).goAPI(false)
-	if len(promised) < 15 {
-		t.Fatalf("the listing has %d lines: %q", len(promised), promised)
+	listing := sketch(t, map[string]string{"old": beforeMove}).goAPI(false)
+	if len(listing) < 15 {
+		t.Fatalf("the listing has %d lines: %q", len(listing), listing)
 	}
 	now := sketch(t, map[string]string{
 		"old": `import "gavel/kit"
@@ -64,18 +73,18 @@ func Map[K comparable](c Chain[K]) K { return kit.Map(c) }
 `,
 		"kit": strings.Replace(beforeMove, "F int;", "F int; More string;", 1) + "func Another() {}\n",
 	})
-	for _, broken := range now.brokenGoAPI("1.0", promised) {
+	for _, broken := range now.brokenGoAPI("1.0", listing) {
 		t.Error(broken)
 	}
 }
 
 // Each of these changes breaks somebody's program, and the test must say which line.
 func TestPromisesFindChanges(t *testing.T) {
-	promised := sketch(t, map[string]string{"old": beforeMove}).goAPI(false)
+	listing := sketch(t, map[string]string{"old": beforeMove}).goAPI(false)
 	for _, c := range []struct{ from, to, want string }{
 		{"const N = 4", "const N = 5", "changed since 1.0: gavel/old, const N untyped int = 4"},
 		{"var Limit int", "", "missing since 1.0: gavel/old, var Limit int"},
-		{"F int", "F int64", "gavel/old, type T struct, F int"},
+		{"F int", "F int64", "old.T.F: This changed since 1.0: gavel/old, type T struct, F int"},
 		{"G string", "g string", "promoted G string"},
 		{"Get(string)", "Put(); Get(string)", "type Store interface { Get }"},
 		{"func (u U) Name", "func (u *U) Name", "method (U) Name() string"},
@@ -84,7 +93,7 @@ func TestPromisesFindChanges(t *testing.T) {
 		{"Map[K comparable]", "Map[K ~string]", "func Map[$0 comparable]"},
 	} {
 		now := sketch(t, map[string]string{"old": strings.Replace(beforeMove, c.from, c.to, 1)})
-		if broken := strings.Join(now.brokenGoAPI("1.0", promised), "\n"); !strings.Contains(broken, c.want) {
+		if broken := texts(now.brokenGoAPI("1.0", listing)); !strings.Contains(broken, c.want) {
 			t.Errorf("%q became %q: found %q, want %q", c.from, c.to, broken, c.want)
 		}
 	}
@@ -98,7 +107,7 @@ func TestPromisesLetInternalPackagesMove(t *testing.T) {
 			"old": `import in "gavel/` + dir + `"` + "\ntype Run = in." + name + "\nfunc Perform([]*in." + name + ") {}",
 		})
 	}
-	promised := using("internal/annex", "Run").goAPI(false)
+	listing := using("internal/annex", "Run").goAPI(false)
 	for _, c := range []struct {
 		dir, name string
 		broken    int
@@ -108,7 +117,7 @@ func TestPromisesLetInternalPackagesMove(t *testing.T) {
 		{"internal/annex", "Spool", 2},
 		{"internal/cirun", "Run", 2},
 	} {
-		if broken := using(c.dir, c.name).brokenGoAPI("1.0", promised); len(broken) != c.broken {
+		if broken := using(c.dir, c.name).brokenGoAPI("1.0", listing); len(broken) != c.broken {
 			t.Errorf("with %s.%s, %d lines must break: %q", c.dir, c.name, c.broken, broken)
 		}
 	}
@@ -118,9 +127,9 @@ const beforeJSON = "type buildReport struct { Build string `json:\"build\"`; Pri
 
 // A type that moved and is exported now is found by its name, and held to its keys.
 func TestPromisesHoldJSON(t *testing.T) {
-	var promised []string
+	var listing []string
 	for _, key := range jsonKeys(sketch(t, map[string]string{"main": beforeJSON}).typesNamed("main.buildReport")[0], false) {
-		promised = append(promised, "submit: main.buildReport: "+key)
+		listing = append(listing, "submit: main.buildReport: "+key)
 	}
 	moved := strings.Replace(beforeJSON, "buildReport", "BuildReport", 1)
 	for _, c := range []struct{ from, to, want string }{
@@ -131,7 +140,7 @@ func TestPromisesHoldJSON(t *testing.T) {
 		{`"build"`, `"build,omitempty"`, "build string"},
 		{"BuildReport", "Other", "No type is called main.buildReport"},
 	} {
-		broken := strings.Join(sketch(t, map[string]string{"report": strings.Replace(moved, c.from, c.to, 1)}).brokenJSON("1.0", promised), "\n")
+		broken := texts(sketch(t, map[string]string{"report": strings.Replace(moved, c.from, c.to, 1)}).brokenJSON("1.0", listing))
 		if (broken == "") != (c.want == "") || !strings.Contains(broken, c.want) {
 			t.Errorf("%q became %q: found %q, want %q", c.from, c.to, broken, c.want)
 		}

@@ -9,42 +9,25 @@ import (
 	"gavel/internal/testkit/promised"
 )
 
-// deliberate are lines of a listing that a later commit changed on purpose, and why no
-// program breaks by it.
-var deliberate = map[string]string{
-	"gavel/lab/kit/farmtest, method (*Farm) Log(string, int64) gavel/lab/kit/farmtest.workerLog": "the result's type moved, and no program could name it",
-	"gavel/verify/tlog, const MaxNoteBytes untyped int = 32768":                                  "longer notes are read",
-	"gavel/raftfsm, const DataFormat untyped int = 9":                                            "it names the newest format, and every older one is read",
-	"gavel/raftfsm, const DataFormat untyped int = 10":                                           "it names the newest format, and every older one is read",
-	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 8":                       "it names the newest rules, and all older ones still count",
-	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 9":                       "it names the newest rules, and all older ones still count",
-	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 10":                      "it names the newest rules, and all older ones still count",
-	"gavel/raftfsm, const DataFormat untyped int = 11":                                           "it names the newest format, and every older one is read",
-	"gavel/raftfsm, const DataFormat untyped int = 12":                                           "it names the newest format, and every older one is read",
-	"gavel/raftfsm, const DataFormat untyped int = 13":                                           "it names the newest format, and every older one is read",
-	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 12":                      "it names the newest rules, and all older ones still count",
-	"gavel/raftfsm/build, const TranscriptVersion untyped int = 2":                               "it names the newest version, and the older one is read",
-	"gavel/raftfsm/build, const NewestRules gavel/raftfsm/build.Rules = 11":                      "it names the newest rules, and all older ones still count",
+// documented are the packages that the user docs show. The names of all other packages may change freely.
+var documented = []string{"gavel/api/client", "gavel/api/client/release", "gavel/api/refusal", "gavel/verify/dossier", "gavel/verify/audit"}
 
-	"gavel/cmd/gavel/cli, const FarmUsage untyped string = \"which `FARM`: its directory, the --dir of gavel up or gavel cluster init, or its addresses, such as farm.example:7300 (default: $GAVEL_FARM, else ./farm, else that of gavel login)\"": "it is help for people, and its words may change",
-}
-
-// Whoever builds on gavel's packages can go on: each exported identifier is still there,
-// and what compiled with it compiles.
+// A program that uses the documented packages of the last release still compiles.
 func TestPromisedGoAPI(t *testing.T) {
 	p, err := typed()
 	if err != nil {
 		t.Fatal(err)
 	}
-	promised.Hold(t, ".", "go", func() []string { return p.goAPI(false) }, func(t *testing.T, release string, lines []string) {
-		for _, broken := range p.brokenGoAPI(release, lines) {
-			t.Error(broken)
-		}
+	list := func() []string {
+		return slices.DeleteFunc(p.goAPI(false), func(line string) bool {
+			pkg, _, _ := strings.Cut(line, ", ")
+			return !slices.Contains(documented, pkg)
+		})
+	}
+	promised.Hold(t, ".", "go", list, func(t *testing.T, release string, lines []string) {
+		promised.Announced(t, ".", p.brokenGoAPI(release, lines))
 	})
 }
-
-// generated is the protobuf code, whose promises are those of the wire.
-const generated = "gavel/api/gavel/v1"
 
 // isInternal says whether a path is one that no other module can import.
 func isInternal(path string) bool { return strings.Contains("/"+path+"/", "/internal/") }
@@ -52,7 +35,7 @@ func isInternal(path string) bool { return strings.Contains("/"+path+"/", "/inte
 func (p *program) goAPI(every bool) []string {
 	var lines []string
 	for path, u := range p.units {
-		if u.ours() && u.Name != "main" && path != generated && !isInternal(path) {
+		if u.ours() && u.Name != "main" && !isInternal(path) {
 			lines = append(lines, goAPI(u.types, every)...)
 		}
 	}
@@ -63,29 +46,33 @@ func (p *program) goAPI(every bool) []string {
 var (
 	typeName = regexp.MustCompile(`\bgavel/[\w/-]+\.\w+`)
 	subject  = regexp.MustCompile(`^\S+, (?:method \(\S+\) \w+|type \w+\S* (?:struct|interface), (?:promoted )?\w+|\w+ \w+)`)
+	// declared matches a line of a listing: the package's name, and then a type and its method, or a name and,
+	// if that is a type, perhaps its member.
+	declared = regexp.MustCompile(`^\S+/(\w+), (?:method \(\*?(\w+)\) (\w+)|\w+ (\w+)(?:(?:\[.*\])? (?:struct|interface), (?:promoted )?(\w+))?)`)
 )
 
 // brokenGoAPI says of each line of a release's listing that does not hold today what
 // became of it.
-func (p *program) brokenGoAPI(release string, listing []string) []string {
+func (p *program) brokenGoAPI(release string, listing []string) []promised.Break {
 	today := map[string]bool{}
 	bySubject := map[string]string{}
 	for _, line := range p.goAPI(true) {
 		today[line] = true
 		bySubject[subject.FindString(line)] = line
 	}
-	var broken []string
+	var broken []promised.Break
 	for _, line := range listing {
 		path, rest, _ := strings.Cut(line, ", ")
 		now := path + ", " + typeName.ReplaceAllStringFunc(rest, p.whereNow)
-		if today[now] || deliberate[line] != "" {
+		if today[now] {
 			continue
 		}
+		text := "This is missing since " + release + ": " + line
 		if changed := bySubject[subject.FindString(line)]; changed != "" {
-			broken = append(broken, "This changed since "+release+": "+line+"\n\tIt is now: "+changed)
-		} else {
-			broken = append(broken, "This is missing since "+release+": "+line)
+			text = "This changed since " + release + ": " + line + "\n\tIt is now: " + changed
 		}
+		m := declared.FindStringSubmatch(line)
+		broken = append(broken, promised.Break{Name: strings.TrimSuffix(m[1]+"."+m[2]+m[4]+"."+m[3]+m[5], "."), Text: text})
 	}
 	return broken
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,25 +15,19 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
 	"gavel/internal/testkit/promised"
-	"gavel/raftfsm/build"
 )
 
-// Every released command has its flags, with their types, short forms and defaults, so scripts
-// that people wrote for a release still work.
+// Every command that the last release showed has its flags, with their types and short forms, so scripts
+// that people wrote for that release still run. Defaults may change.
 func TestPromisedCommands(t *testing.T) {
 	lines := append(commandLines(commands.Root()), mapLines(t)...)
-	// The default of this flag is the newest rules, so each release has its own.
-	var earlier []string
-	if attack := `gavel lab attack --rules (uint32) = "%d"`; slices.Contains(lines, fmt.Sprintf(attack, build.NewestRules)) {
-		for r := build.RulesGuarded; r < build.NewestRules; r++ {
-			earlier = append(earlier, fmt.Sprintf(attack, r))
-		}
-	}
-	promised.Lines(t, "../../..", "commands", lines, earlier...)
+	promised.Lines(t, "../../..", "commands", lines, commandAndFlag.FindString)
 }
 
-// commandLines describes each command, by each of its names, with all its flags, and the
-// meaning of each exit status.
+var commandAndFlag = regexp.MustCompile(`^[\w -]*\w`)
+
+// commandLines describes each command, by each of its names, with its flags, and the
+// meaning of each exit status. It leaves out hidden commands and flags, which may change freely.
 func commandLines(root *cobra.Command) []string {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
@@ -47,13 +42,19 @@ func commandLines(root *cobra.Command) []string {
 		c.InitDefaultHelpFlag()
 		c.InheritedFlags() // adds them to Flags
 		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if f.Hidden {
+				return
+			}
 			short := ""
 			if f.Shorthand != "" {
 				short = ", -" + f.Shorthand
 			}
-			lines = append(lines, fmt.Sprintf("%s --%s%s (%s) = %q", path, f.Name, short, f.Value.Type(), f.DefValue))
+			lines = append(lines, fmt.Sprintf("%s --%s%s (%s)", path, f.Name, short, f.Value.Type()))
 		})
 		for _, sub := range c.Commands() {
+			if sub.Hidden {
+				continue
+			}
 			for _, name := range append([]string{sub.Name()}, sub.Aliases...) {
 				walk(sub, path+" "+name)
 			}
