@@ -69,8 +69,11 @@ func explainExitCode(code uint32) string {
 		return text + logAdvice(code)
 	}
 	text += ", which is how a shell reports that a command was ended by " + signalText(code-bySignal)
-	if signalName(code-bySignal) == "SIGKILL" {
+	switch signalName(code - bySignal) {
+	case "SIGKILL":
 		text += "; this often means that memory ran out, so try a larger --memory"
+	case "SIGPIPE":
+		text += ". A part of a pipeline stopped reading early, as in `producer | head` or `producer | grep -q`. Write the producer's output into a file, and read that file"
 	}
 	return text
 }

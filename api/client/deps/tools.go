@@ -21,6 +21,7 @@ import (
 	"gavel/api/client/deps/python"
 	"gavel/api/words"
 	"gavel/internal/base/lockfile"
+	"gavel/internal/base/pipefail"
 	"gavel/verify/typed"
 )
 
@@ -186,7 +187,7 @@ func startedPrograms(command []string, depth int) []string {
 	if len(command) == 0 || depth > maxShells {
 		return nil
 	}
-	name, rest := path.Base(command[0]), command[1:]
+	name, rest := path.Base(command[0]), pipefail.WithoutLauncher(command)[1:]
 	switch {
 	case slices.Contains([]string{"env", "time", "nice", "exec", "command", "corepack"}, name):
 		return startedPrograms(rest, depth+1)

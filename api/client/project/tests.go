@@ -35,7 +35,7 @@ func scriptTest(steps []string, more ...string) *Test {
 const failForNoTest = `{ echo 'error: no test ran'; exit 1; }`
 
 // logged returns the shell lines that run a command, and copy its output into the file $log. They fail if the command
-// fails. A plain pipe would lose its status, and not every sh has pipefail.
+// fails. A plain pipe would lose its status outside a job, where the shell has no pipefail.
 func logged(command string) []string {
 	return []string{"log=$(mktemp)", "{ " + command + ` 2>&1 || touch "$log.failed"; } | tee "$log"`, `test ! -e "$log.failed"`}
 }

@@ -12,16 +12,17 @@ import (
 // commitJob is a job of a gavel.toml of the commit. A proof has no runs and no edges, so only the commit says which
 // steps lie below a job.
 type commitJob struct {
-	name    string
-	dir     string // in the commit; it is empty or ends in a slash
-	command []string
-	env     []string          // as NAME=VALUE
-	inputs  *ignore.Selection // nil for all files
-	noGit   bool              // it has git = false
-	limited bool              // it has inputs or git = false
-	locks   []string          // the lock files that it names
-	outputs []string
-	needs   []need
+	name string
+	dir  string // in the commit; it is empty or ends in a slash
+	// commands has the command that guards the job's pipelines, and the command as typed, which recipes 1 and 2 run.
+	commands [][]string
+	env      []string          // as NAME=VALUE
+	inputs   *ignore.Selection // nil for all files
+	noGit    bool              // it has git = false
+	limited  bool              // it has inputs or git = false
+	locks    []string          // the lock files that it names
+	outputs  []string
+	needs    []need
 	// definedInDir is true if the job's gavel.toml lies in dir.
 	definedInDir bool
 }
@@ -42,12 +43,24 @@ func (j *commitJob) ran(r *lineage.Recipe) bool {
 			return false
 		}
 	}
-	if len(j.outputs) == 0 || len(r.Argv) < len(j.command) {
-		return false
+	_, found := j.beforeCommand(r)
+	return len(j.outputs) > 0 && found
+}
+
+// beforeCommand returns the words that stand before the job's command in an action. It returns false if the action does not end with that command.
+func (j *commitJob) beforeCommand(r *lineage.Recipe) (before []string, found bool) {
+	for _, command := range j.commands {
+		at := len(r.Argv) - len(command)
+		if at < 0 {
+			continue
+		}
+		own := r.Argv[at:]
+		inImage := strings.Contains(command[0], "/") && path.IsAbs(own[0]) && strings.HasSuffix(own[0], "/"+path.Clean(command[0])) // in its working directory
+		if (own[0] == command[0] || inImage) && slices.Equal(own[1:], command[1:]) {
+			return r.Argv[:at], true
+		}
 	}
-	own := r.Argv[len(r.Argv)-len(j.command):]
-	inImage := strings.Contains(j.command[0], "/") && path.IsAbs(own[0]) && strings.HasSuffix(own[0], "/"+path.Clean(j.command[0])) // in its working directory
-	return (own[0] == j.command[0] || inImage) && slices.Equal(own[1:], j.command[1:])
+	return nil, false
 }
 
 // needsOf returns the outputs that an action needs if it is a job of the commit. Jobs in several directories may have the

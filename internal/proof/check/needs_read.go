@@ -30,7 +30,8 @@ func (c *Checkout) readJobs() {
 }
 
 func commitJobOf(j *jobfile.Job, project string) *commitJob {
-	out := &commitJob{name: j.Name, dir: strings.TrimPrefix(path.Join(project, j.Dir)+"/", "./"), command: j.Command, inputs: j.Inputs}
+	out := &commitJob{name: j.Name, dir: strings.TrimPrefix(path.Join(project, j.Dir)+"/", "./"), inputs: j.Inputs}
+	out.commands = [][]string{j.GuardedCommand(), j.Command}
 	out.definedInDir = path.Clean(j.Dir) == "."
 	out.noGit = j.NoGit
 	out.limited = j.Inputs != nil || j.NoGit

@@ -121,7 +121,7 @@ func namesPackages(r *lineage.Recipe, text string) bool {
 
 // ranNoMore reports whether nothing stands before the job's command in an action that ran it, except for the copy of packages.
 func (j *commitJob) ranNoMore(r *lineage.Recipe) bool {
-	before := r.Argv[:len(r.Argv)-len(j.command)]
+	before, _ := j.beforeCommand(r)
 	return len(before) == 0 || namesPackages(r, strings.Join(before, " "))
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"gavel/api/action"
+	"gavel/internal/base/pipefail"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 )
@@ -118,6 +119,19 @@ func TestAFileOfTheCommitDoesNotPassAsADownload(t *testing.T) {
 		r.Packages = append(r.Packages, attest.Dependency{Digest: attest.Digest{SHA256: extra.SHA256}})
 		if got := checkout.Outdated(r, []lineage.File{source, extra}); got != outdated {
 			t.Errorf("with the package %s the step is outdated: %v", name, got)
+		}
+	}
+}
+
+func TestAJobWithAPipelinePassesWithAndWithoutItsGuard(t *testing.T) {
+	checkout, _ := checkoutWithJobs(replaceOnce(t, selectingJob, `"make"`, `"sh", "-c", "make | tee log"`), files{"src/a.c": "a"})
+	typed := []string{"sh", "-c", "make | tee log", "app"}
+	otherShell := pipefail.Guard(typed)
+	otherShell[3] = "./evil"
+	for i, argv := range [][]string{typed, pipefail.Guard(typed), otherShell} {
+		r := &lineage.Recipe{Argv: argv, Outputs: []string{"app"}, Env: []attest.EnvVar{{Name: "CC", Value: "gcc"}}}
+		if got := checkout.Outdated(r, []lineage.File{{Path: "src/a.c"}}); got != (i == 2) {
+			t.Errorf("with the command %q the step is outdated: %v", argv, got)
 		}
 	}
 }

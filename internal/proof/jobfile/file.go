@@ -39,9 +39,9 @@ func Top(file string) string {
 // Job is one job of gavel.toml, which corresponds to one gavel submit. A job with a matrix gives one Job for each
 // combination of values.
 type Job struct {
-	Name    string // with the values of its matrix, as in cross/linux/arm64
-	Dir     string // that is uploaded, relative to Top
-	Command []string
+	Name    string   // with the values of its matrix, as in cross/linux/arm64
+	Dir     string   // that is uploaded, relative to Top
+	Command []string // as the file has it; see GuardedCommand
 	Options []Option
 	Needs   []*Job // whose outputs it gets
 	Manual  bool   // it runs only if it is named or needed

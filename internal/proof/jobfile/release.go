@@ -111,7 +111,7 @@ func (r *Release) set(key, text string, jobs []*Job, source ImageSource) (err er
 		n, err := strconv.ParseUint(text, 10, 8)
 		r.Recipe = uint8(n)
 		if err != nil || n == 0 {
-			return fmt.Errorf("%.100q is not a version of the recipe, such as 2", text)
+			return fmt.Errorf("%.100q is not a version of the recipe, such as 3", text)
 		}
 	case "flat":
 		r.Flat, err = parseBool(text)

@@ -14,6 +14,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
+	"gavel/internal/base/pipefail"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/gaveup"
 	"gavel/internal/protocol/sizing"
@@ -110,7 +111,7 @@ const maxLineRunes = 80
 
 // Line returns the beginning of the command as one line. It may have control characters.
 func (o *Overview) Line() string {
-	line := []rune(strings.Join(strings.Fields(shellquote.Join(o.Command...)), " "))
+	line := []rune(strings.Join(strings.Fields(shellquote.Join(pipefail.WithoutLauncher(o.Command)...)), " "))
 	if len(line) > maxLineRunes {
 		return string(line[:maxLineRunes-1]) + "…"
 	}

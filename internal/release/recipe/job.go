@@ -95,7 +95,11 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	for _, o := range j.Options {
 		options[o.Flag] = append(options[o.Flag], o.Value)
 	}
-	if j.Order, err = options.Order(j.files.dir, j.Command); err != nil {
+	command := j.Command
+	if c.Version >= jobfile.PipefailRecipe {
+		command = j.GuardedCommand()
+	}
+	if j.Order, err = options.Order(j.files.dir, command); err != nil {
 		return err
 	}
 	a := &j.Order.Action

@@ -35,3 +35,24 @@ func TestVersion2LeavesPipelinesAsTyped(t *testing.T) {
 	commit(t, dir, "v1", map[string]string{jobfile.Name: pipelineJobs, "a": "a\n"})
 	givesVersion2(t, dir, "", version2Pipelines)
 }
+
+// These digests never change once recipe 3 is released.
+const version3Pipelines = `inner a44e5f407ff2c88a572929e9881e308908b8b1b651ff3c84d0db1c28d59703f6
+line d49aff2343b5d672891e5ffe1e09f1335b73890ef471b191eb254af2270236ca
+list 13aa8d8439da965065bd2bd21270d903a9c796cbd552192aafa909d76f3dd470
+none 55c39a59a1a02a8deba1ac69e41c9114d8f2d684490118d33d2bfdeaf0e0cf81
+`
+
+func TestVersion3GivesItsVectorsForPipelines(t *testing.T) {
+	dir := t.TempDir()
+	commit(t, dir, "v1", map[string]string{jobfile.Name: pipelineJobs, "a": "a\n"})
+	old, all := actions(t, dir, "v1", version2), actions(t, dir, "v1", func(c *Commit) { must(0, c.Use(3)) })
+	if got := digests(all); got != version3Pipelines {
+		t.Errorf("recipe 3 gives\n%s", got)
+	}
+	for name, a := range all {
+		if same := a.Command == old[name].Command; same != (name == "none") || a.InputRoot != old[name].InputRoot {
+			t.Errorf("job %s has the command %q, and had %q", name, a.Argv, old[name].Argv)
+		}
+	}
+}

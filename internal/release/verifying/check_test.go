@@ -90,7 +90,7 @@ func TestEachForgeryFailsAndIsNamed(t *testing.T) {
 	names(t, "an image by name", p.check(v3, honest.proof(all, v3), "the app"), "does not pin that image by its digest")
 	names(t, "an older proof", p.check(v1, check.Narrow(all, file("the app").Digest.Sum()), "the app"), "older kind")
 	proof.Release.Recipe++
-	names(t, "another version", p.check(v1, proof, "the app"), "does not know recipe version 3")
+	names(t, "another version", p.check(v1, proof, "the app"), "does not know recipe version 4")
 	proof.Release.Recipe--
 	files.GitIn(t, p.dir, "tag", "-f", "v1", "v2")
 	names(t, "a moved tag", p.check(p.open("v1"), proof, "the app"), "the tag v1 points at commit "+v2.ID)

@@ -18,7 +18,7 @@ func (q *inquiry) listLFS(j *recipe.Job) {
 	about.LFS = slices.Compact(about.LFS)
 }
 
-// checkVersion runs the checks that only version 2 of the release recipe has. The recipe is gavel's rule for turning a
+// checkVersion runs the checks that the release recipe has from version 2 on. The recipe is gavel's rule for turning a
 // commit into builds. For a proof of version 1, it adds a note that names the skipped checks.
 func (q *inquiry) checkVersion() {
 	about := q.report.Release

@@ -34,8 +34,8 @@ func TestACommitWithoutARecipeAcceptsEachKnownOne(t *testing.T) {
 	if c.Version != recipe.Version {
 		t.Errorf("a new release has recipe %d", c.Version)
 	}
-	proofs := map[uint8]*lineage.Proof{1: p.proofOf(p.open("v1"), 1), 2: p.proofOf(p.open("v1"), 2)}
-	for _, version := range []uint8{1, 2, 1} {
+	proofs := map[uint8]*lineage.Proof{1: p.proofOf(p.open("v1"), 1), 2: p.proofOf(p.open("v1"), 2), 3: p.proofOf(p.open("v1"), 3)}
+	for _, version := range []uint8{1, 2, 3, 1} {
 		r := p.check(c, proofs[version], "the app")
 		names(t, fmt.Sprint("recipe ", version), r, "")
 		if r.Release.Recipe != int(version) {
@@ -47,7 +47,7 @@ func TestACommitWithoutARecipeAcceptsEachKnownOne(t *testing.T) {
 }
 
 func TestACommitThatNamesItsRecipeAcceptsNoOther(t *testing.T) {
-	for own, other := range map[uint8]uint8{1: 2, 2: 1} {
+	for own, other := range map[uint8]uint8{1: 2, 2: 3, 3: 2} {
 		p := newProject(t, "")
 		p.commitWith("v2", fmt.Sprint("recipe = ", own))
 		c, forger := p.open("v2"), p.open("v2")
@@ -59,8 +59,8 @@ func TestACommitThatNamesItsRecipeAcceptsNoOther(t *testing.T) {
 		names(t, "another", p.check(c, p.proofOf(forger, other), "the app"), fmt.Sprintf("uses recipe version %d, but the commit's gavel.toml accepts only recipe version %d", other, own))
 	}
 	p := newProject(t, "")
-	p.commitWith("v2", "recipe = 3")
-	if _, err := recipe.Open(t.Context(), p.dir, "v2"); err == nil || !strings.Contains(err.Error(), "does not know recipe version 3") {
+	p.commitWith("v2", "recipe = 4")
+	if _, err := recipe.Open(t.Context(), p.dir, "v2"); err == nil || !strings.Contains(err.Error(), "does not know recipe version 4") {
 		t.Errorf("a later recipe: %v", err)
 	}
 }

@@ -89,7 +89,7 @@ func releaseTable() map[string]evidenceRow {
 			needsClone: true,
 		},
 		"a pointer, recipe 1": {order: releasetest.Order{Files: pointer, Recipe: 1}, says: "sample.txt (the content came from LFS storage"},
-		"a pointer, recipe 2": {order: releasetest.Order{Files: pointer}},
+		"a pointer, recipe 2": {order: releasetest.Order{Files: pointer, Recipe: 2}},
 		"withdrawn": {order: releasetest.Order{Script: priced}, wrong: inProof, says: "was withdrawn", after: func(p *published) {
 			_, err := p.project.World.Challenge(p.release.Build, audittest.FindsOther)
 			p.must(err)

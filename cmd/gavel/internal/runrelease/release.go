@@ -78,6 +78,9 @@ Exit status: that of gavel run. The folder gets a proof only with status 0.`,
 				return cli.Refused(err)
 			}
 			defer rel.commit.Close()
+			if err := rel.commit.CheckPipelines(rel.commit.All); err != nil {
+				return cli.Refused(rel.commit.Locate(fmt.Errorf("%w\nThen commit, and tag the new commit", err)))
+			}
 			if err := rel.checkFolder(); err != nil {
 				return err
 			}
@@ -164,7 +167,7 @@ func (r *run) planRelease(ctx context.Context) error {
 	c := r.release.commit
 	c.Observer.Say = func(format string, args ...any) { r.note(&task{Job: &jobfile.Job{Name: c.Tag}}, format, args...) }
 	if r.release.withInputs && c.Flat && c.Version < 2 {
-		return cli.Refused(c.Locate(fmt.Errorf("a proof of recipe 1 cannot list %s: write recipe = 2, or leave --with-inputs out", verifying.InputsArchive)))
+		return cli.Refused(c.Locate(fmt.Errorf("a proof of recipe 1 cannot list %s: write recipe = %d, or leave --with-inputs out", verifying.InputsArchive, recipe.Version)))
 	} else if r.release.withInputs {
 		c.KeepInputs(r.stagedInputs())
 	}

@@ -75,7 +75,8 @@ This gavel.toml builds with two compilers, and tests one of the programs:
   command = "bin/gcc/app --test"
 
 A job has these fields:
-  command   a line for sh -e, or a list with a program and its arguments
+  command   a line for sh -e, or a list with a program and its arguments.
+            A pipeline fails if one of its parts fails
   outputs   what it makes. Without outputs its exit status is the result
   reports   files that are kept and not compared, also if the job fails
   needs     jobs that must succeed first. It gets their outputs
@@ -219,6 +220,9 @@ func (s *settings) plan(names []string) (tasks []*task, err error) {
 			return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, err))
 		}
 	}
+	if err := release.CheckPipelines(chosen); err != nil {
+		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, err))
+	}
 	byJob := map[*jobfile.Job]*task{}
 	for _, j := range chosen {
 		t, err := s.task(j)
@@ -299,7 +303,7 @@ func (s *settings) task(j *jobfile.Job) (*task, error) {
 	if limits := limitsOf(j); limits != nil {
 		options["env"] = append(options["env"], lineage.LimitsVariable+"="+strings.Join(limits, ","))
 	}
-	order, err := options.Order(s.dir(j), j.Command)
+	order, err := options.Order(s.dir(j), j.GuardedCommand())
 	if refused, ok := errors.AsType[*refusal.OptionError](err); ok && s.overridden(refused.Option) {
 		return nil, err // a flag is wrong, and not the file
 	} else if ok {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	"gavel/api/client/deps"
 	"gavel/api/client/upload"
 	"gavel/api/refusal"
 	"gavel/cas/tree"
@@ -230,5 +231,42 @@ func TestAReleaseNamesTheJobsThatItDoesNotRun(t *testing.T) {
 	r := &run{release: &release{commit: commit}}
 	if got := r.markdown(""); !strings.Contains(got, "Not run: test/b. ") {
 		t.Error(got)
+	}
+}
+
+// A failed test behind | tee passed its job.
+func TestAPipelineIsGuardedOrRefused(t *testing.T) {
+	id := strings.Repeat("ab", 32)
+	table := "[release]\njobs = 'a'\nfarm = '" + id + "'\naccount = '" + id + "'\n"
+	for _, c := range []struct {
+		command, release string
+		guarded, refused bool
+	}{
+		{command: "go test | tee log", guarded: true},
+		{command: "go test | tee log", release: table, guarded: true},
+		{command: "go test | tee log", release: table + "recipe = 3", guarded: true},
+		{command: "timeout 9 true; sh -c 'go test | tee log'", guarded: true},
+		{command: "go test | tee log", release: table + "recipe = 2", refused: true},
+		{command: "go test | tee log", release: table + "recipe = 1", refused: true},
+		{command: "go test -run 'a|b' || exit 1", release: table + "recipe = 2"},
+	} {
+		_, tasks, err := planned(t, "[jobs.a]\noutputs = 'log'\ncommand = \""+c.command+"\"\n"+c.release, nil)
+		if c.refused {
+			if cli.StatusOf(err) != client.ExitUsage || !strings.HasSuffix(err.Error(), "\n  recipe = 3") {
+				t.Errorf("%+v: %v", c, err)
+			}
+			continue
+		}
+		if err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		argv := tasks[0].order.Action.Argv
+		if slices.Equal(argv, tasks[0].Command) == c.guarded {
+			t.Errorf("%+v runs %q", c, argv)
+		}
+		files.Write(t, ".", map[string]string{"go.mod": "module a\n", "go.sum": ""})
+		if locks := deps.Find(".", argv); len(locks) != 1 {
+			t.Errorf("%+v gets the lock files %q", c, locks)
+		}
 	}
 }

@@ -1,0 +1,82 @@
+//go:build itest && linux
+
+package pipefail
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// run runs a command in an empty directory, with a PATH that has only the given programs. It returns the output and the exit status.
+func run(t *testing.T, programs map[string]string, command []string) (string, int) {
+	t.Helper()
+	bin := t.TempDir()
+	for name, program := range programs {
+		found, err := exec.LookPath(program)
+		if err != nil {
+			t.Fatalf("the test needs %s: %v", program, err)
+		}
+		if err := os.Symlink(found, filepath.Join(bin, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := exec.Command("env", append([]string{"PATH=" + bin}, command...)...)
+	c.Dir = t.TempDir()
+	out, _ := c.CombinedOutput() // the status tells
+	return string(out), c.ProcessState.ExitCode()
+}
+
+// A failed test behind | tee passed its job, and was released.
+func TestAGuardedPipelineFailsWithItsPart(t *testing.T) {
+	for _, programs := range []map[string]string{{"sh": "dash", "bash": "bash"}, {"sh": "dash", "busybox": "busybox"}, {"sh": "bash"}, {"sh": "busybox"}} {
+		programs["env"] = "env"
+		for _, command := range [][]string{
+			line("PART | :"), line("true\n: | PART | :\ntrue"), line("x=$( PART | :)"), line("x=`PART | :`"), line("f() { PART | :; }; f"), line("eval 'PART | :'"),
+			line("PART | :; set -o pipefail"), line("sh -c 'PART | :'"), line(`x=1; env sh -e -c "PART | : $x" | :; sh -c ': | :'`), line("x=`sh -c 'PART | :'`"),
+			{"sh", "-c", "PART | :"}, {"env", "A=b", "sh", "-o", "nounset", "-c", "--", `test "$1" = one && PART | :`, "name", "one"},
+		} {
+			for part, want := range map[string]int{"(exit 7)": 7, "true": 0} {
+				typed := slices.Clone(command)
+				for i := range typed {
+					typed[i] = strings.ReplaceAll(typed[i], "PART", part)
+				}
+				if out, status := run(t, programs, Guard(typed)); status != want {
+					t.Errorf("with %v, %q gives status %d, want %d: %s", programs, typed, status, want, out)
+				}
+			}
+		}
+	}
+}
+
+func TestBashKeepsItsLongOptions(t *testing.T) {
+	command := []string{"bash", "--posix", "-c", "shopt -qo posix && (exit 7) |& :"}
+	if out, status := run(t, map[string]string{"bash": "bash"}, Guard(command)); status != 7 {
+		t.Errorf("status %d: %s", status, out)
+	}
+	if got := WithoutLauncher(Guard(command)); !slices.Equal(got, command) {
+		t.Errorf("without the launcher it is %q", got)
+	}
+}
+
+func TestBashPrintsWhatDashWouldPrint(t *testing.T) {
+	programs, command := map[string]string{"sh": "dash", "bash": "bash", "cat": "cat"}, line(`echo -n 'a\tb' {c,d} | cat; x=$(false; echo on); echo "$x"`)
+	want, wantStatus := run(t, programs, command)
+	if got, status := run(t, programs, Guard(command)); got != want || status != wantStatus {
+		t.Errorf("got %q with status %d, want %q with status %d", got, status, want, wantStatus)
+	}
+}
+
+func TestAPipelineFailsIfNoShellHasPipefail(t *testing.T) {
+	old := filepath.Join(t.TempDir(), "sh") // newer versions of dash have pipefail
+	if err := os.WriteFile(old, []byte("#!/bin/sh\ntest \"$2\" != pipefail && exec /bin/sh \"$@\"\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	programs := map[string]string{"sh": old}
+	if out, status := run(t, programs, Guard(line("echo ran; : | :"))); status != 1 || !strings.HasPrefix(out, "error: the job has a pipeline") {
+		t.Errorf("status %d: %s", status, out)
+	}
+}
