@@ -295,3 +295,77 @@ func (c *chaos) ofRules12() build.Command {
 	}
 	return c.ofRules11()
 }
+
+// Rules 13 are released. These hashes come from the state machine of that release, ef2a0a81.
+func TestRules13ReachTheReleasedStates(t *testing.T) {
+	for _, c := range []struct {
+		lane    build.Lane
+		workers int
+		reaches string // what some build must have met
+		want    string
+	}{
+		{build.LaneSpot, 9, "size architecture drained profile", "4b150f39821a64c18672ec4fbd226df309dab4f5ce89df07d6ff99ed61689d0c"},
+		{build.LaneHouse, 12, "size architecture drained", "c5b62751b5a5a29e32b76ab13f33b14b68e10fc71b3d6b94a0a94ef8840e0e21"},
+		{build.LaneHouse, 72, "size architecture drained", "6f8cc7f109ff667c22e56a1679c4bd782500838921836b0ac6ef8db3bd0a120d"},
+	} {
+		f := newChaosOf(t, build.RulesSized, c.lane, c.lane != build.LaneHouse, 18, 1, c.workers)
+		met := map[string]bool{}
+		for f.applied < 12_000 {
+			f.step()
+			if f.rng.IntN(2) == 0 {
+				f.send(f.ofRules13())
+			}
+			if f.rng.IntN(8) == 0 {
+				f.answerAuctions()
+			}
+			f.noteRules13(met)
+		}
+		for _, what := range strings.Fields(c.reaches) {
+			if !met[what] {
+				t.Errorf("%v, %d workers: the farm never met %q, only %v", c.lane, c.workers, what, met)
+			}
+		}
+		if _, hash := f.replicas[0].Applied(); fmt.Sprintf("%x", hash) != c.want {
+			t.Errorf("%v, %d workers: the state hash is %x, want %s", c.lane, c.workers, hash, c.want)
+		}
+	}
+}
+
+// noteRules13 notes which parts of rules 13 show in the live builds.
+func (c *chaos) noteRules13(met map[string]bool) {
+	note := func(what string, shows bool) { met[what] = met[what] || shows }
+	for _, b := range c.state().Live() {
+		for _, w := range c.state().Workers() {
+			processors := c.state().Sandbox(w.ID).Room.CPUMillis
+			note("size", len(b.Eligible) > 0 && processors > 0 && processors < b.Terms.Size.CPUMillis)
+			note("drained", c.state().Presence(w.ID).Drains)
+		}
+		note("architecture", b.Terms.Kind == "linux/amd64")
+		note("profile", b.Profile.Number == 2)
+	}
+}
+
+// ofRules13 returns a random command that rules 13 treat in a new way.
+func (c *chaos) ofRules13() build.Command {
+	i := c.rng.IntN(9)
+	switch c.rng.IntN(8) {
+	case 0, 1:
+		w, k := c.worker(i), c.workers[i]
+		room := build.Room{InputBytes: 4 << 30, ImageBytes: 32 << 30, MemoryBytes: 2 << 30 << (i % 3), CPUMillis: 1_000 << (i % 4)}
+		return c.command(k, build.TypeRegister, &build.Register{Key: k, Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: "linux/amd64", Slots: w.Slots,
+			Platforms: []string{build.PlatformHost, build.PlatformImages}, Sandbox: build.Sandbox{Profiles: []build.Profile{owners1, owners2}, Release: "v2", Room: room}})
+	case 2, 3:
+		t := c.randomTerms()
+		t.Size = build.Size{Millis: 1 + c.rng.Int64N(2_000), CPUMillis: 1_000 << (i % 3), MemoryBytes: 1 << 30 << (i % 2)}
+		if i < 3 {
+			t.Kind = "linux/amd64"
+		}
+		return c.command(c.requesters[i%2], build.TypeSubmit, &build.Submit{Terms: t})
+	case 4:
+		return c.command(c.admin, build.TypeSetPool, &build.SetPool{Name: c.anyPool().Name, Profile: owners2})
+	case 5:
+		w := c.worker(i)
+		return c.command(c.workers[i], build.TypeUpdate, &build.Update{Platforms: w.Platforms, Draining: c.rng.IntN(8) == 0})
+	}
+	return c.ofRules12()
+}

@@ -104,7 +104,7 @@ func hasMarks(t *testing.T, f *farmtest.Farm) {
 }
 
 // bazelFarms are the archives in releasedFarms that testdata/released/make-private made.
-var bazelFarms = []string{"c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "0472053b", "818b05d0", "format-14"}
+var bazelFarms = []string{"c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "0472053b", "818b05d0", "ef2a0a81"}
 
 // A private farm on which Bazel has built with an earlier release serves its action cache, has its
 // attestations verified, and gives verdicts to its last direct answers. Under the newest rules the

@@ -47,8 +47,7 @@ const sharedDraft = 3
 // fairDraft is the number of the draft (the development revision) of RulesFair that was released. It never changes.
 const fairDraft = 3
 
-// sizedDraft is the number of the draft (the development revision) of RulesSized. Raise it with each change of those
-// rules until they are released.
+// sizedDraft is the number of the draft (the development revision) of RulesSized that was released. It never changes.
 const sizedDraft = 3
 
 // Rule is one rule of the market. Its value is the version of the rules that introduced it. Code tests for a rule by

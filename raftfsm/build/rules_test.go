@@ -12,10 +12,10 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// Rules 9 are released as draft 11, and rules 10 to 12 as draft 3. A released farm stores these bytes and its coordinators have
+// Rules 9 are released as draft 11, and rules 10 to 13 as draft 3. A released farm stores these bytes and its coordinators have
 // signed them, so a program with other bytes cannot open the farm. Never change the expected values: add a version.
 func TestReleasedRulesKeepTheirBytes(t *testing.T) {
-	rules, ten, eleven, twelve := Rules(9), Rules(10), Rules(11), Rules(12)
+	rules, ten, eleven, twelve, thirteen := Rules(9), Rules(10), Rules(11), Rules(12), Rules(13)
 	for _, c := range []struct {
 		what string
 		got  []byte
@@ -33,6 +33,9 @@ func TestReleasedRulesKeepTheirBytes(t *testing.T) {
 		{"the stored number of rules 12", wire.Encode(&twelve), "0000000c" + "00000003"},
 		{"the command that switches to rules 12", wire.Encode(&SetRules{Rules: twelve, Reason: "r", LeaseMillis: 0x2000}), "0000000c" + "00000000" + "0000000172" + "0000000000002000" + "00000003"},
 		{"the statement about rules 12", RulesBytes(ID{1}, twelve), "d00d0712deceb96fedc1b719898477f9cd55ed4d3a22967ca31b07dbdf794c92"},
+		{"the stored number of rules 13", wire.Encode(&thirteen), "0000000d" + "00000003"},
+		{"the command that switches to rules 13", wire.Encode(&SetRules{Rules: thirteen, Reason: "r", LeaseMillis: 0x2000}), "0000000d" + "00000000" + "0000000172" + "0000000000002000" + "00000003"},
+		{"the statement about rules 13", RulesBytes(ID{1}, thirteen), "fbd8f6da17ea0289fce33bdefd5b5846aee33ce941b5be52dd7f26f6cd16d2a9"},
 	} {
 		if got := hex.EncodeToString(c.got); got != c.want {
 			t.Errorf("%s is %s, want %s", c.what, got, c.want)
@@ -65,6 +68,11 @@ const rules11 = rules10 + `
 const rules12 = rules11 + `
 	OddsKept RequestsRecorded Health GaveUpLast EarlyClose LotsOnlyIfNeeded JointAnswers`
 
+// rules13 are the same for version 13.
+const rules13 = rules12 + `
+	ThirdTranscript MachineSizes EarlierRunsAwaited RemainingAsked SharedDissent SizedCeiling DearBidsInform LimitsNotCached
+	QueueFollowsProfile SecondProfile AccountsTakeTurns DrainedAwaited Architectures JobsShareCache`
+
 // A rule that is added to a released version, or taken from it, changes how the logs of released farms replay.
 func TestReleasedRulesKeepTheirRules(t *testing.T) {
 	table, err := os.ReadFile("rules.go")
@@ -76,7 +84,7 @@ func TestReleasedRulesKeepTheirRules(t *testing.T) {
 		n, _ := strconv.Atoi(m[2]) // the pattern admits only digits
 		versions[m[1]] = Rules(n)
 	}
-	for rules, released := range map[Rules]string{9: rules9, 10: rules10, 11: rules11, 12: rules12} {
+	for rules, released := range map[Rules]string{9: rules9, 10: rules10, 11: rules11, 12: rules12, 13: rules13} {
 		var got []string
 		for _, m := range regexp.MustCompile(`\tRule(\w+) += Rule\((\w+)\)`).FindAllStringSubmatch(string(table), -1) {
 			if rules.Has(Rule(versions[m[2]])) {
