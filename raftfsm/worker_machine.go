@@ -29,6 +29,9 @@ func (ps *participants) setHost(worker ID, host build.NameHost) build.Outcome {
 	return build.Outcome{Subject: worker}
 }
 
+// Host returns the host that a worker has last reported, or 0.
+func (s *State) Host(worker ID) build.Host { return s.participants.party(worker).Host }
+
 // Memory returns how much memory a worker says it has for builds, or 0.
 func (s *State) Memory(worker ID) uint64 { return s.participants.memoryOf(worker) }
 

@@ -3,12 +3,11 @@ package worker
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
+	"gavel/internal/protocol/hostid"
 	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -170,23 +169,15 @@ func resultKey(action build.ID, p build.Profile) build.ID {
 	return wire.NewHasher("kept-result").Fixed(action).Text(p.String()).Sum()
 }
 
-// bootIDFile contains a random id that the kernel generates at boot. All containers and namespaces of one
-// machine share it. /etc/machine-id is unsuitable, because containers have their own and cloned machines
-// share one.
-const bootIDFile = "/proc/sys/kernel/random/boot_id"
-
 // nameHost tells the farm which machine the worker runs on, once the farm's rules support that
 // command. Attestations can then say which workers share a machine.
 func (w *worker) nameHost(ctx context.Context) error {
 	if err := w.awaitRule(ctx, build.RuleHostsNamed); err != nil {
 		return err
 	}
-	var host build.Host // the zero value clears the host that an earlier process reported
-	raw, err := os.ReadFile(bootIDFile)
-	if id := strings.TrimSpace(string(raw)); err == nil && id != "" {
-		host = build.HostOf(w.farm, id)
-	} else {
-		w.log.Warn("the kernel's boot id cannot be read, so attestations cannot say whether this worker shares a machine", "file", bootIDFile, "why", err)
+	host, err := hostid.Read(w.farm)
+	if err != nil { // the zero value clears the host that an earlier process reported
+		w.log.Warn("the kernel's boot id cannot be read, so attestations cannot say whether this worker shares a machine", "why", err)
 	}
 	_, memory := w.config.machineSize()
 	if _, err := w.cluster.Do(ctx, build.TypeHost, &build.NameHost{Host: host, MemoryBytes: uint64(memory)}); err != nil {

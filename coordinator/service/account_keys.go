@@ -53,7 +53,7 @@ func replacedSince(st *raftfsm.State, owner, key build.ID) string {
 // Self returns the account of the caller's key. If this node does not know the key, the node may not have applied
 // a recent key rotation yet. In that case Self repeats the lookup after this node has applied all entries
 // committed before the call.
-func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.SelfResponse, error) {
+func (s *Server) Self(ctx context.Context, in *gavelv1.SelfRequest) (*gavelv1.SelfResponse, error) {
 	account, err := s.Caller(ctx)
 	if err != nil {
 		return nil, err
@@ -64,6 +64,7 @@ func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.Sel
 			job, isJob := st.Job(account)
 			out.JobEnded = isJob && (job.Ended || s.now().UnixMilli() >= job.UntilWallMillis) // an idle farm ends it later
 			out.Admission, out.Name = st.Admission(account).String(), st.Name(account)
+			out.Machine = machineToJoin(st, account, in)
 		})
 		return out, nil
 	}
@@ -81,6 +82,7 @@ func (s *Server) Self(ctx context.Context, _ *gavelv1.SelfRequest) (*gavelv1.Sel
 	out := &gavelv1.SelfResponse{Account: idBytes(account)}
 	s.FSM.Read(func(st *raftfsm.State) {
 		out.Admission = st.Admission(account).String()
+		out.Machine = machineToJoin(st, account, in)
 		if a, known := st.Account(account); known {
 			out.Known, out.Name = true, a.Name
 		}

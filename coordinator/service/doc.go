@@ -20,6 +20,7 @@
 //	           worker_rollcall.go          which workers are connected, and the roll calls for the others
 //	           worker_sandboxes.go         workers' sandboxes, and the builds that they exclude
 //	           worker_sizes.go             workers' processors and memory, and how much of them is in use
+//	           worker_hosts.go             workers that share a computer
 //	           worker_kinds.go             workers' kinds of machines
 //	           worker_departure.go         the warning that a pool would be too small without a worker or its stake
 //	buildlog   buildlog_appendread.go      who may write a build's log; how it is appended, read and followed

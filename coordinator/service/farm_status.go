@@ -257,6 +257,7 @@ func (s *Server) Cluster(ctx context.Context, in *gavelv1.ClusterRequest) (*gave
 	slices.SortFunc(out.Nodes, func(a, b *gavelv1.NodeStatus) int { return compareNames(a.Name, b.Name) })
 	if in.GetAbilities() { // a follower goes on naming a dead leader for a while, so the leader's own answer counts
 		out.Abilities = s.abilities("", slices.ContainsFunc(out.Nodes, func(n *gavelv1.NodeStatus) bool { return n.State == "leader" }))
+		s.FSM.Read(func(st *raftfsm.State) { out.SharedHosts = sharedHosts(st) })
 	}
 	if in.GetUnadmitted() {
 		s.FSM.Read(func(st *raftfsm.State) { out.Unadmitted = showUnadmitted(st, caller) })

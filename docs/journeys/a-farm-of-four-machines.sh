@@ -2,16 +2,6 @@
 . "$(dirname "$page")/make-a-release.sh" # for project
 command -v pkill >/dev/null || fail "$page needs pkill"
 
-# own_kernels MACHINE…: gives each the boot id of a machine of its own, because a policy counts workers with one id once.
-# A sandbox can mount /proc only while the machine has one in which no file is covered.
-own_kernels() {
-	local name
-	for name; do
-		on "$name" sh -ec 'mkdir /run/proc; mount -t proc proc /run/proc
-			cat /proc/sys/kernel/random/uuid >/run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id'
-	done
-}
-
 files_of() { find "$WORK/$1/srv/home/farm" -maxdepth 2 -type f 2>/dev/null | sort || true; }
 
 # kill_joins MACHINE INVITATION: starts the join again and again until it is complete. Each try is killed when it has

@@ -1,5 +1,5 @@
 # Machines for the scripts beside this file. Each has a network namespace on a common bridge, and its
-# own /srv, /tmp and home; everything else is read-only. The script runs in namespaces of its own,
+# own boot id, /srv, /tmp and home; everything else is read-only. The script runs in namespaces of its own,
 # so nothing reaches another network, and no process outlives it. It needs root.
 set -Eeuo pipefail
 shopt -s inherit_errexit
@@ -70,7 +70,8 @@ await() {
 	done
 }
 
-# machine NAME: makes one. Its /srv is $WORK/NAME/srv.
+# machine NAME: makes one. Its /srv is $WORK/NAME/srv. It gets its own boot id, because a farm counts workers with one id once.
+# It mounts /proc once more, because a sandbox can mount /proc only while the machine has one in which no file is covered.
 machine() {
 	local own=$WORK/$1 number=$((${#address[@]} + 1))
 	address[$1]=10.77.0.$number
@@ -79,6 +80,8 @@ machine() {
 	ln "$WORK"/bin/* "$own/srv/bin/"
 	unshare --net --mount --uts --ipc sh -ec 'hostname "$2"; mount --bind "$1/srv" /srv; mount --bind "$1/tmp" /tmp
 		mount -t tmpfs none /run; mount -t tmpfs none /dev/shm; mount -o remount,bind,ro /
+		mkdir /run/proc; mount -t proc proc /run/proc
+		cat /proc/sys/kernel/random/uuid >/run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
 		touch /tmp/up; exec sleep infinity' sh "$own" "$1" &
 	holder[$1]=$!
 	await "$1 is there" test -e "$own/tmp/up"

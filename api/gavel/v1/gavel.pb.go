@@ -3701,8 +3701,11 @@ func (x *Account) GetFounder() bool {
 	return false
 }
 
+// A worker that is about to join names its operator and its host, to learn its machine.
 type SelfRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Operator      string                 `protobuf:"bytes,1100,opt,name=operator,proto3" json:"operator,omitempty"`
+	Host          uint64                 `protobuf:"fixed64,1101,opt,name=host,proto3" json:"host,omitempty"` // see "host" in docs/spec/PROTOCOL.md
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3737,13 +3740,30 @@ func (*SelfRequest) Descriptor() ([]byte, []int) {
 	return file_gavel_v1_gavel_proto_rawDescGZIP(), []int{38}
 }
 
+func (x *SelfRequest) GetOperator() string {
+	if x != nil {
+		return x.Operator
+	}
+	return ""
+}
+
+func (x *SelfRequest) GetHost() uint64 {
+	if x != nil {
+		return x.Host
+	}
+	return 0
+}
+
 type SelfResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`                    // of a key without one the id that it would have
-	Known         bool                   `protobuf:"varint,2,opt,name=known,proto3" json:"known,omitempty"`                       // there is such an account
-	JobEnded      bool                   `protobuf:"varint,3,opt,name=job_ended,json=jobEnded,proto3" json:"job_ended,omitempty"` // the account is a CI job's, and can submit no more builds
-	Admission     string                 `protobuf:"bytes,870,opt,name=admission,proto3" json:"admission,omitempty"`              // "member", "customer" or "stranger"; earlier releases leave it out
-	Name          string                 `protobuf:"bytes,871,opt,name=name,proto3" json:"name,omitempty"`                        // of the account; earlier releases leave it out
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Account   []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`                    // of a key without one the id that it would have
+	Known     bool                   `protobuf:"varint,2,opt,name=known,proto3" json:"known,omitempty"`                       // there is such an account
+	JobEnded  bool                   `protobuf:"varint,3,opt,name=job_ended,json=jobEnded,proto3" json:"job_ended,omitempty"` // the account is a CI job's, and can submit no more builds
+	Admission string                 `protobuf:"bytes,870,opt,name=admission,proto3" json:"admission,omitempty"`              // "member", "customer" or "stranger"; earlier releases leave it out
+	Name      string                 `protobuf:"bytes,871,opt,name=name,proto3" json:"name,omitempty"`                        // of the account; earlier releases leave it out
+	// The machine on which the request's operator lists the account. For a key without an account, it is the machine of
+	// a worker of that operator on the request's host. It is empty if there is none, and in earlier releases.
+	Machine       string `protobuf:"bytes,1100,opt,name=machine,proto3" json:"machine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3809,6 +3829,13 @@ func (x *SelfResponse) GetAdmission() string {
 func (x *SelfResponse) GetName() string {
 	if x != nil {
 		return x.Name
+	}
+	return ""
+}
+
+func (x *SelfResponse) GetMachine() string {
+	if x != nil {
+		return x.Machine
 	}
 	return ""
 }
@@ -4138,12 +4165,14 @@ func (x *ClusterRequest) GetUnadmitted() bool {
 }
 
 type ClusterResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Leader        string                 `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
-	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	Nodes         []*NodeStatus          `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	Abilities     []*PoolAbility         `protobuf:"bytes,770,rep,name=abilities,proto3" json:"abilities,omitempty"`   // if asked for, the default pool first; earlier releases leave them out
-	Unadmitted    *Unadmitted            `protobuf:"bytes,870,opt,name=unadmitted,proto3" json:"unadmitted,omitempty"` // if a member asks for it; earlier releases leave it out
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Leader     string                 `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
+	Term       uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	Nodes      []*NodeStatus          `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Abilities  []*PoolAbility         `protobuf:"bytes,770,rep,name=abilities,proto3" json:"abilities,omitempty"`   // if asked for, the default pool first; earlier releases leave them out
+	Unadmitted *Unadmitted            `protobuf:"bytes,870,opt,name=unadmitted,proto3" json:"unadmitted,omitempty"` // if a member asks for it; earlier releases leave it out
+	// With abilities: a sentence for each computer whose workers can validate each other. A trial farm has none.
+	SharedHosts   []string `protobuf:"bytes,1100,rep,name=shared_hosts,json=sharedHosts,proto3" json:"shared_hosts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4209,6 +4238,13 @@ func (x *ClusterResponse) GetAbilities() []*PoolAbility {
 func (x *ClusterResponse) GetUnadmitted() *Unadmitted {
 	if x != nil {
 		return x.Unadmitted
+	}
+	return nil
+}
+
+func (x *ClusterResponse) GetSharedHosts() []string {
+	if x != nil {
+		return x.SharedHosts
 	}
 	return nil
 }
@@ -9034,14 +9070,17 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\x04loan\x18\b \x01(\x03R\x04loan\x12\x18\n" +
 	"\asponsor\x18\t \x01(\tR\asponsor\x12\x1d\n" +
 	"\tadmission\x18\xe6\x06 \x01(\tR\tadmission\x12\x19\n" +
-	"\afounder\x18\xe7\x06 \x01(\bR\afounder\"\r\n" +
-	"\vSelfRequest\"\x8f\x01\n" +
+	"\afounder\x18\xe7\x06 \x01(\bR\afounder\"?\n" +
+	"\vSelfRequest\x12\x1b\n" +
+	"\boperator\x18\xcc\b \x01(\tR\boperator\x12\x13\n" +
+	"\x04host\x18\xcd\b \x01(\x06R\x04host\"\xaa\x01\n" +
 	"\fSelfResponse\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +
 	"\x05known\x18\x02 \x01(\bR\x05known\x12\x1b\n" +
 	"\tjob_ended\x18\x03 \x01(\bR\bjobEnded\x12\x1d\n" +
 	"\tadmission\x18\xe6\x06 \x01(\tR\tadmission\x12\x13\n" +
-	"\x04name\x18\xe7\x06 \x01(\tR\x04name\"!\n" +
+	"\x04name\x18\xe7\x06 \x01(\tR\x04name\x12\x19\n" +
+	"\amachine\x18\xcc\b \x01(\tR\amachine\"!\n" +
 	"\vKeysRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"8\n" +
 	"\fKeysResponse\x12(\n" +
@@ -9069,7 +9108,7 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tabilities\x18\x82\x06 \x01(\bR\tabilities\x12\x1f\n" +
 	"\n" +
 	"unadmitted\x18\xe6\x06 \x01(\bR\n" +
-	"unadmitted\"\xd6\x01\n" +
+	"unadmitted\"\xfa\x01\n" +
 	"\x0fClusterResponse\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12*\n" +
@@ -9077,7 +9116,8 @@ const file_gavel_v1_gavel_proto_rawDesc = "" +
 	"\tabilities\x18\x82\x06 \x03(\v2\x15.gavel.v1.PoolAbilityR\tabilities\x125\n" +
 	"\n" +
 	"unadmitted\x18\xe6\x06 \x01(\v2\x14.gavel.v1.UnadmittedR\n" +
-	"unadmitted\"\xca\x01\n" +
+	"unadmitted\x12\"\n" +
+	"\fshared_hosts\x18\xcc\b \x03(\tR\vsharedHosts\"\xca\x01\n" +
 	"\n" +
 	"Unadmitted\x12\x1c\n" +
 	"\tstrangers\x18\x01 \x03(\tR\tstrangers\x12\x1c\n" +

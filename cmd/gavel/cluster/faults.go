@@ -42,6 +42,9 @@ func Faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
 			}
 		}
 	}
+	for _, sentence := range status.SharedHosts {
+		all = append(all, printable.Spaced(sentence))
+	}
 	return all, statesDiffer
 }
 

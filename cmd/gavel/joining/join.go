@@ -30,6 +30,7 @@ import (
 	"gavel/internal/base/format"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/node/budget"
+	"gavel/internal/protocol/hostid"
 	"gavel/internal/protocol/poolsize"
 	"gavel/internal/protocol/profiles"
 	"gavel/internal/protocol/sizing"
@@ -84,8 +85,8 @@ builds that have an image.
 
 gavel worker --join-file does both steps in one, for containers.
 
-Workers with different --machine names validate each other, also if they run on
-one machine. Attestations then say that they share a machine.`,
+The workers of one computer join as one machine, also from containers, so they
+never validate each other. Only on a trial farm is each worker a machine.`,
 		Args: cli.WantsInvitation,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			v, err := invitation.Parse(args[0], escrow.Worker)
@@ -101,7 +102,7 @@ one machine. Attestations then say that they share a machine.`,
 	f := c.Flags()
 	f.StringVar(&n.dir, "dir", "gavel-worker", "the worker's own `DIR`, for its key, configuration and caches")
 	f.StringVar(&n.name, "name", "", "the worker's `NAME` (default: this machine's, with a part of the key's id)")
-	f.StringVar(&n.machine, "machine", "", "the machine's `NAME`; give the same to all workers on one machine (default: the worker's name)")
+	f.StringVar(&n.machine, "machine", "", "the machine's `NAME`; workers with the same name never validate each other (default: one name for each computer)")
 	f.StringVar(&n.storeSize, "store-size", "", "the `SIZE` of the worker's caches and images together, such as 100GB (default "+diskShare+" of its disk)")
 	f.StringVar(&n.sandbox, "sandbox", "", "the `KIND` of sandbox: native, or as root docker or oci (default native)")
 	f.Var(&n.price, "price", "a flat price for every build, in credits (default: a rate of 0.015 for each core-second)")
@@ -148,7 +149,6 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		Name: cmp.Or(n.name, old.Name, defaultName(key.ID)), Dir: ".", KeyFile: keyName,
 		Endpoints: v.Addresses, Cluster: cluster, Pool: v.Pool, Operator: v.Operator, Sandbox: n.sandbox, Slots: machineSlots(), StoreSize: cmp.Or(n.storeSize, diskShare),
 	}
-	c.Machine = cmp.Or(n.machine, old.Machine, c.Name)
 	if err := recoveryids.Accept(n.dir, v.Recovery); err != nil {
 		return err
 	}
@@ -157,9 +157,15 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		return err
 	}
 	defer f.Close()
-	self, err := f.Farm().Self(ctx, &gavelv1.SelfRequest{})
-	lost := joined && err == nil && !self.Known
-	if info, err := f.Info(ctx); err == nil && !joined { // without an answer, the registration is checked later
+	info, err := f.Info(ctx)
+	if err != nil {
+		return cli.NotDone("the worker has not joined", err)
+	}
+	host, _ := hostid.Read(v.Cluster) // the running worker warns
+	self, err := f.Farm().Self(ctx, &gavelv1.SelfRequest{Operator: v.Operator, Host: uint64(host)})
+	lost := joined && err == nil && !self.Known // without an answer, the join says what is wrong
+	c.Machine = cmp.Or(n.machine, old.Machine, defaultMachine(&c, host, self, isSimulated(info)))
+	if !joined {
 		advice, refused := poolsize.Misfit(info, v.Pool, v.Operator, runtime.GOOS+"/"+runtime.GOARCH)
 		if refused {
 			return cli.Refused(fmt.Errorf("the worker has not joined: %s", advice))
@@ -248,6 +254,18 @@ func (n *newcomer) key(ctx context.Context, path string, joined bool) (*keys.Sig
 		return nil, err
 	}
 	return keys.Create(path, keys.Ed25519)
+}
+
+// defaultMachine returns the machine of a worker whose owner has named none. On a real farm all workers of a computer
+// get the same machine, so that they never validate each other. On a trial farm each worker plays a machine.
+func defaultMachine(c *worker.Config, host build.Host, self *gavelv1.SelfResponse, trial bool) string {
+	switch {
+	case self.GetKnown(): // the key has joined before. Earlier releases do not answer, and took the worker's name
+		return cmp.Or(self.Machine, c.Name)
+	case trial || host == 0:
+		return c.Name
+	}
+	return cmp.Or(self.GetMachine(), hostid.Machine(host, c.Operator))
 }
 
 // defaultName returns a worker name made of the host name and a part of the key's id. The key's id makes the name

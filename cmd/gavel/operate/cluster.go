@@ -55,7 +55,7 @@ type ClusterReport struct {
 	Decides []poolsize.Decides `json:"decides"`
 	// StatesDiffer is true if two coordinators have different state hashes after the same Raft entry.
 	StatesDiffer bool `json:"states_differ"`
-	// Faults has a sentence for each fault of a coordinator; --check fails if there is one.
+	// Faults has a sentence for each fault of the farm; --check fails if there is one.
 	Faults []string `json:"faults"`
 	// Warnings has a sentence for each unsafe setting of a coordinator, and for an expiring certificate. Warnings do not
 	// fail --check.
@@ -159,10 +159,12 @@ that admits builds. Another line says what the pool can decide if results differ
 On a farm with a private pool, members also see the accounts that are not
 admitted. That is no fault. Nor is a worker that its operator does not list.
 
-Each fault has a line too. The exit status is 1 if the coordinators' states
-differ, with --check if a coordinator has any fault, and with --can-build unless
-that pool can build. With --wait it waits up to 30s for a coordinator to start,
-and as long again for these checks to pass.`,
+Each fault has a line too: a coordinator's trouble, rules that are too old for
+new builds, or workers that share a computer and can validate each other.
+
+The exit status is 1 if the coordinators' states differ, with --check if there
+is any fault, and with --can-build unless that pool can build. With --wait it
+waits up to 30s for a coordinator to start, and as long again for these checks.`,
 		Args: cli.Wants(),
 	}, observerRole, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if call.Command.Flags().Changed("can-build") {
@@ -208,7 +210,7 @@ and as long again for these checks to pass.`,
 		return cmp.Or(err, r.failure(check), r.cannotBuild(pool))
 	})
 	c.Flags().BoolVar(&wait, "wait", false, "first wait until no change is under way and the farm takes builds")
-	c.Flags().BoolVar(&check, "check", false, "end with 1 if a coordinator has any fault")
+	c.Flags().BoolVar(&check, "check", false, "end with 1 if the farm has any fault")
 	c.Flags().StringVar(&pool, "can-build", "", "end with 1 unless this `POOL` can build now")
 	return c
 }

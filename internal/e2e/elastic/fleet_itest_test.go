@@ -34,7 +34,12 @@ type process struct {
 
 func start(t *testing.T, args ...string) process {
 	t.Helper()
-	p := process{farmtest.Play(context.Background(), args...), new(farmtest.SyncBuffer)}
+	return startCommand(t, farmtest.Play(context.Background(), args...))
+}
+
+func startCommand(t *testing.T, c *exec.Cmd) process {
+	t.Helper()
+	p := process{c, new(farmtest.SyncBuffer)}
 	p.Stderr, p.SysProcAttr = p.said, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
@@ -71,10 +76,16 @@ func newFleet(t *testing.T, atOnce int) *fleet {
 	return f
 }
 
-// worker starts a worker as a container would.
+// worker starts a worker as a container would, on a computer of its own.
 func (f *fleet) worker(dir, name string) process {
 	f.T.Helper()
-	return start(f.T, "worker", "--join-file", f.invitation, "--dir", dir, "--name", name, "--grace", "10m", "--log-file", "-")
+	return f.workerOn(name, dir, name)
+}
+
+func (f *fleet) workerOn(computer, dir, name string) process {
+	f.T.Helper()
+	c := farmtest.Play(context.Background(), "worker", "--join-file", f.invitation, "--dir", dir, "--name", name, "--grace", "10m", "--log-file", "-")
+	return startCommand(f.T, farmtest.OnComputer(f.T, computer, c))
 }
 
 // workers returns all that the farm has on record, by name.

@@ -90,7 +90,10 @@ func foundAging(t *testing.T, random *rand.Rand, bucket, old bool) *agingFarm {
 	f.as(f.admin, "cluster", "status", "--wait")
 	for range 2 {
 		w := f.node("worker")
-		f.install(append(strings.Fields(f.as(f.admin, "cluster", "invite", "--worker", "--operator", "acme"))[1:], "--dir", w.dir, "--name", w.name)...)
+		join := append(strings.Fields(f.as(f.admin, "cluster", "invite", "--worker", "--operator", "acme"))[1:], "--dir", w.dir, "--name", w.name)
+		if said, err := farmtest.OnComputer(t, w.name, f.command(join...)).CombinedOutput(); err != nil {
+			t.Fatalf("gavel worker join: %v: %s", err, said)
+		}
 		f.workers = append(f.workers, f.start(w))
 	}
 	f.await()
@@ -144,7 +147,7 @@ func (f *agingFarm) start(n *agingNode) *agingNode {
 	log, err := os.OpenFile(n.dir+".log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
 	noError(f.t, err)
 	defer log.Close()
-	n.process = f.command(n.role, "--config", n.config(), "--log-file", "-")
+	n.process = farmtest.OnComputer(f.t, filepath.Base(n.dir), f.command(n.role, "--config", n.config(), "--log-file", "-"))
 	n.process.Stderr = log
 	noError(f.t, n.process.Start())
 	return n

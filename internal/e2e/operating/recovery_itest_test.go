@@ -232,7 +232,7 @@ func (m *machines) at(name string) string { return filepath.Join(m.top, name) }
 
 func (m *machines) start(name, role string) {
 	c := farmtest.Play(context.Background(), role, "--config", m.at(name+"/"+role+".json"))
-	noError(m.t, c.Start())
+	noError(m.t, farmtest.OnComputer(m.t, name, c).Start())
 	m.nodes[name] = c
 }
 

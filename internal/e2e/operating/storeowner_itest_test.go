@@ -53,7 +53,8 @@ func playSharedPrefix(t *testing.T, old string) {
 	stop := u.startCoordinator(old, "first")
 	save(t, filepath.Join(u.dir, "invitation"), u.must(old, "cluster", "invite", "--farm", "first", "--worker", "--operator", "own", "--reusable", "--at-once", "3"))
 	for i := range 3 {
-		u.start(old, "worker", "--join-file", "invitation", "--dir", fmt.Sprint("worker-", i), "--grace", "1s")
+		name := fmt.Sprint("worker-", i)
+		u.start(farmtest.OnComputer(t, name, u.command(context.Background(), old, "worker", "--join-file", "invitation", "--dir", name, "--grace", "1s")))
 	}
 	builds := []string{u.build(old, "before the upgrade")}
 	stop()
@@ -123,8 +124,7 @@ func (u prefixUsers) must(program string, args ...string) string {
 	return out
 }
 
-func (u prefixUsers) start(program string, args ...string) (stop func()) {
-	c := u.command(context.Background(), program, args...)
+func (u prefixUsers) start(c *exec.Cmd) (stop func()) {
 	noError(u.t, c.Start())
 	stop = func() {
 		_ = c.Process.Signal(syscall.SIGTERM) // it may have been stopped before
@@ -135,7 +135,7 @@ func (u prefixUsers) start(program string, args ...string) (stop func()) {
 }
 
 func (u prefixUsers) startCoordinator(program, farm string) (stop func()) {
-	stop = u.start(program, "coordinator", "--config", filepath.Join(farm, "coordinator.json"))
+	stop = u.start(u.command(context.Background(), program, "coordinator", "--config", filepath.Join(farm, "coordinator.json")))
 	farmtest.Eventually(u.t, func() bool {
 		status, _ := u.try(program, "cluster", "status", "--farm", farm, "--key", "first/keys/admin")
 		return strings.Contains(status, "group key")

@@ -75,7 +75,7 @@ workers:
   slots: 2
   # How long a worker that is stopped may take to end its builds.
   graceSeconds: 300
-  # Workers validate each other, so each gets a node of its own. Turn it off only to try the chart.
+  # The workers of one node count as one machine, so each gets a node of its own. Without this, builds still need workers on 3 nodes.
   onePerNode: true
   # Caches and images take at most three quarters of the ephemeral-storage that is requested. Running builds have the rest.
   resources:

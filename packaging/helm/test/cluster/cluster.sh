@@ -188,6 +188,15 @@ make_volumes() {
 	} | sed '1i ---' | kubectl create --validate=false -f - >/dev/null
 }
 
+# own_boot_id: writes spec.json, with which the node's containers show a boot id of the node, because a farm counts
+# workers with one id once. runc covers that file only through a hook. The hook mounts /proc once more, because a sandbox
+# can mount /proc only while the container has one in which no file is covered.
+own_boot_id() {
+	cat /proc/sys/kernel/random/uuid >boot_id
+	ctr oci spec | jq --arg id "$PWD/boot_id" 'del(.process.rlimits) | .hooks.createContainer = [{path: "/bin/sh", env: ["PATH=/usr/bin:/bin"], args: ["sh", "-ec",
+		"mkdir dev/.proc; mount -n -t proc proc dev/.proc; mount -n --bind $0 proc/sys/kernel/random/boot_id", $id]}]' >spec.json
+}
+
 # run_node NUMBER: runs in the node's own namespaces.
 run_node() {
 	hide_other_cgroups
@@ -209,7 +218,11 @@ run_node() {
 		restrict_oom_score_adj = true
 		disable_apparmor = true
 		cni = {bin_dir = "$DEBIAN/usr/lib/cni", conf_dir = "$PWD/cni"}
+		[plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc]
+		runtime_type = "io.containerd.runc.v2"
+		base_runtime_spec = "$PWD/spec.json"
 	END
+	own_boot_id
 	start "containerd$1" containerd -c containerd.toml
 	until [[ -S /run/containerd/containerd.sock ]]; do sleep 0.2; done
 	for image in "$WORK"/images/*.tar; do ctr -n k8s.io images import "$image"; done
