@@ -6,8 +6,9 @@
 //	id, err := farm.Build(ctx, report.Build)
 //	err = farm.Download(ctx, id, "out")
 //
-// A failed build is not an error: read [Report.ExitStatus]. An error of package [gavel/api/refusal] means that nothing
-// was submitted or changed. Call Close on the farm when you are done. Other common tasks:
+// Run and Wait return the report of a failed or unconfirmed build too: call [Report.Err] or [Report.ExitStatus].
+// Download refuses such a build. An error of package [gavel/api/refusal] means that nothing was submitted or changed.
+// Call Close on the farm when you are done. Other common tasks:
 //
 //   - To submit now and wait later, use [Farm.Submit] and [Farm.Wait].
 //   - To check a downloaded output, use [Farm.Verify].
@@ -46,7 +47,7 @@
 //	          run_waitreasons.go          why a build makes no progress
 //	          run_progress.go             what a build is doing now
 //	report    report.go                   the Report of a build
-//	          report_exitstatus.go        the exit status of gavel
+//	          report_exitstatus.go        a build's outcome, and the exit status of gavel for it
 //	          report_failure.go           how a failed command is explained
 //	          report_logtail.go           the lines of a failed build's log that are shown
 //	          report_failingrun.go        the failing run of a build whose results differ, and the tests that differ
@@ -65,6 +66,7 @@
 //	          download_lists.go           the paths and digests of its inputs and its result
 //	          download_sideoutputs.go     its stdout, stderr and other files that are not compared
 //	          download_unwritten.go       the list of the files that a download did not write
+//	          download_whole.go           a new or empty directory gets a whole download, or nothing
 //	compare   compare.go                  how the workers' results differ (gavel diff)
 //	          compare_firstdifference.go  the first differing file and byte, for a report
 //	          compare_manifests.go        the comparison for an account that may not read the files

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,9 +36,45 @@ func CheckTarget(dir string) error {
 	return nil
 }
 
-// Download writes a build's outputs into the directory `to`, which must be new or empty. Unverified files, such as reports, go into
-// its subdirectory not-compared. If the result was withdrawn, Download still writes it as evidence, and then returns an error.
+// Download writes the outputs of a build that has passed into the directory `to`, which must be new or empty.
+// Unverified files, such as reports, go into its subdirectory not-compared. Download writes nothing and returns an
+// error if the build has failed, lacks the confirmation that its order asked for, or has no files.
 func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
+	r, err := f.Result(ctx, id)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(r.Err(), r.CheckFiles()); err != nil {
+		return err
+	}
+	return f.DownloadUnchecked(ctx, id, to)
+}
+
+// Result returns enough of a build's report to judge the build. Unlike [Farm.Report], it saves no attestations, reads
+// no log, and waits for nothing.
+func (f *Farm) Result(ctx context.Context, id [32]byte) (*Report, error) {
+	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+	if err != nil {
+		return nil, fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
+	}
+	store, err := f.blobs()
+	if err != nil {
+		return nil, err
+	}
+	return f.readResult(ctx, store, b, true)
+}
+
+// CheckFiles returns an error if a delivered result has no file to download.
+func (r *Report) CheckFiles() error {
+	if r.hasFiles {
+		return nil
+	}
+	return fmt.Errorf("build %s has no files: nothing was written. Submit it with --output PATH for each file that you need", ShortID(r.Build))
+}
+
+// DownloadUnchecked is like Download, but it also writes the files of a failed, unconfirmed or withdrawn result, so
+// that you can examine them. Each file is still checked against its digest.
+func (f *Farm) DownloadUnchecked(ctx context.Context, id [32]byte, to string) error {
 	if err := CheckTarget(to); err != nil {
 		return err
 	}
@@ -72,7 +109,9 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 		bytes += e.Digest.Size
 	}
 	progress := &upload.Transfer{To: &f.Observer, Verb: upload.Downloading, Dir: to}
-	err = tree.Download(ctx, store, entries, to, tree.Options{Progress: progress.Show, Alone: true})
+	err = fillEmpty(to, func(stage string) error {
+		return tree.Download(ctx, store, entries, stage, tree.Options{Progress: progress.Show, Alone: true})
+	})
 	progress.End(err == nil)
 	if err = f.explainHiddenBlob(ctx, b, err); errors.Is(err, cas.ErrNotFound) {
 		return fmt.Errorf("outputs of build %s were removed from the farm's store because of the farm's --retain or --store-size limit. Submit the build again (%w)", shortid.Of(id), err)
@@ -86,9 +125,6 @@ func (f *Farm) Download(ctx context.Context, id [32]byte, to string) error {
 	}
 	for _, line := range DeadLinkLines(DeadLinks(m)) {
 		f.Tell("%s", line)
-	}
-	if len(b.WithdrawnBy) > 0 {
-		return fmt.Errorf("do not use these files: this result was withdrawn later, because challenge %x found a different result", b.WithdrawnBy)
 	}
 	return nil
 }

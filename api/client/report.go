@@ -18,6 +18,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/cas/client"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/dissent"
@@ -33,7 +34,10 @@ import (
 type Report struct {
 	Build   string `json:"build"`
 	State   string `json:"state"`
-	Verdict string `json:"verdict"`
+	Verdict string `json:"verdict"` // the farm's word on whether the machines agree, also on a failure
+	// Outcome decides the exit status; see [Report.Judge]. Conclusion is the kind of that outcome.
+	Outcome    Outcome    `json:"outcome"`
+	Conclusion Conclusion `json:"conclusion"`
 	// Status says how the delivered result's command ended: exited, signaled, timeout, out-of-memory or
 	// missing-output. Status is empty if there is no result, and "stopped" if a rate pool ended the command before
 	// its timeout; see [Farm.Finish].
@@ -57,7 +61,7 @@ type Report struct {
 	Tests          *Tests   `json:"tests,omitempty"`
 	MissingReports []string `json:"missing_reports,omitempty"`
 	// TestWarning is set if the command succeeded, but its JUnit reports show failures or no test that ran. Its first
-	// sentence states the fact, and the others the likely cause. Nobody verifies a report, so it changes no exit status.
+	// sentence states the fact, and the others the likely cause. Only a failed test changes the exit status.
 	TestWarning string `json:"test_warning,omitempty"`
 	// Warm lists the workers that used warm directories (caches kept from earlier builds). WarmOnly says that no machine
 	// built the delivered result without such directories.
@@ -162,6 +166,10 @@ type Report struct {
 	MaxPrice    int64                `json:"-"` // the most that the builder could be paid
 	Chance      uint32               `json:"-"` // if above 1, the builder is drawn among so many of the best bids
 	Commitments overview.Commitments `json:"-"` // set after the verdict
+
+	flaky      bool // the command succeeded in one run and failed in another
+	onlyCopied bool // every worker that agreed with the builder had only the result's digest
+	hasFiles   bool // the result or its side outputs have a file or a link
 }
 
 // Fine is an amount of stake that a worker lost.
@@ -270,7 +278,9 @@ func NewReport(b *gavelv1.Build) *Report {
 	if r.Stopped() {
 		r.Contradicted, r.Delivered, r.Reason = false, false, stopReason(b)
 	}
-	if b.Verdict != build.Unsampled.String() && assured.Of(b).Verdict == assurance.Unsampled {
+	r.flaky = len(dissent.Failing(b)) > 0 && slices.ContainsFunc(dissent.RunsOf(b), func(run dissent.Run) bool { return !run.Failed() })
+	r.onlyCopied = b.Verdict != build.Unsampled.String() && assured.Of(b).Verdict == assurance.Unsampled
+	if r.onlyCopied {
 		r.Reason = sentences(r.Reason, "No other machine rebuilt the result: the other workers had only its digest, not its files")
 	}
 	r.noteWarm(b)
@@ -280,6 +290,7 @@ func NewReport(b *gavelv1.Build) *Report {
 	if !b.House {
 		r.Price, r.Payment, r.Reference, r.Auctioneer = &b.Price, &b.Payment, &b.Reference, &b.Auctioneer
 	}
+	r.SetOutcome(r.Judge())
 	return r
 }
 
@@ -313,47 +324,62 @@ func SHA256(sum []byte) digest.Digest {
 	return digest.NewDigestFromBytes(digest.SHA256, sum)
 }
 
+// readResult creates the report of a build, as far as its outcome needs it. It writes nothing. If withOutputs is true,
+// it fetches the output list and the test reports.
+func (f *Farm) readResult(ctx context.Context, store *client.Client, b *gavelv1.Build, withOutputs bool) (r *Report, err error) {
+	r = NewReport(b)
+	var beside sync.WaitGroup // fetches the overview in parallel with the other calls
+	beside.Go(func() { r.Overview = f.overviewOf(ctx, b) })
+	if withOutputs && r.Delivered {
+		err = r.readOutputs(ctx, store, b)
+	}
+	beside.Wait()
+	if err != nil {
+		return nil, f.explainHiddenBlob(ctx, b, err)
+	}
+	r.Tell(b)
+	r.SetOutcome(r.Judge())
+	return r, nil
+}
+
+// readOutputs adds what follows from the delivered result's lists of files.
+func (r *Report) readOutputs(ctx context.Context, store *client.Client, b *gavelv1.Build) error {
+	delivered, err := readManifest(ctx, store, b.Manifest, b.ManifestBytes)
+	if err != nil {
+		return err
+	}
+	streams, files, err := readAnnex(ctx, store, b)
+	if err != nil {
+		return err
+	}
+	r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regularFiles(delivered.Outputs)...), regularFiles(files), streams
+	r.hasFiles = slices.ContainsFunc(slices.Concat(delivered.Outputs, files), func(o build.Output) bool { return o.Type != build.OutputDir })
+	if len(b.Annex) > 0 {
+		r.Tests, r.MissingReports = readTests(ctx, store, files), undelivered(storedAction(ctx, store, b).NotCompared(), &build.Manifest{Outputs: files})
+		r.TestWarning = r.testWarning()
+	}
+	r.MissingOutputs = missingOutputs(ctx, store, b, delivered)
+	r.Command = commandNotFound(ctx, store, b)
+	r.DeadLinks = DeadLinks(delivered)
+	return r.noteGuessable(ctx, store, delivered)
+}
+
 // Gather creates the report of a settled build. It fetches the output list, saves the attestations, and explains
 // why results differ. It waits up to `wait` for attestations and results that are not available yet.
 func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) (*Report, error) {
-	r := NewReport(b)
 	store, err := f.blobs()
 	if err != nil {
 		return nil, err
 	}
-	var beside sync.WaitGroup // fetches the overview in parallel with the other calls
-	defer beside.Wait()
-	beside.Go(func() { r.Overview = f.overviewOf(ctx, b) })
 	me, err := f.self.accountFor(ctx, b)
 	if err != nil {
 		return nil, err
 	}
-	if !me.owns(b) && (f.atWorker || me.worksOn(b)) { // the caller is only a worker of the build, so may not read outputs or attestations
-		r.Tell(b)
-		return r, nil
+	onlyWorker := !me.owns(b) && (f.atWorker || me.worksOn(b)) // such a caller may not read outputs or attestations
+	r, err := f.readResult(ctx, store, b, !onlyWorker)
+	if err != nil || onlyWorker {
+		return r, err
 	}
-	var delivered *build.Manifest
-	if r.Delivered {
-		if delivered, err = readManifest(ctx, store, b.Manifest, b.ManifestBytes); err != nil {
-			return nil, f.explainHiddenBlob(ctx, b, err)
-		}
-		streams, files, err := readAnnex(ctx, store, b)
-		if err != nil {
-			return nil, f.explainHiddenBlob(ctx, b, err)
-		}
-		r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regularFiles(delivered.Outputs)...), regularFiles(files), streams
-		if len(b.Annex) > 0 {
-			r.Tests, r.MissingReports = readTests(ctx, store, files), undelivered(storedAction(ctx, store, b).NotCompared(), &build.Manifest{Outputs: files})
-			r.TestWarning = r.testWarning()
-		}
-		r.MissingOutputs = missingOutputs(ctx, store, b, delivered)
-		r.Command = commandNotFound(ctx, store, b)
-		r.DeadLinks = DeadLinks(delivered)
-		if err := r.noteGuessable(ctx, store, delivered); err != nil {
-			return nil, f.explainHiddenBlob(ctx, b, err)
-		}
-	}
-	r.Tell(b)
 	disputed := len(dissent.Failing(b)) > 0 && !r.Stopped()
 	if r.Failed() && !disputed {
 		r.explainLog(ctx, f, b, b.Status)

@@ -30,7 +30,7 @@ type FailingRun struct {
 	// Differences compares the run's JUnit reports with those of another result. It is nil unless both have reports.
 	Differences *TestDifferences `json:"differences,omitempty"`
 
-	// Delivered says that the farm has delivered the run's result, so Farm.Download gets the reports.
+	// Delivered says that the farm has delivered the run's result, so Farm.DownloadUnchecked gets the reports.
 	Delivered bool `json:"-"`
 	// Files has the run's reports, unless Delivered is true.
 	Files []dissent.File `json:"-"`

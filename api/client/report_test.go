@@ -11,7 +11,7 @@ import (
 	"gavel/internal/testkit/samples"
 )
 
-func TestExitCode(t *testing.T) {
+func TestExitStatusFollowsTheVerdictAndTheCommand(t *testing.T) {
 	for _, c := range []struct {
 		verdict, status string
 		code            uint32
@@ -20,10 +20,11 @@ func TestExitCode(t *testing.T) {
 		{"agreed", "exited", 0, 0, 0}, {"judged", "exited", 0, 0, 0}, {"unsampled", "exited", 0, 0, 0},
 		{"agreed", "exited", 7, 1, 1}, {"judged", "exited", 1, 1, 1}, {"unsampled", "exited", 1, 1, 1},
 		{"agreed", "timeout", 0, 1, 1}, {"agreed", "out-of-memory", 0, 1, 1}, {"agreed", "missing-output", 0, 1, 1}, {"agreed", "signaled", 0, 1, 1},
-		{"non-deterministic", "exited", 0, 3, 0}, {"environment-dependent", "exited", 0, 3, 0}, {"unverified", "", 0, 3, 0}, {"too-few", "", 0, 3, 0},
-		{"failed", "", 0, 3, 0}, {"cancelled", "", 0, 3, 0}, {"expired", "", 0, 3, 0}, {"no-bids", "", 0, 3, 0}, {"", "", 0, 3, 0},
+		{"non-deterministic", "exited", 0, 3, 0}, {"environment-dependent", "exited", 0, 3, 0}, {"non-deterministic", "exited", 1, 1, 1},
+		{"unverified", "", 0, 3, 3}, {"too-few", "", 0, 3, 3}, {"agreed", "", 0, 3, 3},
+		{"failed", "", 0, 3, 3}, {"cancelled", "", 0, 3, 3}, {"expired", "", 0, 3, 3}, {"no-bids", "", 0, 3, 3}, {"", "", 0, 3, 3},
 	} {
-		r := NewReport(&gavelv1.Build{Verdict: c.verdict, Status: c.status, ExitCode: c.code})
+		r := NewReport(&gavelv1.Build{State: "settled", Verdict: c.verdict, Status: c.status, ExitCode: c.code, Delivered: c.status != ""})
 		if got, warned := r.ExitStatus(false), r.ExitStatus(true); got != c.want || warned != c.warned {
 			t.Errorf("%s, %s %d: exit status %d and with warn %d, want %d and %d", c.verdict, c.status, c.code, got, warned, c.want, c.warned)
 		}

@@ -33,30 +33,14 @@ func dependences(b *gavelv1.Build) []Dependence {
 	return out
 }
 
-// dependsOnEnvironment reports whether a validator found that the result depends on the environment, or differs between runs
-// even in the same environment.
+// dependsOnEnvironment reports whether a validator found that the result depends on the environment.
 func (r *Report) dependsOnEnvironment() bool {
-	for _, s := range r.Varying() {
-		switch s.Finding {
-		case build.FindDepends.String(), build.FindTogether.String(), build.FindUnstable.String():
-			return true
-		}
-	}
-	return false
+	return r.found(build.FindDepends) || r.found(build.FindTogether)
 }
 
-// variationInconclusive reports whether validators were asked to vary the environment, but none could tell whether the
-// environment affects the result.
-func (r *Report) variationInconclusive() bool {
-	if len(r.Varied) == 0 || r.dependsOnEnvironment() {
-		return false
-	}
-	for _, s := range r.Varying() {
-		if s.Finding == build.FindSame.String() {
-			return false
-		}
-	}
-	return true
+// found reports whether a validator that varied the environment has this finding.
+func (r *Report) found(finding build.Finding) bool {
+	return slices.ContainsFunc(r.Varying(), func(s Seat) bool { return s.Finding == finding.String() })
 }
 
 // Varying returns the validators and panel members if the build asked them to vary the environment, and nil
@@ -80,7 +64,7 @@ func (r *Report) explainVaried() {
 	for _, d := range r.DependsOn {
 		on = append(on, fmt.Sprintf("%s (%s)", DimensionWords[d.Dimension], d.Dimension))
 	}
-	unstable := slices.ContainsFunc(r.Varying(), func(s Seat) bool { return s.Finding == build.FindUnstable.String() })
+	unstable := r.found(build.FindUnstable)
 	switch {
 	case len(on) > 0 && unstable:
 		r.Reason = sentences(r.Reason, "some validators found that the result depends on "+strings.Join(on, ", ")+", and others got different results in the same environment")

@@ -46,7 +46,7 @@ func TestReportsAndLimits(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1", "--private", "--workers", "3")
 	const junit = `echo "<testsuite time='$(date +%N)'><testcase name='a'/><testcase name='b'><failure/></testcase></testsuite>" >junit.xml`
-	r := f.Submit(junit+"; echo 1 >out", "--report", "junit.xml", "--report", "absent").Report(client.ExitDone)
+	r := f.Submit(junit+"; echo 1 >out", "--report", "junit.xml", "--report", "absent").Report(client.ExitFailed)
 	if r.Verdict != "agreed" || r.Tests == nil || r.Tests.Total != 2 || !slices.Equal(r.Tests.Failing, []string{"b"}) || !slices.Equal(r.MissingReports, []string{"absent"}) {
 		t.Errorf("a build with a report: %+v", r)
 	}

@@ -130,7 +130,7 @@ func (f *runFlags) run(ctx context.Context, c *cobra.Command, line bazelcall.Lin
 	if err != nil {
 		return cli.Refused(errors.New("the program bazel is not in the PATH: install Bazel, or Bazelisk under that name"))
 	}
-	b := &bazelcall.Bazel{Program: program, Line: line, Stdin: c.InOrStdin(), Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
+	b := &bazelcall.Bazel{Program: program, Line: line, Stdin: c.InOrStdin(), Stdout: cli.Underlying(c.OutOrStdout()), Stderr: c.ErrOrStderr()}
 	if !line.Builds() {
 		return exitAs(b.PassOn(ctx))
 	}

@@ -1,6 +1,7 @@
 package builds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,27 +19,27 @@ import (
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/placing"
-	"gavel/internal/base/shortid"
 )
 
 func DownloadCommand() *cobra.Command {
 	var to, inputs string
+	var unverified onUnverified
 	c := connect.Command(&cobra.Command{
 		Use:   "download (BUILD | JOB) (-o DIR | --inputs DIR)",
 		Short: "fetch the outputs of a build, or its inputs",
 		Long: `Writes the outputs of a build into the directory DIR. They replace files of the
 same names, and other files stay. gavel first saves a copy of a file, unless the
 build got its content or gavel wrote it. A file that changes during the download
-stays, and the exit status is then 1. The files of a failed command need a new
-or empty DIR. gavel submit --download builds and fetches in one step.
+stays. gavel submit --download builds and fetches in one step.
 
   gavel download test/gcc -o out
   gavel download 5f2c91aa --farm farm --inputs inputs
 
 ` + jobnames.Help + `
 
-Every file is checked against its digest. Nothing is written outside of DIR.
-Reports go to DIR/not-compared: no other machine confirms them.
+Every file is checked against its digest. Reports go to DIR/not-compared. The
+exit status is that of gavel submit, and at least 1 if there are no files or one
+stays. A failed or unverified build needs an empty DIR, and replaces nothing.
 
 --inputs writes all that gavel rebuild needs without the farm: the action, its
 command, the input files, the image and the attestations, in an OCI layout. It
@@ -51,6 +52,9 @@ file has their commands and environment, so only you can read it.`,
 		if to == "" && inputs == "" {
 			return cli.Usage("the target directory is missing: give -o DIR, such as -o . for this directory, or --inputs DIR")
 		}
+		if err := unverified.check(); err != nil {
+			return err
+		}
 		others, _ := os.ReadDir(to) // CheckTarget explains an error
 		if to != "" && len(others) == 0 {
 			if err := client.CheckTarget(to); err != nil {
@@ -59,45 +63,18 @@ file has their commands and environment, so only you can read it.`,
 		}
 		return jobnames.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			call.Term.Watch(f)
-			var beside *occupiedDir
-			var err error
+			d := &download{farm: f, id: id, dir: to, warn: unverified.warn()}
 			if len(others) > 0 {
-				if beside, err = readOccupied(ctx, f, id, to); err != nil {
+				declared, err := f.DeclaredOutputs(ctx, id)
+				if err != nil {
 					return err
 				}
+				d.occupied = placing.NewDownloadTarget(to, declared)
 			}
-			if inputs != "" {
-				if err := f.DownloadInputs(ctx, id, inputs); err != nil {
-					return err
-				}
-			}
-			var unwritten []client.Unwritten
-			if beside != nil {
-				unwritten, err = beside.download(ctx, f, id)
-			} else if to != "" {
-				err = downloadIntoEmpty(ctx, f, id, to)
-			}
-			if err != nil {
-				return err
-			}
-			err = f.RefreshAttestations(ctx, id)
-			if ctx.Err() != nil {
-				return ctx.Err()
-			} else if err != nil && !errors.Is(err, fs.ErrPermission) { // the farm's directory may be another user's
-				f.Tell("%v", err)
-			}
-			kept := placing.ChangedError(unwritten)
-			if !call.JSON {
-				return kept
-			}
-			report, err := f.Report(ctx, id)
-			if err != nil {
-				return errors.Join(kept, err)
-			}
-			report.NotWritten = unwritten
-			return errors.Join(kept, reportPrinter{report}.print(call.Term, true))
+			return d.run(ctx, call, inputs)
 		})
 	})
+	unverified.add(c)
 	c.Flags().StringVarP(&to, "output", "o", "", "write the outputs to `DIR`")
 	c.Flags().StringVar(&inputs, "inputs", "", "write the inputs and the attestations to `DIR`")
 	return c
@@ -113,55 +90,113 @@ func withStage(use func(stage string) error) error {
 	return use(stage)
 }
 
-// downloadIntoEmpty writes a build's result into a new or empty directory. It records the files, so that the next
-// download replaces them without saving copies.
-func downloadIntoEmpty(ctx context.Context, f *client.Farm, id [32]byte, dir string) error {
-	if err := f.Download(ctx, id, dir); err != nil {
+// download is one call of gavel download.
+type download struct {
+	farm     *client.Farm
+	id       [32]byte
+	dir      string          // for the outputs; empty if only the inputs are wanted
+	occupied *placing.Target // nil unless dir has files already
+	warn     bool
+
+	unwritten []client.Unwritten
+}
+
+// run writes the outputs and the inputs, and prints the report if --json asks for it.
+func (d *download) run(ctx context.Context, call *connect.Call, inputs string) error {
+	var shortfall error
+	if d.dir != "" {
+		result, err := d.farm.Result(ctx, d.id)
+		if err != nil {
+			return err
+		}
+		shortfall = d.writeOutputs(ctx, result)
+	}
+	if inputs != "" {
+		if err := d.farm.DownloadInputs(ctx, d.id, inputs); err != nil {
+			if shortfall != nil {
+				d.farm.Tell("%v", shortfall)
+			}
+			return err
+		}
+	}
+	err := d.farm.RefreshAttestations(ctx, d.id)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	} else if err != nil && shortfall == nil && !errors.Is(err, fs.ErrPermission) { // the farm's directory may be another user's
+		d.farm.Tell("%v", err)
+	}
+	if !call.JSON {
+		return shortfall
+	}
+	report, err := d.farm.Report(ctx, d.id)
+	if err != nil {
+		return cmp.Or(shortfall, err)
+	}
+	report.NotWritten = d.unwritten
+	return cmp.Or(reportPrinter{report}.print(call.Term, true), shortfall)
+}
+
+// writeOutputs writes a build's files. It returns an error unless the build has passed and all its files are in place.
+func (d *download) writeOutputs(ctx context.Context, result *client.Report) error {
+	code := result.ExitStatus(d.warn)
+	fail := func(consequence string) error {
+		return &cli.Exit{Code: code, Err: fmt.Errorf("%w. %s", result.Err(), consequence)}
+	}
+	switch {
+	case result.Outcome == client.OutcomeUnfinished:
+		return fail(fmt.Sprintf("Nothing was written. To wait for the result, run `gavel wait %s%s`", client.ShortID(result.Build), d.farm.Again()))
+	case code != client.ExitDone && result.CheckFiles() != nil:
+		return fail("It has no files to write")
+	case result.CheckFiles() != nil:
+		return result.CheckFiles()
+	case code != client.ExitDone && d.occupied != nil:
+		return fail(fmt.Sprintf("Nothing was written, because %s is not empty. To examine the files, run `%s`", d.dir, placing.FetchCommand(d.farm, result)))
+	}
+	write := d.intoEmpty
+	if d.occupied != nil {
+		write = d.besideOthers
+	}
+	if err := write(ctx, result); err != nil {
 		return err
 	}
-	if entries, err := f.ListResult(ctx, id); err == nil { // the download is complete without a record
-		placing.NoteDownload(dir, entries)
+	if code != client.ExitDone {
+		return fail(fmt.Sprintf("Its files are in %s: examine them, but do not publish them", d.dir))
+	}
+	if err := result.Err(); err != nil {
+		d.farm.Tell("warning: %v", err)
+	}
+	return placing.ChangedError(d.unwritten)
+}
+
+// intoEmpty writes a build's result into a new or empty directory. It records the files, so that the next download
+// replaces them without saving copies.
+func (d *download) intoEmpty(ctx context.Context, _ *client.Report) error {
+	if err := d.farm.DownloadUnchecked(ctx, d.id, d.dir); err != nil {
+		return err
+	}
+	if entries, err := d.farm.ListResult(ctx, d.id); err == nil { // the download is complete without a record
+		placing.NoteDownload(d.dir, entries)
 	}
 	return nil
 }
 
-// occupiedDir is a download's target directory that already contains files.
-type occupiedDir struct {
-	path   string
-	target *placing.Target
-}
-
-func readOccupied(ctx context.Context, f *client.Farm, id [32]byte, dir string) (*occupiedDir, error) {
-	declared, err := f.DeclaredOutputs(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	return &occupiedDir{path: dir, target: placing.NewDownloadTarget(dir, declared)}, nil
-}
-
-// download is like Farm.Download, but for a directory that already contains files. It writes nothing unless the build's
-// command succeeded, and the whole result has arrived and is still valid. It returns the outputs that it did not write.
-func (d *occupiedDir) download(ctx context.Context, f *client.Farm, id [32]byte) (unwritten []client.Unwritten, err error) {
-	report, err := f.Report(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	if report.Failed() {
-		return nil, cli.Refused(fmt.Errorf("the command of build %s has failed, so its files do not replace those in %s: nothing was written. Choose a new or empty directory with -o", shortid.Of(id), d.path))
-	}
-	err = withStage(func(stage string) error {
+// besideOthers writes a build's result into a directory that has files. It writes nothing until the whole result has
+// arrived.
+func (d *download) besideOthers(ctx context.Context, report *client.Report) error {
+	f, id := d.farm, d.id
+	return withStage(func(stage string) error {
 		results, err := placing.Stage(ctx, f, id, stage)
 		if err != nil {
-			return fmt.Errorf("nothing was written to %s: %w", d.path, err)
+			return fmt.Errorf("nothing was written to %s: %w", d.dir, err)
 		}
-		d.target.FetchInputs(ctx, f, report)
-		left, err := d.target.Add(results)
+		d.occupied.FetchInputs(ctx, f, report)
+		left, err := d.occupied.Add(results)
 		if line := left.Copies.Line(""); line != "" {
 			f.Tell("%s", line)
 		}
-		unwritten = left.Unwritten("", placing.FetchCommand(f, report))
+		d.unwritten = left.Unwritten("", placing.FetchCommand(f, report))
 		if err != nil {
-			for _, u := range unwritten {
+			for _, u := range d.unwritten {
 				f.Tell("%s", placing.Describe(u))
 			}
 			return err
@@ -173,13 +208,10 @@ func (d *occupiedDir) download(ctx context.Context, f *client.Farm, id [32]byte)
 			}
 		}
 		if len(paths) > 0 {
-			f.Tell("wrote %s to %s (%s)", words.Paths(paths), d.path, report.Verdict)
-		} else if len(unwritten) == 0 {
-			f.Tell("the build has no output files")
+			f.Tell("wrote %s to %s (%s)", words.Paths(paths), d.dir, report.Verdict)
 		}
 		return nil
 	})
-	return unwritten, err
 }
 
 // declaredBy returns the paths of an order's outputs and reports, spelled as in the build's result. It cleans the

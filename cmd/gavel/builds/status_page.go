@@ -13,7 +13,6 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/cilog"
 	"gavel/cmd/gavel/internal/console"
-	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/diff"
@@ -69,17 +68,11 @@ func (r reportPrinter) writeOneProcessor(term *cli.Terminal) {
 // write prints the full report as text.
 func (r reportPrinter) write(term *cli.Terminal) error {
 	colour := cli.Yellow
-	switch r.ExitStatus(false) {
-	case client.ExitDone:
+	switch outcome := r.Judge(); {
+	case outcome.Conclusion() == client.ConclusionFailed:
+		colour = cli.Red
+	case outcome.ExitStatus(false) == client.ExitDone && r.TestWarning == "":
 		colour = cli.Green
-	case client.ExitFailed, client.ExitUnexpected:
-		colour = cli.Red
-	}
-	if r.WithdrawnBy != "" || colour == cli.Green && r.Overview != nil && r.Overview.Outcome == overview.Failed { // a shift exits with 0
-		colour = cli.Red
-	}
-	if colour == cli.Green && r.TestWarning != "" {
-		colour = cli.Yellow
 	}
 	term.Print("%s  %s", term.Paint(colour, r.headline()), r.Build)
 	if r.Reason != "" {
@@ -396,18 +389,23 @@ func inOrder(all []string, some map[string]bool) []string {
 	return out
 }
 
-// headline returns the first word of a report.
+// headline returns the first word of a report. It is the farm's verdict, unless that would mislead.
 func (r reportPrinter) headline() string {
-	switch {
-	case r.Verdict == "":
+	switch outcome := r.Judge(); {
+	case outcome == client.OutcomeUnfinished:
 		return r.State
-	case r.Stopped():
-		return r.Status
-	case r.Failed() && r.ExitStatus(false) == client.ExitFailed:
+	case outcome == client.OutcomeStopped, outcome == client.OutcomeWithdrawn:
+		return string(outcome)
+	case outcome.Conclusion() == client.ConclusionFailed:
 		return "FAILED"
+	case outcome.ExitStatus(false) != client.ExitDone && slices.Contains(passingVerdicts, r.Verdict):
+		return build.Unverified.String()
 	}
 	return r.Verdict
 }
+
+// passingVerdicts are the farm's verdicts that a reader takes for a success.
+var passingVerdicts = []string{build.Agreed.String(), build.Judged.String(), build.Unsampled.String()}
 
 // writeLogEnd shows the error that a failed command printed, or else its last lines.
 func (r reportPrinter) writeLogEnd(term *cli.Terminal) {

@@ -27,7 +27,7 @@ type SubmitFlags struct {
 	download     bool
 	worth        cli.Credits
 	valueAtRisk  cli.Credits
-	onUnverified string
+	onUnverified onUnverified
 	receipt      string
 	Image        string
 	Env          []string
@@ -141,7 +141,7 @@ func (f *SubmitFlags) addMarket(c *cobra.Command) {
 	flags.Uint32("validators", client.DefaultValidators, "how many other machines repeat the build to check it")
 	flags.String("verify", "100%", "the chance that other machines repeat the build, such as 5%, or never")
 	flags.StringVar(&f.receipt, "receipt", "", "save the farm's signed receipt in `FILE`; to check later that the build is in the log, run gavel audit --receipt")
-	flags.StringVar(&f.onUnverified, "on-unverified", "fail", "the exit status if the result is not verified: fail (3) or warn (0)")
+	f.onUnverified.add(c)
 	flags.StringArrayVar(&f.Env, "env", nil, "set an environment variable, as `K=V`; repeat it for more")
 	flags.String("memory", "", "how much memory the command may use, such as 4GiB (default 2GiB)")
 	flags.Duration("expect-time", 0, "how long you expect the command to run; sellers charge for this time (default: the time of your earlier builds)")

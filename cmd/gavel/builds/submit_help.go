@@ -45,15 +45,15 @@ the farm too, so make builds them again.
 
 Each --report is a file or directory that is kept and not compared, so it may
 hold times. COMMAND need not make it. Of JUnit reports, *.xml, gavel shows the
-counts and the failing tests. It warns if COMMAND succeeds with a report that
-has failures or no tests.
+counts and the failing tests. A failed test fails the build, whatever COMMAND's
+exit status is. gavel warns if a report has no tests.
 
 What COMMAND writes counts as --memory. With --disk it goes to the worker's disk
 instead.
 
 With --warm each worker keeps a tool's cache, below /tmp, for your next builds
 in the same image. Nobody verifies a cache, so a result that was only built warm
-fails gavel verify --strict until gavel confirm has built it cold.
+fails gavel verify until gavel confirm has built it cold.
 
 These files in DIR are not uploaded:
   - what a file .gavelignore names, in DIR or below; its syntax is that of
@@ -153,11 +153,13 @@ Exit status:
   0  the result is verified (or was not chosen by --verify), and the command
      succeeded
   1  the command failed, hit its timeout, ran out of memory or did not make an
-     output, and all results agree on that; or --vary found that the result
-     depends on the environment; or --download could not write a result
+     output; or a JUnit report has a failed test; or --vary found that the
+     result depends on the environment; or a challenge has withdrawn the
+     result; or --download could not write a result
   2  wrong usage, or refused before anything ran
-  3  not verified, or --vary could vary nothing (0 with --on-unverified warn,
-     unless more machines contradict the result than confirm it)
+  3  not verified, or --vary could vary nothing. --on-unverified warn gives 0
+     instead, but only if the command succeeded on every machine, the farm has
+     delivered its result, and --expect has no objection
   4  no farm answers
   5  verified and succeeded, but an output is not what --expect says
   130  interrupted, such as by Ctrl-C. A build that was submitted goes on, and the

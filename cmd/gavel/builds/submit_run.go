@@ -47,8 +47,8 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 
 // conclude writes a build's result if --download asks for that, prints the report, and returns the exit status.
 func (f *SubmitFlags) conclude(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, report *client.Report) error {
-	code := f.ExitStatus(report)
-	usable := code == client.ExitDone && placing.Usable(report) && len(order.Action.Outputs) > 0
+	code := report.ExitStatus(f.onUnverified.warn())
+	usable := code == client.ExitDone && len(order.Action.Outputs) > 0
 	var unplaced error
 	if f.download {
 		report.NotWritten, unplaced = f.placeResult(ctx, term, farm, order, report, usable)
@@ -69,8 +69,6 @@ func (f *SubmitFlags) conclude(ctx context.Context, term *cli.Terminal, farm *cl
 		return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("interrupted before the result was written")}
 	case unplaced != nil:
 		return &cli.Exit{Code: Worst(code, cli.StatusOf(unplaced)), Err: unplaced}
-	case f.download && code == client.ExitDone && !placing.Usable(report):
-		return &cli.Exit{Code: client.ExitUnverified, Err: errors.New("the build has no outputs to write")}
 	case code != client.ExitDone:
 		return &cli.Exit{Code: code}
 	}
@@ -153,9 +151,6 @@ func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *clien
 	w.end(nil)
 	return nil, Undecided(ctx, farm, hex.EncodeToString(w.id[:]), err)
 }
-
-// ExitStatus returns the exit status of gavel submit for a report, as --on-unverified demands.
-func (f *SubmitFlags) ExitStatus(r *client.Report) int { return r.ExitStatus(f.onUnverified == "warn") }
 
 // announce shows a build that the farm has accepted, and saves its receipt.
 func (f *SubmitFlags) announce(ctx context.Context, term *cli.Terminal, farm *client.Farm, placed *client.Placed) {

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -22,16 +21,8 @@ import (
 // the farm.
 const waitedAtOnce = 64
 
-// badness lists the exit statuses of gavel submit, from best to worst.
-var badness = []int{client.ExitDone, client.ExitUnexpected, client.ExitFailed, client.ExitUnverified, client.ExitUsage, client.ExitNoFarm, client.ExitInterrupted}
-
-// Worst returns the worse of two exit statuses.
-func Worst(a, b int) int {
-	return badness[max(slices.Index(badness, a), slices.Index(badness, b), 0)]
-}
-
 func WaitCommand() *cobra.Command {
-	var onUnverified string
+	var unverified onUnverified
 	var timeout time.Duration
 	var voice console.Voice
 	c := connect.Command(&cobra.Command{
@@ -62,8 +53,8 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 			return nil
 		},
 	}, connect.Requester, "print one line of JSON for each build, as status --json does", func(ctx context.Context, call *connect.Call) error {
-		if onUnverified != "fail" && onUnverified != "warn" {
-			return cli.Usage("--on-unverified %q: want fail or warn", onUnverified)
+		if err := unverified.check(); err != nil {
+			return err
 		}
 		limited := call.Command.Flags().Changed("timeout")
 		if limited && timeout <= 0 {
@@ -88,11 +79,11 @@ It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
 		}
 		term := voice.Terminal(call.Command, call.JSON)
 		term.Quiet = !voice.Steps(call.JSON)
-		return waitFor(ctx, f, term, &voice, ids, call.JSON, onUnverified == "warn")
+		return waitFor(ctx, f, term, &voice, ids, call.JSON, unverified.warn())
 	})
 	voice.AddFlags(c)
 	c.Flags().DurationVar(&timeout, "timeout", 0, "how long to wait at most, such as 30m (default: no limit)")
-	c.Flags().StringVar(&onUnverified, "on-unverified", "fail", "the exit status if a result is not verified: fail (3) or warn (0)")
+	unverified.add(c)
 	return c
 }
 

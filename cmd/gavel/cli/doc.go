@@ -11,6 +11,7 @@
 //	flags_invitation.go   the argument that is an invitation
 //	flags_mistyped.go     hints for a mistyped command, flag or duration
 //	flags_names.go        checks of names
+//	output.go             standard output remembers a failed write
 //	terminal.go           output to a terminal or a pipe
 //	terminal_progress.go  the line that shows progress
 //	terminal_wrap.go      text is wrapped to the terminal's width

@@ -45,7 +45,7 @@ func NewTerminal(c *cobra.Command) *Terminal {
 }
 
 func IsTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
+	f, ok := Underlying(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 

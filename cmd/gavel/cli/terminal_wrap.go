@@ -25,7 +25,7 @@ const (
 // Columns returns the width of the terminal w in columns. It returns 0 if w is not a terminal, which turns line
 // wrapping off.
 func Columns(w io.Writer) int {
-	f, ok := w.(*os.File)
+	f, ok := Underlying(w).(*os.File)
 	if !ok || !IsTerminal(w) {
 		return 0
 	}

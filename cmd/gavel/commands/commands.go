@@ -55,9 +55,13 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	root := Root()
 	root.SetArgs(args)
-	root.SetOut(stdout)
+	out := cli.NewOutput(stdout)
+	root.SetOut(out)
 	root.SetErr(stderr)
 	command, err := root.ExecuteContextC(ctx)
+	if lost := out.Err(); lost != nil {
+		err = withLostOutput(err, lost)
+	}
 	if err == nil {
 		return client.ExitDone
 	}
@@ -73,6 +77,20 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		}
 	}
 	return e.Code
+}
+
+// withLostOutput returns the error of a command whose standard output could not be written. err is the command's own
+// error, or nil. A command that has failed for another reason keeps its exit status.
+func withLostOutput(err, lost error) error {
+	e := &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("the output is incomplete: %w", lost)}
+	if own, ok := errors.AsType[*cli.Exit](err); ok {
+		e.Code = own.Code
+		if errors.Is(own, lost) {
+			return own
+		}
+		e.Err = errors.Join(own.Err, e.Err)
+	}
+	return e
 }
 
 func Root() *cobra.Command {

@@ -98,7 +98,7 @@ func (p *demoPlace) download(ctx context.Context, f *client.Farm, id [32]byte, b
 		return nil
 	}
 	to := filepath.Join(p.scratch, "downloads", b.report.Build)
-	if err := f.Download(ctx, id, to); err != nil {
+	if err := f.DownloadUnchecked(ctx, id, to); err != nil {
 		return err
 	}
 	for _, o := range b.report.Outputs {

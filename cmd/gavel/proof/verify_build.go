@@ -66,7 +66,7 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 		s.today = nil // the farm finds steps by their outputs
 		return s.check(ctx, name+", which has no output")
 	}
-	if err := n.Farm.Download(ctx, n.ID, dir); err != nil {
+	if err := n.Farm.DownloadUnchecked(ctx, n.ID, dir); err != nil {
 		return nil, err
 	}
 	today, asked := s.today, map[string]bool{}

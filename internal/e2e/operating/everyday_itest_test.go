@@ -236,7 +236,7 @@ func TestSubmitPutsItsOutputsInPlace(t *testing.T) {
 	submit(client.ExitFailed, "mkdir out; echo three >out/app; echo why >log; false")
 	var newest []client.Recent
 	f.Ask(&newest, "status")
-	f.Cli(client.ExitUsage, "download", newest[0].Build, "-o", dir)
+	f.Cli(client.ExitFailed, "download", newest[0].Build, "-o", dir)
 	f.Cli(client.ExitDone, "download", newest[1].Build, "-o", dir)
 	has(t, filepath.Join(dir, "out", "app"), "two")
 	has(t, filepath.Join(dir, "log"), "why")

@@ -22,10 +22,10 @@ import (
 func rowFiles(t *testing.T, f *farmtest.Farm, id string) (good, left string) {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "out")
-	f.Cli(client.ExitDone, "download", id, "--key", filepath.Join(f.Dir, "keys", "local"), "-o", out)
+	code, _, said := farmtest.Call(t.Context(), "download", id, "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "local"), "-o", out)
 	ends, err := os.ReadFile(filepath.Join(out, "ends"))
 	if err != nil {
-		t.Fatal(err)
+		t.Fatal(err, said)
 	}
 	for line := range strings.Lines(string(ends)) {
 		row, end, _ := strings.Cut(line, " ")
@@ -35,6 +35,9 @@ func rowFiles(t *testing.T, f *farmtest.Farm, id string) (good, left string) {
 		} else {
 			left = path
 		}
+	}
+	if left == "" && code != client.ExitDone || left != "" && code != client.ExitFailed {
+		t.Errorf("gavel download ends with %d for the rows\n%s%s", code, ends, said)
 	}
 	return good, left
 }

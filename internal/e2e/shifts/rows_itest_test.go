@@ -131,7 +131,9 @@ func TestAnOddRowCostsOnlyItself(t *testing.T) {
 	}
 	f.Audits()
 	out, inputs := filepath.Join(t.TempDir(), "out"), filepath.Join(t.TempDir(), "inputs")
-	f.Cli(client.ExitDone, "download", flaky.build, "--key", key, "-o", out)
+	if code, _, said := farmtest.Call(t.Context(), "download", flaky.build, "--farm", f.Dir, "--key", key, "-o", out); code != client.ExitUnverified && code != client.ExitFailed { // a row may have failed
+		t.Errorf("gavel download of a flaky shift ends with %d: %s", code, said)
+	}
 	f.Cli(client.ExitDone, "download", flaky.build, "--key", key, "--inputs", inputs)
 	files, _ := filepath.Glob(filepath.Join(out, "outputs", "*", "*"))
 	passed := 0

@@ -51,7 +51,7 @@ func House() *gavelv1.Build {
 
 // Varied returns an agreed build whose validators found these things.
 func Varied(asked []string, seats ...*gavelv1.Attempt) *gavelv1.Build {
-	b := &gavelv1.Build{Id: make([]byte, 32), State: build.Settled.String(), Verdict: build.Agreed.String(), Status: build.StatusExited.String(), Vary: asked}
+	b := &gavelv1.Build{Id: make([]byte, 32), State: build.Settled.String(), Verdict: build.Agreed.String(), Status: build.StatusExited.String(), Delivered: true, Vary: asked}
 	for i, s := range seats {
 		s.Round, s.Seat, s.Worker, s.Agreed = build.RoundFirst.String(), uint32(i+1), fmt.Sprintf("worker-%d", i+1), true
 		b.Attempts = append(b.Attempts, s)

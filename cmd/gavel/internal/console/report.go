@@ -30,8 +30,13 @@ func EndingOf(r *client.Report) Ending {
 		e.Time = "from the cache, saved " + e.Time
 	}
 	e.Time += Cost(r)
-	if o.Outcome == overview.Failed || r.ExitStatus(false) != client.ExitDone {
+	if r.ExitStatus(false) != client.ExitDone {
 		e.Error, e.Gist = Failure(r)
+		if r.Judge().Conclusion() == client.ConclusionFailed {
+			e.Outcome = overview.Failed
+		} else if o.Outcome != overview.Failed {
+			e.Outcome = "unverified"
+		}
 	}
 	if r.Failed() {
 		return e
@@ -150,22 +155,20 @@ func Cost(reports ...*client.Report) string {
 // has already seen the build's output.
 func Failure(r *client.Report) (whole, gist string) {
 	whole = r.ReasonBesideLog()
-	switch code := r.ExitStatus(false); {
+	switch outcome := r.Judge(); {
 	case r.Overview.Why != "":
 		gist = r.Overview.Why
-		if r.WithdrawnBy != "" || code == client.ExitDone || code == client.ExitUnexpected {
+		if r.WithdrawnBy != "" || outcome == client.OutcomeUnexpected || outcome == client.OutcomeFailed && !r.Failed() {
 			whole = "" // the report's reason is about the verdict, which is not the failure
 		}
 	case r.FailingRun != nil:
 		gist = fmt.Sprintf("the results differ: on %s %s", r.FailingRun.Name(), r.FailingRun.End())
-	case code == client.ExitFailed:
-		gist = "the result depends on the environment"
-	case r.Overview.Trust == overview.NotReproducible:
+	case outcome == client.OutcomeUnconfirmed && r.Overview.Trust == overview.NotReproducible:
 		gist = "the result is not verified, because runs of the command differ"
-	case len(r.Varied) > 0:
-		whole, gist = "", "no validator could vary the environment"
+	case outcome == client.OutcomeNotVaried:
+		whole, gist = "", outcome.Clause()
 	default:
-		gist = "the result is not verified"
+		gist = outcome.Clause()
 	}
 	whole = cmp.Or(whole, gist)
 	if t := r.Tests; t != nil && t.Failed > 0 {

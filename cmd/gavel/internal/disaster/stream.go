@@ -63,7 +63,7 @@ func (s source) open() (io.ReadCloser, error) {
 // writeStandardOutput lets write fill standard output. If that is a file, it becomes private and is synced, like a
 // backup that has a name.
 func writeStandardOutput(term *cli.Terminal, write func(io.Writer) error) error {
-	f, ok := term.Out.(*os.File)
+	f, ok := cli.Underlying(term.Out).(*os.File)
 	if !ok {
 		return write(term.Out)
 	}

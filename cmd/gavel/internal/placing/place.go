@@ -22,13 +22,18 @@ func (t *Target) Place(r Result) (Left, error) {
 	if len(r.Outputs) == 0 && len(t.declared.Reports) == 0 {
 		return Left{}, nil
 	}
+	all := Left{Failed: t.declared.paths()}
+	if len(r.Outputs) == 0 {
+		all.Failed = t.declared.Reports
+	}
 	pl, err := t.open()
-	if err != nil && len(r.Outputs) == 0 {
-		return Left{Failed: t.declared.Reports}, err
-	} else if err != nil {
-		return Left{Failed: t.declared.paths()}, err
+	if err != nil {
+		return all, err
 	}
 	defer pl.close()
+	if err := pl.prepare(slices.Concat(r.Outputs, r.Reports)); err != nil {
+		return all, err
+	}
 	var problems []error
 	if len(r.Outputs) > 0 {
 		problems = append(problems, pl.replace(t.declared.Outputs, r.Outputs))
@@ -59,6 +64,9 @@ func (t *Target) Add(results []upload.Made) (Left, error) {
 			return Left{}, fmt.Errorf("%q is a link, and the result has a directory of that name: nothing was written. Remove the link, or choose another directory with -o", filepath.Join(t.dir, m.Path))
 		}
 	}
+	if err := pl.prepare(results); err != nil {
+		return Left{Failed: t.declared.Outputs}, err
+	}
 	err = pl.putAll(results)
 	return pl.left, err
 }
@@ -70,6 +78,9 @@ type placer struct {
 	git     func() *checkout.Checkout // returns nil if git cannot tell
 	written map[string]string         // the directory's record
 	left    Left
+
+	prepared map[string]string // the temporary file of each result; see prepare
+	saved    map[string]error  // the files of which a copy was tried
 }
 
 func (t *Target) open() (*placer, error) {
@@ -78,7 +89,7 @@ func (t *Target) open() (*placer, error) {
 	if err != nil {
 		return nil, err
 	}
-	pl := &placer{Target: t, root: root, written: map[string]string{}}
+	pl := &placer{Target: t, root: root, written: map[string]string{}, prepared: map[string]string{}, saved: map[string]error{}}
 	pl.git = sync.OnceValue(func() *checkout.Checkout {
 		c, _ := checkout.Open(context.Background(), t.dir) // results are placed after Ctrl-C too
 		return c
@@ -95,9 +106,12 @@ func (t *Target) open() (*placer, error) {
 	return pl, nil
 }
 
-// close saves the directory's record, without the files that are gone.
+// close removes the unused temporary files. It saves the directory's record, without the files that are gone.
 func (pl *placer) close() {
 	defer pl.root.Close()
+	for _, temp := range pl.prepared {
+		_ = pl.root.Remove(temp) // a used one is gone
+	}
 	maps.DeleteFunc(pl.written, func(p, _ string) bool {
 		_, err := pl.root.Lstat(p)
 		return err != nil
@@ -149,7 +163,7 @@ func (pl *placer) putAll(results []upload.Made) (first error) {
 // putAndRecord writes one result, and records whose file it is from now on.
 func (pl *placer) putAndRecord(m upload.Made) error {
 	if m.Type == tree.Dir {
-		return put(pl.root, m, pl.baseline)
+		return put(pl.root, m, pl.baseline, "")
 	}
 	switch now := fingerprintAt(pl.root, m.Path); {
 	case now == fingerprint(m.Entry): // the file keeps its modification time, and a user's file stays hers
@@ -173,12 +187,12 @@ func (pl *placer) putAndRecord(m upload.Made) error {
 // saveAndPut writes a file or link. It first saves the file at that path, if its content may exist nowhere else.
 func (pl *placer) saveAndPut(m upload.Made) error {
 	if !pl.needsCopy(m) {
-		return put(pl.root, m, pl.baseline)
+		return put(pl.root, m, pl.baseline, pl.prepared[m.Path])
 	}
-	if err := pl.left.Copies.save(pl.root, m.Path, pl.baseline[m.Path]); err != nil {
+	if err := pl.saveOnce(m.Path); err != nil {
 		return fmt.Errorf("the file there stays, because no copy of it can be saved: %w", err)
 	}
-	if err := put(pl.root, m, pl.baseline); err != nil {
+	if err := put(pl.root, m, pl.baseline, pl.prepared[m.Path]); err != nil {
 		return err
 	}
 	pl.left.Copies.Paths = append(pl.left.Copies.Paths, m.Path)

@@ -1,7 +1,6 @@
 package placing
 
 import (
-	"crypto/rand"
 	"errors"
 	"io"
 	"io/fs"
@@ -18,13 +17,14 @@ func Put(root *os.Root, m upload.Made) error {
 	if m.Type != tree.Dir && fingerprintAt(root, m.Path) == fingerprint(m.Entry) {
 		return nil
 	}
-	return put(root, m, nil)
+	return put(root, m, nil, "")
 }
 
 // put writes one result through a temporary file and a rename. It replaces only a file that matches the baseline.
+// prepared is a file in root that has the result already, or "".
 //
 // BUG(placing): An edit that is saved between the last check and the rename is lost. Editors and git take no lock.
-func put(root *os.Root, m upload.Made, b baseline) error {
+func put(root *os.Root, m upload.Made, b baseline, prepared string) error {
 	if m.Type == tree.Dir {
 		if now := fingerprintAt(root, m.Path); now != "" && now != b[m.Path] {
 			return errChanged
@@ -37,11 +37,11 @@ func put(root *os.Root, m upload.Made, b baseline) error {
 	if err := root.MkdirAll(path.Dir(m.Path), 0o777); err != nil {
 		return err
 	}
-	temp := path.Join(path.Dir(m.Path), ".gavel-"+rand.Text())
+	temp := tempIn(path.Dir(m.Path))
 	var err error
 	if m.Type == tree.Symlink {
 		err = root.Symlink(m.Target, temp)
-	} else {
+	} else if prepared == "" || root.Rename(prepared, temp) != nil {
 		err = copyIn(root, temp, m)
 	}
 	if err == nil && !b.intact(root, m.Path) { // the check comes last, because copying takes time

@@ -23,7 +23,7 @@ const notCompared = "not-compared"
 func Stage(ctx context.Context, farm *client.Farm, id [32]byte, stage string) ([]upload.Made, error) {
 	silent := *farm
 	silent.Detail = func(string, ...any) {} // the details would name the stage
-	if err := silent.Download(ctx, id, stage); err != nil {
+	if err := silent.DownloadUnchecked(ctx, id, stage); err != nil {
 		return nil, err
 	}
 	return scanStage(ctx, stage)
@@ -107,10 +107,6 @@ func (d Declared) stageReports(ctx context.Context, files []dissent.File, stage 
 	reports := slices.DeleteFunc(all, func(m upload.Made) bool { return !Within(m.Path, d.Reports) })
 	return Result{Reports: reports}, err
 }
-
-// Usable reports whether a build has outputs that a later step can use. The exit status does not show that, because
-// --on-unverified warn gives status 0 even without outputs.
-func Usable(report *client.Report) bool { return report.Delivered && !report.Failed() }
 
 // Within reports whether p is one of the paths, or inside one.
 func Within(p string, paths []string) bool {

@@ -41,12 +41,12 @@ func (d Declared) Withheld(dir string, report *client.Report, fetch string) []cl
 		u.Reason = client.UnwrittenNotBuilt
 	case report.Failed():
 		u.Reason = client.UnwrittenFailed
-	case !report.Delivered, report.Contradicted, report.WithdrawnBy != "":
+	case !report.Delivered, report.WithdrawnBy != "":
 		u.Reason = client.UnwrittenNotBuilt
-	case report.ExitStatus(false) == client.ExitUnverified:
-		u.Reason, u.Fetch = client.UnwrittenUnverified, fetch
-	case report.ExitStatus(false) != client.ExitDone:
+	case report.ExitStatus(true) != client.ExitDone: // no flag accepts it
 		u.Reason, u.Fetch = client.UnwrittenFailed, fetch
+	case report.ExitStatus(false) != client.ExitDone:
+		u.Reason, u.Fetch = client.UnwrittenUnverified, fetch
 	default:
 		u.Reason, u.Fetch = client.UnwrittenError, fetch
 	}

@@ -45,17 +45,17 @@ func clockOf(report *client.Report) verifying.Clock {
 	return c
 }
 
-// exitStatus returns the exit status for the task's build.
+// judge returns the outcome of the task's build.
 //
 // Validators may run the build in a varied environment, such as with another date. If the job's own option `vary` asks
 // for that, the job fails as soon as one validator finds that the result depends on the variation, as in gavel submit.
 // If only vary-clock in the table [release] asks for it, two validators must find that.
-func (t *task) exitStatus(warn bool) int {
+func (t *task) judge() client.Outcome {
 	report := *t.report
 	if t.clock && !clockOf(t.report).Dated() {
 		report.Varied = nil
 	}
-	return report.ExitStatus(warn)
+	return report.Judge()
 }
 
 // explainClock gives advice if the result of a release's task depends on the clock, or may depend on it.

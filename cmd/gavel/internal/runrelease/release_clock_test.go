@@ -31,8 +31,8 @@ func TestOnlyTwoValidatorsStopAReleaseForItsClock(t *testing.T) {
 		if err := r.varyClock(job); err != nil || job.order.Vary != build.VaryClock {
 			t.Fatal(job.order.Vary, err)
 		}
-		job.report = &client.Report{Verdict: build.Agreed.String(), Varied: clock, Validators: c.seats}
-		job.code = job.exitStatus(false)
+		job.report = &client.Report{Verdict: build.Agreed.String(), Delivered: true, Varied: clock, Validators: c.seats}
+		job.code = job.judge().ExitStatus(false)
 		r.explainClock(job)
 		if all := said.String() + job.report.Reason; job.code != c.code || !strings.Contains(all, c.says) || c.says == "" && all != "" {
 			t.Errorf("%+v: status %d, %q", c, job.code, all)

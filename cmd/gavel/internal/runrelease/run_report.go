@@ -28,8 +28,11 @@ const (
 
 // Result is the JSON output of gavel run.
 type Result struct {
-	ExitStatus int         `json:"exit_status"`
-	Jobs       []JobResult `json:"jobs"`
+	ExitStatus int `json:"exit_status"`
+	// Verdict is "failed" if something is wrong with any job, or with writing the results. Otherwise it is "unconfirmed"
+	// if any job has too little evidence, also if a flag or the job's own options accept that.
+	Verdict client.Conclusion `json:"verdict"`
+	Jobs    []JobResult       `json:"jobs"`
 	// Release is set if gavel release has written its folder, or gavel rebuild --farm has found equal results.
 	Release *ReleaseResult `json:"release,omitempty"`
 	// NotRun names the jobs of the file that are no part of the release. Only gavel release sets it.
@@ -44,7 +47,7 @@ type JobResult struct {
 	Millis int64          `json:"millis"`
 	Error  string         `json:"error,omitempty"`
 	Report *client.Report `json:"report,omitempty"` // as gavel submit --json prints it
-	// Warning is set if the state is ok, but the job's JUnit reports show failures or no test that ran, or it failed on another machine.
+	// Warning is set if the state is ok, but the job's JUnit reports show failures or no test that ran.
 	Warning string `json:"warning,omitempty"`
 	// NotWritten lists the job's outputs and reports that gavel run did not write into the project.
 	NotWritten []client.Unwritten `json:"not_written,omitempty"`
@@ -59,13 +62,11 @@ func nameWidth(tasks []*task) (width int) {
 
 func (t *task) cached() bool { return t.report != nil && t.report.Reused }
 
-// warning returns the text that qualifies a task's success, because its reports or another machine contradict it. It is "" for other tasks.
+// warning returns the text that qualifies a task's success, because its reports contradict it. It is "" for other tasks.
 func (t *task) warning() string {
 	switch {
 	case t.state != passed || t.report == nil:
 		return ""
-	case t.report.FailingRun != nil: // on-unverified lets it pass
-		return "the command did not succeed on every machine: " + t.report.FailingRun.Sentences()
 	case t.report.TestWarning == "":
 		return ""
 	}
@@ -155,7 +156,7 @@ func (t *task) about(badge bool) string {
 	case badge && (t.state == passed || len(r.Overview.Rejected) > 0):
 		parts = append(parts, r.Overview.Badge())
 	case t.state != passed:
-	case t.exitStatus(false) != client.ExitDone:
+	case t.judge().ExitStatus(false) != client.ExitDone:
 		parts = append(parts, "NOT verified")
 	case t.proved: // the workers of a release may share a machine, and its last lines count the machines
 		parts = append(parts, "confirmed by "+words.Count(r.Overview.ReproducedBy, "other worker"))
@@ -246,6 +247,7 @@ func (r *run) finish(ctx context.Context) error {
 	if err != nil {
 		result.ExitStatus = builds.Worst(result.ExitStatus, client.ExitFailed)
 	}
+	result.Verdict = r.verdict(err)
 	r.voice.Show(ctx, r.farm, r.page())
 	switch {
 	case r.json:
@@ -275,6 +277,20 @@ func (r *run) finish(ctx context.Context) error {
 		return err
 	}
 	return &cli.Exit{Code: result.ExitStatus, Err: err}
+}
+
+// verdict returns the worst conclusion of all jobs. problem is an error that occurred after the jobs had ended, or nil.
+func (r *run) verdict(problem error) client.Conclusion {
+	verdict := client.ConclusionVerified
+	for _, t := range r.tasks {
+		switch {
+		case problem != nil, t.code == client.ExitFailed, t.code == client.ExitUnexpected:
+			return client.ConclusionFailed
+		case t.err != nil, t.report.Conclusion != client.ConclusionVerified:
+			verdict = client.ConclusionUnconfirmed
+		}
+	}
+	return verdict
 }
 
 // unwritten returns the results that the run has not written into the project.

@@ -187,7 +187,8 @@ func (r *run) runTask(ctx context.Context, t *task, dir string) {
 		t.err = submit(r.farm)
 	}
 	if t.err == nil {
-		t.code = t.exitStatus(t.warn)
+		t.report.SetOutcome(t.judge())
+		t.code = t.report.Outcome.ExitStatus(t.warn)
 		r.explainClock(t)
 		t.build = buildOf(ctx, t.farm, t.report)
 		t.err = t.download(ctx, dir)
@@ -232,9 +233,6 @@ func (t *task) declared() placing.Declared {
 
 // download fetches the reports of a task, and its outputs if it has succeeded.
 func (t *task) download(ctx context.Context, dir string) error {
-	if t.code == client.ExitDone && !placing.Usable(t.report) {
-		t.code = client.ExitUnverified
-	}
 	result, err := t.declared().Fetch(ctx, t.farm, t.report, t.code == client.ExitDone, dir)
 	t.outputs, t.reports = result.Outputs, result.Reports
 	if t.target != nil {

@@ -118,7 +118,7 @@ func download(ctx context.Context, farm *client.Farm, r *client.Report, dir stri
 	if _, err := hex.Decode(id[:], []byte(r.Build)); err != nil {
 		return "", err
 	}
-	if err := farm.Download(ctx, id, dir); err != nil {
+	if err := farm.DownloadUnchecked(ctx, id, dir); err != nil {
 		return "", err
 	}
 	root, err := os.OpenRoot(dir) // the output may be a link to a file of this machine

@@ -101,7 +101,7 @@ func TestOnlyAConfirmedAnswerIsUsed(t *testing.T) {
 		"no shell":     {func(r *client.Report) { r.ExitCode = 127 }, "needs /bin/sh"},
 		"too large":    {func(r *client.Report) { r.Outputs[0].Size = maxAnswerBytes + 1 }, "at most"},
 	} {
-		r := &client.Report{Verdict: build.Agreed.String(), Status: build.StatusExited.String(), Outputs: []client.Output{{Path: answerFile}}}
+		r := &client.Report{Verdict: build.Agreed.String(), Status: build.StatusExited.String(), Delivered: true, Outputs: []client.Output{{Path: answerFile}}}
 		c.change(r)
 		if err := checkReport(r, imageTarget()); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: the error is %v, want %q", name, err, c.want)
