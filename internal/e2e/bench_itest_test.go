@@ -37,8 +37,8 @@ const (
 	// beacon, a seat's commit, opening, stored).
 	startTrips  = 6
 	settleTrips = 5
-	// promised bounds both on an idle farm.
-	promised = time.Second
+	// promisedDelay bounds both on an idle farm.
+	promisedDelay = time.Second
 	// tripProbes is how many commands are timed for the limit.
 	tripProbes = 40
 	// inFlight is how many submits wait at once where throughput is measured, and
@@ -275,8 +275,8 @@ func BenchmarkIdleFarm(b *testing.B) {
 	b.ReportMetric(millis(settle), "ms/end-to-settled")
 	b.ReportMetric(float64(settle)/float64(rebuild+settleTrips*trip), "x-settle-limit")
 	b.Logf("median ms after the submit at which the requester saw: %s", shown(of))
-	if start >= promised || settle >= promised {
-		b.Errorf("submit to start %v, end to settlement %v: promised is less than %v each", start, settle, promised)
+	if start >= promisedDelay || settle >= promisedDelay {
+		b.Errorf("submit to start %v, end to settlement %v: promised is less than %v each", start, settle, promisedDelay)
 	}
 }
 
