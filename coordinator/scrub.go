@@ -12,6 +12,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
+	"gavel/internal/base/machinefault"
 	"gavel/internal/base/retry"
 )
 
@@ -68,6 +69,9 @@ func (n *node) scrub(ctx context.Context) {
 			trouble(errors.Join(tiles, err))
 		}
 		rest = min(max(scrubRests*time.Since(began), scrubRestLeast), scrubRestMost)
+		if machinefault.Is(tiles) { // the node's fault should end soon after the machine's
+			rest = scrubRestLeast
+		}
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/machinefault"
 	"gavel/internal/base/retry"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/remote"
@@ -137,6 +138,9 @@ func saveAttestationsTo(ctx, patience context.Context, f *Farm, steps lineage.Fa
 		out.bundles = append(out.bundles, filepath.Join(abs, name+dossier.BundleSuffix))
 	}
 	saved, unread := farmdir.ReadFile(filepath.Join(abs, dossier.FileStatus), evidence.MaxStatusBytes)
+	if machinefault.Is(unread) {
+		return nil, fmt.Errorf("saving the attestations: %w", unread)
+	}
 	if unread == nil && isBehind(got, saved, f.Rosters().RecoveryID(f.Cluster())) {
 		got.Status = "" // the saved list is newer; replacing it could hide a withdrawal
 	}

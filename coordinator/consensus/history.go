@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"gavel/internal/base/machinefault"
 )
 
 // A node keeps snapshotsKept snapshots, so that it can start if the newest is unreadable. An older
@@ -71,10 +73,15 @@ func (s *store) setAside(log hclog.Logger) error {
 	var whole *raft.SnapshotMeta
 	damaged := s.files.unlisted(all)
 	for _, id := range damaged {
+		if err := s.files.confirmDamage(id); err != nil {
+			return fmt.Errorf("reading the snapshot %s: %w", id, err)
+		}
 		why = append(why, fmt.Errorf("%s is damaged, or its %s", filepath.Join(s.files.dir, id, metaName), sumName))
 	}
 	for i := 0; i < len(all) && whole == nil; i++ {
-		if _, r, err := s.files.Open(all[i].ID); err != nil { // Open checks every byte
+		if _, r, err := s.files.Open(all[i].ID); machinefault.Is(err) { // Open checks every byte
+			return fmt.Errorf("reading the snapshot %s: %w", all[i].ID, err)
+		} else if err != nil {
 			damaged, why = append(damaged, all[i].ID), append(why, fmt.Errorf("%s: %w", filepath.Join(s.files.dir, all[i].ID, "state.bin"), err))
 		} else {
 			whole = all[i]

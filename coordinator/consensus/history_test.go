@@ -4,9 +4,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"gavel/internal/testkit/descriptors"
+	"gavel/internal/testkit/files"
 )
 
 // damage changes a byte in the middle of each of a node's newest n snapshots.
@@ -30,6 +34,25 @@ func (c *cluster) damage(name string, n int) {
 		if err := os.WriteFile(path, raw, 0o644); err != nil {
 			c.t.Fatal(err)
 		}
+	}
+}
+
+// Raft leaves a snapshot out of its list after any error. Such a snapshot was set aside as damaged.
+func TestOnlyAChangedDescriptionConfirmsThatASnapshotIsDamaged(t *testing.T) {
+	c := &compressedSnapshots{dir: t.TempDir()}
+	files.Write(t, c.dir, map[string]string{"a/" + metaName: "{}"})
+	c.writeSum("a")
+	if c.confirmDamage("a") == nil {
+		t.Error("a whole snapshot is damaged")
+	}
+	files.Write(t, c.dir, map[string]string{"a/" + metaName: "{]"})
+	descriptors.Exhausted(t, func() {
+		if err := c.confirmDamage("a"); !errors.Is(err, syscall.EMFILE) {
+			t.Errorf("without descriptors: %v", err)
+		}
+	})
+	if err := c.confirmDamage("a"); err != nil {
+		t.Errorf("a changed snapshot: %v", err)
 	}
 }
 

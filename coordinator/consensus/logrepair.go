@@ -13,6 +13,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"gavel/internal/base/durable"
+	"gavel/internal/base/machinefault"
 	"gavel/internal/base/retry"
 )
 
@@ -298,7 +299,9 @@ func (g *gate) voteOwing(rpc raft.RPC) bool {
 // The state in memory is still correct, so a new snapshot replaces the damaged data.
 func (n *Node) scrub(ctx context.Context) {
 	for retry.PauseOr(ctx, scrubEvery, n.store.bolt.rotten) {
-		if why := n.store.damage(); why != nil && ctx.Err() == nil {
+		if why := n.store.damage(); machinefault.Is(why) {
+			n.config.Log.Warn("the check of the log and the snapshot could not finish", "why", why)
+		} else if why != nil && ctx.Err() == nil {
 			n.store.damaged.Add(1)
 			n.config.Log.Error("the disk has damaged data; a new snapshot replaces it", "why", why)
 			n.snapshot(ctx)

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"gavel/internal/base/durable"
+	"gavel/internal/base/machinefault"
 )
 
 // metaName is the file in which Raft stores a snapshot's index and members. Raft has no checksum for that file, so the
@@ -50,4 +51,17 @@ func (c *compressedSnapshots) unlisted(listed []*raft.SnapshotMeta) (ids []strin
 		}
 	}
 	return ids
+}
+
+// confirmDamage returns an error if an unlisted snapshot may be whole. Raft leaves a snapshot out of its list after any
+// error, also if the machine was at fault.
+func (c *compressedSnapshots) confirmDamage(id string) error {
+	sum, err := c.sumOf(id)
+	want, unknown := os.ReadFile(filepath.Join(c.dir, id, sumName))
+	if err := errors.Join(err, unknown); machinefault.Is(err) {
+		return err
+	} else if err == nil && string(sum) == string(want) {
+		return fmt.Errorf("its %s is whole, but could not be read a moment ago: start the coordinator again", metaName)
+	}
+	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"gavel/internal/base/machinefault"
 	"gavel/internal/base/retry"
 	"gavel/internal/proof/history"
 	"gavel/raftfsm/wire"
@@ -179,6 +180,9 @@ func (p *Publisher) addFiles(ctx context.Context, first uint64, leaves []*eviden
 		}
 		if own == nil || ctx.Err() != nil {
 			return raw, ctx.Err()
+		}
+		if machinefault.Is(own) {
+			return nil, own
 		}
 		raw, err := p.readPeers(ctx, path, limit, check)
 		if err != nil {

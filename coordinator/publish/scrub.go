@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"gavel/internal/base/machinefault"
 	"gavel/internal/base/retry"
 	"gavel/internal/proof/history"
 	"gavel/raftfsm"
@@ -32,7 +33,9 @@ func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (rep
 	for _, path := range paths {
 		p.config.Log.Error("a file of the transparency log was damaged on disk, and is replaced", "file", path)
 	}
-	if err = cmp.Or(err, s.damage); err != nil {
+	if err = cmp.Or(err, s.damage); machinefault.Is(err) {
+		err = fmt.Errorf("the check of its transparency log could not finish: %w", err)
+	} else if err != nil {
 		err = fmt.Errorf("its transparency log is damaged: %w", err)
 	}
 	return len(paths), errors.Join(err, s.bucket)
@@ -43,7 +46,7 @@ func (p *Publisher) Scrub(ctx context.Context, pace func(bytes int64) bool) (rep
 type bundleScrub struct {
 	*Publisher
 	repaired []string
-	damage   error // the first that is not repaired
+	damage   error // the first that is not repaired, or that kept a file from being checked
 	bucket   error // the first; the bucket is not asked again, since each try may take a minute
 }
 
@@ -110,6 +113,10 @@ func (s *bundleScrub) checkCheckpoint() {
 	}
 	var key []byte
 	note, err := s.ReadFile(tlog.CheckpointPath, tlog.MaxNoteBytes)
+	if machinefault.Is(err) {
+		s.damage = cmp.Or(s.damage, err)
+		return
+	}
 	if err == nil {
 		_, key, err = s.verifyClusterNote(s.origin, note)
 	}

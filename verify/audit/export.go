@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"gavel/internal/base/newfolder"
 	"gavel/verify/tlog"
 )
 
@@ -17,22 +18,36 @@ var ErrTarget = errors.New("cannot export to this directory")
 
 // Export audits a log and copies into dir every file that the audit read. Another audit needs exactly
 // those files. The directory must be empty or not exist. A log with violations is copied too, as proof of
-// the violations. If the audit ends with an error, dir is left as it was.
+// the violations. If the audit or a write fails, dir is left as it was.
 func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Report, error) {
-	entries, err := os.ReadDir(dir)
-	made := errors.Is(err, fs.ErrNotExist)
-	switch {
-	case err != nil && !made:
+	if err := newfolder.Tidy(dir); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
+	}
+	switch entries, err := os.ReadDir(dir); {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
 	case len(entries) > 0:
 		return nil, fmt.Errorf("%w: %s is not empty. Choose a new or empty directory", ErrTarget, dir)
 	}
-	if err := os.MkdirAll(dir, 0o777); err != nil {
+	var report *Report
+	var unfilled error
+	err := newfolder.Write(dir, func(stage string) error {
+		report, unfilled = exportInto(ctx, src, stage, o)
+		return unfilled
+	})
+	switch {
+	case unfilled != nil:
+		return nil, err
+	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
 	}
+	return report, nil
+}
+
+func exportInto(ctx context.Context, src tlog.Source, dir string, o Options) (*Report, error) {
 	a, err := run(ctx, &copyingSource{tlog.Grown(src), dir}, o, noMemory{}) // never resume: a resumed audit would not copy every file
 	if err != nil {
-		return nil, errors.Join(err, removeExport(dir, made))
+		return nil, err
 	}
 	if opened, err := a.verifySignatures(a.note); a.note != nil && err == nil {
 		if err := write(dir, tlog.CheckpointPath, a.ownSignaturesOnly(opened)); err != nil {
@@ -40,18 +55,6 @@ func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Repor
 		}
 	}
 	return a.report, writeSums(dir)
-}
-
-// removeExport removes the copied files from dir. If made is true, Export created dir, and dir is removed too.
-func removeExport(dir string, made bool) error {
-	if made {
-		return os.RemoveAll(dir)
-	}
-	entries, err := os.ReadDir(dir)
-	for _, e := range entries {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
-	}
-	return err
 }
 
 // ownSignaturesOnly returns the checkpoint with only the signatures of the cluster and its coordinators. An audit of

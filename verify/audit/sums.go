@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/machinefault"
 	"gavel/verify/tlog"
 	"gavel/verify/typed"
 )
@@ -94,7 +95,9 @@ func (a *auditor) checkSums(ctx context.Context, all []string) error {
 		case !clean:
 		case !read:
 			raw, err := a.src.Read(ctx, path, tlog.MaxFileBytes)
-			if err != nil {
+			if machinefault.Is(err) {
+				return err
+			} else if err != nil {
 				a.report.deviateOutsideLeaves(path, "SHA-256 "+hexOf(want), err.Error())
 			} else if got = sha256.Sum256(raw); got != want {
 				a.report.deviateOutsideLeaves(path, "SHA-256 "+hexOf(want), hexOf(got))

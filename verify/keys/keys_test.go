@@ -73,6 +73,15 @@ func TestCreateLoadSignVerify(t *testing.T) {
 	}
 }
 
+// A private key without its public half blocked the next attempt.
+func TestAFailedCreateLeavesNoKey(t *testing.T) {
+	dir := t.TempDir()
+	_, err := keys.Create(filepath.Join(dir, strings.Repeat("k", 254)), keys.Ed25519) // the public key's name is too long
+	if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
+		t.Errorf("got %v, and the files %v", err, left)
+	}
+}
+
 func TestCreateNeverWritesOver(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "k")

@@ -89,7 +89,7 @@ func create(path string, algorithm Algorithm, encode func(crypto.PrivateKey) ([]
 		return nil, err
 	}
 	if err := writeNew(path+PublicSuffix, public, 0o644); err != nil {
-		return nil, err
+		return nil, errors.Join(err, os.Remove(path)) // nothing has used the key, and it would block the next attempt
 	}
 	return newSigner(private)
 }

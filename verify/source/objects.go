@@ -14,8 +14,8 @@ import (
 	"gavel/internal/base/checkout"
 )
 
-// ErrRepository says that a directory is not a repository, or does not have the commit: clone or
-// fetch it first.
+// ErrRepository says that a repository does not have the commit: clone or fetch it first. A failure of git or of the
+// machine does not wrap it.
 var ErrRepository = errors.New("the commit is not in this repository")
 
 // objects reads a repository's objects through one process of `git cat-file --batch`, which can
@@ -44,8 +44,10 @@ func openObjects(ctx context.Context, dir string, idBytes int) (*objects, error)
 		return nil, fmt.Errorf("starting git: %w", err)
 	}
 	o.answers = bufio.NewReaderSize(answers, 64<<10)
-	if err := o.command.Start(); err != nil {
+	if err := o.command.Start(); errors.Is(err, exec.ErrNotFound) {
 		return nil, fmt.Errorf("starting git: %w; install git, which is needed to read the repository", err)
+	} else if err != nil {
+		return nil, fmt.Errorf("starting git: %w", err)
 	}
 	return o, nil
 }
@@ -90,19 +92,23 @@ func (o *objects) readAnswer(id, kind string, limit int64, to io.Writer) (size i
 		return 0, fmt.Errorf("%w: the %s %s has %s bytes, but the limit is %d", ErrTree, kind, id, fields[2], limit)
 	}
 	h := hasher(o.idBytes, kind, size)
+	var unwritten error // the rest of the object is still read, because the next answer follows it
 	for left := size; left > 0; {
 		piece, err := o.answers.Peek(int(min(left, int64(o.answers.Size()))))
-		if err == nil {
-			_, err = io.MultiWriter(to, h).Write(piece)
-		}
 		if err != nil {
 			return 0, o.explainFailure(err)
+		}
+		if unwritten == nil {
+			_, unwritten = io.MultiWriter(to, h).Write(piece)
 		}
 		n, _ := o.answers.Discard(len(piece)) // they are in the buffer
 		left -= int64(n)
 	}
 	if end, err := o.answers.ReadByte(); err != nil || end != '\n' {
 		return 0, o.explainFailure(errors.Join(err, errors.New("an object is incomplete")))
+	}
+	if unwritten != nil {
+		return 0, fmt.Errorf("copying the %s %s: %w", kind, id, unwritten)
 	}
 	if got := hex.EncodeToString(h.Sum(nil)); got != id {
 		return 0, fmt.Errorf("%w: the %s %s is damaged or forged: its content hashes to %s", ErrRepository, kind, id, got)
@@ -128,10 +134,9 @@ func (o *objects) header() (string, error) {
 
 // explainFailure waits for git to exit after a failed read, and returns an error that includes git's message.
 func (o *objects) explainFailure(err error) error {
-	_ = o.ask.Close()
-	waited := o.command.Wait() // now its standard error is complete
+	waited := o.Close() // now its standard error is complete
 	if says := strings.TrimSpace(o.says.String()); says != "" {
-		return fmt.Errorf("%w: git says %q", ErrRepository, says)
+		return fmt.Errorf("git says %q", says)
 	}
-	return fmt.Errorf("%w: querying git: %w", ErrRepository, errors.Join(err, waited))
+	return fmt.Errorf("querying git: %w", errors.Join(err, waited))
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // Repository reads single objects of a clone, and hashes each of them again. It is not safe for concurrent use. Errors
-// wrap ErrRepository or ErrTree.
+// about the clone's content wrap ErrRepository or ErrTree.
 type Repository struct {
 	objects *objects
 	stop    context.CancelFunc

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/checkout"
+	"gavel/internal/base/machinefault"
 	"gavel/verify/attest"
 )
 
@@ -29,7 +30,7 @@ type Root struct {
 
 // Tree computes the input root of a commit, given by its whole id in hex. dir is a checkout, its
 // .git, or a bare clone; a commit with submodules needs a checkout that has them. It takes about as
-// long as reading and hashing every file. Errors wrap ErrRepository or ErrTree.
+// long as reading and hashing every file. Errors about the clone's content wrap ErrRepository or ErrTree.
 func Tree(ctx context.Context, dir, commit string) (*Root, error) {
 	raw, err := hex.DecodeString(commit)
 	if err != nil || hex.EncodeToString(raw) != commit || len(raw) != 20 && len(raw) != 32 {
@@ -111,6 +112,9 @@ func (m *maker) commit(id string, depth int) (_ subtree, err error) {
 // submodule returns the tree of a submodule's commit, from the repository that is checked out at path.
 func (m *maker) submodule(id, path string, depth int) (subtree, error) {
 	top, err := checkout.Git(m.ctx, m.dir, "rev-parse", "--show-toplevel").Output()
+	if machinefault.Is(err) {
+		return subtree{}, fmt.Errorf("starting git: %w", err)
+	}
 	dir := filepath.Join(strings.TrimSuffix(string(top), "\n"), filepath.FromSlash(path))
 	if _, absent := os.Stat(filepath.Join(dir, ".git")); err != nil || absent != nil || !filepath.IsLocal(path) {
 		return subtree{}, fmt.Errorf("%w: submodule %q is not checked out; run `git submodule update --init --recursive` in a checkout", ErrRepository, path)

@@ -122,7 +122,7 @@ func TestRootsThatThereAreNot(t *testing.T) {
 			t.Errorf("%q: %v", commit, err)
 		}
 	}
-	if _, err := Tree(t.Context(), t.TempDir(), strings.Repeat("a", 40)); !errors.Is(err, ErrRepository) || !strings.Contains(err.Error(), "not a git repository") {
+	if _, err := Tree(t.Context(), t.TempDir(), strings.Repeat("a", 40)); err == nil || !strings.Contains(err.Error(), "not a git repository") {
 		t.Errorf("no repository: %v", err)
 	}
 	if _, err := Tree(t.Context(), filepath.Join(t.TempDir(), "none"), strings.Repeat("a", 40)); !errors.Is(err, ErrRepository) {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"gavel/internal/base/machinefault"
 )
 
 // ErrReopen means that a write failed during Append or Publish, so the state of the files on the disk is unknown. Call
@@ -132,7 +134,7 @@ func (l *Log) load(sealed Checkpoint) error {
 		}
 		content, err := os.ReadFile(l.dir.at(t.path()))
 		if err != nil {
-			return fmt.Errorf("%w: %w", ErrDamaged, err)
+			return unreadTile(err)
 		}
 		if e.hashes[level], err = splitTile(content, t.width); err != nil {
 			return fmt.Errorf("%w: %s: %w", ErrDamaged, t.path(), err)
@@ -144,7 +146,7 @@ func (l *Log) load(sealed Checkpoint) error {
 	if t := lastTile(entriesLevel, e.size); t.width > 0 {
 		content, err := os.ReadFile(l.dir.at(t.path()))
 		if err != nil {
-			return fmt.Errorf("%w: %w", ErrDamaged, err)
+			return unreadTile(err)
 		}
 		entries, err := splitBundle(content, t.width)
 		if err != nil {
@@ -159,6 +161,14 @@ func (l *Log) load(sealed Checkpoint) error {
 	}
 	l.edge, l.root = e, sealed.Root
 	return nil
+}
+
+// unreadTile returns the error for a tile that cannot be read. That is damage, unless the machine is at fault.
+func unreadTile(err error) error {
+	if machinefault.Is(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
 // lastTile returns the last, incomplete tile of a level, when the log has `size` entries. The tile's width is 0 if all
@@ -339,7 +349,7 @@ func (l *Log) nodes(e edge) nodes {
 		t := tile{level, n, tileWidth}
 		content, err := os.ReadFile(l.dir.at(t.path()))
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+			return nil, unreadTile(err)
 		}
 		hashes, err := splitTile(content, tileWidth)
 		if err != nil {
@@ -395,7 +405,7 @@ func (l *Log) bundle(e edge, n uint64) ([][]byte, error) {
 		t = tile{entriesLevel, n, tileWidth}
 		var err error
 		if content, err = os.ReadFile(l.dir.at(t.path())); err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
+			return nil, unreadTile(err)
 		}
 	}
 	entries, err := splitBundle(content, t.width)

@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"strconv"
+
+	"gavel/internal/base/machinefault"
 )
 
 // Scrub verifies the tiles and entry bundles against the root in memory, from the top level down. It rewrites damaged
@@ -79,6 +81,10 @@ func (s *scrub) checkFull(t tile, check func([]byte) error) bool {
 	if err == nil && check(content) == nil {
 		return true
 	}
+	if machinefault.Is(err) {
+		s.fail(t, err)
+		return false
+	}
 	if content, err = s.fetch(t.path(), t.limit(), check); err != nil {
 		s.fail(t, err)
 		return false
@@ -100,7 +106,9 @@ func (s *scrub) checkPartial(last tile, content []byte) {
 			s.fail(t, err)
 			continue
 		}
-		if have, _ := s.read(t); !bytes.Equal(have, want) {
+		if have, err := s.read(t); machinefault.Is(err) {
+			s.fail(t, err)
+		} else if !bytes.Equal(have, want) {
 			s.replace(t, want)
 		}
 	}

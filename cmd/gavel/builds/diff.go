@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"gavel/cmd/gavel/internal/cilog"
 	"gavel/cmd/gavel/internal/explaining"
 	"gavel/cmd/gavel/internal/jobnames"
+	"gavel/internal/base/durable"
 	"gavel/verify/diff"
 )
 
@@ -216,11 +218,7 @@ func (a shownDiff) print(term *cli.Terminal, asJSON bool) error {
 }
 
 func writePage(path string, reports []*diff.Report) error {
-	out, err := os.Create(path)
-	if err == nil {
-		err = errors.Join(diff.Page(out, reports...), out.Close())
-	}
-	if err != nil {
+	if err := durable.Output(path, func(out io.Writer) error { return diff.Page(out, reports...) }); err != nil {
 		return fmt.Errorf("writing the page: %w", err)
 	}
 	return nil

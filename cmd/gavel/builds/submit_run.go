@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -17,6 +18,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/cmd/gavel/internal/placing"
+	"gavel/internal/base/durable"
 )
 
 // CarryOut submits an order to a farm, waits, and prints the report.
@@ -231,7 +233,7 @@ func printDetached(ctx context.Context, f *client.Farm, term *cli.Terminal, asJS
 func KeepReceipt(path string, r *gavelv1.Receipt) error {
 	raw, err := protojson.Marshal(r)
 	if err == nil {
-		err = os.WriteFile(path, append(raw, '\n'), 0o666)
+		err = durable.Output(path, func(out io.Writer) error { _, err := out.Write(append(raw, '\n')); return err })
 	}
 	if err != nil {
 		return fmt.Errorf("saving the receipt: %w", err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -117,10 +118,16 @@ func (s *statementSettings) run(ctx context.Context, call *connect.Call) error {
 		return cli.Refused(err)
 	}
 	r := statementReport{v, filepath.Join(s.out, "statement-"+v.Month+".csv"), filepath.Join(s.out, "invoice-"+v.Month+".json"), audited.Start, audited.Warnings}
-	for path, content := range map[string][]byte{r.StatementFile: lines, r.InvoiceFile: signed} {
-		if err := (durable.File{Temp: ".statement-*", Mode: durable.Ordinary}).Write(path, content); err != nil {
-			return cli.Refused(err)
+	// Both files are written before either is renamed, so that a full disk leaves no statement without its invoice.
+	file := durable.File{Temp: ".statement-*", Mode: durable.Ordinary}
+	err = file.Stream(r.InvoiceFile, func(invoice io.Writer) error {
+		if _, err := invoice.Write(signed); err != nil {
+			return err
 		}
+		return file.Write(r.StatementFile, lines)
+	})
+	if err != nil {
+		return cli.Refused(err)
 	}
 	if call.JSON {
 		return t.JSON(r)

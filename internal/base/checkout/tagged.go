@@ -42,13 +42,17 @@ func FindTag(ctx context.Context, dir, name string) (*Tag, error) {
 			name = names[0]
 		}
 	}
-	id, err := r.git(ctx, "", "show-ref", "--verify", "--hash", "refs/tags/"+name) // rev-parse would also take v1~2
-	if err != nil {
+	// Unlike show-ref, for-each-ref does not fail for an absent tag. Unlike rev-parse, it does not take v1~2.
+	if out, err = r.git(ctx, "", "for-each-ref", "--format=%(refname:strip=2) %(objectname)", "refs/tags/"+name); err != nil {
+		return nil, err
+	}
+	id, found := strings.CutPrefix(out, name+" ") // a pattern or a directory lists other names
+	if !found {
 		return nil, fmt.Errorf("the clone %s has no tag %.200q: `git fetch --tags` fetches new tags", dir, name)
 	}
 	commit, err := r.peel(ctx, strings.TrimSpace(id))
 	if err != nil {
-		return nil, fmt.Errorf("the tag %.200q points at no commit: %w", name, err)
+		return nil, fmt.Errorf("reading the commit of the tag %.200q: %w", name, err)
 	}
 	return &Tag{Name: name, Commit: commit, Top: filepath.Join(top, lines[1]), Prefix: lines[0]}, nil
 }
@@ -65,7 +69,7 @@ func (r *repository) peel(ctx context.Context, id string) (string, error) {
 		case objects[0].kind == "commit":
 			return id, nil
 		case objects[0].kind != "tag":
-			return "", fmt.Errorf("%s is a %s", id, objects[0].kind)
+			return "", fmt.Errorf("it points at no commit: %s is a %s", id, objects[0].kind)
 		}
 		first, _, _ := strings.Cut(objects[0].content, "\n")
 		id = strings.TrimPrefix(first, "object ")

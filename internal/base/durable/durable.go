@@ -75,6 +75,22 @@ func (f File) Stream(path string, fill func(io.Writer) error) error {
 	return nil
 }
 
+// Output writes a file that the user has named for a command's output. That may be a link, a pipe or a device, so Output
+// writes in place, as a shell's > does. If the write fails, it removes a regular file, so that no part of one stays.
+func Output(path string, fill func(io.Writer) error) error {
+	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, Ordinary)
+	if err != nil {
+		return err
+	}
+	if err = errors.Join(fill(out), out.Close()); err == nil {
+		return nil
+	}
+	if info, absent := os.Lstat(path); absent == nil && info.Mode().IsRegular() {
+		return errors.Join(err, os.Remove(path))
+	}
+	return err
+}
+
 // create makes the temporary file.
 func (f File) create(dir string) (*os.File, error) {
 	if f.Mode != Ordinary {

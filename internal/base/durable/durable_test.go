@@ -64,3 +64,15 @@ func TestANewFileReplacesNothing(t *testing.T) {
 	}
 	holds(t, path, "first", 0o600)
 }
+
+func TestOutputLeavesNoPartOfAFile(t *testing.T) {
+	path, full := filepath.Join(t.TempDir(), "page"), errors.New("the disk is full")
+	err := durable.Output(path, func(w io.Writer) error { _, err := io.WriteString(w, "half"); return errors.Join(err, full) })
+	if _, absent := os.Lstat(path); !errors.Is(err, full) || !errors.Is(absent, fs.ErrNotExist) {
+		t.Errorf("got %v, and the file: %v", err, absent)
+	}
+	err = durable.Output(path, func(w io.Writer) error { _, err := io.WriteString(w, "whole"); return err })
+	if got, _ := os.ReadFile(path); err != nil || string(got) != "whole" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"gavel/internal/base/machinefault"
 	"gavel/verify/typed"
 )
 
@@ -59,6 +60,9 @@ func read(dir string) (uint64, error) {
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		return 0, refusal(fmt.Sprintf("the data format of %s cannot be read (%v): run gavel as the directory's owner", dir, err))
+	}
+	if machinefault.Is(err) {
+		return 0, fmt.Errorf("reading the data format of %s: %w", dir, err)
 	}
 	var found uint64
 	if err == nil {

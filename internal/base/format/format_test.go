@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"gavel/internal/testkit/descriptors"
 )
 
 var current, newer = strconv.Itoa(Current), strconv.Itoa(Current + 1)
@@ -160,6 +162,17 @@ func FuzzParse(f *testing.F) {
 		}
 		if again, err := parse([]byte(strconv.FormatUint(n, 10))); err != nil || again != n || n == 0 {
 			t.Errorf("%q is read as %d, and that as %d (%v)", raw, n, again, err)
+		}
+	})
+}
+
+// The message told the admin to write a new mark.
+func TestALackOfDescriptorsIsNoDamagedMark(t *testing.T) {
+	dir := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(dir, Name), []byte(current), 0o644))
+	descriptors.Exhausted(t, func() {
+		if err := Check(dir); !errors.Is(err, syscall.EMFILE) || strings.Contains(err.Error(), "damaged") {
+			t.Error(err)
 		}
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+
+	"gavel/internal/base/machinefault"
 )
 
 // Check verifies every block of the bundle of range n, including blocks in the bucket. The error wraps ErrDamaged if
@@ -42,6 +44,8 @@ func (d *Dir) MendNames() (mended []string, err error) {
 	for _, folder := range folders {
 		if _, err := d.readNames(folder, 0, shards); err == nil {
 			continue
+		} else if machinefault.Is(err) {
+			return mended, err
 		}
 		all, unread := d.namesInBundles(folder, noRange)
 		if unread != nil || len(all) == 0 {

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/checkout"
+	"gavel/internal/base/machinefault"
 	"gavel/verify/source"
 )
 
@@ -71,6 +72,9 @@ func findRelease(ctx context.Context, clone, name string) (*checkout.Tag, error)
 		return tag, err
 	}
 	out, err := output(checkout.Git(ctx, clone, "rev-parse", "--verify", name+"^{commit}"))
+	if machinefault.Is(err) {
+		return nil, err
+	}
 	if err != nil || !strings.HasPrefix(out, name) { // a branch may have such a name
 		return nil, fmt.Errorf("the clone %s has no tag and no commit %s", clone, name)
 	}
@@ -149,7 +153,13 @@ func (c *commit) addSubmodule(in *repository, name, id string) error {
 	r := &repository{dir: filepath.Join(in.dir, filepath.FromSlash(name)), commit: id, at: in.at + name + "/"}
 	c.addDirectory(in.at + name)
 	_, err := os.Lstat(filepath.Join(r.dir, ".git"))
-	if err != nil || !filepath.IsLocal(name) || checkout.Git(c.ctx, r.dir, "cat-file", "-e", id+"^{commit}").Run() != nil {
+	if err == nil && filepath.IsLocal(name) {
+		err = checkout.Git(c.ctx, r.dir, "cat-file", "-e", id+"^{commit}").Run()
+	}
+	if machinefault.Is(err) {
+		return err
+	}
+	if err != nil || !filepath.IsLocal(name) {
 		c.lacking[in.at+name] = true
 		return nil
 	}

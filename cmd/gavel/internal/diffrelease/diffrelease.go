@@ -18,6 +18,7 @@ import (
 	"gavel/api/client/project"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/cilog"
+	"gavel/internal/base/durable"
 	"gavel/internal/release/accounting"
 	"gavel/internal/release/verifying"
 )
@@ -144,11 +145,7 @@ func (f *flags) account(ctx context.Context, term *cli.Terminal, paths []string,
 
 func show(c *cobra.Command, term *cli.Terminal, report *accounting.Report) error {
 	if name := c.Flag("html").Value.String(); name != "" {
-		page, err := os.Create(name)
-		if err == nil {
-			err = errors.Join(report.HTML(page), page.Close())
-		}
-		if err != nil {
+		if err := durable.Output(name, report.HTML); err != nil {
 			return fmt.Errorf("writing the page: %w", err)
 		}
 	}

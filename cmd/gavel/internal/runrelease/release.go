@@ -64,7 +64,7 @@ git describe gives TAG. A job's image must be pinned by its digest.
 The folder gets every output, release.proof and SHA256SUMS. With it and a clone,
 gavel verify FOLDER and gavel rebuild FOLDER need no account.
 
-Exit status: that of gavel run. The folder gets a proof only with status 0.`,
+Exit status: that of gavel run. The folder is written whole, or not at all.`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				return cli.Wants("TAG")(c, args)

@@ -3,8 +3,8 @@ package runrelease
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -16,7 +16,9 @@ import (
 	"gavel/api/words"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/internal/placing"
+	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/checkout"
+	"gavel/internal/base/durable"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/releasefolder"
 	"gavel/internal/protocol/fetch"
@@ -68,35 +70,46 @@ func (rel *release) avoidNewFiles(layout []verifying.Placed) error {
 	return fmt.Errorf("not written: %s in %s (created while gavel ran, and kept). The whole release is in %s", words.Paths(taken), wanted, rel.folder)
 }
 
-// writeFolder writes the release's files except the proof. It returns the additional files, such as the signature
-// bundle, that the proof must list.
-func (r *run) writeFolder(ctx context.Context, layout []verifying.Placed, signed map[string][]byte) (attached []lineage.Attached, _ error) {
-	root, err := os.OpenRoot(r.release.folder)
+// writeFolder writes the release's files into the empty directory dir. The proof comes last, because it lists the
+// additional files, such as the signature bundle.
+func (r *run) writeFolder(ctx context.Context, dir string, layout []verifying.Placed, signed map[string][]byte, p *lineage.Proof) error {
+	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer root.Close()
-	var errs []error
-	for _, name := range releasefolder.IgnoreNames {
-		if checkout.InWorkTree(r.release.folder) {
-			errs = append(errs, root.WriteFile(name, []byte(releasefolder.IgnoreAll), 0o666))
+	own := map[string][]byte{verifying.SumsName: verifying.Sums(layout)}
+	maps.Copy(own, signed)
+	if checkout.InWorkTree(dir) {
+		for _, name := range releasefolder.IgnoreNames {
+			own[name] = []byte(releasefolder.IgnoreAll)
 		}
 	}
-	for _, p := range layout {
-		errs = append(errs, placing.Put(root, p.Made))
+	for name, content := range own {
+		if err := root.WriteFile(name, content, 0o666); err != nil {
+			return err
+		}
+	}
+	for _, placed := range layout {
+		if err := placing.Put(root, placed.Made); err != nil {
+			return fmt.Errorf("writing %s: %w", placed.Path, err)
+		}
 	}
 	r.nameLinks()
 	r.nameRenamed(layout)
-	names, err := r.writeInputs(ctx)
-	errs = append(errs, err, root.WriteFile(verifying.SumsName, verifying.Sums(layout), 0o666))
-	for name, content := range signed {
-		names, errs = append(names, name), append(errs, root.WriteFile(name, content, 0o666))
+	inputs, err := r.writeInputs(ctx, dir)
+	if err != nil {
+		return err
 	}
-	for _, name := range names {
+	for _, name := range slices.AppendSeq(inputs, maps.Keys(signed)) {
 		sum, err := digestIn(root, name)
-		attached, errs = append(attached, lineage.Attached{Name: name, SHA256: sum}), append(errs, err)
+		if err != nil {
+			return err
+		}
+		p.Release.Attached = append(p.Release.Attached, lineage.Attached{Name: name, SHA256: sum})
 	}
-	return attached, errors.Join(errs...)
+	_, err = proving.Write(filepath.Join(dir, verifying.ProofName), p, durable.Ordinary)
+	return err
 }
 
 func digestIn(root *os.Root, name string) (lineage.Sum, error) {

@@ -27,7 +27,7 @@ func (r *run) stagedInputs() string { return filepath.Join(r.stage, verifying.In
 
 // writeInputs writes the packages, the content of Git LFS and the images into the folder, if the user asked for them. It
 // returns the names that it wrote at the folder's top.
-func (r *run) writeInputs(ctx context.Context) (written []string, err error) {
+func (r *run) writeInputs(ctx context.Context, folder string) (written []string, err error) {
 	rel, staged := r.release, r.stagedInputs()
 	if !rel.withInputs {
 		return nil, nil
@@ -38,12 +38,12 @@ func (r *run) writeInputs(ctx context.Context) (written []string, err error) {
 	images := slices.SortedFunc(maps.Values(rel.images), func(a, b sandbox.Image) int { return strings.Compare(a.Root(), b.Root()) })
 	if !rel.commit.Flat {
 		if copies, _ := os.ReadDir(staged); len(copies) > 0 { // a project need not have any
-			err = os.CopyFS(filepath.Join(rel.folder, verifying.InputsName), os.DirFS(staged))
+			err = os.CopyFS(filepath.Join(folder, verifying.InputsName), os.DirFS(staged))
 		}
 		for _, img := range images {
-			err = errors.Join(err, refusal.Plain(ociimage.WriteLayout(ctx, filepath.Join(rel.folder, verifying.ImageDir(img.Root())), img)))
+			err = errors.Join(err, refusal.Plain(ociimage.WriteLayout(ctx, filepath.Join(folder, verifying.ImageDir(img.Root())), img)))
 		}
-		if verifying.IsFolder(filepath.Join(rel.folder, verifying.InputsName)) {
+		if verifying.IsFolder(filepath.Join(folder, verifying.InputsName)) {
 			written = []string{verifying.InputsName}
 		}
 		return written, err
@@ -53,7 +53,7 @@ func (r *run) writeInputs(ctx context.Context) (written []string, err error) {
 			return nil, refusal.Plain(err)
 		}
 	}
-	err = durable.File{Temp: ".incoming-*", Mode: durable.Ordinary}.Stream(filepath.Join(rel.folder, verifying.InputsArchive), func(to io.Writer) error {
+	err = durable.File{Temp: ".incoming-*", Mode: durable.Ordinary}.Stream(filepath.Join(folder, verifying.InputsArchive), func(to io.Writer) error {
 		return writeArchive(to, os.DirFS(staged))
 	})
 	if err != nil {

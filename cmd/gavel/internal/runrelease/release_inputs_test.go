@@ -44,7 +44,7 @@ func TestTheInputsOfAFlatFolderAreOneArchiveWithItsImages(t *testing.T) {
 		defer syscall.Umask(syscall.Umask(umask))
 		r := &run{stage: t.TempDir(), release: &release{commit: &recipe.Commit{Release: &jobfile.Release{Flat: flat}}, folder: t.TempDir(), withInputs: true, images: images}}
 		files.Write(t, r.stagedInputs(), map[string]string{"packages/sha512-" + strings.Repeat("0", 128): "a package"})
-		written, err := r.writeInputs(t.Context())
+		written, err := r.writeInputs(t.Context(), r.release.folder)
 		if err != nil {
 			t.Fatal(err)
 		}

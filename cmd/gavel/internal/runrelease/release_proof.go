@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -24,6 +23,7 @@ import (
 	"gavel/cmd/gavel/internal/placing"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/newfolder"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/provenance"
@@ -61,16 +61,15 @@ func (rel *release) checkFolder() error {
 			}
 		}
 	}
+	if err := newfolder.Tidy(rel.folder); err != nil {
+		return cli.Refused(err)
+	}
 	return client.CheckTarget(rel.folder)
 }
 
 // checkWritable refuses a folder that cannot be written, before the jobs cost time and money. It leaves nothing behind.
 func (rel *release) checkWritable() error {
-	at := filepath.Clean(rel.folder)
-	for _, err := os.Lstat(at); errors.Is(err, fs.ErrNotExist) && at != filepath.Dir(at); _, err = os.Lstat(at) {
-		at = filepath.Dir(at)
-	}
-	probe, err := os.MkdirTemp(at, ".gavel-")
+	probe, err := os.MkdirTemp(newfolder.NearestExisting(rel.folder), ".gavel-")
 	if err != nil {
 		return cli.Refused(fmt.Errorf("%s cannot be written, so nothing was built: %w. Choose another directory with -o", rel.folder, cmp.Or(errors.Unwrap(err), err)))
 	}
@@ -106,17 +105,14 @@ func (r *run) publish(ctx context.Context) error {
 		diverted = rel.avoidNewFiles(layout)
 	}
 	result := &ReleaseResult{Tag: rel.commit.Tag, Commit: rel.commit.ID, Folder: rel.folder, Proof: filepath.Join(rel.folder, verifying.ProofName), Farm: farm, Files: rel.report.Release.Files}
-	if rel.first != nil {
+	if rel.first == nil {
+		err = newfolder.Write(rel.folder, func(dir string) error { return r.writeFolder(ctx, dir, layout, signed, p) })
+	} else if err = os.MkdirAll(rel.folder, 0o777); err == nil {
 		result.Proof = filepath.Join(rel.folder, fmt.Sprintf("release-%.12s.proof", farm))
-	}
-	if err = os.MkdirAll(rel.folder, 0o777); err == nil && rel.first == nil {
-		p.Release.Attached, err = r.writeFolder(ctx, layout, signed)
-	}
-	if err == nil {
 		_, err = proving.Write(result.Proof, p, durable.Ordinary)
 	}
 	if err != nil {
-		return fmt.Errorf("writing %s: %w", rel.folder, err)
+		return fmt.Errorf("nothing was written to %s: %w", rel.folder, err)
 	}
 	if rel.first != nil {
 		if differences := verifying.Differing(rel.commit, rel.first, p); len(differences) > 0 {

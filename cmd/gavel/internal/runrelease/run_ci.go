@@ -23,6 +23,7 @@ import (
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/checkout"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/newfolder"
 	"gavel/internal/proof/check"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -43,7 +44,7 @@ func (r *run) prove(ctx context.Context, t *task) error {
 		err = os.RemoveAll(to) // a cached build has been saved before
 	}
 	if err == nil {
-		err = os.CopyFS(to, os.DirFS(t.farm.Dir.Attestations(t.report.Build)))
+		err = newfolder.Write(to, func(dir string) error { return os.CopyFS(dir, os.DirFS(t.farm.Dir.Attestations(t.report.Build))) })
 	}
 	if err != nil {
 		return fmt.Errorf("saving the attestations of %s: %w", t.Name, err)

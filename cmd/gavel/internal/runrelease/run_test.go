@@ -145,6 +145,16 @@ func TestAReleasesFolderIsTriedFirst(t *testing.T) {
 	}
 }
 
+// A release that was killed while it wrote its folder blocked the next one.
+func TestWhatAKilledReleaseLeftDoesNotBlockItsFolder(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{".gavel-incoming-X/part/app": "half"})
+	rel := &release{folder: dir, commit: &recipe.Commit{Release: &jobfile.Release{}}}
+	if err := rel.checkFolder(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestAReleaseReplacesNoFileThatWasMadeMeanwhile(t *testing.T) {
 	layout := []verifying.Placed{{Made: upload.Made{Entry: tree.Entry{Path: "app"}}}}
 	for name, moves := range map[string]bool{"NOTES": false, "app": true, verifying.SumsName: true} {
