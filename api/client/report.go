@@ -60,7 +60,7 @@ type Report struct {
 	// Tests summarises the JUnit files in NotCompared. MissingReports lists the --report paths that the command did not write.
 	Tests          *Tests   `json:"tests,omitempty"`
 	MissingReports []string `json:"missing_reports,omitempty"`
-	// TestWarning is set if the command succeeded, but its JUnit reports show failures or no test that ran. Its first
+	// TestWarning is set if the command succeeded, but its JUnit reports show no test that ran. Its first
 	// sentence states the fact, and the others the likely cause. Only a failed test changes the exit status.
 	TestWarning string `json:"test_warning,omitempty"`
 	// Warm lists the workers that used warm directories (caches kept from earlier builds). WarmOnly says that no machine
@@ -338,6 +338,7 @@ func (f *Farm) readResult(ctx context.Context, store *client.Client, b *gavelv1.
 		return nil, f.explainHiddenBlob(ctx, b, err)
 	}
 	r.Tell(b)
+	r.Reason = sentences(r.testFailure(), r.Reason)
 	r.SetOutcome(r.Judge())
 	return r, nil
 }
@@ -381,7 +382,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 		return r, err
 	}
 	disputed := len(dissent.Failing(b)) > 0 && !r.Stopped()
-	if r.Failed() && !disputed {
+	if (r.Failed() || r.hasFailedTest()) && !disputed {
 		r.explainLog(ctx, f, b, b.Status)
 	}
 	patience, cancel := context.WithTimeout(ctx, wait)

@@ -50,6 +50,7 @@ const (
 	OutcomeUnfinished   Outcome = "unfinished"
 	OutcomeFailed       Outcome = "failed"
 	OutcomeTestFailed   Outcome = "test-failed"
+	OutcomeUnreadReport Outcome = "unread-report"
 	OutcomeDependent    Outcome = "dependent"
 	OutcomeWithdrawn    Outcome = "withdrawn"
 	OutcomeUnexpected   Outcome = "unexpected"
@@ -78,6 +79,7 @@ var meanings = map[Outcome]meaning{
 	OutcomeUnfinished:   {ExitUnverified, ExitUnverified, ConclusionUnconfirmed, "there is no result yet"},
 	OutcomeFailed:       {ExitFailed, ExitFailed, ConclusionFailed, "the command failed"},
 	OutcomeTestFailed:   {ExitFailed, ExitFailed, ConclusionFailed, "a report has a failed test"},
+	OutcomeUnreadReport: {ExitFailed, ExitFailed, ConclusionFailed, "a report of tests cannot be read"},
 	OutcomeDependent:    {ExitFailed, ExitFailed, ConclusionFailed, "the result depends on the environment"},
 	OutcomeWithdrawn:    {ExitFailed, ExitFailed, ConclusionFailed, "the result was withdrawn later"},
 	OutcomeUnexpected:   {ExitUnexpected, ExitUnexpected, ConclusionFailed, "an output is not what --expect says"},
@@ -102,6 +104,8 @@ func (r *Report) Judge() Outcome {
 		return OutcomeFailed
 	case r.hasFailedTest():
 		return OutcomeTestFailed
+	case r.hasUnreadReport():
+		return OutcomeUnreadReport
 	case r.dependsOnEnvironment(), r.confirmed() && r.found(build.FindUnstable):
 		return OutcomeDependent
 	case !r.confirmed() && r.differsFromExpected():
@@ -141,6 +145,9 @@ func (r *Report) hasFailedRow() bool {
 
 // hasFailedTest reports whether a JUnit report has a failed test. A report can fail a build, and never pass it.
 func (r *Report) hasFailedTest() bool { return r.Tests != nil && r.Tests.Failed > 0 }
+
+// hasUnreadReport reports whether a JUnit report cannot be read whole, so that it may hide a failed test.
+func (r *Report) hasUnreadReport() bool { return r.Tests != nil && len(r.Tests.Unread) > 0 }
 
 // ExitStatus returns the exit status for an outcome. warn is true for --on-unverified warn, which excuses only the
 // missing confirmation of a command that succeeded.

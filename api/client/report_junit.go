@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strings"
@@ -26,8 +27,11 @@ const (
 	junitAtOnce   = 16
 )
 
-// Tests summarises the JUnit reports of a build. The reports come from a single machine and do not affect the
-// verdict.
+// xmlStartBytes is how much gavel reads of a file beyond these limits. That is enough to find its first element.
+const xmlStartBytes = 64 << 10
+
+// Tests summarises the JUnit reports of a build. The reports come from a single machine and do not affect the farm's
+// verdict. They can fail the build's outcome, and never pass it.
 type Tests struct {
 	junit.Counts
 	// Unread has the path and the error of each report file that could not be read or parsed.
@@ -46,30 +50,41 @@ func (t *Tests) String() string {
 	return text
 }
 
-// testWarning returns the text of r.TestWarning, or "" if the reports do not contradict the exit status.
-func (r *Report) testWarning() string {
-	const (
-		succeeded = "the command exited with status 0, but "
-		hidden    = ". A pipe such as `| tee log`, or `|| true`, may hide the test runner's exit status"
-		unnoticed = ". Many test runners succeed if they find nothing to run, so check the runner's paths, filters and options"
-	)
-	missing := slices.DeleteFunc(slices.Clone(r.MissingReports), func(p string) bool { return !isXML(p) })
-	t := r.Tests
+// hiddenStatus explains how a command can succeed although its test runner has not.
+const hiddenStatus = ". A pipe such as `| tee log`, or `|| true`, may hide the test runner's exit status"
+
+const exitedWithZeroBut = "the command exited with status 0, but "
+
+// testFailure returns the reason why the reports fail a command that has succeeded, or "".
+func (r *Report) testFailure() string {
 	switch {
 	case r.Failed():
 		return ""
+	case r.hasFailedTest():
+		return exitedWithZeroBut + "its report has " + words.Count(r.Tests.Failed, "failed test") + hiddenStatus
+	case r.hasUnreadReport():
+		return exitedWithZeroBut + "gavel cannot read " + words.Count(len(r.Tests.Unread), "report") + ", so a test may have failed: " + r.Tests.Unread[0] +
+			". If that file is no JUnit report, leave it out of the reports, or give it another ending than .xml"
+	}
+	return ""
+}
+
+// testWarning returns the text of r.TestWarning, or "" if the reports fail the build or show that tests have passed.
+func (r *Report) testWarning() string {
+	const unnoticed = ". Many test runners succeed if they find nothing to run, so check the runner's paths, filters and options"
+	missing := slices.DeleteFunc(slices.Clone(r.MissingReports), func(p string) bool { return !isXML(p) })
+	t := r.Tests
+	switch {
+	case r.Failed(), r.testFailure() != "":
+		return ""
 	case t == nil && len(missing) > 0:
-		return succeeded + "it wrote no report " + diff.QuoteWhole(missing[0]) + hidden
+		return exitedWithZeroBut + "it wrote no report " + diff.QuoteWhole(missing[0]) + hiddenStatus
 	case t == nil:
 		return ""
-	case t.Failed > 0:
-		return succeeded + "its report has " + words.Count(t.Failed, "failed test") + hidden
-	case len(t.Unread) > 0:
-		return succeeded + "gavel cannot read " + words.Count(len(t.Unread), "report") + ". A test may have failed: " + t.Unread[0]
 	case t.Total == 0:
-		return succeeded + "its report has no tests" + unnoticed
+		return exitedWithZeroBut + "its report has no tests" + unnoticed
 	case t.Skipped == t.Total:
-		return succeeded + "it skipped every test" + unnoticed
+		return exitedWithZeroBut + "it skipped every test" + unnoticed
 	}
 	return ""
 }
@@ -98,11 +113,15 @@ func readTests(ctx context.Context, from cas.Opener, files []build.Output) *Test
 		all = append(all, r)
 	}
 	err := cas.Parallel(ctx, junitAtOnce, all, func(ctx context.Context, r *report) error {
-		var raw []byte
-		if r.err == nil {
-			raw, r.err = cas.ReadAll(ctx, from, cas.OfSum(r.Digest, int64(r.Size)))
+		d := cas.OfSum(r.Digest, int64(r.Size))
+		if r.err != nil {
+			if isOtherXML(ctx, from, d) { // such as a large report of coverage
+				r.err = junit.ErrOther
+			}
+			return nil
 		}
-		if r.err == nil {
+		var raw []byte
+		if raw, r.err = cas.ReadAll(ctx, from, d); r.err == nil {
 			r.Counts, r.err = junit.Read(raw)
 		}
 		return nil
@@ -123,6 +142,18 @@ func readTests(ctx context.Context, from cas.Opener, files []build.Output) *Test
 		return nil
 	}
 	return t
+}
+
+// isOtherXML reports whether the start of a file shows that it is no JUnit report.
+func isOtherXML(ctx context.Context, from cas.Opener, d cas.Digest) bool {
+	in, err := from.Open(ctx, d)
+	if err != nil {
+		return false
+	}
+	defer in.Close()
+	start, _ := io.ReadAll(io.LimitReader(in, xmlStartBytes)) // a shorter start shows less
+	_, err = junit.Read(start)
+	return errors.Is(err, junit.ErrOther)
 }
 
 // CheckReports returns an error if o.Reports has too many paths, or a path that is outside o.Dir or overlaps an output.

@@ -8,7 +8,9 @@ import (
 
 	"gavel/api/client/internal/junit"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
 	"gavel/internal/testkit/samples"
+	"gavel/raftfsm/build"
 )
 
 func TestExitStatusFollowsTheVerdictAndTheCommand(t *testing.T) {
@@ -76,7 +78,7 @@ func TestSidesOfADifference(t *testing.T) {
 }
 
 // A job that piped its runner into tee was called ok, beside "2 tests, 1 failed".
-func TestAReportThatContradictsTheExitStatusGivesAWarning(t *testing.T) {
+func TestAReportThatContradictsTheExitStatusFailsTheBuildOrGivesAWarning(t *testing.T) {
 	counted := func(total, failed, skipped int) *Tests {
 		return &Tests{Counts: junit.Counts{Total: total, Failed: failed, Skipped: skipped}}
 	}
@@ -95,8 +97,23 @@ func TestAReportThatContradictsTheExitStatusGivesAWarning(t *testing.T) {
 	} {
 		r := c.report
 		r.Delivered, r.Status = true, "exited"
-		if got := r.testWarning(); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+		r.Verdict = "agreed"
+		if fails := r.ExitStatus(true) == ExitFailed; fails != (r.Failed() || r.Tests != nil && r.Tests.Failed+len(r.Tests.Unread) > 0) || fails && r.testWarning() != "" {
+			t.Errorf("%v has the outcome %s, and the warning %q", r.Tests, r.Judge(), r.testWarning())
+		}
+		if got := r.testFailure() + r.testWarning(); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%v, missing %q, status %d: %q, want %q", r.Tests, r.MissingReports, r.ExitCode, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAJUnitReportBeyondTheLimitIsUnread(t *testing.T) {
+	for start, unread := range map[string]bool{"<testsuite>": true, "<coverage>": false} {
+		content := []byte(start + strings.Repeat(" ", junit.MaxBytes))
+		d := cas.Of(content)
+		got := readTests(t.Context(), reportContents{d: content}, []build.Output{{Path: "a.xml", Type: build.OutputFile, Digest: d.Sum(), Size: uint64(d.Size)}})
+		if (got != nil && len(got.Unread) == 1) != unread {
+			t.Errorf("%s: %+v", start, got)
 		}
 	}
 }

@@ -71,7 +71,10 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			f.Tell("%s built a result that more machines contradict than confirm, so the build is submitted again", r.Winner)
 			t.order.Cached = false
 		default:
-			return r, nil
+			if !r.Reused || !t.order.Cached || !t.order.NoCommit || r.testFailure() == "" {
+				return r, nil
+			}
+			t.order.Cached = false // as Place does after a cached exit status other than 0; only the reports show this failure
 		}
 	}
 }

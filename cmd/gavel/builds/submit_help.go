@@ -46,7 +46,8 @@ the farm too, so make builds them again.
 Each --report is a file or directory that is kept and not compared, so it may
 hold times. COMMAND need not make it. Of JUnit reports, *.xml, gavel shows the
 counts and the failing tests. A failed test fails the build, whatever COMMAND's
-exit status is. gavel warns if a report has no tests.
+exit status is, and so does a report that cannot be read. gavel warns if a
+report has no tests.
 
 What COMMAND writes counts as --memory. With --disk it goes to the worker's disk
 instead.
@@ -153,9 +154,9 @@ Exit status:
   0  the result is verified (or was not chosen by --verify), and the command
      succeeded
   1  the command failed, hit its timeout, ran out of memory or did not make an
-     output; or a JUnit report has a failed test; or --vary found that the
-     result depends on the environment; or a challenge has withdrawn the
-     result; or --download could not write a result
+     output; or a JUnit report has a failed test or cannot be read; or --vary
+     found that the result depends on the environment; or a challenge has
+     withdrawn the result; or --download could not write a result
   2  wrong usage, or refused before anything ran
   3  not verified, or --vary could vary nothing. --on-unverified warn gives 0
      instead, but only if the command succeeded on every machine, the farm has

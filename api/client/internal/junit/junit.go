@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,10 +52,28 @@ type element struct {
 	xml.StartElement
 	Counts
 	failed, skipped bool // by a child of its own
+	expected        bool // a child says that the test is expected to fail
+	// excused counts the failures inside the element that fail no further test: those of other tries, and expected ones. A
+	// suite's attributes may count them.
+	excused int
+	failing map[testID]bool // the element's own test cases whose last try so far has failed
 }
+
+// testID is what the tries of one test in one suite have in common.
+type testID struct{ file, class, name string }
+
+var (
+	// failedWords are the values of a test case's status or result that mean a failure.
+	failedWords = []string{"fail", "failed", "failure", "error", "errored"}
+	// expectedFailure matches the type and message of an element "skipped" that excuses a failure beside it. Node.js writes
+	// that for a test with todo, and Catch2 for one with !mayfail or !shouldfail.
+	expectedFailure = regexp.MustCompile(`(?i)^(todo|xfail) |!mayfail|!shouldfail|\bexpected (failure|to fail)`)
+)
 
 // Read counts the test cases in a JUnit report. For a suite that lists no test cases, it uses the numbers in the
 // suite's attributes. It also takes a suite's failures from there if none of its cases has failed.
+//
+// Cases with one name in one suite are tries of one test. That test has not failed if a later try has passed.
 func Read(raw []byte) (Counts, error) {
 	if len(raw) > MaxBytes {
 		return Counts{}, fmt.Errorf("it has %d bytes, but gavel reads at most %d", len(raw), MaxBytes)
@@ -80,7 +100,7 @@ func Read(raw []byte) (Counts, error) {
 		}
 		switch t := token.(type) {
 		case xml.StartElement:
-			if name := t.Name.Local; len(open) == 1 && name != "testsuites" && name != "testsuite" {
+			if name := t.Name.Local; !seen && name != "testsuites" && name != "testsuite" {
 				return Counts{}, ErrOther
 			}
 			if len(open) > maxDepth {
@@ -98,19 +118,15 @@ func Read(raw []byte) (Counts, error) {
 // end adds the counts or the outcome of a finished element to its parent.
 func (e *element) end(parent *element) {
 	switch e.Name.Local {
-	case "failure", "error":
+	case "failure", "error", "rerunFailure", "rerunError":
 		parent.failed = true
+	case "flakyFailure", "flakyError": // Surefire's earlier try of a test that has passed
+		parent.excused++
 	case "skipped":
 		parent.skipped = true
+		parent.expected = parent.expected || expectedFailure.MatchString(e.attribute("type")+" "+e.attribute("message"))
 	case "testcase":
-		one := Counts{Total: 1}
-		status := e.attribute("status")
-		if e.failed {
-			one.Failed, one.Failing = 1, []string{e.title()}
-		} else if e.skipped || status == "notrun" || status == "disabled" { // GoogleTest and CTest
-			one.Skipped = 1
-		}
-		parent.Add(one)
+		parent.addCase(e)
 	case "testsuite", "testsuites":
 		if e.Total == 0 {
 			e.Skipped = e.number("skipped")
@@ -118,13 +134,45 @@ func (e *element) end(parent *element) {
 		}
 		// A suite can fail outside its cases, for example while it is loaded.
 		if e.Failed == 0 {
-			e.Failed = e.number("failures") + e.number("errors")
+			e.Failed = max(0, e.number("failures")+e.number("errors")-e.excused)
 		}
 		if e.Failed == 0 && e.failed {
 			e.Failed = 1
 		}
 		e.Total = max(e.Total, e.Failed+e.Skipped)
-		parent.Add(e.Counts)
+	}
+	parent.Add(e.Counts) // any element may have test cases
+	parent.excused += e.excused
+}
+
+// addCase counts one try of a test in a suite.
+func (e *element) addCase(c *element) {
+	status, result := strings.ToLower(c.attribute("status")), strings.ToLower(c.attribute("result"))
+	failed := c.failed || slices.Contains(failedWords, status) || slices.Contains(failedWords, result)
+	id := testID{c.attribute("file"), c.attribute("classname"), c.attribute("name")}
+	switch {
+	case failed && c.expected:
+		e.excused++
+		e.Add(Counts{Total: 1, Skipped: 1})
+	case failed && e.failing[id]:
+		e.excused++
+	case failed:
+		e.Add(Counts{Total: 1, Failed: 1, Failing: []string{c.title()}})
+		if e.failing == nil {
+			e.failing = map[testID]bool{}
+		}
+		e.failing[id] = id.name != ""
+	case c.skipped || slices.Contains([]string{"notrun", "disabled", "skipped"}, status): // GoogleTest and CTest
+		e.Add(Counts{Total: 1, Skipped: 1})
+	case e.failing[id]:
+		delete(e.failing, id)
+		e.Failed--
+		e.excused++
+		if at := slices.Index(e.Failing, c.title()); at >= 0 {
+			e.Failing = slices.Delete(e.Failing, at, at+1)
+		}
+	default:
+		e.Add(Counts{Total: 1})
 	}
 }
 

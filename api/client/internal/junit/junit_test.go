@@ -49,6 +49,41 @@ func TestASuiteFailsOutsideItsCases(t *testing.T) {
 	}
 }
 
+// A case with status="fail" and no child counted as passed, and a test that passed on its second try as failed.
+func TestOnlyATestWhoseLastTryFailsUnexpectedlyHasFailed(t *testing.T) {
+	const bad, good = `<testcase classname="p" name="a"><failure/></testcase>`, `<testcase classname="p" name="a"/>`
+	suite := func(failures string, cases ...string) string {
+		return `<testsuite failures="` + failures + `">` + strings.Join(cases, "") + "</testsuite>"
+	}
+	for name, c := range map[string]struct {
+		report        string
+		total, failed int
+	}{
+		"CTest's status":                  {suite("0", `<testcase name="a" status="fail"/><testcase name="b" status="run"/>`), 2, 1},
+		"other words":                     {suite("0", `<testcase name="a" status="FAILED"/><testcase name="b" status="error"/><testcase name="c" result="failed"/>`), 3, 3},
+		"gotestsum's third try passes":    {`<testsuites failures="2">` + suite("2", bad, bad, good) + "</testsuites>", 1, 0},
+		"gotestsum's build error":         {`<testsuites failures="1" errors="1">` + suite("1", bad, good) + "</testsuites>", 1, 1},
+		"every try fails":                 {suite("2", bad, bad), 1, 1},
+		"the last try fails":              {suite("2", bad, good, bad), 2, 1},
+		"the later try is skipped":        {suite("1", bad, `<testcase classname="p" name="a"><skipped/></testcase>`), 2, 1},
+		"another class passes":            {suite("1", bad, `<testcase classname="q" name="a"/>`), 2, 1},
+		"another suite passes":            {"<testsuites>" + suite("1", bad) + suite("0", good) + "</testsuites>", 2, 1},
+		"cases without names":             {suite("0", "<testcase><error/></testcase><testcase/>"), 2, 1},
+		"Surefire's second try passes":    {suite("1", `<testcase name="a"><flakyFailure><stackTrace/></flakyFailure></testcase>`), 1, 0},
+		"Surefire's second try fails":     {suite("1", `<testcase name="a"><failure/><rerunFailure/></testcase>`), 1, 1},
+		"pytest's xfail":                  {suite("0", `<testcase name="a"><skipped type="pytest.xfail"/></testcase>`), 1, 0},
+		"pytest's error after a skip":     {suite("0", `<testcase name="a"><skipped type="pytest.skip"/><error/></testcase>`), 1, 1},
+		"Node's todo":                     {suite("1", `<testcase name="a"><skipped type="todo" message="true"/><failure/></testcase>`), 1, 0},
+		"Catch2's mayfail":                {suite("0", `<testcase name="a"><skipped message="TEST_CASE tagged with !mayfail"/><failure/></testcase>`), 1, 0},
+		"a case below another element":    {suite("0", "<group>", bad, "</group>"), 1, 1},
+		"other XML behind a failed suite": {suite("1", bad) + "<coverage/>", 1, 1},
+	} {
+		if got, err := Read([]byte(c.report)); err != nil || got.Total != c.total || got.Failed != c.failed || len(got.Failing) > c.failed {
+			t.Errorf("%s: %+v, %v", name, got, err)
+		}
+	}
+}
+
 func TestDeclaredEncodings(t *testing.T) {
 	for encoding, name := range map[string][2]string{
 		"windows-1252": {"\x80", "€"}, "Cp1251": {"\xf2\xe5\xf1\xf2", "тест"}, "Shift_JIS": {"\x95\x5c", "表"}, "GBK": {"\xb2\xe2\xca\xd4", "测试"}, "Klingon": {"\xff", ""},

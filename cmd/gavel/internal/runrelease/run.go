@@ -78,7 +78,8 @@ A job has these fields:
   command   a line for sh -e, or a list with a program and its arguments.
             A pipeline fails if one of its parts fails
   outputs   what it makes. Without outputs its exit status is the result
-  reports   files that are kept and not compared, also if the job fails
+  reports   files that are kept and not compared, also if the job fails.
+            A failed test in a JUnit report, *.xml, fails the job
   needs     jobs that must succeed first. It gets their outputs
   matrix    lists of values. Each combination is a job, such as build/gcc
   exclude   combinations to leave out, such as [{ cc = "clang", bits = 32 }]

@@ -47,7 +47,7 @@ type JobResult struct {
 	Millis int64          `json:"millis"`
 	Error  string         `json:"error,omitempty"`
 	Report *client.Report `json:"report,omitempty"` // as gavel submit --json prints it
-	// Warning is set if the state is ok, but the job's JUnit reports show failures or no test that ran.
+	// Warning is set if the state is ok, but the job's JUnit reports show no test that ran.
 	Warning string `json:"warning,omitempty"`
 	// NotWritten lists the job's outputs and reports that gavel run did not write into the project.
 	NotWritten []client.Unwritten `json:"not_written,omitempty"`
@@ -62,15 +62,12 @@ func nameWidth(tasks []*task) (width int) {
 
 func (t *task) cached() bool { return t.report != nil && t.report.Reused }
 
-// warning returns the text that qualifies a task's success, because its reports contradict it. It is "" for other tasks.
+// warning returns the text that qualifies a task's success, because its reports show no test that ran. It is "" for other tasks.
 func (t *task) warning() string {
-	switch {
-	case t.state != passed || t.report == nil:
-		return ""
-	case t.report.TestWarning == "":
+	if t.state != passed || t.report == nil {
 		return ""
 	}
-	return t.report.TestWarning + t.failingTests()
+	return t.report.TestWarning
 }
 
 // failingTests returns a sentence that names a task's failed tests, with the full stop before it, or "".
