@@ -198,26 +198,17 @@ back_up_and_restore() {
 	helm uninstall gavel --wait --cascade foreground >/dev/null
 }
 
-first() { kubectl exec gavel-coordinator-0 -c coordinator -- gavel "$@" 2>>"$WORK/logs/first"; }
-
 # install_released: follows the manual of the release, with a bucket.
 install_released() {
 	local secret
 	secret=$(openssl rand -hex 16)
-	mkdir -p bucket/builds invitations
+	mkdir -p bucket/builds
 	start bucket env ROOT_ACCESS_KEY=farm ROOT_SECRET_KEY="$secret" AWS_EC2_METADATA_DISABLED=true "$TOOLS/versitygw" --quiet --port $gateway:7070 posix "$WORK/bucket"
 	kubectl create namespace released
 	kubectl config set-context --current --namespace released
 	kubectl create secret generic s3 --from-literal AWS_ACCESS_KEY_ID=farm --from-literal AWS_SECRET_ACCESS_KEY="$secret"
-	# The release's own requests do not fit a node with two processors.
 	helm install gavel home/released/packaging/helm/gavel --set image=gavel:old,store.secret=s3,store.retain=90d \
-		--set "store.url=s3://builds/farm?endpoint=http://$gateway:7070&region=us-east-1" --set-string workers.resources.requests.cpu=500m
-	kubectl wait pod/gavel-coordinator-0 --for=create --timeout=5m
-	kubectl wait pod/gavel-coordinator-0 --for=condition=Ready --timeout=5m
-	first cluster invite >invitations/gavel-coordinator-1
-	first cluster invite >invitations/gavel-coordinator-2
-	first cluster invite --worker --operator cluster --reusable --at-once 20 --expires 8760h >invitations/worker
-	kubectl create secret generic gavel-invitations --from-file invitations
+		--set "store.url=s3://builds/farm?endpoint=http://$gateway:7070&region=us-east-1" --wait
 	kubectl create service nodeport outside --tcp 7300 --node-port 30300 --dry-run=client -o json |
 		jq '.spec.selector = {"app.kubernetes.io/component": "coordinator"}' | kubectl create -f -
 	kubectl rollout status statefulset/gavel-coordinator
@@ -228,10 +219,11 @@ upgrade_the_release() {
 	say "The released chart is installed"
 	install_released >"$WORK/logs/released"
 	quietly laptop <<-END
-		export GAVEL_KEY=$(first keys export /data/farm/keys/requester)
+		export GAVEL_KEY=$(kubectl get secret gavel-keys -o 'jsonpath={.data.requester\.key}' | base64 -d)
 		gavel image add tools dir:tools
 	END
-	local before
+	local before invited
+	invited=$(invitation)
 	before=$(laptop <<<'gavel submit --detach --image tools --output out hello -- cp in out 2>/dev/null')
 	start_building upgrade
 	builds_go_on
@@ -243,8 +235,7 @@ upgrade_the_release() {
 	quietly laptop <<<"gavel download $before -o kept && cmp hello/in kept/out"
 	[[ $(kubectl get pods -o 'jsonpath={.items[*].spec.containers[*].image}' | tr ' ' '\n' | sort -u) == gavel:new ]] || fail "a pod has the old image"
 	[[ $(kubectl get pod gavel-coordinator-0 -o json) == *--retain=90d* ]] || fail "a value is lost"
-	[[ $(invitation) == "$(<invitations/worker)" ]] || fail "the handmade invitation was replaced before its time"
-	await "the handmade invitation is adopted" logged deploy/gavel-admin "invitation is valid"
+	[[ $(invitation) == "$invited" ]] || fail "the workers' invitation was replaced before its time"
 }
 
 show_pods() {
