@@ -26,7 +26,7 @@ import (
 
 // newPrivateFarm returns a farm whose only open pool is private.
 func newPrivateFarm(t *testing.T) *farm {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	f.asAdmin(build.TypeSetPool, &build.SetPool{Name: "spot", Close: true})
 	return f
 }

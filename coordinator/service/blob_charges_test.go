@@ -42,7 +42,7 @@ func (f *farm) limitRoom(fits *atomic.Bool) {
 }
 
 func TestAJobsBlobsAreChargedToItsPayer(t *testing.T) {
-	f, fits := newFarmUnder(t, build.NewestRules), new(atomic.Bool)
+	f, fits := newFarm(t), new(atomic.Bool)
 	rule := build.CIRule{Name: "app", System: build.GitLab, Payer: keyOf("requester").id(), LifeMillis: 60_000}
 	f.must(f.command(keyOf("admin"), build.TypeCIRule, &build.ChangeCIRule{Rule: rule}))
 	f.limitRoom(fits)

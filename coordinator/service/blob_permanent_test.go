@@ -189,7 +189,7 @@ func newShift(t *testing.T) (*project, *action.Action) {
 // Readers rely on the row digests of a stored result.
 func TestFalseRowDigestsAreNotStored(t *testing.T) {
 	for claimed, honest := range map[string]bool{"0": true, "1": false, "00": false} { // exit codes
-		f := newFarmUnder(t, build.NewestRules)
+		f := newFarm(t)
 		p, row := newShift(t)
 		for _, code := range claimed {
 			p.rows = append(p.rows, action.RowDigests([]*action.Action{row}, []*build.Manifest{{Status: build.StatusExited, ExitCode: uint32(code - '0')}})...)
@@ -214,7 +214,7 @@ func TestFalseRowDigestsAreNotStored(t *testing.T) {
 
 // The summary of a shift with a failed row follows from the shift's ends, so they are kept too.
 func TestTheLogDoesNotWaitForSweptEnds(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	p, _ := newShift(t)
 	m, ends, err := action.Joined([]*build.Manifest{{Status: build.StatusExited, ExitCode: 1}})
 	check(t, err)

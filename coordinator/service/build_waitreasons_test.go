@@ -13,7 +13,7 @@ import (
 
 // The requester learns that a validator is busy, and nobody learns from that who it is.
 func TestWaitsNameNoValidator(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	p := newProject(t, "one")
 	id := f.submit(p, "house")
 	f.draw()
@@ -57,7 +57,7 @@ func TestQueuedBuildCountsNoHiddenSeat(t *testing.T) {
 }
 
 func TestQueuedBuildHasItsLanesReasons(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	f.fsm.Read(func(st *raftfsm.State) {
 		workers := st.Workers()
 		slices.SortFunc(workers, func(a, b *build.Worker) int { return strings.Compare(a.Name, b.Name) })
@@ -139,7 +139,7 @@ func TestABuildThatAwaitsLargeMachinesNamesTheSize(t *testing.T) {
 
 // A private pool has no stakes, but its build read that too few could "put up its stake".
 func TestAPrivatePoolsBuildAwaitsNoStake(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	f.fsm.Read(func(st *raftfsm.State) {
 		pool, _ := st.Pool("house")
 		b := &build.Build{State: build.Queued, Requester: f.requester.id(), SubmittedAt: st.Now() - 2*beginsWithinMillis, Terms: build.Terms{Pool: "house", Platform: "host"}}

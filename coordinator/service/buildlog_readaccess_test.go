@@ -77,7 +77,7 @@ func (f *farm) job(name string, rule build.ID, isolated bool) *party {
 
 // A colleague opened the log of CI's failed build, and was told to log in with the job's key.
 func TestWhoReadsATeamsLogs(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	ann, ben := f.requester, f.stranger
 	read := func(p *party, id build.ID, team bool, key *seal.PrivateKey) (string, error) {
 		chunks := p.ReadLog
@@ -160,9 +160,6 @@ func TestWhoReadsATeamsLogs(t *testing.T) {
 func TestAFarmUnderOlderRulesSharesNoLog(t *testing.T) {
 	f := newFarmUnder(t, build.RulesTolerant)
 	f.setTeam(nil, f.requester, f.stranger)
-	if _, key := f.printing("the error"); key != f.seal.Public() {
-		t.Error("the log is not encrypted to its requester")
-	}
 	if a := f.server.AccessTo(f.stranger.id(), f.requester.id(), ""); a.Shared || !strings.HasSuffix(a.Advice, "gavel cluster rules newest, and then gavel team logs web shared") {
 		t.Errorf("%+v", a)
 	}

@@ -83,5 +83,5 @@
 //	cluster    cluster_peercalls.go        the Node service, which other coordinators call
 //	           cluster_members.go          which callers are coordinators, and their membership status
 //	           cluster_publicaddress.go    the pages and the certificates behind a load balancer
-//	           cluster_rules.go            the versions of the rules that this coordinator supports
+//	           cluster_rules.go            the rules that this coordinator supports, and those that take no new builds
 package service

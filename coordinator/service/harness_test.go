@@ -114,7 +114,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func newFarm(t *testing.T) *farm { return newFarmUnder(t, 0) }
+func newFarm(t *testing.T) *farm { return newFarmUnder(t, build.NewestRules) }
 
 // newFarmUnder is newFarm under the given rules; 0 means the first.
 func newFarmUnder(t *testing.T, rules build.Rules) *farm {

@@ -205,7 +205,7 @@ func TestImagesThatAreNotWhatTheySay(t *testing.T) {
 
 // One arm64 worker made the farm refuse every build with an image.
 func TestWorkerOfAnotherArchitectureStopsNoImage(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	var w build.Worker
 	var key []byte
 	f.fsm.Read(func(st *raftfsm.State) {

@@ -28,7 +28,7 @@ func (f *farm) listed(worker int) *gavelv1.Worker {
 
 // Status once counted the workers that offered nothing, and said that a panel decides while every build was refused.
 func TestWorkersThatOfferNothingAreSickAndNotCounted(t *testing.T) {
-	f := newFarmUnder(t, build.RulesShared)
+	f := newFarm(t)
 	for i := range 3 {
 		f.send(i, build.TypeUpdate, &build.Update{})
 	}
@@ -47,7 +47,7 @@ func TestWorkersThatOfferNothingAreSickAndNotCounted(t *testing.T) {
 }
 
 func TestASickWorkerIsNotRemovedAndARemovedOneIsNotSick(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	f.send(0, build.TypeUpdate, &build.Update{})
 	f.send(0, build.TypeHealth, &build.Health{Sickness: build.SickDisk})
 	if w := f.listed(0); w.Sick != "disk" {
@@ -60,7 +60,7 @@ func TestASickWorkerIsNotRemovedAndARemovedOneIsNotSick(t *testing.T) {
 }
 
 func TestStatusAndAWaitingBuildNameTheDrainedWorkers(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	for i := 1; i < f.size(); i++ {
 		f.send(i, build.TypeUpdate, &build.Update{Platforms: []string{build.PlatformHost}, Draining: true})
 	}
@@ -76,7 +76,7 @@ func TestStatusAndAWaitingBuildNameTheDrainedWorkers(t *testing.T) {
 }
 
 func TestAbilityWithImagesAndWithoutALeader(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	for i := range 3 {
 		f.send(i, build.TypeUpdate, &build.Update{Platforms: []string{build.PlatformImages}})
 	}
@@ -96,7 +96,7 @@ func TestAbilityWithImagesAndWithoutALeader(t *testing.T) {
 
 // An autoscaler counts a sick machine as running, and would start no other.
 func TestSlotsWantedMakeUpForSickWorkers(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	f.send(0, build.TypeHealth, &build.Health{Sickness: build.SickEngine})
 	if n := f.server.SlotsWanted(t.Context())["house"]; n != 0 {
 		t.Errorf("a pool without work wants %d slots", n)

@@ -17,7 +17,7 @@ import (
 
 // A release before rules 9 fails on the whole answer if it cannot decode one pool.
 func TestOlderClientGetsPoolsThatItCanDecode(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	plain := build.Pool{Name: "chance", Lane: build.LaneSpot, Domain: build.DomainOperator, Shares: "spot"}
 	chance := plain
 	chance.Settings.Chance = 2

@@ -30,7 +30,7 @@ func (p *project) prints(stdout []byte, m *build.Manifest) []byte {
 }
 
 func TestAnAnnexIsDeliveredWithItsResult(t *testing.T) {
-	f, ctx := newFarmUnder(t, build.RulesAssured), t.Context()
+	f, ctx := newFarm(t), t.Context()
 	f.server.Early = true
 	p, m, stdout := annexedProject(t, false), &build.Manifest{Status: build.StatusExited}, []byte("hello")
 	raw := p.prints(stdout, m)
@@ -88,7 +88,7 @@ func TestAWrongAnnexIsNotStored(t *testing.T) {
 		"lacks side outputs":                        func(x *build.Annexed) { *x = build.Annexed{} },
 		"not uploaded":                              nil,
 	} {
-		f := newFarmUnder(t, build.RulesAssured)
+		f := newFarm(t)
 		p, m, stdout := annexedProject(t, false), &build.Manifest{Status: build.StatusExited}, []byte("hello")
 		blobs := [][]byte{m.Bytes(), p.prints(stdout, m)}
 		if change != nil {
@@ -114,7 +114,7 @@ func TestAWrongAnnexIsNotStored(t *testing.T) {
 }
 
 func TestOnlyTestsGoWithoutRebuilds(t *testing.T) {
-	f := newFarmUnder(t, build.RulesAssured)
+	f := newFarm(t)
 	for _, test := range []bool{false, true} {
 		p := annexedProject(t, test)
 		upload(t, f.requester, p.blobs...)

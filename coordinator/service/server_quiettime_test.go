@@ -32,10 +32,10 @@ func TestThePrecheckAllowsAnHourMoreThanTheRules(t *testing.T) {
 
 // A worker that connects in a quiet time must not believe that its lease lasts longer than it does.
 func TestALeaseIsShorterByTheUnwrittenTime(t *testing.T) {
-	f, self := newFarmUnder(t, build.RulesShared), keyOf("coordinator")
-	vouch, _ := self.Sign(build.RulesBytes(f.requester.Cluster(), build.RulesShared))
+	f, self := newFarm(t), keyOf("coordinator")
+	vouch, _ := self.Sign(build.RulesBytes(f.requester.Cluster(), build.NewestRules))
 	check(t, build.Failure(f.apply(f.command(keyOf("admin"), build.TypeRules, &build.SetRules{
-		Rules: build.RulesShared, Reason: "slow links", LeaseMillis: 600_000, Known: []build.Vouch{{Coordinator: self.id(), Signature: vouch}},
+		Rules: build.NewestRules, Reason: "slow links", LeaseMillis: 600_000, Known: []build.Vouch{{Coordinator: self.id(), Signature: vouch}},
 	}))[0]))
 	id := f.submit(newProject(t, "int main(){}"), "house")
 	f.draw()

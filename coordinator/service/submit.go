@@ -21,7 +21,7 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// checkSubmission makes the checks that the state machine's Apply cannot make, because they need the store. The
+// checkSubmission makes the checks that the state machine's Apply cannot make. The farm's rules must be new enough, the
 // action's blobs must be in the store and belong to the requester, and the terms must match the action. A refusal
 // is returned as an outcome. An error means that the coordinator itself has a problem.
 func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.Outcome, error) {
@@ -32,6 +32,10 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 	}
 	if err := wire.Decode(m.Payload, payload); err != nil {
 		return build.Refuse(build.CodeMalformed, "%v", err), nil
+	}
+	outdated, err := s.checkRules(ctx) // first, so that the state below has the rules that were checked
+	if err != nil {
+		return build.Outcome{}, err
 	}
 	var judged raftfsm.Submission
 	var lane build.Lane
@@ -47,6 +51,9 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 		order, _ := st.StandingOrder(p.Order)
 		judged, requester = st.SubmissionFor(m.Sender, m.Request, &p), order.Owner
 	})
+	if !judged.Taken && outdated.Code != build.Done {
+		return outdated, nil
+	}
 	if judged.Taken || judged.Outcome.Code != build.Done {
 		return judged.Outcome, nil // a repeated submission returns the same build
 	}

@@ -22,7 +22,7 @@ func (f *farm) called() (n int) {
 
 // Workers that died while their coordinator was down were once idle for ever.
 func TestSweepCallsWorkersWithoutAConnection(t *testing.T) {
-	f := newFarmUnder(t, build.NewestRules)
+	f := newFarm(t)
 	end := f.server.connected.open(keyOf(workerName(0)).id())
 	last := f.server.callUnconnected(t.Context(), nil)
 	if f.called() != workersOfFarm-1 {
@@ -44,7 +44,7 @@ func TestSweepCallsWorkersWithoutAConnection(t *testing.T) {
 }
 
 func TestDemandCountsForAWhile(t *testing.T) {
-	f, now := newFarmUnder(t, build.NewestRules), time.Now()
+	f, now := newFarm(t), time.Now()
 	f.submit(newProject(t, "source"), "house")
 	f.server.now = func() time.Time { return now }
 	own := f.server.SlotsWanted(t.Context())["house"]

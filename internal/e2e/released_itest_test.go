@@ -30,6 +30,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/operate"
 	"gavel/internal/base/format"
+	"gavel/internal/protocol/oldrules"
 	"gavel/internal/store/oldstore"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
@@ -45,8 +46,8 @@ import (
 const releasedFarms = "../../testdata/released"
 
 // A farm's directory that an earlier release made opens with every balance, build and
-// image, and audits; it builds on under its own rules, goes over to the newest, builds on
-// under those, and audits again, from its first entry.
+// image, and audits. Under older rules it refuses new builds, unless it is private and so has switched
+// by itself. Under the newest rules it builds on, and audits again, from its first entry.
 func TestReleasedFarmsLiveOn(t *testing.T) {
 	archives, err := filepath.Glob(filepath.Join(releasedFarms, "*.tar.xz"))
 	if err != nil || len(archives) == 0 {
@@ -65,7 +66,11 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 			f.Audits()
 			var cluster operate.ClusterReport
 			f.Ask(&cluster, "cluster", "status")
-			f.Submit(farmtest.Honest).Report(client.ExitDone)
+			if settings, err := founding.ReadSettings(farmdir.Dir(f.Dir)); err != nil || settings.Private != (cluster.Rules == uint32(build.NewestRules)) {
+				t.Fatalf("the farm has rules %d, and the settings %+v (%v)", cluster.Rules, settings, err)
+			} else if !settings.Private {
+				refusesNewBuilds(t, f)
+			}
 			var now operate.RulesReport
 			f.Ask(&now, "cluster", "rules", "newest")
 			if now.Rules != uint32(build.NewestRules) || cluster.Rules > now.Rules {
@@ -80,6 +85,19 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 			f.HasBuilds(dir)
 			f.Audits()
 		})
+	}
+}
+
+const rulesCure = "gavel cluster rules newest"
+
+// refusesNewBuilds checks that a farm under older rules takes no build, fails its check, and names the cure.
+func refusesNewBuilds(t *testing.T, f *farmtest.Farm) {
+	t.Helper()
+	if code, _, said := farmtest.Call(t.Context(), "submit", "--farm", f.Dir, "--output", "out", t.TempDir(), "--", "touch", "out"); code != client.ExitUsage || !strings.Contains(said, rulesCure) {
+		t.Errorf("gavel submit ends with %d: %s", code, said)
+	}
+	if code, out, _ := farmtest.Call(t.Context(), "cluster", "status", "--check", "--farm", f.Dir); code != client.ExitFailed || !strings.Contains(out, rulesCure) {
+		t.Errorf("gavel cluster status --check ends with %d: %s", code, out)
 	}
 }
 
@@ -122,9 +140,10 @@ func TestReleasedBazelFarms(t *testing.T) {
 			for _, action := range cached {
 				b.sameOutputs(b.cached(action))
 			}
+			b.refusesUnderOldRules(cached[0])
 			stop()
 
-			f.Start()
+			f.Start() // it switches the rules
 			b.confirm()
 			for _, action := range direct {
 				b.sameOutputs(b.cached(action))
@@ -140,7 +159,6 @@ func TestReleasedBazelFarms(t *testing.T) {
 					known.Producer(hash) // the first start has made the index
 				}
 			}
-			f.Ask(new(operate.RulesReport), "cluster", "rules", "newest")
 			b.buildAgain(slices.Concat(cached, direct))
 			b.confirm()
 			f.Audits()
@@ -259,6 +277,32 @@ func (b *bazelFarm) cached(action *repb.Digest) (r *repb.ActionResult) {
 	return r
 }
 
+// refusesUnderOldRules checks that Bazel gets no new build from a farm under older rules, and is told the cure.
+func (b *bazelFarm) refusesUnderOldRules(action *repb.Digest) {
+	var report operate.RulesReport
+	b.f.Ask(&report, "cluster", "rules", "--key", farmdir.Dir(b.f.Dir).Key(farmdir.KeyRequester)) // farm.json still has the paths of the release
+	if oldrules.Refusal(build.Rules(report.Rules)) == "" {
+		return
+	}
+	s, err := repb.NewExecutionClient(b.conn).Execute(b.t.Context(), &repb.ExecuteRequest{ActionDigest: action, SkipCacheLookup: true})
+	b.must(err)
+	if got := b.answer(s).Status; codes.Code(got.GetCode()) != codes.FailedPrecondition || !strings.Contains(got.Message, rulesCure) {
+		b.t.Errorf("under rules %d Bazel is told %v", report.Rules, got)
+	}
+}
+
+// answer waits for the end of an execution.
+func (b *bazelFarm) answer(s repb.Execution_ExecuteClient) *repb.ExecuteResponse {
+	op, err := s.Recv()
+	for err == nil && !op.Done {
+		op, err = s.Recv()
+	}
+	b.must(err)
+	answer := new(repb.ExecuteResponse)
+	b.must(op.GetResponse().UnmarshalTo(answer))
+	return answer
+}
+
 // buildAgain has the farm build the actions without its cache.
 func (b *bazelFarm) buildAgain(actions []*repb.Digest) {
 	var streams []repb.Execution_ExecuteClient
@@ -270,13 +314,7 @@ func (b *bazelFarm) buildAgain(actions []*repb.Digest) {
 			streams = append(streams, s)
 		}
 		for _, s := range streams {
-			op, err := s.Recv()
-			for err == nil && !op.Done {
-				op, err = s.Recv()
-			}
-			b.must(err)
-			answer := new(repb.ExecuteResponse)
-			b.must(op.GetResponse().UnmarshalTo(answer))
+			answer := b.answer(s)
 			b.must(status.ErrorProto(answer.Status))
 			b.sameOutputs(answer.Result)
 		}

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # upgrade.sh GAVEL OLD: a farm of the release OLD is upgraded one node after the other, while a CI job
 # on another machine has builds made. Then it switches to the newest rules during builds, and must lose none.
+# If the rules of OLD take no new builds, the job pauses from the first new coordinator until the switch.
 # If OLD is from before TLS, the capture that finds nothing in life.sh must find everything here.
 # Exit status 0 says that all went right.
 . "$(dirname "$0")/lib.sh"
@@ -15,6 +16,12 @@ answer() { job gavel cluster status --json | jq -e 'all(.nodes[]; .state == "lea
 # run PROGRAM NODE
 run() { start "host.$2" "$1" "${2%-*}" --config "/srv/farm/$2/$2.json"; }
 nodes=(worker-{1..8} coordinator-{1..3})
+
+upgrade() {
+	stop "host.$1"
+	run new "$1"
+	await "the coordinators answer" answer
+}
 
 # A build sees the workers' /usr. There this file stands in for tsort, and a build can wait for the script's lock on it.
 : >"$WORK/host/srv/gate"
@@ -38,35 +45,49 @@ stop host
 for n in "${nodes[@]}"; do run gavel "$n"; done
 await "the coordinators answer" answer
 
+old_rules=$(on host new cluster status --farm farm --json | jq -e .rules)
+during_builds=("${nodes[@]}") during_pause=()
+((old_rules >= 13)) || during_builds=(worker-{1..8}) during_pause=(coordinator-{1..3})
+
 load meanwhile 2 1000
-for n in "${nodes[@]}"; do
+for n in "${during_builds[@]}"; do
 	more_builds 1
-	stop "host.$n"
-	run new "$n"
-	await "the coordinators answer" answer
+	upgrade "$n"
 done
 touch "$WORK/enough"
 drain
 await "the coordinators have the same state" alike
 upgraded_during=$(wc -l <"$WORK/built")
-say "eleven nodes were upgraded during $upgraded_during builds, and no client noticed"
+say "${#during_builds[@]} nodes were upgraded during $upgraded_during builds, and no client noticed"
 
 # Three builds run from before the switch until after it. The switch meets the builds of the load at any stage.
-old_rules=$(on host new cluster rules --farm farm --json 2>"$WORK/logs/rules" | jq -e .rules)
 exec 9<"$WORK/host/srv/gate"
 flock 9
-load switching 2 1000
-more_builds 2
+if [[ ${during_pause[*]} ]]; then
+	load switching 0 0
+else
+	load switching 2 1000
+	more_builds 2
+fi
 for name in "${held[@]}"; do
 	build "$name" "$wait_at_gate" &
 	loaders+=($!)
 done
 await "three builds are running" all_wait
+if [[ ${during_pause[*]} ]]; then
+	for n in "${during_pause[@]}"; do upgrade "$n" 9<&-; done
+	! job gavel submit --output out src -- cp in out &>"$WORK/logs/refused" || fail "the farm builds under rules $old_rules"
+	grep -qF "gavel cluster rules newest" "$WORK/logs/refused" || fail "the refusal names no cure: $(<"$WORK/logs/refused")"
+fi
 on host new cluster rules newest --farm farm --json >"$WORK/logs/rules"
 rules=$(jq -e 'select(.rules == .newest) | .rules' "$WORK/logs/rules")
 all_wait || fail "a running build has not outlasted the switch"
 flock -u 9
-more_builds $((${#held[@]} + 6)) # so some begin under the new rules
+if [[ ${during_pause[*]} ]]; then
+	for n in {1..6}; do build "switched-$n"; done
+else
+	more_builds $((${#held[@]} + 6)) # so some begin under the new rules
+fi
 touch "$WORK/enough"
 drain
 for name in $(<"$WORK/built"); do

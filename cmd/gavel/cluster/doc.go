@@ -9,6 +9,7 @@
 //	prepare.go             gavel cluster prepare
 //	prepare_kubernetes.go  the same in a pod of the Helm chart
 //	remove.go              gavel cluster remove
+//	rules.go               the admin's command that switches the rules
 //	wait.go                waiting until a change of the coordinators is complete
 //	faults.go              the faults and warnings that a cluster's status shows
 package cluster

@@ -235,6 +235,8 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 		}
 		return err
 	}
+	stopRenewing := farm.renewRules(ctx)
+	defer stopRenewing()
 	if shortage := farm.settings.Shortage(int(farm.pool.Domains)); shortage != "" {
 		say("%s", shortage)
 	}

@@ -26,6 +26,7 @@ import (
 	"gavel/cmd/gavel/joining"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/webproxy"
+	"gavel/internal/protocol/oldrules"
 	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/build"
 )
@@ -240,6 +241,9 @@ func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
 		r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
 	}
 	r.Faults, r.StatesDiffer = cluster.Faults(answer)
+	if why := oldrules.Refusal(build.Rules(r.Rules)); why != "" {
+		r.Faults = append(r.Faults, why)
+	}
 	return r, nil
 }
 

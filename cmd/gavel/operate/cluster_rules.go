@@ -5,22 +5,19 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/leftout"
 	"gavel/cmd/gavel/internal/workertimeout"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/wire"
 )
 
 // RulesReport is the JSON output of gavel cluster rules.
@@ -43,6 +40,9 @@ number, or with newest, it switches the farm to those rules.
   gavel cluster rules --farm farm
   gavel cluster rules newest --farm farm
   gavel cluster rules --worker-timeout 30s --farm farm
+
+A farm takes no new builds under rules older than 13. gavel up switches a private
+farm by itself, if it has the admin's key and no worker would lose work.
 
 Before you switch, start the new release on every coordinator: all of them must
 know the new rules. You need the admin's key, keys/admin in the farm's
@@ -87,12 +87,12 @@ builds that are submitted afterwards. --json shows the present timeout.`,
 			leftout.AtSwitch(ctx, call.Term, f, info, to)
 		}
 		if want > 0 {
-			if err := switchRules(ctx, f, want, reason); err != nil {
+			if err := cluster.SwitchRules(ctx, f, want, reason); err != nil {
 				return err
 			}
 		}
 		if timeoutMillis > 0 {
-			if err := setWorkerTimeout(ctx, f, timeoutMillis, reason); err != nil {
+			if err := cluster.SetWorkerTimeout(ctx, f, timeoutMillis, reason); err != nil {
 				return err
 			}
 			call.Term.Say("the workers of new builds may be silent for %s", words.LastingMillis(timeoutMillis))
@@ -116,70 +116,6 @@ func parseRules(text string) (build.Rules, error) {
 		return 0, cli.Usage("%v", err)
 	}
 	return build.Rules(n), nil
-}
-
-// switchRules switches the farm to the rules version want. It does nothing if the farm already uses that version.
-func switchRules(ctx context.Context, f *client.Farm, want build.Rules, reason string) error {
-	info, err := f.Info(ctx)
-	if err != nil {
-		return refusal.Plain(err)
-	}
-	switch now := build.Rules(info.Rules); {
-	case now == want:
-		return nil
-	case now > want:
-		return cli.Refused(fmt.Errorf("the farm uses rules version %d and cannot go back to version %d", now, want))
-	case now == 0:
-		return cli.Refused(fmt.Errorf("%s runs an older release that cannot change the farm's rules: start this release on every coordinator first", info.Node))
-	}
-	return sendRules(ctx, f, &build.SetRules{Rules: want, Reason: reason})
-}
-
-// setWorkerTimeout changes how long a worker may be silent, and keeps the farm's rules.
-func setWorkerTimeout(ctx context.Context, f *client.Farm, millis int64, reason string) error {
-	info, err := f.Info(ctx)
-	if err != nil {
-		return refusal.Plain(err)
-	}
-	rules := build.Rules(info.Rules)
-	if !rules.Has(build.RuleWorkerTimeout) {
-		return cli.Refused(fmt.Errorf("the worker timeout was not changed: that needs rules %d. Switch to them with gavel cluster rules newest", build.RuleWorkerTimeout.Since()))
-	}
-	if err := build.CheckRules(rules); err != nil {
-		return cli.Refused(fmt.Errorf("the worker timeout was not changed: %w", err))
-	}
-	return sendRules(ctx, f, &build.SetRules{Rules: rules, Reason: reason, LeaseMillis: millis})
-}
-
-// sendRules sends a change of the rules, signed by the admin. It first collects from each coordinator a signed
-// statement that it supports the rules version.
-func sendRules(ctx context.Context, f *client.Farm, m *build.SetRules) error {
-	want := m.Rules
-	cluster, err := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
-	if err != nil {
-		return fmt.Errorf("asking the coordinators for rules %d: %w", want, refusal.Plain(err))
-	}
-	var missing []string
-	for _, n := range cluster.Nodes {
-		at := int(want - build.RulesFirst - 1)
-		switch {
-		case n.Standing != "" && n.Standing != "member" && n.Standing != "removing": // it does not count
-		case len(n.Id) == 32 && at < len(n.KnownRules):
-			m.Known = append(m.Known, build.Vouch{Coordinator: [32]byte(n.Id), Signature: n.KnownRules[at]})
-		case n.Error != "":
-			missing = append(missing, fmt.Sprintf("%s (%s)", n.Name, n.Error))
-		default:
-			missing = append(missing, n.Name+" (it runs an older release)")
-		}
-	}
-	slices.SortFunc(m.Known, func(a, b build.Vouch) int { return wire.Compare32(a.Coordinator, b.Coordinator) })
-	if _, err := f.Do(ctx, build.TypeRules, m); err != nil {
-		if len(missing) > 0 {
-			return cli.Refused(fmt.Errorf("the rules were not changed: every coordinator must support rules version %d, but these do not: %s. Start this release on each of them, then try again", want, strings.Join(missing, ", ")))
-		}
-		return fmt.Errorf("the rules were not changed: %w", refusal.Plain(err))
-	}
-	return nil
 }
 
 func showRules(ctx context.Context, f *client.Farm, c *cobra.Command, asJSON bool) error {

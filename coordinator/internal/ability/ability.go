@@ -11,6 +11,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/words"
+	"gavel/internal/protocol/oldrules"
 	"gavel/internal/protocol/poolsize"
 	"gavel/internal/protocol/sizing"
 	"gavel/raftfsm"
@@ -69,6 +70,10 @@ func Of(st *raftfsm.State, pool *build.Pool) *gavelv1.PoolAbility {
 		}
 	}
 	a.Domains, a.Suspended = uint32(p.Domains), uint32(p.Suspended)
+	if why := oldrules.Refusal(st.Rules()); why != "" {
+		a.Why, a.Needs = why, nil
+		return a
+	}
 	if !begins(p) {
 		a.Needs, a.WaitMillis = nil, p.WaitMillis
 		if p.WaitMillis > 0 {

@@ -18,6 +18,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/internal/answers"
 	"gavel/coordinator/service"
+	"gavel/internal/protocol/oldrules"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -147,7 +148,7 @@ func (d *Workers) find(pool string, account build.ID, root string, need build.Ne
 	defer d.mu.Unlock()
 	d.farm.FSM.Read(func(st *raftfsm.State) {
 		p, known := st.Pool(pool)
-		if closed, _ := st.PoolStanding(pool); closed { // the answer could not be verified
+		if closed, _ := st.PoolStanding(pool); closed || oldrules.Refusal(st.Rules()) != "" { // the answer could not be verified
 			return
 		}
 		profile, _ := st.Profile(pool)

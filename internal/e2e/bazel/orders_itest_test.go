@@ -110,10 +110,8 @@ func TestCoordinatorSubmitsUnderAnOrder(t *testing.T) {
 	farmtest.CheckAudit(t, f, 1)
 }
 
-func TestTokensNeedTheirRules(t *testing.T) {
-	f := farmtest.NewUnder(t, build.RulesGuarded, "--private", "--workers", "3")
-	refuses(f, "gavel cluster rules newest", "keys", "token")
-	f.Cli(client.ExitDone, "cluster", "rules", "newest")
+func TestTokensOfAPrivateFarm(t *testing.T) {
+	f := farmtest.New(t, "--private", "--workers", "3")
 	refuses(f, "ask its admin to allow them", "keys", "token", "--early")
 	refuses(f, "has no prices", "keys", "token", "--total", "5")
 	f.Cli(client.ExitDone, "keys", "token")

@@ -3,19 +3,16 @@
 package clients
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	"google.golang.org/grpc/codes"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/operate"
 	"gavel/internal/testkit/farmtest"
-	"gavel/raftfsm/build"
 )
 
 // awaitWorkers waits until all workers are absent, or none is.
@@ -48,47 +45,30 @@ func stall(f *farmtest.Farm, begin func()) {
 	awaitWorkers(f, true)
 }
 
-// The host of all workers stood still for 22 s, and builds failed for good. Under rules 9 the client tries again, and
-// under newer rules the farm does.
+// The host of all workers stood still for 22 s, and builds failed for good. The farm must try again.
 func TestWorkersStandStill(t *testing.T) {
-	for _, rules := range []build.Rules{build.RulesAssured, build.NewestRules} {
-		t.Run(fmt.Sprint("rules ", rules), func(t *testing.T) {
-			f := farmtest.NewUnder(t, rules, "--private", "--workers", "3", "--coordinators", "1", "--worker-timeout", "3s")
-			farmRetries := rules.Has(build.RuleSilentTriedAgain)
+	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1", "--worker-timeout", "3s")
 
-			var s *farmtest.Submission
-			stall(f, func() { s = f.Submit("echo 1 >out") })
-			r := s.Report(client.ExitDone)
-			if first, said := s.ID(), strings.Contains(s.Stderr.String(), "is submitted again (1 of 3 times)"); (r.Build == first) != farmRetries || said == farmRetries {
-				t.Errorf("build %s ended after build %s was submitted: %s", r.Build, first, s.Stderr)
-			}
-
-			for _, w := range []way{{name: "at the coordinator", address: f.File().Endpoints[0]}, {name: "through a proxy", address: f.Proxy()}} {
-				u := connect(t, w, habits{})
-				j := newJob(&repb.Action{}, &repb.Command{Arguments: []string{"/bin/sh", "-c", "echo " + w.name + " >out"}, OutputPaths: []string{"out"}}, files{})
-				var stream operations
-				stall(f, func() { stream = u.start(u.ctx, j, false) })
-				if !farmRetries {
-					if got := u.answer(stream).Status; codes.Code(got.GetCode()) != codes.Unavailable {
-						t.Fatalf("%s: the answer is %v, want UNAVAILABLE", w.name, got)
-					}
-					awaitWorkers(f, false)
-					stream = u.start(u.ctx, j, false)
-				}
-				u.sees(u.result(stream), seen{outputs: files{"out": w.name + "\n"}})
-			}
-
-			code, want := client.ExitUsage, int64(3_000)
-			if rules.Has(build.RuleWorkerTimeout) {
-				code, want = client.ExitDone, 60_000
-			}
-			f.Cli(code, "cluster", "rules", "--worker-timeout", "1m")
-			var now operate.RulesReport
-			f.Ask(&now, "cluster", "rules")
-			if now.WorkerTimeoutMillis != want {
-				t.Errorf("the worker timeout is %d ms, want %d", now.WorkerTimeoutMillis, want)
-			}
-			f.Cli(client.ExitDone, "audit")
-		})
+	var s *farmtest.Submission
+	stall(f, func() { s = f.Submit("echo 1 >out") })
+	r := s.Report(client.ExitDone)
+	if first := s.ID(); r.Build != first || strings.Contains(s.Stderr.String(), "is submitted again") {
+		t.Errorf("build %s ended after build %s was submitted: %s", r.Build, first, s.Stderr)
 	}
+
+	for _, w := range []way{{name: "at the coordinator", address: f.File().Endpoints[0]}, {name: "through a proxy", address: f.Proxy()}} {
+		u := connect(t, w, habits{})
+		j := newJob(&repb.Action{}, &repb.Command{Arguments: []string{"/bin/sh", "-c", "echo " + w.name + " >out"}, OutputPaths: []string{"out"}}, files{})
+		var stream operations
+		stall(f, func() { stream = u.start(u.ctx, j, false) })
+		u.sees(u.result(stream), seen{outputs: files{"out": w.name + "\n"}})
+	}
+
+	f.Cli(client.ExitDone, "cluster", "rules", "--worker-timeout", "1m")
+	var now operate.RulesReport
+	f.Ask(&now, "cluster", "rules")
+	if now.WorkerTimeoutMillis != 60_000 {
+		t.Errorf("the worker timeout is %d ms, want a minute", now.WorkerTimeoutMillis)
+	}
+	f.Cli(client.ExitDone, "audit")
 }

@@ -39,7 +39,6 @@ type agingFarm struct {
 	dir     string
 	network string   // the first three numbers of its addresses on the loopback interface
 	env     []string // of the coordinators
-	old     bool     // it is not upgraded yet
 	program string   // what its nodes run; empty for this binary
 
 	coordinators, workers []*agingNode
@@ -65,9 +64,9 @@ type savedFarm struct {
 }
 
 func foundAging(t *testing.T, random *rand.Rand, bucket, old bool) *agingFarm {
-	f := &agingFarm{t: t, random: random, dir: t.TempDir(), old: old, network: fmt.Sprintf("127.%d.%d", 20+rand.IntN(80), rand.IntN(256))}
+	f := &agingFarm{t: t, random: random, dir: t.TempDir(), network: fmt.Sprintf("127.%d.%d", 20+rand.IntN(80), rand.IntN(256))}
 	if old {
-		f.program, f.env = *releasedGavel, []string{"GAVEL_TEST_RULES=9"}
+		f.program = *releasedGavel
 	}
 	first := f.node("coordinator")
 	args := []string{"cluster", "init", "--private", "--dir", first.dir, "--name", first.name, "--listen", f.network + ".1:7300", "--store-size", fmt.Sprint(agingStoreBytes>>20, "MiB")}
@@ -181,7 +180,7 @@ func (f *agingFarm) end() {
 // await waits, as an operator does, until all coordinators answer and the workers are back.
 func (f *agingFarm) await() {
 	f.t.Helper()
-	f.as(f.admin, "cluster", "status", "--wait", "--check")
+	f.as(f.admin, "cluster", "status", "--wait", fmt.Sprint("--check=", f.program == "")) // the release's rules are a fault
 	farmtest.Eventually(f.t, func() bool { return strings.Count(f.as(f.admin, "worker", "list"), " idle ") == len(f.workers) }, "the workers are back")
 }
 
@@ -266,13 +265,14 @@ func (f *agingFarm) remove() {
 }
 
 func (f *agingFarm) upgrade() {
-	f.old, f.program = false, ""
+	f.program = ""
 	for _, n := range slices.Concat(f.workers, f.coordinators) {
 		f.stop(n, syscall.SIGTERM)
 		f.start(n)
 	}
-	f.await()
+	f.as(f.admin, "cluster", "status", "--wait")
 	f.as(f.admin, "cluster", "rules", "newest")
+	f.await()
 }
 
 func (f *agingFarm) sweep() { f.as(f.admin, "store", "gc") }

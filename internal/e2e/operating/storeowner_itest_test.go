@@ -64,6 +64,8 @@ func playSharedPrefix(t *testing.T, old string) {
 	u.refusesAnotherFarm("early", "already has the files of a farm")
 
 	u.startCoordinator(today, "first")
+	u.must(today, "cluster", "status", "--wait", "--farm", "first")
+	u.must(today, "cluster", "rules", "newest", "--farm", "first")
 	u.must(today, "backup", "monday.tar", "--farm", "first")
 	builds = append(builds, u.build(today, "after the backup"))
 	unknown := filepath.Join(u.bucket.Dir, "blobs", cas.Of([]byte("unknown")).Hash)

@@ -48,8 +48,9 @@ func TestAnUpgradeRefusesNobodyWhoCouldBuild(t *testing.T) {
 	// The joined coordinator is the last, so it calls the others while only they ask who is a member.
 	for _, name := range []string{"coordinator-1", "coordinator-2", "joined"} {
 		c.upgrade(name)
-		c.everybodyWorks("after "+name, c.old)
 	}
+	c.must(today, nil, "cluster", "rules", "newest", "--farm", c.Dir) // the release's rules take no new builds
+	c.everybodyWorks("after the coordinators", c.old)
 
 	// The farm's rules have never let a worker register that is on no list. So the admin lists it before its restart.
 	c.must(today, nil, "account", "admit", "acme", "--add", "dropped", "--farm", c.Dir)

@@ -13,7 +13,7 @@ import (
 
 var (
 	sequenceCount = flag.Int("sequences", 0, "how many sequences TestYears draws (default: 1, or 20 in a whole run)")
-	releasedGavel = flag.String("released", "", "the gavel of release beabdd49, with which TestYears founds the farms that it upgrades (default: this gavel under rules 9)")
+	releasedGavel = flag.String("released", "", "the gavel of release beabdd49, with which TestYears founds the farms that it upgrades (default: it upgrades none)")
 )
 
 const stepsOfASequence = 6
@@ -35,7 +35,7 @@ var chores = []chore{
 	{"restore", func(f *agingFarm) bool { return f.saved != nil && f.program == "" }, (*agingFarm).restore},
 	{"join", func(f *agingFarm) bool { return len(f.coordinators) < 3 && f.program == "" }, (*agingFarm).join},
 	{"remove", func(f *agingFarm) bool { return len(f.coordinators) > 1 }, (*agingFarm).remove},
-	{"upgrade", func(f *agingFarm) bool { return f.old }, (*agingFarm).upgrade},
+	{"upgrade", func(f *agingFarm) bool { return f.program != "" }, (*agingFarm).upgrade},
 	{"sweep", always, (*agingFarm).sweep},
 	{"restart", always, (*agingFarm).restart},
 }
@@ -66,7 +66,7 @@ func TestYears(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(seed, uint64(n)))
-			bucket, old := random.IntN(3) == 0, random.IntN(3) == 0
+			bucket, old := random.IntN(3) == 0, random.IntN(3) == 0 && *releasedGavel != ""
 			f := foundAging(t, random, bucket, old)
 			done := []string{fmt.Sprintf("bucket=%v old=%v:", bucket, old)}
 			defer func() { t.Log(done) }()

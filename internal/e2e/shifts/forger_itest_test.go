@@ -15,7 +15,6 @@ import (
 	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
@@ -34,11 +33,10 @@ type cell struct {
 	workers int
 	way     string // alone, shift, early or direct
 	verify  string
-	rules   build.Rules
 }
 
 func (c cell) String() string {
-	return fmt.Sprintf("%d workers %s at %s under rules %d", c.workers, c.way, c.verify, c.rules)
+	return fmt.Sprintf("%d workers %s at %s", c.workers, c.way, c.verify)
 }
 
 // safe reports whether a client must never get a forgery.
@@ -47,18 +45,15 @@ func (c cell) safe() bool { return c.verify == "100%" && (c.way == "alone" || c.
 // No forged file is both delivered and passed by --strict. With full verification and no early answers none is delivered.
 func TestAForgerOnEveryFarm(t *testing.T) {
 	part.Long(t)
-	var newest, released []cell
+	var cells []cell
 	for workers := 3; workers <= 8; workers++ {
 		for _, way := range []string{"alone", "shift", "early", "direct"} {
 			for _, verify := range []string{"100%", "5%"} {
-				newest = append(newest, cell{workers, way, verify, build.NewestRules})
-				if workers == 4 && verify == "100%" { // these rules deliver the builder's result where no panel is left
-					released = append(released, cell{workers, way, verify, build.RulesGuarded})
-				}
+				cells = append(cells, cell{workers, way, verify})
 			}
 		}
 	}
-	for _, c := range append(part.Some(t, 5, newest), released...) {
+	for _, c := range part.Some(t, 5, cells) {
 		t.Run(c.String(), func(t *testing.T) {
 			t.Parallel()
 			c.play(t)
@@ -71,7 +66,7 @@ func (c cell) play(t *testing.T) {
 	if c.way == "early" || c.way == "direct" {
 		flags = append(flags, "--"+c.way)
 	}
-	f := farmtest.NewUnder(t, c.rules, flags...)
+	f := farmtest.New(t, flags...)
 	r := dial(t, f.File().Endpoints[0])
 	var right, forged []answered
 	for round, tried := 0, false; !tried; round++ {
@@ -92,9 +87,7 @@ func (c cell) play(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-		if c.rules.Has(build.RuleSuspension) {
-			f.Cli(client.ExitDone, "worker", "reinstate", "worker-1") // or it may get no more work
-		}
+		f.Cli(client.ExitDone, "worker", "reinstate", "worker-1") // or it may get no more work
 	}
 	if c.safe() && len(forged) > 0 {
 		t.Errorf("%s was delivered forged, from %s", forged[0].name, forged[0].from())
@@ -171,8 +164,6 @@ func (c cell) round(t *testing.T, r *remote, round int) (out []answered) {
 			}
 			a, err := r.named(t, name, kind)
 			switch {
-			case err == nil && a.Status.GetCode() == int32(codes.FailedPrecondition) && c.rules == build.RulesGuarded && strings.Contains(a.Status.Message, "worker-1 built it"):
-				t.Logf("the forger built %s four times", name)
 			case err != nil || a.Status.GetCode() != 0 || a.Result.ExitCode != 0:
 				t.Errorf("%s: %v %v", name, err, a)
 			default:
@@ -243,31 +234,11 @@ func (r *remote) verifies(t *testing.T, f *farmtest.Farm, id string, a answered)
 	return code == client.ExitDone
 }
 
-// Under rules that deliver a contradicted result, gavel submit and gavel download do not hand it out.
-func TestSubmitRefusesAContradictedResult(t *testing.T) {
-	t.Parallel()
-	f := farmtest.NewUnder(t, build.RulesGuarded, "--private", "--coordinators", "1", "--workers", "3", "--misbehave", "1=forge", "--misbehave", "2=forge", "--misbehave", "3=forge")
-	src := t.TempDir()
-	code, text, stderr := farmtest.Call(t.Context(), "submit", "--farm", f.Dir, "--json", "--on-unverified", "warn", "--output", "out", src, "--", "sh", "-c", "echo right >out")
-	var report client.Report
-	if err := json.Unmarshal([]byte(text), &report); err != nil || code != client.ExitUnverified || len(report.Outputs) > 0 || strings.Count(stderr, "submitted again") != 3 {
-		t.Fatalf("gavel submit ends with %d: %s%s", code, text, stderr)
-	}
-	if code, _, stderr := farmtest.Call(t.Context(), "download", report.Build, "--farm", f.Dir, "-o", filepath.Join(src, "got")); code == client.ExitDone || !strings.Contains(stderr, report.Winner+" built it") {
-		t.Errorf("gavel download ends with %d: %s", code, stderr)
-	}
-	a, err := dial(t, f.File().Endpoints[0]).named(t, "right", "")
-	if err != nil || a.Result != nil || a.Status.GetCode() != int32(codes.FailedPrecondition) || !strings.Contains(a.Status.Message, " built it, and the result is contradicted") {
-		t.Errorf("Bazel is told %v %v", a, err)
-	}
-	f.Cli(client.ExitDone, "confirm") // nobody has these results
-}
-
 // A proxy waits for verdicts, also on a farm that gives early answers. So gavel confirm has nothing against its results.
 func TestAProxyGetsNoEarlyForgery(t *testing.T) {
 	t.Parallel()
 	f := farmtest.New(t, "--private", "--early", "--coordinators", "1", "--workers", "4", "--misbehave", "1=forge")
-	c, r := cell{4, "alone", "100%", build.NewestRules}, dial(t, f.Proxy("--key", filepath.Join(f.Dir, "keys", "local")))
+	c, r := cell{4, "alone", "100%"}, dial(t, f.Proxy("--key", filepath.Join(f.Dir, "keys", "local")))
 	for round := 0; !t.Failed() && (round == 0 || !c.forgerBuilt(t, f)); round++ {
 		if slices.ContainsFunc(c.round(t, r, round), answered.forged) {
 			t.Error("the proxy has given a forgery")

@@ -291,7 +291,12 @@ func (p *provisional) clear(right Answer) {
 	}
 }
 
+// reconfirm confirms an answer that an earlier process gave. That needs new builds, so after an upgrade the answer stays
+// open until the admin has switched the farm's rules.
 func (p *Pipeline) reconfirm(g *Given, c Config) {
+	if !p.farm.awaitRules() {
+		return
+	}
 	for ctx := p.tasks.ctx; ; {
 		_, err := p.first.Execute(ctx, Action{Name: g.Client, Fresh: true, Resumed: true, given: g})
 		if status.Code(err) == codes.FailedPrecondition || errors.Is(err, cas.ErrNotFound) || errors.Is(err, action.ErrMalformed) {

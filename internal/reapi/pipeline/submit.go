@@ -13,6 +13,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
+	"gavel/internal/protocol/oldrules"
 	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -96,6 +97,16 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 			return nil, id, ctx.Err()
 		}
 	}
+}
+
+// awaitRules waits until the farm's rules let it take new builds. It returns false if the pipeline stops first.
+func (f *farm) awaitRules() bool {
+	for info := f.lastInfo(); oldrules.Refusal(build.Rules(info.GetRules())) != ""; info, _ = f.info(f.tasks.ctx) { // without an answer it asks again
+		if !retry.Pause(f.tasks.ctx, time.Second) {
+			return false
+		}
+	}
+	return true
 }
 
 // repriced reports whether the admin has changed the pool's rules since the Info `known` was fetched.

@@ -34,11 +34,8 @@ const testBiddingMillis = 1500
 // rulesVariable has the number of the rules under which a played gavel founds a farm.
 const rulesVariable = "GAVEL_TEST_RULES"
 
-// NewUnder starts a farm that is founded under the given rules.
-func NewUnder(t *testing.T, rules build.Rules, args ...string) *Farm {
-	t.Helper()
-	return NewWrapped(t, []string{"env", rulesVariable + "=" + strconv.Itoa(int(rules))}, args...)
-}
+// Under returns the variable with which a played gavel founds a farm under the given rules.
+func Under(rules build.Rules) string { return rulesVariable + "=" + strconv.Itoa(int(rules)) }
 
 // farmsAtOnce is how many tests with a farm run side by side: most of the time they wait.
 const farmsAtOnce = 3

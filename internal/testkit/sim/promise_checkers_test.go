@@ -139,13 +139,13 @@ func (q question) askGates(ws *workspace, built bool) {
 		},
 		func() {
 			answers := slices.DeleteFunc(slices.Clone(ws.history), func(a *answer) bool { return !isNamed(a) })
-			q.holdAnswers(byInvocation, q.gavel(append(named, "--json")...), noRecord.when(q.unrecorded), answers)
+			q.holdAnswers(byInvocation, q.gavel(append(named, "--json")...), "", answers)
 		},
 	}
 	if built {
 		asks = append(asks, func() {
 			kept := slices.ContainsFunc(ws.commands(), func(r *rule) bool { return r.mnemonic == testRunner && !isNamed(ws.base[r]) })
-			q.askGraph(ws, cmp.Or(noRecord.when(q.unrecorded), oldTest.when(kept)))
+			q.askGraph(ws, oldTest.when(kept))
 		})
 	}
 	for _, i := range q.random.Perm(len(asks)) { // the first meets the answers that have no verdict yet
@@ -239,7 +239,7 @@ func (q question) askOfEvidence(file string, excuse limit) {
 // first line must say so.
 func (q question) askRebuild(file string, excuse limit) {
 	content := string(must(os.ReadFile(file)))
-	q.sound = q.sound || q.lie == noLie && !q.oldClasses() // it has the steps built again that sampling has left out
+	q.sound = q.sound || q.lie == noLie // it has the steps built again that sampling has left out
 	q.demand = cmp.Or(q.demand, int(q.order.Validators))
 	r := q.gavel("confirm", file, "--key", q.key, "--validators", fmt.Sprint(q.demand))
 	q.hold(byRebuild, r, excuse, func(l *ledger) truth {

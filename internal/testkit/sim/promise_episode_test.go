@@ -20,15 +20,15 @@ type episode struct {
 	lie    lie
 	// sharp has the episode take the habits that leave a checker the least room: every checker must pass its honest
 	// build, and no other fault hides its lie.
-	sharp      bool
-	plot       *plot
-	rank       int  // that a claim narrows the draw to
-	narrowed   bool // the farm has taken the profile of that rank
-	order      build.StandingOrder
-	key        string   // of the account that asks the checkers
-	keys       []string // that, and a colleague's
-	ids        []string // that the user gives to the gate
-	unrecorded bool     // the farm keeps no record under those ids
+	sharp    bool
+	plot     *plot
+	rank     int  // that a claim narrows the draw to
+	narrowed bool // the farm has taken the profile of that rank
+	order    build.StandingOrder
+	key      string   // of the account that asks the checkers
+	keys     []string // that, and a colleague's
+	ids      []string // that the user gives to the gate
+
 	// culprit is the command that the farm cannot confirm, if the lie is about one.
 	culprit *rule
 	story   []string
@@ -59,14 +59,13 @@ var openings = [shapeRing][]lie{
 	{noLie, replay, dated, readAll, passTest},
 }
 
-// deck returns the lies that can be told in the farm now, and how many of them are its opening. A transcript of the older
-// rules shows no claim but a class.
+// deck returns the lies that can be told in the farm now, and how many of them are its opening.
 func (w *world) deck() (deck []lie, opening int) {
 	all := []lie{noLie, localRun, upload, dated, warmCache}
 	if len(w.liars) > 0 {
 		all = slices.Concat(all, forging, []lie{claimClass})
 	}
-	if len(w.liars) > 1 && w.rules > olderRules {
+	if len(w.liars) > 1 {
 		all = append(all, claimProfile, claimSize, claimCPUs, hideSize, claimImage, giveUp, sicken)
 	}
 	deck = slices.DeleteFunc(slices.Clone(openings[w.shape]), func(l lie) bool { return !slices.Contains(all, l) })
@@ -100,12 +99,6 @@ func (w *world) playDeck() {
 				told = append(told, w.play(l)...)
 			}
 		}
-	}
-	if w.switches {
-		play(claimClass, oneOf(w.random, append(forging, noLie)...))
-		w.asAdmin("cluster", "rules", "newest")
-		w.rules = build.NewestRules
-		clear(w.played)
 	}
 	deck, opening := w.deck()
 	if testing.Short() || w.coordinators > 1 { // each episode takes twice the time with three
@@ -207,17 +200,12 @@ func (e *episode) chooseOrder() {
 }
 
 // verifiesAll reports whether the order has every step built again, by a draw that a strict check accepts.
-func (e *episode) verifiesAll() bool { return e.order.SamplePPM == draw.PPM && !e.oldClasses() }
-
-// oldClasses reports whether the workers have several classes under rules that let a small class validate itself.
-func (w *world) oldClasses() bool {
-	return w.rules == olderRules && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.tools != genuine.SandboxNative })
-}
+func (e *episode) verifiesAll() bool { return e.order.SamplePPM == draw.PPM }
 
 // prepareWorkers makes the claims of an episode, or gives some honest machines new tools. It returns how to undo that.
 func (e *episode) prepareWorkers() (undo func()) {
 	e.rank = claimed
-	if slices.Contains(narrowing, e.lie) && e.rules > olderRules && (len(e.liars) <= int(e.order.Validators) || e.maybe(3, "with two honest workers")) {
+	if slices.Contains(narrowing, e.lie) && (len(e.liars) <= int(e.order.Validators) || e.maybe(3, "with two honest workers")) {
 		e.rank = equipped
 	}
 	var changed []*machine
@@ -232,7 +220,7 @@ func (e *episode) prepareWorkers() (undo func()) {
 	case e.lie == sicken:
 		e.sickenBelow(e.rank)
 		return func() { e.sickenBelow(usual) }
-	case e.lie == noLie && e.sharp && e.switches: // so few must not validate each other, or an honest build is red
+	case e.lie == noLie && e.sharp && e.shape == 0: // so few must not validate each other, or an honest build is red
 		e.story = append(e.story, "new tools on a quarter")
 		changed = e.honest()[:e.workers/4]
 	case e.lie == noLie && e.maybe(2, "new tools"):

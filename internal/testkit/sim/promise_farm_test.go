@@ -35,8 +35,6 @@ type layout struct {
 	shape                        uint64
 	coordinators, workers, liars int
 	lane                         build.Lane
-	rules                        build.Rules
-	switches                     bool // to the newest rules, halfway
 	early, direct                bool // what the coordinators allow
 	kind                         int  // how many machines are of the kind "big"
 	demanded                     int  // the reader's --validators in a farm with a ring
@@ -54,21 +52,16 @@ const (
 // mostDemanded is the highest --validators that a ring is tried with.
 const mostDemanded = 4
 
-const olderRules build.Rules = 11
-
 func layoutOf(seed uint64, random *rand.Rand) layout {
-	l := layout{shape: seed % shapes, coordinators: 1, lane: build.LaneHouse, rules: build.NewestRules, early: true, direct: random.IntN(2) == 0}
+	l := layout{shape: seed % shapes, coordinators: 1, lane: build.LaneHouse, early: true, direct: random.IntN(2) == 0}
 	if seed%7 == 0 {
 		l.coordinators = 3
 	}
 	switch l.shape {
 	case 0: // three liars or more can validate each other
 		l.workers = 12 + random.IntN(5)
-		l.rules = olderRules
-		l.switches = true
 	case 1: // most of these have no panel
 		l.workers = oneOf(random, 3, 4, 4, 4, 5, 6, 7)
-		l.rules = oneOf(random, olderRules, l.rules, l.rules)
 	case 2:
 		l.workers = oneOf(random, 6+random.IntN(6), 12+random.IntN(5))
 		l.lane = oneOf(random, build.LaneSpot, build.LaneRate, build.LaneBatch, build.LaneLease, build.LaneLottery)
@@ -102,8 +95,8 @@ func (l layout) String() string {
 	if l.shape == shapeRing {
 		return fmt.Sprintf("%d workers, rings of %d and %d liars", l.workers, l.demanded, l.demanded+1)
 	}
-	return fmt.Sprintf("%d coordinators, %d workers, %d liars, lane %v, rules %d, switch %t, direct %t, kind of %d",
-		l.coordinators, l.workers, l.liars, l.lane, l.rules, l.switches, l.direct, l.kind)
+	return fmt.Sprintf("%d coordinators, %d workers, %d liars, lane %v, direct %t, kind of %d",
+		l.coordinators, l.workers, l.liars, l.lane, l.direct, l.kind)
 }
 
 func oneOf[T any](random *rand.Rand, all ...T) T { return all[random.IntN(len(all))] }
@@ -281,7 +274,7 @@ func (w *world) found(dir string) {
 		market, house = house, market
 		w.pool = "chosen"
 	}
-	w.farm = must(found(dir, w.random, w.coordinators, market, house, maxAccounts, func(g *raftfsm.Genesis) { g.Rules = w.rules }))
+	w.farm = must(found(dir, w.random, w.coordinators, market, house, maxAccounts))
 	w.own = writeFarmDir(w.farm)
 	elsewhere := filepath.Join(dir, "elsewhere")
 	must(0, os.Mkdir(elsewhere, 0o755))

@@ -130,10 +130,6 @@ func (e *episode) playBazel() {
 		first = colleague
 	}
 	byRequest := e.sharp || !e.maybe(3, "invocation ids")
-	if e.rules == olderRules { // these keep no record under a build request id, so the gate cannot pass with one
-		byRequest = !e.sharp && e.maybe(4, "a build request id")
-		e.unrecorded = byRequest
-	}
 	if e.lie == replay || e.lie != dated && e.maybe(3, "warm output base") {
 		e.build(ws, byRequest)
 		e.settle()

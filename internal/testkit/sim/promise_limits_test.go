@@ -12,7 +12,6 @@ const (
 	// noWorkspace is a source among a tool's runfiles. Its path does not show that it is a source.
 	noWorkspace  limit = "the page has no workspace in which to find a runfile"
 	ofAColleague limit = "the build may be a colleague's"
-	noRecord     limit = "the older rules keep no record under a build request id"
 	noAnswers    limit = "the farm has given no answer"
 	oldTest      limit = "Bazel has kept a test's result from another id"
 	earlierLies  limit = "the time also has the answers of earlier lies"
@@ -20,7 +19,7 @@ const (
 	notHonest limit = "the question is about a lie"
 )
 
-var limits = []limit{expanded, noWorkspace, ofAColleague, noRecord, noAnswers, oldTest, earlierLies, notHonest}
+var limits = []limit{expanded, noWorkspace, ofAColleague, noAnswers, oldTest, earlierLies, notHonest}
 
 // when returns the limit if it applies, and otherwise noLimit.
 func (l limit) when(applies bool) limit {

@@ -79,10 +79,8 @@ func newShipping(e *episode, ws *workspace) *shipping {
 
 // build runs Bazel. The user gives the gate the build's id only if the farm has answered under it, because the gate refuses any other.
 func (s *shipping) build() {
-	id := must(s.ws.attempt(s.ws.rules, false))
-	if s.rules > olderRules {
-		id = s.ws.request
-	}
+	must(s.ws.attempt(s.ws.rules, false))
+	id := s.ws.request
 	answered := slices.ContainsFunc(s.ws.history, func(a *answer) bool { return slices.Contains(a.ids, id) })
 	if answered && !slices.Contains(s.ids, id) {
 		s.ids = append(s.ids, id)

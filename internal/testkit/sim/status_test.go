@@ -32,7 +32,7 @@ import (
 )
 
 const (
-	// Each version of the rules gets leastMoves moves, and then more until each answer was reached in both kinds of pool.
+	// Each kind of pool gets leastMoves moves, and then more until each answer was reached.
 	leastMoves, mostMoves = 14, 200
 	// mostAiling is how many workers of a pool ail at once. The pools have one worker more than they need.
 	mostAiling = 3
@@ -41,7 +41,7 @@ const (
 )
 
 // TestStatusSaysWhatBecomesOfABuild lets real workers fall sick, recover, drain, stop and change their stakes, tools and
-// profiles, before and after a switch of rules. After each move it compares gavel cluster status with what becomes of a
+// profiles, after a switch from rules that take no builds. After each move it compares gavel cluster status with what becomes of a
 // real gavel submit.
 func TestStatusSaysWhatBecomesOfABuild(t *testing.T) {
 	part.Slow(t)
@@ -58,9 +58,9 @@ func TestStatusSaysWhatBecomesOfABuild(t *testing.T) {
 			c.close()
 		}()
 		c.open(dir)
-		c.play(olderRules)
+		c.isOutdated()
 		c.switchRules()
-		c.play(build.NewestRules)
+		c.play()
 		c.playImagesOnly()
 		for _, name := range slices.Sorted(maps.Keys(c.reached)) {
 			t.Logf("%3d × %s", c.reached[name], name)
@@ -201,6 +201,8 @@ func (p *patient) ail() string {
 	return harm
 }
 
+const olderRules build.Rules = 11
+
 // open founds the farm under the older rules, and starts it.
 func (c *clinic) open(dir string) {
 	c.farm = must(found(dir, c.random, 1, 7, 4, 1, func(g *raftfsm.Genesis) { g.Rules = olderRules }))
@@ -230,14 +232,29 @@ func (c *clinic) open(dir string) {
 	c.mustRun("ticket", "buy", "300", "--pool", "lottery", "--key", c.keyOf("requester-1"))
 }
 
-// play makes moves under the farm's present rules.
-func (c *clinic) play(rules build.Rules) {
+// isOutdated checks that no pool builds under the older rules, and that the status and the refusals name the cure.
+func (c *clinic) isOutdated() {
+	const cure = "gavel cluster rules newest"
+	time.Sleep(noticing)
+	for _, pool := range append([]string{poolHouse}, c.priced...) {
+		_, refusal := c.tryBuild([]string{"--pool", pool})
+		if a := c.compare(pool); a.CanBuild != poolsize.No || !strings.Contains(a.Says, cure) || !strings.Contains(refusal, cure) {
+			c.t.Errorf("under older rules the status says %q, and gavel submit %q", a.Says, refusal)
+		}
+	}
+	if said := c.gavel("cluster", "status", "--check", "--key", c.keyOf("admin")); said.passes || !strings.Contains(said.text, cure) {
+		c.t.Errorf("gavel cluster status --check under older rules:\n%s", said.text)
+	}
+}
+
+// play makes moves, and compares after each.
+func (c *clinic) play() {
 	for _, ward := range []struct {
 		kind     string
 		patients []*patient
 		pools    []string
 	}{{"private", c.house, []string{poolHouse}}, {"priced", c.market, c.priced}} {
-		cell := func(answer string) string { return fmt.Sprintf("rules %d, %s pool: %s", rules, ward.kind, answer) }
+		cell := func(answer string) string { return fmt.Sprintf("%s pool: %s", ward.kind, answer) }
 		missing := func(answer string) bool { return c.reached[cell(answer)] == 0 }
 		for moves := 0; moves < leastMoves || slices.ContainsFunc([]string{poolsize.Yes, poolsize.Waits, poolsize.No}, missing); moves++ {
 			if moves == mostMoves {

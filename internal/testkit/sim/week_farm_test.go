@@ -199,11 +199,10 @@ type unequalFarm struct {
 
 // inUnequalFarm calls use with a farm whose machines serve a pool, and then checks the farm's books. It must be called in
 // a bubble, in a process of its own.
-func inUnequalFarm(t *testing.T, dir, pool string, rules build.Rules, fleet []hardware, noise func() float64, use func(*unequalFarm)) {
+func inUnequalFarm(t *testing.T, dir, pool string, fleet []hardware, noise func() float64, use func(*unequalFarm)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	// This source only gives the network its delays. The caller's seed chooses the rest.
 	f := &unequalFarm{world: &world{sites: &sites{simulation: &simulation{random: rand.New(rand.NewPCG(1, 0))}, ctx: ctx}, pool: pool, t: t}}
-	f.rules = rules
 	f.open(dir, len(fleet))
 	defer func() {
 		cancel()
@@ -218,7 +217,7 @@ func inUnequalFarm(t *testing.T, dir, pool string, rules build.Rules, fleet []ha
 	f.await("the workers to state their sizes", func(state *raftfsm.State) bool {
 		return !slices.ContainsFunc(f.sellers, func(s *seller) bool {
 			room := state.Sandbox(s.signer.ID).Room
-			return room.MemoryBytes != uint64(s.memoryBytes) || rules.Has(build.RuleMachineSizes) && room.CPUMillis != uint32(1000*s.processors)
+			return room.MemoryBytes != uint64(s.memoryBytes) || room.CPUMillis != uint32(1000*s.processors)
 		})
 	})
 	time.Sleep(30 * time.Second) // for the standing rates
@@ -241,7 +240,6 @@ func (f *unequalFarm) open(dir string, workers int) {
 		market = 0
 	}
 	f.farm = must(found(dir, f.random, 1, market, workers-market, 3, func(g *raftfsm.Genesis) {
-		g.Rules = f.rules
 		g.Params.LeaseMillis = 600_000 // heartbeats would take most of the test's processor time
 	}))
 	f.own = writeFarmDir(f.farm)

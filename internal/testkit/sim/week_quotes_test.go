@@ -9,7 +9,6 @@ import (
 
 	"gavel/internal/protocol/overview"
 	"gavel/internal/testkit/part"
-	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
@@ -46,7 +45,7 @@ func TestQuotesOfAnIdleFarmAreCloseToTheBills(t *testing.T) {
 				return 1 + runNoise*(2*random.Float64()-1)
 			}
 			inBubble(t, func(t *testing.T, dir string) {
-				inUnequalFarm(t, dir, pool, build.NewestRules, fleet, noise, func(f *unequalFarm) { f.checkQuotes(chores) })
+				inUnequalFarm(t, dir, pool, fleet, noise, func(f *unequalFarm) { f.checkQuotes(chores) })
 			})
 		})
 	}

@@ -22,32 +22,25 @@ import (
 // mostBurstRatio is how many times as long as with the naive scheduler a burst may take.
 const mostBurstRatio = 1.25
 
-// unsizedRules are the last rules that give out slots, whatever a machine's size.
-const unsizedRules = build.RulesSized - 1
-
 var laneOfPool = map[string]string{poolHouse: "private", poolMarket: "spot", poolRate: "rate"}
 
-// TestUnequalWeek sends bursts of builds to honest machines that differ in size, speed and price. It prints the same
-// figures for the rules before machines had sizes. See "The unequal week" in docs/CONTRIBUTING.md.
+// TestUnequalWeek sends bursts of builds to honest machines that differ in size, speed and price.
+// See "The unequal week" in docs/CONTRIBUTING.md.
 func TestUnequalWeek(t *testing.T) {
 	part.Slow(t)
 	for _, pool := range []string{poolHouse, poolMarket, poolRate} {
-		for _, rules := range []build.Rules{unsizedRules, build.NewestRules} {
-			t.Run(fmt.Sprintf("%s-%d", laneOfPool[pool], rules), func(t *testing.T) {
-				t.Parallel()
-				if ranApart(t) {
-					return
-				}
-				seed := part.Seed(t)
-				inBubble(t, func(t *testing.T, dir string) {
-					w := playWeek(t, dir, seed, pool, rules)
-					t.Logf("%s pool, rules %d: %v", laneOfPool[pool], rules, w)
-					if rules.Has(build.RuleMachineSizes) {
-						w.check(t)
-					}
-				})
+		t.Run(laneOfPool[pool], func(t *testing.T) {
+			t.Parallel()
+			if ranApart(t) {
+				return
+			}
+			seed := part.Seed(t)
+			inBubble(t, func(t *testing.T, dir string) {
+				w := playWeek(t, dir, seed, pool)
+				t.Logf("%s pool: %v", laneOfPool[pool], w)
+				w.check(t)
 			})
-		}
+		})
 	}
 }
 
@@ -98,10 +91,10 @@ type week struct {
 	took, naive, unlucky []time.Duration
 }
 
-func playWeek(t *testing.T, dir string, seed uint64, pool string, rules build.Rules) *week {
+func playWeek(t *testing.T, dir string, seed uint64, pool string) *week {
 	random := rand.New(rand.NewPCG(seed, 0))
 	w := &week{fleet: newFleet(random), lots: rand.New(rand.NewPCG(seed, 1)), suspended: map[string]bool{}}
-	inUnequalFarm(t, dir, pool, rules, w.fleet, func() float64 { return 1 }, func(f *unequalFarm) {
+	inUnequalFarm(t, dir, pool, w.fleet, func() float64 { return 1 }, func(f *unequalFarm) {
 		w.unequalFarm = f
 		for _, day := range newWeek(random) {
 			w.play(day)

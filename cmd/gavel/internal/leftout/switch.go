@@ -3,6 +3,7 @@ package leftout
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -19,45 +20,85 @@ import (
 // AtSwitch prints which release each worker runs, and which workers would get no builds after a switch to the given
 // rules version. It only informs: it neither prompts nor prevents the switch.
 func AtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) {
-	workers, err := f.Workers(ctx)
-	cluster, failed := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
-	if err = cmp.Or(err, failed); err == nil {
-		said := map[string]*gavelv1.Sandbox{}
-		for _, n := range cluster.Nodes {
-			maps.Copy(said, n.Sandboxes)
-		}
-		err = printSwitchEffects(term, info, to, workers, said)
-	}
+	workers, said, err := predict(ctx, f, info, to)
 	if err != nil {
 		term.Say("the farm has not said which workers lose work under rules %d (%v): gavel worker list shows them after the switch", to, err)
+		return
 	}
+	if len(workers) == 0 {
+		return
+	}
+	sayReleases(term, workers, said)
+	if !slices.ContainsFunc(workers, isLeftOut) {
+		term.Say("Under rules %d no worker loses work", to)
+		return
+	}
+	term.Say("Under rules %d these workers are left without work:", to)
+	Say(term, workers)
 }
 
-// printSwitchEffects prints which gavel release each worker runs, and which workers would get no builds under the rules
-// version `to`.
+// Losers returns the names of the workers that would lose work after a switch to the given rules version.
+func Losers(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) (names []string, err error) {
+	workers, _, err := predict(ctx, f, info, to)
+	for _, w := range workers {
+		if isLeftOut(w) {
+			names = append(names, w.Name)
+		}
+	}
+	return names, err
+}
+
+func isLeftOut(w *client.Worker) bool { return len(w.LeftOut) > 0 }
+
+// predict returns the farm's workers. Their field LeftOut says why they would get no builds under the rules version `to`.
 //
 // The map `said` has the sandbox that each connected worker has described to its coordinator, by the worker's id. Under
 // older rules this is the only source of a worker's release and sandbox profile, because the replicated state stores
 // neither.
-func printSwitchEffects(term *cli.Terminal, info *gavelv1.InfoResponse, to build.Rules, workers []*client.Worker, said map[string]*gavelv1.Sandbox) error {
-	workers = slices.DeleteFunc(workers, func(w *client.Worker) bool { return w.State == client.WorkerRemoved })
-	if len(workers) == 0 {
-		return nil
+func predict(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) (workers []*client.Worker, said map[string]*gavelv1.Sandbox, err error) {
+	workers, err = f.Workers(ctx)
+	cluster, failed := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
+	if err = cmp.Or(err, failed); err != nil {
+		return nil, nil, err
 	}
-	sayReleases(term, workers, said)
-	if !build.Rules(info.Rules).Has(build.RuleOneProfile) && to.Has(build.RuleOneProfile) {
+	said = map[string]*gavelv1.Sandbox{}
+	for _, n := range cluster.Nodes {
+		maps.Copy(said, n.Sandboxes)
+	}
+	workers = slices.DeleteFunc(workers, func(w *client.Worker) bool { return w.State == client.WorkerRemoved })
+	begins := func(rule build.Rule) bool { return !build.Rules(info.Rules).Has(rule) && to.Has(rule) }
+	if begins(build.RuleOneProfile) {
 		noteProfiles(info, workers, said)
 	}
-	if err := toolclass.NoteLosers(info, to, workers); err != nil {
-		return err
+	if begins(build.RuleArchitectures) {
+		for _, pool := range info.Pools {
+			noteArchitectures(sizing.Rules(pool), workers)
+		}
 	}
-	if !slices.ContainsFunc(workers, func(w *client.Worker) bool { return len(w.LeftOut) > 0 }) {
-		term.Say("Under rules %d no worker loses work", to)
-		return nil
+	return workers, said, toolclass.NoteLosers(info, to, workers)
+}
+
+// noteArchitectures marks the workers that would run no images once a pool has one architecture: that of most of its
+// parties, or of a tie the first in the alphabet.
+func noteArchitectures(pool *build.Pool, workers []*client.Worker) {
+	parties := map[string]map[string]bool{}
+	workers = slices.DeleteFunc(slices.Clone(workers), func(w *client.Worker) bool { return !serves(w, pool) || build.ArchitectureOf(w.Class) == "" })
+	for _, w := range workers {
+		own := build.ArchitectureOf(w.Class)
+		if parties[own] == nil {
+			parties[own] = map[string]bool{}
+		}
+		parties[own][(&build.Worker{Operator: w.Operator, Machine: w.Machine}).DomainIn(pool)] = true
 	}
-	term.Say("Under rules %d these workers are left without work:", to)
-	Say(term, workers)
-	return nil
+	if len(parties) < 2 {
+		return
+	}
+	common := slices.MaxFunc(slices.Sorted(maps.Keys(parties)), func(a, b string) int { return len(parties[a]) - len(parties[b]) })
+	for _, w := range workers {
+		if build.ArchitectureOf(w.Class) != common {
+			w.LeftOut = append(w.LeftOut, fmt.Sprintf("gets no builds in the farm's images from pool %s, which is for %s: let it join a pool of its own architecture", pool.Name, common))
+		}
+	}
 }
 
 // sayReleases prints a line for each release, with the workers that run it.
