@@ -19,6 +19,7 @@ import (
 
 	"gavel/coordinator/members"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/machinefault"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/rows"
 	"gavel/raftfsm/build"
@@ -70,6 +71,8 @@ func (k *Keeper) Load(db *kv.DB, file string, newcomer bool) error {
 		if bytes.Equal(copied, withSum(row.Content)) {
 			k.saved = row.Content
 		}
+	case err == nil && machinefault.Is(unread):
+		return fmt.Errorf("reading the copy of the farm's retention: %w", unread)
 	case err == nil && !errors.Is(unread, fs.ErrNotExist):
 		raw := copied[:max(0, len(copied)-sha256.Size)]
 		if !bytes.Equal(copied, withSum(raw)) || wire.Decode(raw, &k.record) != nil {

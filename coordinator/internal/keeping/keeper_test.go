@@ -1,17 +1,20 @@
 package keeping
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
 	"gavel/coordinator/members"
 	"gavel/internal/store/kv"
+	"gavel/internal/testkit/descriptors"
 	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -138,6 +141,16 @@ func TestTheRetentionOutlastsTheEngine(t *testing.T) {
 	f.engines[last] = kvtest.Open(t)
 	f.start(2, "")
 	f.then("an empty engine", "forever")
+}
+
+// The message called the copy damaged, and told the admin to delete it.
+func TestALackOfDescriptorsIsNoDamagedCopy(t *testing.T) {
+	f, db := newFarm(t, 1), kvtest.Open(t)
+	descriptors.Exhausted(t, func() {
+		if err := New(build.ID{1}, build.Periods{}, f.members).Load(db, f.file(1), false); !errors.Is(err, syscall.EMFILE) {
+			t.Error(err)
+		}
+	})
 }
 
 // The first coordinator to state its keys under the newest rules forgot the others', and kept everything until they had too.
