@@ -18,6 +18,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
 )
@@ -162,7 +163,23 @@ func TestProgramOfTheManual(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if out, err := exec.Command(binary).CombinedOutput(); err != nil || !strings.HasSuffix(string(out), " agreed true\n") {
+	if out, err := exec.Command(binary).CombinedOutput(); err != nil || !strings.HasSuffix(string(out), " is confirmed\n") {
 		t.Errorf("it printed %q (%v)", out, err)
+	}
+	farm, err := filepath.Abs("farm")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for recipe, want := range map[string]string{"touch app; false": "the command failed", "head -c 16 /dev/urandom >app": "not verified"} {
+		run := exec.Command(binary)
+		run.Dir = t.TempDir()
+		files.Write(t, run.Dir, map[string]string{"src/Makefile": "app:\n\t" + recipe + "\n"})
+		if err := os.Symlink(farm, filepath.Join(run.Dir, "farm")); err != nil {
+			t.Fatal(err)
+		}
+		out, err := run.CombinedOutput()
+		if _, absent := os.Stat(filepath.Join(run.Dir, "out")); err == nil || absent == nil || !strings.Contains(string(out), want) {
+			t.Errorf("for %q it printed %q (%v), and its directory: %v", recipe, out, err, absent)
+		}
 	}
 }

@@ -16,7 +16,6 @@
 //	cancel.go          gavel cancel
 //	diff.go            gavel diff of a build's results, of files or of directories
 //	download.go        gavel download
-//	exitstatus.go      --on-unverified, and the exit status of several builds
 //	init.go            gavel init
 //	logs.go            gavel logs
 //	quote.go           gavel quote

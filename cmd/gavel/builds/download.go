@@ -52,6 +52,9 @@ file has their commands and environment, so only you can read it.`,
 		if to == "" && inputs == "" {
 			return cli.Usage("the target directory is missing: give -o DIR, such as -o . for this directory, or --inputs DIR")
 		}
+		if to == "-" {
+			return cli.Usage("gavel download writes no files to standard output: give a directory, such as -o out")
+		}
 		if err := unverified.check(); err != nil {
 			return err
 		}

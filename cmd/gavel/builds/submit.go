@@ -42,6 +42,7 @@ type SubmitFlags struct {
 	withhold     bool
 	voice        console.Voice
 	logged       bool            // CarryOut writes the command's output in blocks
+	unsaved      error           // why the receipt was not written
 	target       *placing.Target // for --download
 	set          *pflag.FlagSet  // the command's flag set; flags that have no field in this struct are read from here
 
@@ -176,3 +177,19 @@ func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []str
 	}
 	return order, nil
 }
+
+// onUnverified is the value of the flag --on-unverified.
+type onUnverified string
+
+func (o *onUnverified) add(c *cobra.Command) {
+	c.Flags().StringVar((*string)(o), "on-unverified", "fail", "the exit status if the command succeeded, but its result is not verified: fail (3) or warn (0)")
+}
+
+func (o onUnverified) check() error {
+	if o != "fail" && o != "warn" {
+		return cli.Usage("--on-unverified %q: want fail or warn", string(o))
+	}
+	return nil
+}
+
+func (o onUnverified) warn() bool { return o == "warn" }

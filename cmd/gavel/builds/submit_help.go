@@ -156,7 +156,7 @@ Exit status:
   1  the command failed, hit its timeout, ran out of memory or did not make an
      output; or a JUnit report has a failed test or cannot be read; or --vary
      found that the result depends on the environment; or a challenge has
-     withdrawn the result; or --download could not write a result
+     withdrawn the result; or a file of --download or --receipt was not written
   2  wrong usage, or refused before anything ran
   3  not verified, or --vary could vary nothing. --on-unverified warn gives 0
      instead, but only if the command succeeded on every machine, the farm has

@@ -1,6 +1,7 @@
 package builds
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -41,10 +42,10 @@ func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *cl
 		}
 	}
 	report, err := f.Build(ctx, term, farm, order, stream)
-	if report == nil {
-		return err
+	if report != nil {
+		err = f.conclude(ctx, term, farm, order, report)
 	}
-	return f.conclude(ctx, term, farm, order, report)
+	return cmp.Or(err, f.unsaved)
 }
 
 // conclude writes a build's result if --download asks for that, prints the report, and returns the exit status.
@@ -164,8 +165,8 @@ func (f *SubmitFlags) announce(ctx context.Context, term *cli.Terminal, farm *cl
 		term.Detail("build %s", id)
 	}
 	if f.receipt != "" {
-		if err := KeepReceipt(f.receipt, placed.Receipt); err != nil {
-			term.Say("the build continues, but %v", err)
+		if f.unsaved = KeepReceipt(f.receipt, placed.Receipt); f.unsaved != nil {
+			term.Say("the build continues, but %v", f.unsaved)
 		}
 	}
 	f.voice.Show(ctx, farm, console.BuildPage(id))

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +21,15 @@ import (
 // waitedAtOnce limits how many builds are followed at the same time. Each needs a stream from
 // the farm.
 const waitedAtOnce = 64
+
+// badness lists the exit statuses of gavel submit, from best to worst. Too little evidence for one build never hides
+// the failure of another.
+var badness = []int{client.ExitDone, client.ExitUnverified, client.ExitUnexpected, client.ExitFailed, client.ExitUsage, client.ExitNoFarm, client.ExitInterrupted}
+
+// Worst returns the worse of two exit statuses.
+func Worst(a, b int) int {
+	return badness[max(slices.Index(badness, a), slices.Index(badness, b), 0)]
+}
 
 func WaitCommand() *cobra.Command {
 	var unverified onUnverified
@@ -41,8 +51,9 @@ them, with the same content as gavel status --json.
 If a rate pool stops a build because it runs far longer than expected, wait
 submits it again with a longer time, as gavel submit does, and shows that build.
 
-Exit status: that of gavel submit. With several builds it is the worst of them.
-It is 3 if --timeout is over, and 130 if you interrupt it. The builds go on.`,
+Exit status: that of gavel submit. With several builds it is the worst of them,
+and 1 is worse than 3. It is 3 if --timeout is over, and 130 if you interrupt
+it. The builds go on.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0:

@@ -83,6 +83,8 @@ func TestExitStatusWithoutFarm(t *testing.T) {
 		{[]string{"logs", "--farm", "nowhere", id}, client.ExitNoFarm, "gavel up"},
 		{[]string{"cancel", "--farm", "nowhere", id}, client.ExitNoFarm, "gavel up"},
 		{[]string{"download", "--farm", "nowhere", id}, client.ExitUsage, "-o DIR"},
+		{[]string{"download", "--farm", "nowhere", id, "-o", "-"}, client.ExitUsage, "standard output"},
+		{[]string{"download", "--farm", "nowhere", id, "-o", "out", "--on-unverified", "shrug"}, client.ExitUsage, "fail or warn"},
 		{[]string{"download", "--farm", "nowhere", id, "-o", filepath.Join(project, "file")}, client.ExitUsage, "Choose another directory"},
 		{[]string{"submit", "--farm", "nowhere", "--download", "out", project, "--", "true"}, client.ExitUsage, "takes no value"},
 		{[]string{"submit", "--farm", "nowhere", "--download", project, "--", "true"}, client.ExitUsage, "nothing to write"},

@@ -3,13 +3,16 @@
 package commands_test
 
 import (
+	"os"
 	"strings"
 	"testing"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/commands"
 	"gavel/coordinator"
 	"gavel/internal/testkit/farmfiles"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 	"gavel/raftfsm/build"
 )
 
@@ -65,5 +68,22 @@ func TestNewFarmsHaveTheNewestRules(t *testing.T) {
 	g, err := coordinator.LoadGenesis(farmfiles.New(t, t.TempDir()).Genesis())
 	if err != nil || g.Rules != build.NewestRules {
 		t.Errorf("a new farm: %+v, %v; want rules %d", g, err, build.NewestRules)
+	}
+}
+
+// gavel status and gavel run gave status 0 although their output was lost.
+func TestAFailedWriteToStandardOutputFailsTheCommand(t *testing.T) {
+	t.Chdir(t.TempDir())
+	files.Write(t, ".", map[string]string{"gavel.toml": "[jobs.a]\ncommand = 'true'\n"})
+	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer full.Close()
+	for _, line := range []string{"--help", "submit -h", "version", "version --json", "--version", "completion bash", "run --list", "run --list --json", "run --list -q"} {
+		var said strings.Builder
+		if code := commands.Run(t.Context(), strings.Fields(line), full, &said); code != client.ExitFailed || strings.Count(said.String(), "no space left on device") != 1 {
+			t.Errorf("gavel %s: exit status %d: %s", line, code, &said)
+		}
 	}
 }

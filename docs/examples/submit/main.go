@@ -19,7 +19,10 @@ func main() {
 		log.Fatal(err)
 	}
 	proof := must(farm.Verify(ctx, report, "out/app"))
-	log.Println(report.Verdict, proof.Confirmed())
+	if !proof.Confirmed() {
+		log.Fatal("out/app is not confirmed: ", proof.Failures)
+	}
+	log.Println("out/app is confirmed")
 }
 
 func must[T any](v T, err error) T {

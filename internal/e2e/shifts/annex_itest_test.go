@@ -73,7 +73,7 @@ func TestAnnexesInAMarket(t *testing.T) {
 		t.Errorf("gavel status prints\n%s", text)
 	}
 	out, inputs := filepath.Join(t.TempDir(), "out"), filepath.Join(t.TempDir(), "inputs")
-	f.Cli(client.ExitDone, "download", report.Build, "-o", out, "--inputs", inputs)
+	f.Cli(client.ExitFailed, "download", report.Build, "-o", out, "--inputs", inputs) // its report is no XML
 	xml := filepath.Join(out, "not-compared", "test.xml")
 	if raw, err := os.ReadFile(xml); err != nil || len(raw) != 16 {
 		t.Errorf("the report has %d bytes: %v", len(raw), err)

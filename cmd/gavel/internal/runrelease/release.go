@@ -124,7 +124,7 @@ func (s *settings) build(ctx context.Context, term *cli.Terminal, rel *release) 
 	if err := rel.checkOrderer(ctx, farm); err != nil {
 		return err
 	}
-	if err := rel.checkRecovery(r.newestRecovery(), term.Say); err != nil {
+	if err := rel.checkRecovery(r.newestRecovery()); err != nil {
 		return err
 	}
 	return r.carryOut(ctx)

@@ -1,0 +1,3 @@
+// Package outcomes crosses gavel submit, wait, run, release and download with each way in which a build can end. It has
+// no code of its own, and nothing imports it. Its tests have the tag itest, as they start a farm.
+package outcomes
