@@ -59,7 +59,7 @@ examples 'gavel diff' 5f2c91aa 0b7e44d1
 examples 'gavel rebuild'
 
 project jobs
-printf '[jobs.%s]\nmatrix = { cc = ["gcc"] }\ncommand = "echo %s {matrix.cc}"\n' build build test test >gavel.toml
+printf '[jobs.%s]\nmatrix = { cc = ["gcc"] }\ncommand = "echo %s {matrix.cc}; echo done >%s.log"\nreports = "%s.log"\n' build build build build test test test test >gavel.toml
 commit
 examples 'gavel run' 'all jobs'
 examples 'gavel explain' test/gcc
