@@ -13,6 +13,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/gate"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assured"
@@ -30,8 +31,8 @@ func (f *Farm) Confirm(ctx context.Context, since time.Duration) (*Confirmed, er
 	return f.ConfirmCount(ctx, since, 0)
 }
 
-// ConfirmCount is like Confirm, but also requires that `validators` independent parties besides the first vouch for
-// each step. A step with fewer parties is listed in Confirmed.NotRebuilt, so it fails a strict check.
+// ConfirmCount is like Confirm, but says how many machines besides the builder must vouch for each step. 0 means two,
+// as for Confirm, and dossier.NoValidators means none. A step with fewer is listed in Confirmed.NotRebuilt.
 func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators int) (*Confirmed, error) {
 	begun := time.Now()
 	info, err := f.Info(ctx)
@@ -44,7 +45,7 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 	if err != nil {
 		return nil, err
 	}
-	out := &Confirmed{Early: info.Early || answers.GetDirect()}
+	out := &Confirmed{Early: info.Early || answers.GetDirect(), Trial: f.isOneMachine(info)}
 	list, err := f.Given(ctx, &gavelv1.GivenRequest{WindowMillis: since.Milliseconds() + time.Since(begun).Milliseconds()})
 	if status.Code(err) == codes.Unimplemented {
 		return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the results that it hands out: upgrade its coordinators"))
@@ -67,7 +68,7 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 		return nil, fmt.Errorf("invalid response from the farm: %w", err)
 	}
 	out.Hits = countDistinct(hits)
-	l := &checkList{Question: gate.Question{UnlistedDirect: answers.GetDirect(), Validators: validators}}
+	l := &checkList{Question: gate.Question{UnlistedDirect: answers.GetDirect(), Bar: bar.Bar{Validators: validators}}}
 	if list.Some && !list.AllHits {
 		l.omit(errors.New("a coordinator cannot list the results that came from its cache, because that coordinator runs an earlier release, or did so during the checked period. Upgrade all coordinators, and build again"))
 	}

@@ -15,6 +15,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/internal/base/retry"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/gate"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
@@ -36,7 +37,7 @@ type BazelBuild struct {
 	// Accept are the labels of targets whose own outputs need no confirmation. A refuted result is never accepted.
 	Accept []string
 	// Validators is how many independent parties besides the first must vouch for each step. A step with fewer is listed in
-	// Confirmed.NotRebuilt, so it fails a strict check. 0 means no minimum.
+	// Confirmed.NotRebuilt, so it fails a strict check. 0 means two, and dossier.NoValidators means none.
 	Validators int
 }
 
@@ -69,7 +70,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 		return nil, refusal.Plain(err)
 	}
 	defer f.expediteValidators(ctx, build.Rules(info.Rules))()
-	out := &Confirmed{Early: info.Early, Fallen: []Fallen{}}
+	out := &Confirmed{Early: info.Early, Trial: f.isOneMachine(info), Fallen: []Fallen{}}
 	record := new(gavelv1.InvocationRecord)
 	for _, id := range union(b.Invocations, nil) {
 		part, err := f.awaitInvocationRecord(ctx, id)
@@ -87,7 +88,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	if out.Nothing = len(out.Invocations) == 0; out.Nothing {
 		return out, nil
 	}
-	l := &checkList{Question: gate.Question{Provisional: info.Early, Validators: b.Validators, Read: f.readOutputs}, ofInvocation: true}
+	l := &checkList{Question: gate.Question{Provisional: info.Early, Bar: bar.Bar{Validators: b.Validators}, Read: f.readOutputs}, ofInvocation: true}
 	if l.Shipment, err = b.readShipment(); err != nil {
 		return nil, err
 	}

@@ -73,11 +73,24 @@ func (f *Farm) evidence() gate.Farm { return &remote.Farm{Client: f.Client, Pati
 func (f *Farm) checker() walk.Checker {
 	cluster := build.ID(f.Cluster())
 	o := check.Options{Cluster: &cluster, Trust: dossier.Trust{Recoveries: []build.ID{f.Rosters().RecoveryID(cluster)}}} // the user has accepted this recovery
+	o.Trust.AllowTrial = f.acceptsTrial()
 	return func(p *lineage.Proof) (map[lineage.Step]lineage.Checked, error) { return check.Steps(p, o) }
+}
+
+// acceptsTrial reports whether each worker counts as a machine if this is a trial farm.
+func (f *Farm) acceptsTrial() bool {
+	var r dossier.Request
+	r.ReadEnvironment()
+	return f.owned || r.AllowTrial || slices.Contains(r.Own, f.Cluster())
+}
+
+func (f *Farm) isOneMachine(info *gavelv1.InfoResponse) bool {
+	return info.Simulated && !f.acceptsTrial()
 }
 
 // judge checks the listed results with gate.Judge, and adds the findings to out.
 func (l *checkList) judge(ctx context.Context, farm gate.Farm, checker walk.Checker, out *Confirmed) error {
+	l.NeedsNoStep = check.RunfilesOfWorkspace()
 	report, err := gate.Judge(ctx, farm, checker, &l.Question)
 	if err != nil {
 		return err

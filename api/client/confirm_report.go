@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/bar"
 	"gavel/verify/dossier"
 )
 
@@ -12,6 +13,8 @@ import (
 type Confirmed struct {
 	// Early is true if the farm hands results to clients before it has verified those results.
 	Early bool `json:"early"`
+	// Trial is true if the farm counts as one machine, because it is a trial farm that the caller neither owns nor allows.
+	Trial bool `json:"trial,omitempty"`
 	// Builds is the number of builds that were checked. One build can have many actions.
 	Builds int `json:"builds"`
 	// Hits is the number of different results that came from the action cache. They are checked too.
@@ -189,9 +192,20 @@ type Unconfirmed struct {
 }
 
 // Failed reports whether any result was refuted. If strict is true, it also reports true if any result is not
-// confirmed.
+// confirmed, or if an input is not explained.
 func (c *Confirmed) Failed(strict bool) bool {
-	return len(c.Fallen) > 0 || strict && len(c.NotRebuilt)+len(c.NotReproducible)+len(c.Uploads) > 0
+	return len(c.Fallen) > 0 || strict && len(c.NotRebuilt)+len(c.NotReproducible)+len(c.Uploads)+len(c.Unexplained) > 0
+}
+
+// Verdict returns the result of the check, which is "verified" exactly if c.Holds(strict).
+func (c *Confirmed) Verdict(strict bool) dossier.Verdict {
+	switch {
+	case c.Failed(false):
+		return bar.Failed
+	case !c.Holds(strict):
+		return bar.Unconfirmed
+	}
+	return bar.Verified
 }
 
 // Holds reports whether the check passes: no result has failed, and everything that was requested could be checked. If
@@ -211,6 +225,7 @@ func (c *Confirmed) Holds(strict bool) bool {
 func (c *Confirmed) Add(o *Confirmed) {
 	c.Early, c.Builds, c.Unchecked = c.Early || o.Early, c.Builds+o.Builds, c.Unchecked+o.Unchecked
 	c.Hits, c.Answers, c.TestsOnce, c.Flaky = c.Hits+o.Hits, c.Answers+o.Answers, c.TestsOnce+o.TestsOnce, append(c.Flaky, o.Flaky...)
+	c.Trial = c.Trial || o.Trial
 	c.AlsoUnfollowed = union(c.AlsoUnfollowed, o.AlsoUnfollowed)
 	c.Uploads, c.Unfollowed = append(c.Uploads, o.Uploads...), cmp.Or(c.Unfollowed, o.Unfollowed)
 	c.Nothing, c.Keyless, c.Partial = c.Nothing && o.Nothing, c.Keyless && o.Keyless, c.Partial || o.Partial

@@ -116,7 +116,7 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 
 // Verify checks one output file of the build that r describes. It checks the file against the saved verification summary
 // and evidence: signatures, the log, the draw and the verdict. It also fetches the steps that made the build's inputs, and
-// checks them as gavel verify BUILD does. Publish the file only if the returned report's Confirmed method returns true.
+// checks them as gavel verify BUILD does. The report is Verified only if two more machines vouch for each step.
 func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Report, error) {
 	if r.Unsaved {
 		return nil, refusal.Because(fmt.Errorf("the attestations of build %s are not saved, because you may not write to the attestation directory: use DownloadInputs to save them in a directory of your own", r.Build))
@@ -126,6 +126,10 @@ func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Rep
 	}
 	cluster := f.Cluster()
 	request := dossier.Request{Bundle: r.Summary, File: file, Cluster: hex.EncodeToString(cluster[:]), Recoveries: [][32]byte{f.Rosters().RecoveryID(cluster)}}
+	request.ReadEnvironment()
+	if f.owned {
+		request.Own = append(request.Own, cluster)
+	}
 	var id build.ID
 	if raw, err := hex.DecodeString(r.Build); err == nil {
 		copy(id[:], raw)

@@ -15,6 +15,9 @@ type Voucher struct {
 	Operator string
 	// Host identifies the computer that the worker reports. It is 0 if the worker reports none.
 	Host uint64
+	// Pretended says that the worker counts as a machine although it shares its computer, because the reader accepts its
+	// trial farm.
+	Pretended bool
 	// Warm says that the run used a cache from earlier builds, which an earlier command may have poisoned.
 	Warm bool
 	// Revoked says that the worker's key is known to be revoked, so a thief may have used it.
@@ -26,18 +29,19 @@ type Voucher struct {
 // parties have tried a forgery, or on which workers were absent.
 type Count struct {
 	// Machines is the number of parties, including the builder's. In a pool that draws operators, each operator counts as
-	// one machine.
+	// one machine. Parties that report the same computer count once.
 	Machines int `json:"machines"`
 	// Operators is the number of operators that run the counted machines.
 	Operators int `json:"operators"`
 	// Hosts is the number of distinct computers that the counted machines report. It is 0 if any machine reports no
 	// computer.
 	Hosts int `json:"hosts,omitempty"`
-	// Warm and Revoked count the parties that got the result but are left out of Machines. Warm counts the parties that got
-	// it only with a cache from earlier builds. Revoked counts the parties that got it only with a key that has since been
-	// revoked.
+	// The following fields count the parties that got the result, but are left out of Machines. Warm counts those that got
+	// it only with a cache from earlier builds. Revoked counts those that got it only with a key that has since been
+	// revoked. Shared counts those that got it only on the computer of a counted party.
 	Warm    int `json:"warm,omitempty"`
 	Revoked int `json:"revoked,omitempty"`
+	Shared  int `json:"shared,omitempty"`
 }
 
 // CountOf counts the independent parties among the workers that got one result in one build.
@@ -47,7 +51,8 @@ type Count struct {
 func CountOf(vouchers []Voucher) (c Count) {
 	parties, operators, hosts := map[string]bool{}, map[string]bool{}, map[uint64]bool{}
 	for _, v := range vouchers {
-		if v.Warm || v.Revoked || parties[v.Party] {
+		shared := v.Host != 0 && hosts[v.Host] && !v.Pretended
+		if v.Warm || v.Revoked || shared || parties[v.Party] {
 			continue
 		}
 		parties[v.Party] = true
@@ -64,8 +69,10 @@ func CountOf(vouchers []Voucher) (c Count) {
 		case parties[v.Party]:
 		case v.Revoked:
 			c.Revoked++
-		default:
+		case v.Warm:
 			c.Warm++
+		default:
+			c.Shared++
 		}
 		parties[v.Party] = true
 	}
@@ -81,7 +88,7 @@ func (c Count) Demand(validators int) error {
 	if c.Validators() >= validators {
 		return nil
 	}
-	return lacks(ErrTooFew, ": it has %v, but --validators %d demands %d machines", c, validators, validators+1)
+	return lacks(ErrTooFew, ": it has %v, but the check demands %d machines", c, validators+1)
 }
 
 // Weakest combines the counts of two steps into the count of a file that depends on both steps. It takes the lower
@@ -129,6 +136,9 @@ func (c Count) String() string {
 	}
 	if c.Revoked > 0 {
 		remarks = append(remarks, "not counting "+plural.Count(c.Revoked, "revoked key"))
+	}
+	if c.Shared > 0 {
+		remarks = append(remarks, "not counting "+plural.Count(c.Shared, "more worker")+" on the same computer")
 	}
 	if remarks == nil {
 		return text

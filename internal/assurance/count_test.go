@@ -10,8 +10,11 @@ import (
 func TestACountNamesMachinesAndOperators(t *testing.T) {
 	for want, vouchers := range map[string][]Voucher{
 		"3 machines of 1 operator":                    {{Party: "a", Operator: "x", Host: 1}, {Party: "b", Operator: "x", Host: 2}, {Party: "c", Operator: "x", Host: 3}},
-		"2 machines of 2 operators (all on one host)": {{Party: "a", Operator: "x", Host: 1}, {Party: "b", Operator: "y", Host: 1}},
-		"2 machines of 1 operator":                    {{Party: "a", Operator: "x", Host: 1}, {Party: "b", Operator: "x"}, {Party: "b", Operator: "x", Warm: true}},
+		"2 machines of 2 operators (all on one host)": {{Party: "a", Operator: "x", Host: 1}, {Party: "b", Operator: "y", Host: 1, Pretended: true}},
+		"2 machines of 1 operator (not counting 1 more worker on the same computer)": {
+			{Party: "a", Operator: "x", Host: 1}, {Party: "b", Operator: "y", Host: 1}, {Party: "c", Operator: "x", Host: 2},
+		},
+		"2 machines of 1 operator": {{Party: "a", Operator: "x", Host: 1}, {Party: "b", Operator: "x"}, {Party: "b", Operator: "x", Warm: true}},
 		"1 machine of 1 operator (not counting 2 warm runs; not counting 1 revoked key)": {
 			{Party: "a", Operator: "x", Warm: true}, {Party: "b", Operator: "y"}, {Party: "c", Operator: "z", Revoked: true}, {Party: "d", Operator: "z", Warm: true},
 		},

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"gavel/internal/assurance"
-	"gavel/internal/proof/headline"
+	"gavel/internal/proof/judge"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
@@ -24,59 +24,15 @@ type Assurance struct {
 	Failed    bool `json:"failed"`
 	Withdrawn bool `json:"withdrawn"`
 	Warm      bool `json:"warm,omitempty"` // every machine that built the file used directories from earlier builds
-	// Lacks says why the file does not pass --strict. It is empty if the file passes. It is also empty if the only problem
-	// is that the user has not named the farm (see Report.FarmNamed).
+	// Lacks says why the file does not pass a strict check, or is empty. It says nothing about Report.FarmNamed and
+	// Report.Count.
 	Lacks string `json:"lacks,omitempty"`
 
-	brief string // a short form of Lacks for the headline; empty if the only fault is a missing part of the dossier
+	endUnknown bool   // Failed is true only because the dossier does not show how the command ended
+	brief      string // a short form of Lacks for the headline; empty if the only fault is a missing part of the dossier
 }
 
-// Confirmed reports whether the file passes --strict. The report must have no failures, and the command must have
-// succeeded. Other machines must have reproduced the file, the dossier must be complete, and the user must have named the farm.
-func (r *Report) Confirmed() bool {
-	return r.Verified() && r.Assurance != nil && r.Assurance.Lacks == "" && r.FarmNamed
-}
-
-// Headline returns the words that precede the file's name in a report's first line, with the report's gravest caveats. It begins
-// with "verified" only for a file that is [Report.Confirmed].
-func (r *Report) Headline() string {
-	if !r.Verified() || r.Assurance == nil {
-		return "NOT verified"
-	}
-	h := headline.Facts{Doubt: r.Assurance.brief, Unnamed: !r.FarmNamed, SHA256: r.SHA256, Count: r.Count}
-	h.LastStepOnly = r.countDemanded && !r.stepsCounted
-	h.Uncompared = r.countDemanded && r.stepsCounted
-	if h.Doubt == "" && r.Assurance.Lacks != "" {
-		h.Doubt = headline.Incomplete
-	}
-	return h.String()
-}
-
-// Weaken makes the file fail --strict for a reason found outside the dossier, such as an unchecked input. brief completes the headline
-// "genuine, but …", and lacks is the reason as a full sentence. If the headline already has a reason, that reason stays.
-func (r *Report) Weaken(brief, lacks string) {
-	r.notProven("that the file is right: %s", lacks)
-	if a := r.Assurance; a != nil && a.brief == "" {
-		a.brief, a.Lacks = brief, lacks
-	}
-}
-
-// demandComplete implements --strict for the dossier itself. It turns Assurance.Lacks into a failure.
-func (r *Report) demandComplete() {
-	if r.Verified() && r.Assurance.Lacks != "" {
-		r.fail("--strict: %s", r.Assurance.Lacks)
-	}
-}
-
-// demandNamedFarm implements --strict for the farm. It adds a failure if the user has not said which farm to trust.
-// Call it after Hold, because a policy can name the farm.
-func (r *Report) demandNamedFarm(t *Trust) {
-	if r.Verified() && !r.FarmNamed {
-		r.fail("--strict: %v", t.NotNamed())
-	}
-}
-
-// computeAssurance works out how well the file was checked, and whether it passes --strict.
+// computeAssurance works out how well the file was checked, and whether it passes a strict check.
 func (q *inquiry) computeAssurance() {
 	recipe := q.recipe
 	var a assurance.Assurance
@@ -109,11 +65,13 @@ func (q *inquiry) computeAssurance() {
 		Confirmations: a.Confirmations, Contradictions: a.Contradictions, Machines: q.countMachines(), Pool: a.Pool, Image: a.Image,
 		OwnTools: a.Image == "" && (q.summary != nil || recipe != nil), Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm,
 	}
+	out.endUnknown = errors.Is(row, errEndsMissing)
 	if a.Draw.Parties > 0 && a.Verdict == assurance.Reproduced && !a.Narrowed() {
 		q.report.proven("%s", a.Draw.Describe())
 	}
 	q.report.missingPart = q.missingPart()
-	if err := a.Meets(assurance.Strict()); err != nil {
+	q.report.ruling = judge.Demands{Bar: q.bar}.Step(a, nil)
+	if err := q.report.ruling.Unconfirmed; err != nil {
 		out.brief, out.Lacks = q.explainStrictFailure(err, row, a.Failed)
 		q.report.notProven("that the file is right: %s", out.Lacks)
 	} else {
@@ -147,7 +105,7 @@ func (q *inquiry) missingPart() string {
 	return ""
 }
 
-// explainStrictFailure explains why the file fails --strict, both briefly for the headline and in a full sentence. err is the error
+// explainStrictFailure explains why the file fails a strict check, both briefly for the headline and in a full sentence. err is the error
 // from Assurance.Meets, and row is the error from rowFault.
 func (q *inquiry) explainStrictFailure(err, row error, failed bool) (brief, sentence string) {
 	switch {
@@ -160,7 +118,7 @@ func (q *inquiry) explainStrictFailure(err, row error, failed bool) (brief, sent
 	case q.summary == nil:
 		return "only its signer's word", "the cluster's summary is missing, so nothing shows that the result was built again"
 	case errors.Is(err, assurance.ErrNotRebuilt):
-		return "not built again", err.Error()
+		return "not built again", err.Error() + ". To build it again, run gavel confirm FILE"
 	case errors.Is(err, assurance.ErrNarrowed):
 		return "checked after a narrowed draw", err.Error() + ". When more machines can take the build, run gavel confirm FILE"
 	case errors.Is(err, assurance.ErrWarm):

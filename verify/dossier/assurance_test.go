@@ -35,7 +35,7 @@ func TestOnlyRebuiltFilesAreCalledVerified(t *testing.T) {
 			want = "NOT verified"
 		}
 		seen[want]++
-		if r.Headline() != want || r.Confirmed() != (want == "verified") {
+		if gravest(r) != want || r.Confirmed() != (want == "verified") {
 			t.Errorf("%v, %s: %q, want %q", b.transcript.Build.Verdict, r.Level, r.Headline(), want)
 		}
 		if len(f.Provenances) == 0 {
@@ -48,7 +48,7 @@ func TestOnlyRebuiltFilesAreCalledVerified(t *testing.T) {
 		r, err = dossier.Check(&dossier.Files{Artifact: f.Artifact, Bundle: f.Provenances[0]}, &dossier.Trust{Key: signerOf(l, b, 0)})
 		check(t, err)
 		seen[want]++
-		if r.Headline() != want+", and from a farm that you have not named" || !r.Assurance.OwnTools || r.Count.Machines != 1 {
+		if !strings.HasPrefix(r.Headline(), want+", and from a farm that you have not named") || !r.Assurance.OwnTools || r.Count.Machines != 1 {
 			t.Errorf("a provenance alone: %q, want %q: %+v", r.Headline(), want, r.Assurance)
 		}
 	}
@@ -102,7 +102,7 @@ func TestStrictDemandsAWholeDossier(t *testing.T) {
 		take(f, trust)
 		r, err := dossier.Check(f, trust)
 		check(t, err)
-		if (r.Headline() == "verified") != (lacks == "") || r.Confirmed() != (lacks == "") || !strings.Contains(r.Assurance.Lacks, lacks) {
+		if (gravest(r) == "verified") != (lacks == "") || r.Confirmed() != (lacks == "") || !strings.Contains(r.Assurance.Lacks, lacks) {
 			t.Errorf("without %q: %s, and it lacks %q", lacks, r.Headline(), r.Assurance.Lacks)
 		}
 	}
@@ -153,17 +153,17 @@ func summarise(t *testing.T, rules build.Rules, change func(*attest.Summary), fi
 // verified is only genuine here, and --strict refuses it, because the directory has no genesis.
 func (d summarised) says(file, want string) *dossier.Report {
 	d.t.Helper()
-	request := dossier.Request{Bundle: filepath.Join(d.dir, dossier.FileSummary), Key: filepath.Join(d.dir, dossier.FileClusterKey), File: file}
+	request := dossier.Request{Bundle: filepath.Join(d.dir, dossier.FileSummary), Key: filepath.Join(d.dir, dossier.FileClusterKey), File: file, Lax: true}
 	r, err := request.Check(d.t.Context())
 	check(d.t, err)
-	request.Strict = true
+	request.Lax = false
 	strict, err := request.Check(d.t.Context())
 	check(d.t, err)
 	sound := want == "verified"
 	if sound {
 		want = "genuine, but its record is not complete"
 	}
-	if r.Headline() != want || strict.Verified() || said(strict.Failures, "the farm's genesis is missing") != sound {
+	if gravest(r) != want || strict.Verified() || sound && !said(strict.Failures, "the farm's genesis is missing") {
 		d.t.Errorf("%s: %q, want %q; with --strict %q\n%s", filepath.Base(file), r.Headline(), want, strict.Failures, r)
 	}
 	return r
@@ -246,9 +246,16 @@ func TestReportNamesSharedMachines(t *testing.T) {
 		for _, p := range []policy.Policy{{MinValidators: 1}, {MinValidators: 2}, {MinValidators: 2, Simulated: true}} {
 			r := d.says(file, "verified")
 			r.Hold(&p, made(t, books(t)))
-			if r.Verified() != (p.Simulated || p.MinValidators <= c.rebuilds) {
+			if r.Verified() != (p.MinValidators <= c.rebuilds) { // simulated allows only trial farms
 				t.Errorf("hosts %v, policy %+v: %q", c.hosts, p, r.Failures)
 			}
 		}
 	}
+}
+
+// gravest returns a report's headline up to its first caveat. It leaves out the caveats that every bundle has without its
+// graph and its sources.
+func gravest(r *dossier.Report) string {
+	first, _, _ := strings.Cut(r.Headline(), ", and ")
+	return strings.TrimSuffix(first, ", but only the last step is counted")
 }

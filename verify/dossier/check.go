@@ -11,6 +11,7 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/failure"
 	"gavel/internal/proof/statusfile"
 	"gavel/raftfsm"
@@ -45,6 +46,7 @@ var ErrUnusable = errors.New("the attestation cannot be checked")
 type inquiry struct {
 	files  *Files
 	trust  *Trust
+	bar    bar.Bar
 	report *Report
 
 	members evidence.Membership // the coordinators, according to the status list; unset without a genesis
@@ -74,11 +76,12 @@ type inquiry struct {
 
 // Check compares the parts of a dossier with each other and with the trusted inputs in t. It lists contradictions in
 // Report.Failures. It returns an error only if nothing could be checked, and that error wraps ErrUnusable.
-func Check(f *Files, t *Trust) (*Report, error) { return checkDossier(f, t, nil) }
+// Check only says whether the evidence is genuine: [Request.Check] also demands that there is enough of it.
+func Check(f *Files, t *Trust) (*Report, error) { return checkDossier(f, t, bar.Bar{}, nil) }
 
-// checkDossier is like Check. saved is the status list that came with the dossier, or nil. It only explains failures.
-func checkDossier(f *Files, t *Trust, saved []byte) (*Report, error) {
-	q := &inquiry{files: f, trust: t, report: &Report{SHA256: hex.EncodeToString(f.Artifact[:]), Failures: []string{}}}
+// checkDossier is like Check. b is the bar to which the caller will hold the report. saved is the status list that came with the dossier, or nil. It only explains failures.
+func checkDossier(f *Files, t *Trust, b bar.Bar, saved []byte) (*Report, error) {
+	q := &inquiry{files: f, trust: t, bar: b, report: &Report{bar: b, SHA256: hex.EncodeToString(f.Artifact[:]), Failures: []string{}}}
 	if t.Genesis == nil && len(t.Key) == 0 {
 		return nil, fmt.Errorf("%w: no trusted key is given: give the farm's genesis file or the signer's public key", ErrUnusable)
 	}
@@ -106,7 +109,7 @@ func (f *Farm) checkFile(files *Files) *Report {
 	q.report = new(Report)
 	q.whole = false
 	if err := q.checkParts(); err != nil {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 	}
 	return q.report
 }
@@ -132,7 +135,7 @@ func (q *inquiry) checkParts() error {
 		q.report.Log = q.summaryAt
 	}
 	if q.trust.WitnessQuorum > 0 && q.report.Log == nil && q.report.Verified() {
-		q.report.fail("the witnesses' signatures cannot be checked: that needs the farm's genesis and a bundle with its log entry")
+		q.report.Fail("the witnesses' signatures cannot be checked: that needs the farm's genesis and a bundle with its log entry")
 	}
 	q.checkTranscript()
 	q.noteRequester()
@@ -163,7 +166,7 @@ func (q *inquiry) openStatus() {
 		q.status, q.asOf, err = evidence.OpenStatus(q.files.Status, trust, clusterKeys(g, claimedKeys(g, q.files.Status))...)
 	}
 	if err != nil {
-		q.report.fail("the status list: %v", err)
+		q.report.Fail("the status list: %v", err)
 		return
 	}
 	q.members, q.cluster = members, clusterKeys(g, q.status)
@@ -226,14 +229,14 @@ func (q *inquiry) openBundle() error {
 		return nil
 	case err != nil:
 		q.bundle = nil
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 		return nil
 	}
 	b := q.bundle
 	// Only a cluster key may sign a summary. Without a genesis these keys are unknown, so the key that the user named is accepted.
 	if b.Summary != nil && q.trust.Genesis != nil && !q.isClusterKey(b.PKIX) {
 		q.bundle = nil
-		q.report.fail("the bundle is a summary, but its signing key %s is not the cluster's. If the farm has replaced its key, get a newer status list", keys.Fingerprint(keys.ID(b.PKIX)))
+		q.report.Fail("the bundle is a summary, but its signing key %s is not the cluster's. If the farm has replaced its key, get a newer status list", keys.Fingerprint(keys.ID(b.PKIX)))
 		return nil
 	}
 	q.report.Bundle = b
@@ -266,7 +269,7 @@ func (q *inquiry) openSummary() {
 		switch {
 		case err != nil:
 			q.summary = nil
-			q.report.fail("the summary: %v", err)
+			q.report.Fail("the summary: %v", err)
 		case q.summary != nil:
 			q.report.Claimed = append(q.report.Claimed, q.summary.Claimed...)
 			q.report.proven("the cluster's key signed a summary about the same file")
@@ -277,7 +280,7 @@ func (q *inquiry) openSummary() {
 		q.summary = nil
 		// Without a summary, only the builder's own clock gives the date, and that clock may be wrong.
 		if as := q.trust.AsOf; !as.IsZero() && q.bundle != nil && q.bundle.Finished.After(as) {
-			q.report.fail("the statement did not exist yet on %s: it says that the build ended on %s", date(as.Unix()), date(q.bundle.Finished.Unix()))
+			q.report.Fail("the statement did not exist yet on %s: it says that the build ended on %s", date(as.Unix()), date(q.bundle.Finished.Unix()))
 		}
 		if q.bundle != nil && len(q.trust.Key) == 0 && !q.isClusterKey(q.bundle.PKIX) {
 			// The key was taken from the transcript, which anybody could have written.
@@ -287,14 +290,14 @@ func (q *inquiry) openSummary() {
 	}
 	s := q.summary.Summary
 	q.report.Build, q.report.Cluster = hex.EncodeToString(s.Build[:]), hex.EncodeToString(s.Cluster[:])
-	q.report.Level, q.report.Verdict = s.Level(), s.Verdict.String()
+	q.report.Level, q.report.BuildVerdict = s.Level(), s.Verdict.String()
 	if g := q.trust.Genesis; g != nil && ID(s.Cluster) != g.Digest() {
-		q.report.fail("the summary is for cluster %s, but the genesis is for cluster %x", shortid.Of(s.Cluster), g.Digest())
+		q.report.Fail("the summary is for cluster %s, but the genesis is for cluster %x", shortid.Of(s.Cluster), g.Digest())
 	}
 	if q.bundle != nil && q.bundle != q.summary {
 		envelope, err := attest.Envelope(q.bundle.Statement, q.bundle.Signature)
 		if err != nil || !contains(s.Inputs, sha256.Sum256(envelope)) {
-			q.report.fail("the summary does not list this provenance among its inputs")
+			q.report.Fail("the summary does not list this provenance among its inputs")
 		} else {
 			q.report.proven("the summary lists this provenance among its inputs")
 		}
@@ -335,12 +338,12 @@ func (q *inquiry) checkTranscript() {
 	}
 	record, err := transcript.Judge(q.files.Transcript, s.Transcript, s.Certificate, trust)
 	if err != nil {
-		q.report.fail("the transcript: %v", err)
+		q.report.Fail("the transcript: %v", err)
 		return
 	}
 	q.record = record
 	for _, d := range record.Deviations {
-		q.report.fail("the transcript violates the rules in %v", d)
+		q.report.Fail("the transcript violates the rules in %v", d)
 	}
 	if len(record.Deviations) > 0 {
 		return
@@ -415,17 +418,17 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 	if m == nil && len(q.files.Manifest) > 0 {
 		m = new(build.Manifest)
 		if err := wire.Decode(q.files.Manifest, m); err != nil {
-			q.report.fail("the manifest: %v", err)
+			q.report.Fail("the manifest: %v", err)
 			return
 		}
 	}
 	differs, err := evidence.CompareSummary(s, item, t, m)
 	if err != nil {
-		q.report.fail("the summary: %v", err)
+		q.report.Fail("the summary: %v", err)
 		return
 	}
 	for _, d := range differs {
-		q.report.fail("the summary contradicts the transcript in %s", d)
+		q.report.Fail("the summary contradicts the transcript in %s", d)
 	}
 	if len(differs) > 0 {
 		return

@@ -43,18 +43,27 @@ func (f *Farm) Revocation(pkix []byte) *evidence.Key { return f.opened.revoked[k
 
 // Voucher describes the worker of one of the build's attempts, for a Count.
 func (b *Build) Voucher(a *build.Attempt) assurance.Voucher {
-	return voucherOf(b.Transcript, a, b.revoked)
+	return b.counter.voucher(b.Transcript, a)
 }
 
-func voucherOf(t *build.Transcript, a *build.Attempt, revoked map[ID]*evidence.Key) assurance.Voucher {
+// counter knows which workers count for the user.
+type counter struct {
+	trust   *Trust
+	revoked map[ID]*evidence.Key
+}
+
+func (q *inquiry) counter() counter { return counter{q.trust, q.revoked} }
+
+func (c counter) voucher(t *build.Transcript, a *build.Attempt) assurance.Voucher {
 	v := assurance.Voucher{Party: a.Domain, Warm: t.Build.Warm(a)}
 	if worker, known := t.Party(a.Worker); known {
 		v.Operator = worker.Operator
 		v.Host = uint64(worker.Host)
-		v.Revoked = revoked[keys.ID(worker.Key)] != nil
+		v.Revoked = c.revoked[keys.ID(worker.Key)] != nil
 	}
 	if t.Simulated {
 		v.Host = simulatedHost
+		v.Pretended = c.trust.AcceptsTrial(t.Cluster)
 	}
 	return v
 }
@@ -66,10 +75,10 @@ const simulatedHost = 1
 // wholeBuild is passed in place of a row number to mean all rows of a build.
 const wholeBuild = -1
 
-// countOf counts the workers that got the delivered result. In a build with many actions, a worker also counts if it
+// count counts the workers that got the delivered result. In a build with many actions, a worker also counts if it
 // got that result only for the action with the index `row`. Repeated runs do not count, nor do workers that only copied
 // a digest.
-func countOf(t *build.Transcript, row int, revoked map[ID]*evidence.Key) Count {
+func (c counter) count(t *build.Transcript, row int) Count {
 	b := &t.Build
 	rows := b.DeliveredRows()
 	var vouchers []assurance.Voucher
@@ -80,7 +89,7 @@ func countOf(t *build.Transcript, row int, revoked map[ID]*evidence.Key) Count {
 		}
 		sameRow := row >= 0 && row < min(len(rows), len(a.Opening.Rows)) && a.Opening.Rows[row] == rows[row]
 		if sameRow || b.Has(a) {
-			vouchers = append(vouchers, voucherOf(t, a, revoked))
+			vouchers = append(vouchers, c.voucher(t, a))
 		}
 	}
 	return assurance.CountOf(vouchers)
@@ -96,41 +105,18 @@ func (q *inquiry) count(row int) Count {
 		}})
 	}
 	if q.recomputed {
-		return countOf(q.record.Transcript, row, q.revoked)
+		return q.counter().count(q.record.Transcript, row)
 	}
 	var vouchers []assurance.Voucher
 	for _, a := range q.summary.Summary.Agreed {
 		v := assurance.Voucher{Party: a.Domain, Operator: a.Operator, Host: uint64(a.Host), Warm: a.Warm, Revoked: q.revoked[a.Worker] != nil}
 		if q.summary.Summary.Simulated {
 			v.Host = simulatedHost
+			v.Pretended = q.trust.AcceptsTrial(q.summary.Summary.Cluster)
 		}
 		vouchers = append(vouchers, v)
 	}
 	return assurance.CountOf(vouchers)
-}
-
-// demandCount adds a failure if the dossier's own build has fewer validators than --validators demands.
-func (r *Report) demandCount(validators int) {
-	r.countDemanded = validators > 0
-	if !r.Verified() || r.Count == nil {
-		return
-	}
-	if err := r.Count.Demand(validators); err != nil {
-		r.fail("%v. To build it again, run gavel confirm FILE --validators %d", err, validators)
-	}
-}
-
-// demandTrustedCount adds a failure if the file's sender could have faked the count of validators. The sender could do
-// so by starting a farm of their own, or by omitting the list of revoked keys. Call it after Hold: Hold applies the
-// policy, and a policy may name the trusted farm.
-func (r *Report) demandTrustedCount(t *Trust) {
-	switch {
-	case !r.Verified():
-	case r.missingPart != "":
-		r.fail("--validators: %s", r.missingPart)
-	case !r.FarmNamed:
-		r.fail("--validators: %v", t.NotNamed())
-	}
 }
 
 // CountSteps combines the report's Count with steps, the count of the steps that made the build's inputs. The weaker
@@ -140,10 +126,10 @@ func (r *Report) CountSteps(steps Count) {
 	r.stepsCounted = true
 }
 
-// Counted returns the text of the report's line about the count, or "" if the file is not verified.
+// Counted returns the text of the report's line about the count, or "" if the evidence is not genuine.
 func (r *Report) Counted() string {
 	switch {
-	case !r.Verified() || r.Count == nil:
+	case !r.Genuine() || r.Count == nil:
 		return ""
 	case r.stepsCounted:
 		return assurance.CountIn(r.Count, "the weakest step")

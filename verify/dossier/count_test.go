@@ -32,9 +32,9 @@ func TestAPassedReportGivesACountAndNoChance(t *testing.T) {
 // One cold run let all warm ones count.
 func TestAWarmRunDoesNotCount(t *testing.T) {
 	d := summarise(t, build.NewestRules, func(s *attest.Summary) { s.Agreed[0].Warm = true }, "app", "app")
-	request := dossier.Request{Bundle: filepath.Join(d.dir, dossier.FileSummary), Key: filepath.Join(d.dir, dossier.FileClusterKey), File: d.put("app", "app")}
+	request := dossier.Request{Bundle: filepath.Join(d.dir, dossier.FileSummary), Key: filepath.Join(d.dir, dossier.FileClusterKey), File: d.put("app", "app"), Lax: true, AllowTrial: true}
 	const count = "2 machines of 1 operator (all on one host; not counting 1 warm run)"
-	for validators, want := range map[int]string{0: "count: " + count, 1: "--validators: the farm's genesis is missing", 2: "it has " + count} {
+	for validators, want := range map[int]string{0: "count: " + count, 1: "the farm's genesis is missing", 2: "it has " + count} {
 		request.Validators = validators
 		r, err := request.Check(t.Context())
 		check(t, err)

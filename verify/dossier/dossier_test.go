@@ -172,7 +172,7 @@ func (l *library) dossier(t testing.TB, b *built) *dossier.Files {
 }
 
 func (l *library) trust() *dossier.Trust {
-	return &dossier.Trust{Genesis: l.world.Genesis, Pinned: true, GroupKeys: [][96]byte{l.group}}
+	return &dossier.Trust{Genesis: l.world.Genesis, Pinned: true, Own: []dossier.ID{l.world.Cluster}, GroupKeys: [][96]byte{l.group}}
 }
 
 // agreed is the first build that everybody agreed on, with validators.

@@ -72,7 +72,7 @@ type Build struct {
 	summary                 *attest.Summary
 	assurance               assurance.Assurance // how well the whole build was checked, not a single row
 	shortcoming, withdrawal string
-	revoked                 map[ID]*evidence.Key
+	counter                 counter
 }
 
 // Check checks the evidence of a build. Summary, Transcript and Manifest must be set in files. An invalid entry in
@@ -87,16 +87,16 @@ func (f *Farm) checkBuild(id ID, files *Files) *Build {
 	q, own, status := f.opened, *files, *f.Status
 	status.Events = slices.Concat(f.others, f.withdrawals[id])
 	q.files, q.status, q.report, q.manifest = &own, &status, &Report{}, new(build.Manifest)
-	b := &Build{Report: q.report, revoked: q.revoked}
+	b := &Build{Report: q.report, counter: q.counter()}
 	if len(files.Summary) == 0 || len(files.Transcript) == 0 {
-		q.report.fail("the build's summary or transcript is missing")
+		q.report.Fail("the build's summary or transcript is missing")
 		return b
 	}
 	own.Bundle = files.Summary
 	if err := q.openBundle(); err != nil {
-		q.report.fail("the summary: %v", err)
+		q.report.Fail("the summary: %v", err)
 	} else if q.bundle != nil && (q.bundle.Summary == nil || q.bundle.Summary.Build != id) {
-		q.report.fail("the bundle is not the summary of this build")
+		q.report.Fail("the bundle is not the summary of this build")
 	} else if q.bundle != nil {
 		q.openNamed()
 	}
@@ -113,16 +113,16 @@ func (f *Farm) checkBuild(id ID, files *Files) *Build {
 	switch {
 	case !q.report.Verified():
 	case q.summaryAt == nil:
-		q.report.fail("the summary has no entry in the log")
+		q.report.Fail("the summary has no entry in the log")
 	case q.accepted < len(files.Provenances):
-		q.report.fail("a provenance was changed, or comes from a worker that did not produce the build's result")
+		q.report.Fail("a provenance was changed, or comes from a worker that did not produce the build's result")
 	default:
 		q.report.evidence = q.evidence()
 		b.Transcript, b.summary, b.withdrawal = q.record.Transcript, q.summary.Summary, q.withdrawal
 		b.assurance, b.shortcoming = b.Transcript.Build.Assurance(), b.summary.Shortcoming()
 		b.assurance.Confirmations = b.summary.Reproduced() // use the summary's count, which is of independent parties, not of workers
 		b.assurance.Draw = q.record.Facts.Draw
-		b.assurance.Count = countOf(b.Transcript, wholeBuild, q.revoked)
+		b.assurance.Count = b.counter.count(b.Transcript, wholeBuild)
 	}
 	return b
 }
@@ -131,9 +131,9 @@ func (f *Farm) checkBuild(id ID, files *Files) *Build {
 func (q *inquiry) openNamed() {
 	switch s := q.bundle.Summary; {
 	case len(q.files.Transcript) > build.MaxTranscriptBytes || build.TranscriptDigest(q.files.Transcript) != s.Transcript:
-		q.report.fail("the transcript is not the one that the summary names")
+		q.report.Fail("the transcript is not the one that the summary names")
 	case sha256.Sum256(q.files.Manifest) != s.Manifest || wire.Decode(q.files.Manifest, q.manifest) != nil:
-		q.report.fail("the manifest is missing, or is not the one that the summary names")
+		q.report.Fail("the manifest is missing, or is not the one that the summary names")
 	default:
 		q.files.Artifact = attest.SubjectsOf(q.manifest)[0].SHA256
 	}
@@ -154,7 +154,7 @@ func (b *Build) Standing(row int) (assurance.Assurance, policy.Evidence, error) 
 	if byRow {
 		a = record.RowAssurance(row)
 		a.Draw = b.assurance.Draw
-		a.Count = countOf(b.Transcript, row, b.revoked)
+		a.Count = b.counter.count(b.Transcript, row)
 		b.agreeOn(row, &e)
 	}
 	switch {

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 
+	"gavel/internal/proof/bar"
 	"gavel/verify/attest"
 )
 
@@ -24,18 +25,44 @@ type Given struct {
 	// Recoveries are the ids of the farm's disaster recoveries that the user accepts.
 	Recoveries []ID
 	Build      *ID // the build that the dossier must describe, or nil
-	// Validators is the number of parties besides the first that must vouch for each step. See Request.Validators.
+	// Validators is the number of machines besides the builder that must vouch for each step, as in Request.
 	Validators int
+	// FromFarm says that the evidence came from the farm at the user's address, which names that farm. A key or a genesis
+	// among Parts names none, because it may have come with the file.
+	FromFarm bool
+	// OnThisMachine says that the farm at the user's address runs on the user's machine, so that it is the user's own.
+	OnThisMachine bool
+}
+
+// Bar returns what the user demands of the evidence.
+func (g *Given) Bar() bar.Bar { return bar.Bar{Validators: g.Validators} }
+
+// Trust returns what the user trusts, for evidence that claims to be of a farm. It leaves out g.Cluster and g.Key.
+func (g *Given) Trust(claimed ID) Trust {
+	t := Trust{Recoveries: g.Recoveries}
+	switch {
+	case g.FromFarm && g.OnThisMachine:
+		t.Own = []ID{claimed}
+	case g.FromFarm:
+		t.Known = []ID{claimed}
+	}
+	return t
 }
 
 // Check makes the same checks as [Request.Check]. It returns an error only if nothing was checked.
 func (g *Given) Check() (_ *Report, err error) {
-	files, t := &Files{}, &Trust{Recoveries: g.Recoveries}
+	files := &Files{}
 	if files.Bundle, err = g.read(g.Bundle); err != nil {
 		return nil, fmt.Errorf("reading the bundle: %w", err)
 	}
-	if t.Genesis, err = files.gather("the dossier", slices.Sorted(maps.Keys(g.Parts)), g.read); err != nil {
+	genesis, err := files.gather("the dossier", slices.Sorted(maps.Keys(g.Parts)), g.read)
+	if err != nil {
 		return nil, err
+	}
+	t := &Trust{Recoveries: g.Recoveries}
+	if genesis != nil {
+		*t = g.Trust(genesis.Digest())
+		t.Genesis = genesis
 	}
 	if t.Key, err = g.key(); err != nil {
 		return nil, err
@@ -56,14 +83,15 @@ func (g *Given) Check() (_ *Report, err error) {
 	if err != nil {
 		return nil, err
 	}
-	report, err := Check(files, t)
+	report, err := checkDossier(files, t, g.Bar(), nil)
 	if err != nil {
 		return nil, err
 	}
 	if g.Build != nil && (report.Verified() || report.Build != "") && report.Build != hex.EncodeToString(g.Build[:]) {
-		report.fail("the dossier is not for build %x: its summary names build %q", g.Build[:], report.Build)
+		report.Fail("the dossier is not for build %x: its summary names build %q", g.Build[:], report.Build)
 	}
-	report.demandCount(g.Validators)
+	report.FarmNamed = report.FarmNamed && genesis != nil && t.Names(genesis.Digest())
+	report.holdToBar(t)
 	if g.File == nil {
 		report.notProven("that your own file is the attested one: no file was given, so the bundle's first listed file was checked. Compare your file's SHA-256 with %x", files.Artifact)
 	}

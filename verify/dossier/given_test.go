@@ -17,9 +17,9 @@ func TestGivenFiles(t *testing.T) {
 	b := l.agreed(t)
 	f := l.dossier(t, b)
 	for _, c := range []struct {
-		change   func(g *dossier.Given)
-		verified bool
-		says     string
+		change  func(g *dossier.Given)
+		genuine bool
+		says    string
 	}{
 		{func(*dossier.Given) {}, true, "no file was given, so the bundle's first"},
 		{func(g *dossier.Given) { g.Bundle = "a.sigstore.json" }, true, "lists this provenance"},
@@ -42,8 +42,8 @@ func TestGivenFiles(t *testing.T) {
 		}
 		c.change(g)
 		r, err := g.Check()
-		if text := fmt.Sprint(r, err); (err == nil && r.Verified()) != c.verified || !strings.Contains(text, c.says) {
-			t.Errorf("want verified %t and %q, got %s", c.verified, c.says, text)
+		if text := fmt.Sprint(r, err); (err == nil && r.Genuine()) != c.genuine || !strings.Contains(text, c.says) {
+			t.Errorf("want genuine %t and %q, got %s", c.genuine, c.says, text)
 		}
 	}
 }

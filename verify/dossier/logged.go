@@ -36,15 +36,15 @@ func (q *inquiry) inLog(what string, r *attest.Report) *Logged {
 		}
 	}
 	if err != nil {
-		q.report.fail("the checkpoint for %s: %v", what, err)
+		q.report.Fail("the checkpoint for %s: %v", what, err)
 		return nil
 	}
 	if opened.Size != e.Size || opened.Root != e.Root {
-		q.report.fail("the log entry of %s is for a tree of %d leaves, but its checkpoint is for another tree", what, e.Size)
+		q.report.Fail("the log entry of %s is for a tree of %d leaves, but its checkpoint is for another tree", what, e.Size)
 		return nil
 	}
 	if err := tlog.VerifyInclusion(e.Index, e.Size, tlog.LeafHash(e.Body), e.Root, e.Proof); err != nil {
-		q.report.fail("the log's proof of %s: %v", what, err)
+		q.report.Fail("the log's proof of %s: %v", what, err)
 		return nil
 	}
 	at := &Logged{Leaf: e.Index, Size: e.Size, Cosigners: opened.Cosigners, Witnesses: opened.Witnesses, CosignedUnix: latest(opened)}

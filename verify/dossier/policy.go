@@ -16,12 +16,12 @@ import (
 func (r *Report) Hold(p *policy.Policy, now time.Time) {
 	e := r.evidence
 	if !r.named && !p.NamesFarm() {
-		r.fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
+		r.Fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
 	}
 	e.NowMillis = now.UnixMilli()
 	r.Violations = p.Check(&e)
 	for _, v := range r.Violations {
-		r.fail("the policy's %s", v)
+		r.Fail("the policy's %s", v)
 	}
 	if len(r.Violations) == 0 {
 		r.proven("every rule of the policy is met")

@@ -2,11 +2,14 @@ package dossier
 
 import (
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"strings"
 
 	"gavel/internal/base/plural"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/failure"
+	"gavel/internal/proof/judge"
 	"gavel/verify/attest"
 	"gavel/verify/policy"
 )
@@ -18,9 +21,10 @@ type Report struct {
 	Build    string   `json:"build,omitempty"`   // the build id, in hex
 	Cluster  string   `json:"cluster,omitempty"` // the cluster id, in hex
 	// FarmNamed says that the user has named this farm: by its id or genesis, by the key that signed its summary, or by a policy.
-	FarmNamed bool   `json:"farm_named"`
-	Verdict   string `json:"verdict,omitempty"`
-	Level     string `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED
+	FarmNamed bool `json:"farm_named"`
+	// BuildVerdict is the farm's verdict on the build, such as agreed. The method Verdict gives the result of the check.
+	BuildVerdict string `json:"build_verdict,omitempty"`
+	Level        string `json:"level,omitempty"` // GAVEL_REPRODUCED_k, GAVEL_UNVERIFIED_SAMPLED, GAVEL_WARM or FAILED
 	// Account names the requester, who submitted the build and chose its command. It is empty without a transcript.
 	Account string `json:"account,omitempty"`
 	// Domains is the number of independent parties that got this result. DomainKind says whether a party is an operator or
@@ -49,16 +53,19 @@ type Report struct {
 	// WallMillis is when the build settled, in Unix milliseconds by the Raft leader's clock; 0 if unknown.
 	WallMillis int64 `json:"wall_millis,string"`
 	// Violations are the broken rules of a policy; Hold sets them.
-	Violations    []policy.Violation `json:"violations,omitempty"`
-	evidence      policy.Evidence
-	stepsCounted  bool // true if Count covers the steps that made the build's inputs
-	countDemanded bool
-	missingPart   string // says which part of the dossier is missing
-	named         bool   // true if the user said which farm or signer to trust, as a policy demands
+	Violations   []policy.Violation `json:"violations,omitempty"`
+	evidence     policy.Evidence
+	bar          bar.Bar
+	ruling       judge.Ruling // on the dossier's own build
+	stepsCounted bool         // true if Count covers the steps that made the build's inputs
+	compared     bool         // true if the build's inputs were compared with a commit
+	trialAllowed bool         // true if the user accepts a trial farm of somebody else
+	missingPart  string       // says which part of the dossier is missing
+	named        bool         // true if the user said which farm or signer to trust, as a policy demands
 	//lint:ignore U1000 package failure reaches it through an interface
 	failureKinds
 
-	// Failures lists contradictions and broken rules. If there is any, the file is not verified.
+	// Failures lists contradictions, broken rules, and then what the evidence lacks. If there is any, the file is not verified.
 	Failures  []string `json:"failures"`
 	Proven    []string `json:"proven"`
 	Claimed   []string `json:"claimed"`
@@ -86,18 +93,36 @@ type Logged struct {
 	CosignedUnix int64 `json:"cosigned_unix,string"`
 }
 
-// Verified reports whether the check found no failures, which means that the file is genuine. It does not mean that a second
-// machine reproduced the file: call [Report.Confirmed] before you publish the file.
+// Verdict is the result of a check: "verified", "unconfirmed" if the evidence is genuine but too little, or "failed".
+// Its method Status returns the exit status of gavel verify.
+type Verdict = bar.Verdict
+
+// Verdict returns the result of the check.
+func (r *Report) Verdict() Verdict { return failure.VerdictOf(r, r.Failures) }
+
+// Verified reports whether the check found no failures, so that the file meets the request's bar.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
-func (r *Report) fail(format string, args ...any) {
-	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
+// Genuine reports whether nothing is wrong with the evidence, although it may be too little.
+func (r *Report) Genuine() bool { return r.Verdict() != bar.Failed }
+
+// MarshalJSON encodes the report's fields, and its Verdict.
+func (r *Report) MarshalJSON() ([]byte, error) {
+	type fields Report
+	return json.Marshal(struct {
+		Verdict Verdict `json:"verdict"`
+		*fields
+	}{r.Verdict(), (*fields)(r)})
 }
+
+// Fail adds a failure that was found outside the dossier.
+func (r *Report) Fail(format string, args ...any) { r.failAs(failure.Other, format, args...) }
 
 // failAs adds a failure to the report, and marks the failure with its kind.
 func (r *Report) failAs(kind failure.Kind, format string, args ...any) {
-	r.fail(format, args...)
-	failure.Mark(r, r.Failures[len(r.Failures)-1], kind)
+	text := fmt.Sprintf(format, args...)
+	r.Failures = failure.Add(r, r.Failures, text)
+	failure.Mark(r, text, kind)
 }
 
 func (r *Report) proven(format string, args ...any) {

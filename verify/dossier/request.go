@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/bar"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/evidence"
@@ -45,7 +46,11 @@ const (
 	maxKeyBytes = 64 << 10
 )
 
-// Request holds the command-line options of a check. An empty field was not given.
+// NoValidators is the value of Request.Validators that accepts a step that only its builder ran.
+const NoValidators = bar.NoValidators
+
+// Request holds the command-line options of a check. An empty field was not given. The zero values demand the full bar:
+// a farm that the user has named, steps that succeeded, two more machines for each step, and no unexplained input.
 type Request struct {
 	Bundle, File string
 	Key          string // path of the signer's public key, in PEM
@@ -60,17 +65,22 @@ type Request struct {
 	Witnesses    []string // the trusted witnesses, each as NAME=KEY
 	Quorum       int      // how many witnesses must sign; 0 means all, unless the policy gives a number
 	Recoveries   []ID     // ids of the farm's disaster recoveries that the user accepts
-	Strict       bool     // fail unless the report is Confirmed
-	// Validators is the number of parties besides the first that must vouch for each step. If it is set, the user must also
-	// name the farm. The value 0 sets no minimum.
+	// Lax is --strict=false. It accepts any genuine file of any farm, unless Validators is above 0.
+	Lax bool
+	// Validators is the number of machines besides the builder that must vouch for each step. 0 means two, and
+	// NoValidators means none.
 	Validators int
 	// MoreStatus and MorePolicies are paths of further status lists and policies. The newest list is used, and every policy must be met.
 	MoreStatus, MorePolicies []string
-	// Known lists the ids of the farms that the user works with. See Trust.Known.
-	Known []ID
+	// Known, Own and AllowTrial say which farms the user trusts, as in Trust. ReadEnvironment fills them in.
+	Known, Own []ID
+	AllowTrial bool
 
 	read *sync.Map // caches each file's content by path, as a func() ([]byte, error); see ReadOnce
 }
+
+// Bar returns what the request demands of the evidence.
+func (r *Request) Bar() bar.Bar { return bar.Bar{Lax: r.Lax, Validators: r.Validators} }
 
 // ReadOnce turns on caching of the policy, genesis, status and key files. Later copies of r share the cache. Call it before you
 // use a request for several checks, because a pipe can be read only once.
@@ -157,24 +167,15 @@ func (r *Request) check() (*Report, error) {
 		}
 	}
 	files.Ends = append(files.Ends, endsAbove(r.File)...)
-	report, err := checkDossier(files, t, saved)
+	report, err := checkDossier(files, t, r.Bar(), saved)
 	if err != nil {
 		return nil, unreadable("%w", err)
 	}
 	report.BundleBytes = files.Bundle
-	if r.Strict {
-		report.demandComplete()
-	}
-	report.demandCount(r.Validators)
 	if rules != nil {
 		r.applyPolicy(report, rules, files, t.AsOf)
 	}
-	if r.Strict {
-		report.demandNamedFarm(t)
-	}
-	if r.Validators > 0 {
-		report.demandTrustedCount(t)
-	}
+	report.holdToBar(t)
 	return report, nil
 }
 
@@ -183,8 +184,7 @@ func (r *Request) check() (*Report, error) {
 type Demands struct {
 	Artifact [32]byte // SHA-256 of the file
 	Trust    Trust
-	// Validators is copied from Request.Validators.
-	Validators int
+	Bar      bar.Bar
 	// The following fields are nil unless the request sets the matching option.
 	Cluster     *ID
 	Status      []byte         // the first of StatusLists
@@ -201,7 +201,7 @@ func (r *Request) Demands() (*Demands, error) {
 	if err := t.usable(); err != nil {
 		return nil, unreadable("%w", err)
 	}
-	d := &Demands{Trust: *t, Policy: rules, Validators: r.Validators}
+	d := &Demands{Trust: *t, Policy: rules, Bar: r.Bar()}
 	if r.Cluster != "" {
 		d.Cluster, err = r.cluster()
 	}
@@ -288,12 +288,15 @@ func (r *Request) trust() (t *Trust, rules *policy.Policy, err error) {
 	if err == nil && r.Quorum == 0 && !counted {
 		t.WitnessQuorum = len(t.Witnesses)
 	}
+	if rules != nil && rules.Simulated { // every policy must be met, so another one can still refuse a trial farm
+		t.AllowTrial = true
+	}
 	return t, rules, err
 }
 
 // readTrustOptions reads the genesis, keys, witnesses and date that the request names.
 func (r *Request) readTrustOptions() (*Trust, error) {
-	t := &Trust{WitnessQuorum: r.Quorum, Recoveries: r.Recoveries, Known: r.Known}
+	t := &Trust{WitnessQuorum: r.Quorum, Recoveries: r.Recoveries, Known: r.Known, Own: r.Own, AllowTrial: r.AllowTrial}
 	var err error
 	if r.Key != "" {
 		if t.Key, err = r.publicKey(r.Key); err != nil {
@@ -372,7 +375,7 @@ func (r *Request) applyPolicy(report *Report, rules *policy.Policy, files *Files
 	}
 	report.Hold(rules, asOf)
 	if give := r.missingOptions(report, files); len(give) > 0 {
-		report.fail("the policy needs the farm's record of the build: give %s", strings.Join(give, ", and "))
+		report.Fail("the policy needs the farm's record of the build: give %s", strings.Join(give, ", and "))
 	}
 }
 

@@ -113,7 +113,7 @@ func TestEachStatusListOfARequestCounts(t *testing.T) {
 	})
 	t.Chdir(dir)
 	for lists, want := range map[[2]string]string{{"old", "old"}: "", {"old", "new"}: "withdrawn", {"new", "old"}: "withdrawn", {"app", "old"}: "status list", {"old", "app"}: "status list"} {
-		r, err := (&dossier.Request{Bundle: dossier.FileSummary, File: "app", Status: lists[0], MoreStatus: lists[1:]}).Check(t.Context())
+		r, err := (&dossier.Request{Bundle: dossier.FileSummary, File: "app", Status: lists[0], MoreStatus: lists[1:], Lax: true}).Check(t.Context())
 		check(t, err)
 		if r.Verified() != (want == "") || want != "" && !said(r.Failures, want) {
 			t.Errorf("%s: want %q, got %q", lists, want, r.Failures)

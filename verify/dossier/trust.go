@@ -23,6 +23,10 @@ type Trust struct {
 	// Known lists the ids of the farms that the user works with. Such a farm counts as named for a strict check, but not
 	// for a policy. A farm is never rejected just because it is missing from Known.
 	Known []ID
+	// Own lists the ids of the farms whose directories the user has. They count as Known. If such a farm is a trial farm, each
+	// of its workers counts as a machine. AllowTrial counts the workers of every trial farm in that way.
+	Own        []ID
+	AllowTrial bool
 	// Key is the public key of the bundle's signer, as PKIX DER. If it is empty, a summary is checked with the key in the
 	// genesis, and a provenance with the keys in the transcript. With a genesis, only that cluster's keys may sign a
 	// summary.
@@ -39,21 +43,32 @@ type Trust struct {
 
 // ErrFarmNotNamed is the reason why a strict check fails if [Trust.Names] is false.
 var ErrFarmNotNamed = errors.New("nothing that you named confirms which farm this is from, and anybody can start a farm. " +
-	"Name the farm that you trust with --cluster ID or --genesis FILE, and get that value from the farm's admin")
+	"Add --cluster ID, with the id that the farm's admin has given you, or --farm DIR with your own farm's directory")
 
 // Names reports whether the user has said that they trust the farm from which some evidence comes. cluster is that
 // farm's id, which the caller has compared with Genesis. Every strict check requires a named farm, because anybody can
 // start a farm that signs anything.
 func (t *Trust) Names(cluster ID) bool {
-	return t.Pinned || slices.Contains(t.Known, cluster)
+	return t.Pinned || slices.Contains(t.Known, cluster) || t.Owns(cluster)
 }
+
+// Owns reports whether the user has the directory of a farm.
+func (t *Trust) Owns(cluster ID) bool { return slices.Contains(t.Own, cluster) }
+
+// AcceptsTrial reports whether each worker of a trial farm counts as a machine. Otherwise the whole farm is one machine.
+func (t *Trust) AcceptsTrial(cluster ID) bool { return t.AllowTrial || t.Owns(cluster) }
+
+// ErrTrial is the reason why a check fails for a trial farm that the user does not accept.
+var ErrTrial = errors.New("a trial farm counts as one machine, because one computer made all its runs. " +
+	"Build the file yourself with gavel rebuild. If you trust that computer, set " + AllowTrialVariable + "=1")
 
 // NotNamed returns the reason why a strict check fails if [Trust.Names] is false. It matches [ErrFarmNotNamed].
 func (t *Trust) NotNamed() error {
-	if len(t.Known) == 0 {
+	known := slices.Concat(t.Known, t.Own)
+	if len(known) == 0 {
 		return ErrFarmNotNamed
 	}
-	return fmt.Errorf("this belongs to another farm than cluster %.6x, which your environment or login names. So %w", t.Known[0], ErrFarmNotNamed)
+	return fmt.Errorf("this belongs to another farm than cluster %.6x, which your environment or login names. So %w", known[0], ErrFarmNotNamed)
 }
 
 // pin compares the genesis with the cluster id that the user gave. It sets Pinned if they match, and returns a failed report if
@@ -61,7 +76,7 @@ func (t *Trust) NotNamed() error {
 func (t *Trust) pin(cluster string) (failed *Report) {
 	if got := t.Genesis.Digest(); hex.EncodeToString(got[:]) != strings.ToLower(cluster) {
 		failed = &Report{}
-		failed.fail("the genesis is for cluster %x, not %s: it belongs to another farm", got, cluster)
+		failed.Fail("the genesis is for cluster %x, not %s: it belongs to another farm", got, cluster)
 		return failed
 	}
 	t.Pinned = true

@@ -20,7 +20,7 @@ import (
 // many actions that was not reproducible, and for which no output digests were expected.
 func (q *inquiry) checkSummaryResult(r *attest.Report) {
 	if as := q.trust.AsOf; !as.IsZero() && r.Summary != nil && r.Summary.WallMillis > as.UnixMilli() {
-		q.report.fail("the summary did not exist yet on %s: its own date is %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
+		q.report.Fail("the summary did not exist yet on %s: its own date is %s", date(as.Unix()), date(r.Summary.WallMillis/1000))
 	}
 	if q.whole {
 		return
@@ -122,7 +122,7 @@ func (q *inquiry) checkRevocations(stands func(wallMillis int64) bool) {
 			case before:
 				q.report.claimed("the key that signed %s was %s on %s, after the statement was logged (statement in leaf %d, key change in leaf %d)%s", what, became, date(k.WallMillis/1000), r.Log.Index, e.Leaf, why)
 			default:
-				q.report.fail("the key that signed %s was %s on %s (leaf %d of the log), and the statement was not logged before then%s", what, became, date(k.WallMillis/1000), e.Leaf, why)
+				q.report.Fail("the key that signed %s was %s on %s (leaf %d of the log), and the statement was not logged before then%s", what, became, date(k.WallMillis/1000), e.Leaf, why)
 			}
 		}
 	}

@@ -125,12 +125,12 @@ func (c *checker) requireCold() {
 	}
 }
 
-// partyPerMachine returns one party for each machine, or all parties if the policy allows a simulated farm.
+// partyPerMachine returns one party for each machine, or all parties of a simulated farm that the policy allows.
 func (c *checker) partyPerMachine() (out []Party) {
 	for _, party := range c.parties {
 		host := c.evidence.Hosts[party]
 		beside := func(p Party) bool { return host != "" && c.evidence.Hosts[p] == host }
-		if c.policy.Simulated || !slices.ContainsFunc(out, beside) {
+		if c.policy.Simulated && c.evidence.Simulated || !slices.ContainsFunc(out, beside) {
 			out = append(out, party)
 		}
 	}

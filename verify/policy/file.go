@@ -78,7 +78,7 @@ type policyFile struct {
 	// Type is "gavel.policy/v1".
 	Type string `json:"type"`
 	// MinValidators is how many independent parties besides the builder must have got the same result. Workers that
-	// share a machine count once, unless Simulated is true.
+	// share a machine count once, except on a trial farm that Simulated allows.
 	MinValidators int `json:"min_validators"`
 	// MinOperators is how many distinct operators must have got the result, including the builder's operator.
 	MinOperators int `json:"min_operators"`
@@ -106,7 +106,7 @@ type policyFile struct {
 	MaxAge string `json:"max_age"`
 	// Verdicts are the allowed verdicts; "agreed" and "judged" unless set.
 	Verdicts []string `json:"verdicts"`
-	// Simulated allows simulated farms, whose workers all run on one machine.
+	// Simulated allows trial farms, whose workers all run on one machine. Each of their workers then counts as a machine.
 	Simulated bool `json:"simulated"`
 	// LogQuorum is how many coordinators must have cosigned the log's checkpoint.
 	LogQuorum int `json:"log_quorum"`

@@ -1,5 +1,5 @@
 // Package release checks a release against a clone of its project, as gavel verify FOLDER does. The check needs git, but no farm and no account. It
-// downloads only two things: dependency packages that are missing from the release's folder, and, if Request.Online is set, the farm's status list.
+// downloads only two things: dependency packages that are missing from the release's folder, and the farm's status list.
 package release
 
 import (
@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
@@ -16,7 +17,8 @@ import (
 // Request names the release to check, and the farms and keys to trust.
 type Request struct {
 	// In the embedded dossier.Request, set File to the release's folder or to one file in that folder. Cluster, Policy,
-	// Status and the other requirements are optional. Check ignores Bundle, Key, With and Alone.
+	// Status and the other requirements are optional. Check ignores Bundle, Key, With and Alone. It also trusts the farms
+	// that the environment names, as gavel verify does.
 	dossier.Request
 	// Clone is a directory inside a git clone that has the release's tag. If it is empty, the working directory is used.
 	Clone string
@@ -25,16 +27,18 @@ type Request struct {
 	Tag string
 	// Proofs are the paths of the proofs. If there are none, Check uses the proof in the folder.
 	Proofs []string
-	// Online makes Check fetch each farm's recent status list, which names withdrawn results and revoked keys. Logs holds the
-	// URLs to fetch from; the default is the transparency log that the commit names. Check returns an error if it gets no list.
-	Online bool
-	Logs   []string
+	// Check asks the log that the commit names for the farm's status list, which has withdrawn results and revoked keys. If
+	// no answer comes within two seconds, it goes on with the proof's list, and says so in Report.Notes. Online makes it
+	// return an error instead, and Offline asks no log. Logs are URLs of logs that must answer.
+	Online, Offline bool
+	Logs            []string
 }
 
 // Report is the result of a check.
 type Report struct {
-	// Failures lists every problem. If there is any, the release is not verified, and all other fields except Text are
-	// empty.
+	// Verdict is "verified", "unconfirmed" if the evidence is genuine but too little, or "failed".
+	Verdict dossier.Verdict
+	// Failures lists every problem. If there is any, the release is not verified, and the fields after Text are empty.
 	Failures []string
 	// Text is the output of gavel verify.
 	Text string
@@ -48,11 +52,8 @@ type Report struct {
 	// Farms are the ids, in hex, of the farms that built the release. The check trusts these farms.
 	Farms []string
 	// Count says how many independent parties vouch for the release's weakest job, the one with the fewest such parties. If
-	// several farms built the release, only the first counts. Request.Validators sets a required minimum.
+	// several farms built the release, only the first counts. Request.Validators changes the required minimum of three.
 	Count dossier.Count
-	// Machines is the number of machines that got the same result. Machines on one host count once. It is the lowest such number
-	// among the release's jobs, and counts only the first farm.
-	Machines int
 	// Dissent has a sentence for each job in which a worker got a differing result. Notes lists warnings that do not fail the check.
 	Dissent, Notes []string
 }
@@ -63,9 +64,10 @@ func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 // Check checks a release. A wrong release gives a report with failures, not an error. An error means that no check was
 // possible, for example because a file cannot be read or the clone lacks the tag.
 func Check(ctx context.Context, r Request) (*Report, error) {
-	checked, err := (&verifying.Request{Request: r.Request, Tag: r.Tag, Source: r.Clone, Proofs: r.Proofs, Online: r.Online, Logs: r.Logs}).Check(ctx)
+	r.ReadEnvironment()
+	checked, err := (&verifying.Request{Request: r.Request, Tag: r.Tag, Source: r.Clone, Proofs: r.Proofs, Online: r.Online, Offline: r.Offline, Logs: r.Logs}).Check(ctx)
 	if errors.Is(err, recipe.ErrNoRelease) {
-		return &Report{Failures: []string{err.Error()}, Text: "NOT verified: " + err.Error() + "\n"}, nil
+		return &Report{Verdict: bar.Failed, Failures: []string{err.Error()}, Text: "NOT verified: " + err.Error() + "\n"}, nil
 	} else if err != nil {
 		return nil, err
 	}
@@ -74,7 +76,7 @@ func Check(ctx context.Context, r Request) (*Report, error) {
 }
 
 func reportOf(r *check.Report, name string) *Report {
-	out := &Report{Failures: r.Failures, Text: r.Brief(r.OfTag(name))}
+	out := &Report{Verdict: r.Verdict(), Failures: r.Failures, Text: r.Brief(r.OfTag(name))}
 	if !r.Verified() {
 		return out
 	}
@@ -82,7 +84,6 @@ func reportOf(r *check.Report, name string) *Report {
 	out.Tag, out.Commit, out.Files, out.Farms, out.Dissent, out.Notes = x.Tag, x.Commit, x.Files, x.Farms, x.Dissent, slices.Concat(x.Notes, r.Revoked)
 	out.Project = x.Project()
 	out.Count = *r.Count
-	out.Machines = r.FewestMachines().Machines
 	if x.Files == nil {
 		out.Files = []string{x.Path}
 	}

@@ -15,6 +15,7 @@ import (
 	"gavel/cmd/gavel/internal/bazelrepair"
 	"gavel/cmd/gavel/internal/runpage"
 	"gavel/cmd/gavel/internal/toolchain"
+	"gavel/internal/proof/bar"
 )
 
 // gatedRun is the state of one call of gavel bazel after its proxy has started. It runs Bazel and then the gate, which
@@ -136,7 +137,7 @@ func (r *gatedRun) report(found *client.Confirmed) error {
 		r.term.Print("nothing to confirm: Bazel has built no target")
 		return exitWith(r.status)
 	}
-	shown := confirmFlags{strict: true, demanded: r.build.Validators, invocations: r.build.Invocations, ofRun: true}
+	shown := confirmFlags{bar: bar.Bar{Validators: r.build.Validators}, invocations: r.build.Invocations, ofRun: true}
 	shown.show(r.term, found)
 	if r.bazel.Line.Command == "coverage" {
 		r.term.Print("not verified: the coverage data of the tests, and their merged report")

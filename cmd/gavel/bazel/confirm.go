@@ -19,21 +19,23 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/recoveryids"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/gate"
+	"gavel/internal/proof/headline"
 )
 
 // confirmFlags are the flags of gavel confirm.
 type confirmFlags struct {
-	farm, key      string
-	since          time.Duration
-	invocations    []string
-	graph          string
-	accept         []string
-	strict, asJSON bool
-	recoveries     [][32]byte
-	// demanded is the value of --validators, or 0 if the user did not give that flag.
-	demanded int
+	farm, key   string
+	since       time.Duration
+	invocations []string
+	graph       string
+	accept      []string
+	asJSON      bool
+	recoveries  [][32]byte
+	bar         bar.Bar
 	// ofRun is true if the report is printed for gavel bazel, and false for gavel confirm.
 	ofRun bool
 	// The following flags apply to gavel confirm FILE.
@@ -55,7 +57,7 @@ the workspace, after Bazel and before you publish its files:
   id=$(uuidgen)
   bazel build --build_request_id=$id //:app &&
     bazel aquery --output=proto 'deps(//:app)' |
-    gavel confirm --strict --invocation $id --graph - bazel-bin/app
+    gavel confirm --invocation $id --graph - bazel-bin/app
 
 Each command below the FILEs and below the graph's tests needs a step that other
 machines have confirmed, with the graph's arguments and variables. So give aquery
@@ -73,37 +75,38 @@ confirms the status that Bazel was told, if the builder and each validator got
 that status once, or if more machines got it than are assumed to collude.
 
 With --invocation and without --graph, checks only the answers that Bazel got,
-the steps below them, and Bazel's own uploads. It names the generated inputs
+the steps below them, and Bazel's own uploads. It fails for a generated input
 that no step made, but it misses other files from a local command, from an
 earlier build or from a --disk_cache.
 
 Without FILE and --invocation, looks at all results that the account got within
---since. That needs all coordinators, and with --strict a flaky test fails it.
+--since. That needs all coordinators, and a flaky test fails it.
 It also lists Bazel's own uploads, and those of the account that a verified
 build contradicts.
 
 These three forms fail for results that did not hold: answers of --early or
 --direct that other machines contradict, and results or uploads that were
-withdrawn. With --strict they also fail for a result that is not confirmed: it
-is unsampled, only built warm, not reproducible, uploaded or made locally, or
-its validators were drawn from too few. Tests that ran once by --tests once
-pass, but their inputs count. Causes are named, and what was built from them is
-counted; --json lists both.
+withdrawn. They also fail for a result that is not confirmed: it is unsampled,
+only built warm, not reproducible, uploaded or made locally, or it has too few
+validators, or those were drawn from too few. --strict=false passes these. Tests
+that ran once by --tests once pass, but their inputs count. Causes are named, and
+what was built from them is counted; --json lists both.
 
 They print the count of the weakest step, and each worker that was outvoted.
---validators N is --strict, and also demands that N machines besides the builder
-vouch for each step. Without that flag, two colluders can suffice for a forgery.
+Two machines besides the builder must vouch for each step, unless --validators
+gives another number. They are counted as gavel verify counts them.
 
 They look at the account of --key. Without that flag they look at your usual
 account, and at Bazel without a proxy if --farm has its key, FARM/keys/local.
 
-Their exit status:
-  0  it has looked at everything, and no result was refuted; with --strict,
-     other machines have also confirmed each one
-  1  a result did not hold; or, with --strict, one is not confirmed
-  2  it could not look at everything: an id or a test has no record, or a FILE
-     is missing or not in the graph; or, with --strict, the account was given
-     nothing, or the farm cannot prove a result or the steps below it
+Their exit status, with the verdict of --json:
+  0  verified: it has looked at everything, and other machines have confirmed
+     each result
+  1  failed: a result did not hold
+  2  it could not look at everything: an id or a test has no record, a FILE is
+     missing or not in the graph, the account was given nothing, or the farm
+     cannot prove a result or the steps below it
+  3  unconfirmed: a result is not confirmed, or an input is not explained
   4  the farm does not answer
 
 With one FILE and without --graph, finds all steps that led to it, and submits
@@ -116,11 +119,10 @@ The steps run side by side as ordinary builds, past the cache, and short ones
 share shifts. A step that gets another result is named, and the file fails. The
 caches then refuse the old result. It is not withdrawn, so earlier proofs still
 pass: see gavel challenge.
-Only with --validators are warm runs and revoked keys left out of that number.
 Afterwards gavel verify FILE takes the stronger runs. Inputs that the farm has
 lost, or that only a colleague uploaded, are taken from --source or the working
-directory if their digests match. The exit status is 0 if all steps are
-confirmed, 1 if one is not, and 2 if inputs are gone and nothing was submitted.
+directory if their digests match. The exit status is that of gavel verify FILE
+after the new runs, or 2 if inputs are gone and nothing was submitted.
 A CI job that got FILE from the cache also builds the last step again, so that
 the log names this job, as gavel verify --release demands.`,
 		Args: func(c *cobra.Command, args []string) error {
@@ -137,8 +139,7 @@ the log names this job, as gavel verify --release demands.`,
 				return err
 			}
 			if c.Flags().Changed("validators") {
-				f.demanded = int(f.validators)
-				f.strict = true
+				f.bar.Validators = bar.Typed(int(f.validators))
 			}
 			if len(args) == 1 && f.graph == "" {
 				return f.confirmFile(ctx, c, args[0])
@@ -152,9 +153,9 @@ the log names this job, as gavel verify --release demands.`,
 	c.Flags().StringVar(&f.graph, "graph", "", "check the FILEs and the tests by this output of bazel aquery --output=proto or jsonproto; `PATH` or - for standard input")
 	c.Flags().StringArrayVar(&f.accept, "accept", nil, "with --graph, pass the outputs of the target `LABEL` without confirmation; can be repeated")
 	c.Flags().DurationVar(&f.since, "since", time.Hour, "look at the results of the last `TIME`")
-	c.Flags().BoolVar(&f.strict, "strict", false, "also fail on results that nobody built again, or that do not reproduce")
+	c.Flags().VarPF(bar.StrictFlag{Lax: &f.bar.Lax}, "strict", "", "also fail on results that are not confirmed; --strict=false fails only on refuted ones").NoOptDefVal = "true"
 	f.addAmounts(c, "default: no limit")
-	c.Flags().Lookup("validators").Usage = "demand that `N` machines besides the builder vouch for each step; the default applies only to FILE without --graph"
+	c.Flags().Lookup("validators").Usage = bar.ValidatorsUsage
 	c.Flags().StringVar(&f.pool, "pool", "", "the pool that builds the steps again (default: each step's own)")
 	c.Flags().StringVar(&f.source, "source", "", "the `CLONE` from which FILE was built; no step is needed for a file of its commit")
 	c.Flags().Var(recoveryids.Flag{IDs: &f.recoveries}, "recovery", recoveryids.FlagUsage)
@@ -170,8 +171,6 @@ func (f *confirmFlags) checkForm(c *cobra.Command, files []string) error {
 	switch {
 	case slices.ContainsFunc(f.invocations, func(id string) bool { return strings.TrimSpace(id) == "" }):
 		return cli.Usage("--invocation is empty: give the id that Bazel got with --build_request_id or --invocation_id")
-	case f.validators == 0:
-		return cli.Usage("--validators 0 confirms nothing: give 1 or more")
 	case changed("graph") && f.graph == "":
 		return cli.Usage("--graph is empty: give a file with the output of bazel aquery --output=proto, or - for standard input")
 	case f.graph != "" && len(f.invocations) == 0:
@@ -196,12 +195,12 @@ type confirmQuery func(context.Context, *client.Farm) (*client.Confirmed, error)
 func (f *confirmFlags) question(c *cobra.Command, files []string) (confirmQuery, error) {
 	if len(f.invocations) == 0 {
 		return func(ctx context.Context, farm *client.Farm) (*client.Confirmed, error) {
-			return farm.ConfirmCount(ctx, f.since, f.demanded)
+			return farm.ConfirmCount(ctx, f.since, f.bar.Validators)
 		}, nil
 	}
 	graph, err := f.readGraph(c.InOrStdin())
 	return func(ctx context.Context, farm *client.Farm) (*client.Confirmed, error) {
-		b := client.BazelBuild{Invocations: f.invocations, Files: files, Accept: f.accept, Validators: f.demanded}
+		b := client.BazelBuild{Invocations: f.invocations, Files: files, Accept: f.accept, Validators: f.bar.Validators}
 		if f.graph != "" {
 			b.Graph = bytes.NewReader(graph)
 		}
@@ -241,35 +240,47 @@ func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []st
 	}
 	at.Recoveries = f.recoveries
 	found := &client.Confirmed{Fallen: []client.Fallen{}, Nothing: true, Keyless: len(f.invocations) == 0}
+	named := proving.IsNamed(at)
 	seen := map[[32]byte]bool{} // accounts
 	for _, key := range f.keys(at) {
 		if err := confirmAs(ctx, at, key, ask, seen, found); err != nil {
 			return err
 		}
 	}
-	failed := found.Failed(f.strict)
 	term := cli.NewTerminal(c)
-	if err := f.incompleteError(found); err != nil && !failed {
+	if err := f.incompleteError(found); err != nil && !found.Failed(f.bar.Counts()) {
 		for _, also := range found.AlsoUnfollowed {
 			term.Say("not checked: %s", cli.Visible(also))
 		}
 		adviseOnFlags(term, found.Shipped)
 		return cli.Refused(err)
 	}
+	r := gateReport{Verdict: found.Verdict(f.bar.Counts()), FarmNamed: named, Confirmed: found}
+	if r.Verdict == bar.Verified && !named && f.bar.Counts() {
+		r.Verdict = bar.Unconfirmed
+		if !f.asJSON {
+			term.Print("not confirmed: the results are %s", headline.Unnamed)
+		}
+		term.Say("./farm does not run on this machine's loopback, and may have come with the workspace. If it is yours, add --farm farm")
+	} else if !f.asJSON {
+		f.show(term, found)
+	}
 	if f.asJSON {
 		if found.Unfollowed != "" {
 			term.Say("warning: %s", unfollowed(found))
 		}
-		if err := term.JSON(found); err != nil {
+		if err := term.JSON(r); err != nil {
 			return err
 		}
-	} else {
-		f.show(term, found)
 	}
-	if failed {
-		return &cli.Exit{Code: client.ExitFailed}
-	}
-	return nil
+	return exitWith(r.Verdict.Status())
+}
+
+// gateReport is the JSON output of the gate.
+type gateReport struct {
+	Verdict   bar.Verdict `json:"verdict"`
+	FarmNamed bool        `json:"farm_named"`
+	*client.Confirmed
 }
 
 // incompleteError returns an error if the check did not cover results that the user probably wanted to check.
@@ -277,7 +288,7 @@ func (f *confirmFlags) incompleteError(found *client.Confirmed) error {
 	switch {
 	case found.Keyless && (f.key == "" || found.Nothing):
 		return errors.New("results that Bazel got without a proxy were not checked and may be wrong: give --key FARM/keys/local. To check the results of your proxy, give the proxy's key with --key")
-	case found.Holds(f.strict):
+	case found.Holds(f.bar.Counts()):
 		return nil
 	case len(found.Unrecorded) > 0:
 		return fmt.Errorf("the farm has no record of the invocation %.80q for this account: give the whole id, and the --key that Bazel built with. "+

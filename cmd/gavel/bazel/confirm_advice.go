@@ -12,13 +12,19 @@ import (
 	"gavel/api/client"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/proof/bar"
 	"gavel/internal/reapi/platform"
+	"gavel/verify/dossier"
 )
 
 // advise prints how to fix each kind of problem that the check found, and then how to build again.
 func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	adviseOnFlags(term, found.Shipped)
-	if !found.Failed(true) {
+	if len(found.Fallen)+len(found.NotRebuilt)+len(found.NotReproducible)+len(found.Uploads) == 0 {
+		return
+	}
+	if found.Trial && len(found.Fallen) == 0 {
+		term.Say("this is a trial farm of somebody else, so it counts as one machine. If you trust that computer, set %s=1", dossier.AllowTrialVariable)
 		return
 	}
 	counts := map[string]int{}
@@ -65,7 +71,7 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 		term.Say("have each result built cold: use a proxy or token without --warm. gavel confirm FILE repeats only the steps of one file")
 	}
 	if counts[client.CauseTooFew] > 0 {
-		n := max(1, f.demanded)
+		n := max(1, bar.Bar{Validators: f.bar.Validators}.Demanded())
 		term.Say("have the weak steps of each file built again, and then repeat this check: gavel confirm FILE --validators %d. That needs %d workers that are present", n, n+1)
 		term.Say("a weak test must run again: give the proxy or token --validators %d, and give Bazel --nocache_test_results", n)
 	}
@@ -131,7 +137,7 @@ func (f *confirmFlags) adviseOnRun(term *cli.Terminal, found *client.Confirmed, 
 		term.Say("if the workspace has changed during the build, run this command again")
 	}
 	if counts[client.CauseTooFew]+counts[client.CauseOther] > 0 {
-		term.Say("--validators %d needs %d honest workers that are present: gavel worker list shows which workers can check each other", f.demanded, f.demanded+1)
+		term.Say("--validators %d needs %d honest workers that are present: gavel worker list shows which workers can check each other", f.bar.Demanded(), f.bar.Demanded()+1)
 	}
 }
 
@@ -160,7 +166,7 @@ func (f *confirmFlags) onlyNewAnswers() string {
 // confirmed.
 func (f *confirmFlags) adviseToAccept(term *cli.Terminal, targets []string) {
 	targets = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(targets))), func(t string) bool { return t == "" })
-	if len(targets) == 0 || len(targets) > words.ShownPaths || !f.strict {
+	if len(targets) == 0 || len(targets) > words.ShownPaths || !f.bar.Counts() {
 		return
 	}
 	flags := "--accept " + cli.Visible(strings.Join(targets, " --accept "))

@@ -20,6 +20,7 @@ import (
 	"gavel/cmd/gavel/internal/confirm"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/assurance"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/reapi/pipeline"
@@ -33,6 +34,7 @@ var forFiles = []string{"pool", "max-price", "budget", "total", "source"}
 
 // fileReport is the JSON output of gavel confirm FILE.
 type fileReport struct {
+	Verdict    bar.Verdict       `json:"verdict"`
 	SHA256     string            `json:"sha256"`
 	Confirmed  bool              `json:"confirmed"`
 	Validators int               `json:"validators"`
@@ -53,66 +55,75 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		return cli.Usage("--since cannot be used with FILE: all build steps of a file are checked, whatever their age")
 	}
 	term := cli.NewTerminal(c)
-	q := proving.Question{Request: check.Request{Request: dossier.Request{File: file, Recoveries: f.recoveries}, Source: f.source}, Farm: f.farm, Account: f.key}
+	request := dossier.Request{File: file, Recoveries: f.recoveries, Lax: f.bar.Lax, Validators: f.bar.Validators}
+	q := proving.Question{Request: check.Request{Request: request, Source: f.source}, Farm: f.farm, Account: f.key}
 	farm, g, err := q.Ask(ctx, term)
 	if err != nil {
 		return err
 	}
 	defer farm.Close()
-	if !g.Report.Verified() && !f.asJSON {
-		return proving.Show(term, file, g.Report, false, false)
-	}
-	r := fileReport{SHA256: g.Report.SHA256, Validators: int(f.validators), Steps: len(g.Report.Steps), Repeated: []confirm.Outcome{}, Failures: g.Report.Failures}
-	demand := confirm.Demand{Validators: r.Validators, Counted: f.demanded > 0}
-	r.Count = g.Report.Count
-	r.Unexplained = g.Report.Unexplained
-	weak := demand.Weak(g.Report.Steps)
-	if job := g.Report.Job; job != nil && !job.Logged {
-		if weak, err = f.withLast(ctx, farm, g, weak); err != nil {
-			return err
-		}
-	}
-	if len(weak) > 0 && g.Report.Verified() {
-		if r.Repeated, err = f.repeat(ctx, term, farm, g, weak); err != nil {
-			return err
-		}
-	}
+	r := fileReport{SHA256: g.Report.SHA256, Validators: int(f.validators), Steps: len(g.Report.Steps), Repeated: []confirm.Outcome{}}
 	judged := g.Report
-	if len(r.Repeated) > 0 { // only the evidence of a new run has its count, and before rules 12 its draw
+	if judged.Rebuildable() {
+		if r.Repeated, err = f.repeatWeak(ctx, term, farm, g); err != nil {
+			return err
+		}
+	}
+	if len(r.Repeated) > 0 {
+		// Only the evidence of a new run has its count. The question also brings the index of every coordinator up to date,
+		// and the caches decide by it.
 		again, err := proving.Gather(ctx, farm, q.Request, false)
 		if err != nil {
 			return err
 		}
-		r.Repeated = demand.FailWeak(r.Repeated, again.Report.Steps)
-		r.Count = again.Report.Count
-		r.Unexplained = again.Report.Unexplained
 		judged = again.Report
-	}
-	if slices.ContainsFunc(r.Repeated, func(o confirm.Outcome) bool { return o.Differs }) {
-		// This question also brings the index of every coordinator up to date, and the caches decide by it.
-		if again, err := proving.Gather(ctx, farm, q.Request, false); err == nil && again.Report.Verified() {
-			term.Say("warning: gavel verify still passes the file, because the new run had other tools or another step made the same bytes")
-		}
+		r.Repeated = confirm.Demand{Validators: r.Validators}.FailWeak(r.Repeated, judged.Steps)
 	}
 	failed := slices.DeleteFunc(slices.Clone(r.Repeated), func(o confirm.Outcome) bool { return o.Failure == "" })
-	r.Confirmed = judged.Verified() && len(failed) == 0 && (!demand.Counted || len(r.Unexplained) == 0)
-	if r.Confirmed && f.strict && !judged.Confirmed() { // no new run mends that
-		judged.Failures = append(judged.Failures, "--strict: "+judged.Lacks)
-		if !f.asJSON {
-			return proving.Show(term, file, judged, false, false)
-		}
-		r.Confirmed = false
-		r.Failures = judged.Failures
-	}
-	if f.asJSON {
+	r.judge(judged, failed)
+	switch {
+	case f.asJSON:
 		err = term.JSON(r)
-	} else {
-		r.show(term, file, failed)
+	case r.Confirmed:
+		r.showConfirmed(term, file, judged)
+	case len(failed) == 0:
+		return proving.Show(term, file, judged, false, false)
+	default:
+		r.showFailed(term, file, failed)
 	}
-	if err == nil && !r.Confirmed {
-		return &cli.Exit{Code: client.ExitFailed}
+	if r.Verdict == bar.Failed && judged.Verified() {
+		term.Say("warning: gavel verify still passes the file, because the new run had other tools or another step made the same bytes")
 	}
-	return err
+	return cmp.Or(err, exitWith(r.Verdict.Status()))
+}
+
+// judge sets the verdict from the last check of the file, and from the steps whose new runs have failed.
+func (r *fileReport) judge(last *check.Report, failed []confirm.Outcome) {
+	r.Verdict = last.Verdict()
+	switch {
+	case slices.ContainsFunc(failed, func(o confirm.Outcome) bool { return o.Differs }):
+		r.Verdict = bar.Failed
+	case len(failed) > 0 && r.Verdict == bar.Verified:
+		r.Verdict = bar.Unconfirmed
+	}
+	r.Confirmed = r.Verdict == bar.Verified
+	r.Count = last.Count
+	r.Unexplained = last.Unexplained
+	r.Failures = last.Failures
+}
+
+// repeatWeak builds the weak steps of a file again, and returns their outcomes.
+func (f *confirmFlags) repeatWeak(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered) (_ []confirm.Outcome, err error) {
+	weak := confirm.Demand{Validators: int(f.validators)}.Weak(g.Report.Steps)
+	if job := g.Report.Job; job != nil && !job.Logged {
+		if weak, err = f.withLast(ctx, farm, g, weak); err != nil {
+			return nil, err
+		}
+	}
+	if len(weak) == 0 {
+		return []confirm.Outcome{}, nil
+	}
+	return f.repeat(ctx, term, farm, g, weak)
 }
 
 // withLast appends the build step that produced the file to `weak`, the list of steps that will be built again. It does
@@ -138,7 +149,7 @@ func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *provi
 // repeat submits the insufficiently verified steps again, all with the same build settings, and waits for their
 // outcomes.
 func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]confirm.Outcome, error) {
-	ordered := uint32(confirm.Demand{Validators: int(f.validators), Counted: f.demanded > 0}.Ordered(weak))
+	ordered := uint32(confirm.Demand{Validators: int(f.validators)}.Ordered(weak))
 	each := client.Order{Pool: cmp.Or(f.pool, weak[len(weak)-1].Assurance.Pool), Validators: ordered, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
 	log := slog.New(slog.NewTextHandler(term.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	parts, err := f.pipelineConfig(ctx, farm, tokens.Order{Each: each}, time.Time{}, log)
@@ -173,16 +184,7 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 	})
 }
 
-func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outcome) {
-	if r.Confirmed {
-		r.showConfirmed(term, file)
-		return
-	}
-	if len(failed) == 0 {
-		term.Print("NOT confirmed: %s, because an input is not explained: see gavel verify --strict FILE", file)
-		r.showUnexplained(term)
-		return
-	}
+func (r *fileReport) showFailed(term *cli.Terminal, file string, failed []confirm.Outcome) {
 	term.Print("NOT confirmed: %s, because of %d of its %s", file, len(failed), words.Count(r.Steps, "step"))
 	differs := slices.DeleteFunc(slices.Clone(failed), func(o confirm.Outcome) bool { return !o.Differs })
 	failed = append(differs, slices.DeleteFunc(failed, func(o confirm.Outcome) bool { return o.Differs })...)
@@ -210,10 +212,10 @@ func (r *fileReport) show(term *cli.Terminal, file string, failed []confirm.Outc
 	}
 }
 
-func (r *fileReport) showConfirmed(term *cli.Terminal, file string) {
+func (r *fileReport) showConfirmed(term *cli.Terminal, file string, last *check.Report) {
 	outcome := "confirmed"
-	if len(r.Unexplained) > 0 {
-		outcome += ", but an input is not explained"
+	if _, caveats, ok := strings.Cut(last.Headline(), ", but "); ok {
+		outcome += ", but " + caveats
 	}
 	term.Print("%s: %s, %s or more in each of its %s; %d ran again now", outcome, file, assurance.ReproducedBy(r.Validators), words.Count(r.Steps, "step"), len(r.Repeated))
 	showCount(term, r.Count)

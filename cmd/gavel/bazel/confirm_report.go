@@ -11,6 +11,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/console"
 	"gavel/internal/assurance"
+	"gavel/internal/proof/headline"
 	"gavel/verify/dossier"
 )
 
@@ -23,13 +24,15 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	case len(found.Fallen) > 0:
 		term.Print("NOT confirmed: %s did not hold (%s)", words.Count(len(found.Fallen), "result"), checked)
 	case unconfirmed > 0:
-		term.Print("not confirmed: %s; none was refuted (%s)", words.Count(unconfirmed, "result"), checked)
+		term.Print("not confirmed: %s; none was refuted%s (%s)", words.Count(unconfirmed, "result"), f.lowered(), checked)
+	case len(found.Unexplained) > 0 && f.bar.Counts():
+		term.Print("not confirmed: %s; no result was refuted (%s)", headline.Unexplained, checked)
 	case found.Nothing:
 		term.Print("nothing to confirm: the account was given no result in the last %v", f.since)
 	case found.Unfollowed != "":
 		term.Print("no result was refuted, but not all steps were checked (%s)", checked)
 	default:
-		term.Print("all results held%s (%s)", gravestCaveat(found), checked)
+		term.Print("all results held%s (%s)", cmp.Or(f.lowered(), gravestCaveat(found)), checked)
 	}
 	if len(found.Fallen) == 0 && !found.Nothing {
 		showCount(term, found.Count)
@@ -49,9 +52,17 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	}
 	if n := len(found.Unexplained); n > 0 {
 		term.Print("not checked: %s that no step of the farm made: %s", words.Count(n, "generated input"), words.Paths(found.Unexplained))
-		term.Say("Bazel wrote these inputs, or a local command did. The gate with --graph tells which: see gavel confirm --help")
+		term.Say("Bazel wrote these inputs, or a local command did. To tell which, build with gavel bazel, or add --graph")
 	}
 	f.advise(term, found)
+}
+
+// lowered says how the user has lowered the bar, as a clause for the first line. It returns "" for the full bar.
+func (f *confirmFlags) lowered() string {
+	if f.bar.Lowered() == "" {
+		return ""
+	}
+	return ", but " + f.bar.Lowered()
 }
 
 // gravestCaveat returns the most serious reservation about a check that passed, as a clause that follows "all results

@@ -16,12 +16,12 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/joblogin"
-	"gavel/cmd/gavel/internal/proving"
 	"gavel/raftfsm/build"
+	"gavel/verify/dossier"
 )
 
 // clusterVariable is the environment variable with the farm's id.
-const clusterVariable = proving.ClusterVariable
+const clusterVariable = dossier.ClusterVariable
 
 func loginCommand() *cobra.Command {
 	var farm, cluster string

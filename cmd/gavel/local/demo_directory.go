@@ -125,7 +125,7 @@ func (b *demoBuild) checkAttestations(ctx context.Context, file string) {
 		}
 		// If the result is contested, an attestation proves only that its author made it.
 		contested := b.verdict != build.Agreed && b.verdict != build.Judged
-		request := dossier.Request{Bundle: path, File: file, Alone: contested, Key: filepath.Join(filepath.Dir(path), name+".pub")}
+		request := dossier.Request{Bundle: path, File: file, Lax: true, Alone: contested, Key: filepath.Join(filepath.Dir(path), name+".pub")}
 		report, err := request.Check(ctx)
 		if err == nil && !report.Verified() {
 			err = errors.New(report.Failures[0])

@@ -35,7 +35,7 @@ func (d *demonstration) prove(ctx context.Context, b *demoBuild) (*demoProof, er
 		return nil, fmt.Errorf("packing %s: %w", b.output, err)
 	}
 	cluster := d.farm.Cluster()
-	r := check.Request{Request: dossier.Request{File: archive, Cluster: fmt.Sprintf("%x", cluster), Strict: true}}
+	r := check.Request{Request: dossier.Request{File: archive, Cluster: fmt.Sprintf("%x", cluster), Own: [][32]byte{cluster}}}
 	if err := commitAll(ctx, b.dir); err == nil {
 		r.Source = b.dir
 	} else if !errors.Is(err, exec.ErrNotFound) {

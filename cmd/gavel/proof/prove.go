@@ -18,6 +18,7 @@ import (
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/recoveryids"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/provenance"
 )
@@ -47,8 +48,8 @@ The proof includes the commands and the environment of the file's own steps,
 also withheld ones, and the names and digests of their inputs. Of other actions
 in the same shifts it has only digests and the paths of outputs.
 
-gavel checks the proof and prints what gavel verify would. It also writes the
-proof of a file that fails, so that others can see why.
+gavel checks the proof and prints what gavel verify would, with the same --strict
+and --validators. If the check fails, it writes nothing.
 
 --provenance also writes the file's SLSA provenance, for cosign. It names the CI
 job that had the file. --statement writes only the signed statement of one
@@ -60,8 +61,9 @@ or as BUILD or BUILD/ROW.
 
 Exit status:
   0  the proof is written, and the file passes gavel verify
-  1  the file is not verified, or the farm signs no statement
-  2  wrong usage, or a file cannot be read
+  1  something is wrong with the file, or the farm signs no statement
+  2  wrong usage, or a file cannot be read or written
+  3  the evidence is genuine, but too little
   4  the farm does not answer`,
 		Args: cli.Wants("FILE"),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
@@ -80,6 +82,7 @@ Exit status:
 	f.StringVar(&s.provenance, "provenance", "", "also write the SLSA provenance to this `FILE`")
 	f.BoolVar(&s.statement, "statement", false, "write the statement of one action, and no proof")
 	f.BoolVar(&s.Provenances, "builders", false, "add the workers' own attestations, which a policy with builders needs")
+	proving.BarFlags(f, &s.Request.Request)
 	f.Var(recoveryids.Flag{IDs: &s.Recoveries}, "recovery", recoveryids.FlagUsage)
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "also list all steps with their commands, and all inputs")
 	f.BoolVar(&s.asJSON, "json", false, "print what verify --json prints")
@@ -103,18 +106,32 @@ func (s *proveSettings) prove(ctx context.Context, t *cli.Terminal) error {
 		return err
 	}
 	defer farm.Close()
-	if g.Proof != nil {
-		size, err := proving.Write(s.to, g.Proof, durable.Ordinary)
-		if err != nil {
-			return cli.Refused(err)
-		}
-		t.Say("wrote %s, %s", s.to, words.Size(size))
-		t.Say("warning: the proof includes the commands and the environment of the file's own steps. Look for secrets in them before you publish it")
-	}
-	if err := s.writeProvenance(t, g); err != nil {
+	if !g.Report.Verified() {
+		t.Say("%s is not written, because the file is not verified", s.to)
+	} else if err := s.write(t, g); err != nil {
 		return err
 	}
 	return proving.Show(t, s.File, g.Report, s.verbose, s.asJSON)
+}
+
+// write writes the proof of a verified file, and the provenance that --provenance asks for.
+func (s *proveSettings) write(t *cli.Terminal, g *proving.Gathered) error {
+	if s.provenance != "" {
+		if len(g.Proof.Provenance) == 0 {
+			return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm returned no provenance, so nothing was written")}
+		}
+		if err := farmdir.WriteFile(s.provenance, g.Proof.Provenance, durable.Ordinary); err != nil {
+			return cli.Refused(err)
+		}
+		t.Say("wrote %s, the file's SLSA provenance", s.provenance)
+	}
+	size, err := proving.Write(s.to, g.Proof, durable.Ordinary)
+	if err != nil {
+		return cli.Refused(err)
+	}
+	t.Say("wrote %s, %s", s.to, words.Size(size))
+	t.Say("warning: the proof includes the commands and the environment of the file's own steps. Look for secrets in them before you publish it")
+	return nil
 }
 
 // checkReplaceable returns an error unless the file at path may be overwritten. That is so if the file is absent or
@@ -152,8 +169,8 @@ func isBundle(start []byte) bool { return bytes.HasPrefix(start, []byte(`{"dsseE
 
 // writeStatement is gavel prove --statement.
 func (s *proveSettings) writeStatement(ctx context.Context, t *cli.Terminal) error {
-	if s.Source != "" || s.provenance != "" || s.Provenances || s.verbose {
-		return cli.Usage("--statement writes no proof, so it cannot be used with --source, --provenance, --builders or -v")
+	if s.Source != "" || s.provenance != "" || s.Provenances || s.verbose || s.Bar() != (bar.Bar{}) {
+		return cli.Usage("--statement writes no proof, so it cannot be used with --source, --provenance, --builders, --strict, --validators or -v")
 	}
 	if err := checkReplaceable(s.to, "statement", isBundle); err != nil {
 		return cli.Refused(fmt.Errorf("%w: nothing was written. Name another file with -o", err))
@@ -170,24 +187,5 @@ func (s *proveSettings) writeStatement(ctx context.Context, t *cli.Terminal) err
 		return cli.Refused(err)
 	}
 	t.Say("wrote %s, the statement of step %s. It includes the step's command and environment, unless they are withheld", s.to, provenance.Name(got.Step))
-	return nil
-}
-
-// writeProvenance writes the file that gavel prove --provenance asks for. It writes nothing if the file is not
-// verified, because other tools would accept the bundle anyway.
-func (s *proveSettings) writeProvenance(t *cli.Terminal, g *proving.Gathered) error {
-	switch {
-	case s.provenance == "":
-		return nil
-	case !g.Report.Verified():
-		t.Say("%s is not written, because the file is not verified", s.provenance)
-		return nil
-	case len(g.Proof.Provenance) == 0:
-		return &cli.Exit{Code: client.ExitFailed, Err: errors.New("the farm returned no provenance, so only the proof was written")}
-	}
-	if err := farmdir.WriteFile(s.provenance, g.Proof.Provenance, durable.Ordinary); err != nil {
-		return cli.Refused(err)
-	}
-	t.Say("wrote %s, the file's SLSA provenance", s.provenance)
 	return nil
 }

@@ -42,6 +42,7 @@ func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file
 		defer func() { err = errors.Join(err, b.Close()) }()
 	}
 	f.release.File, f.release.Recoveries = file, recoveryids.Accepted()
+	f.release.Lax = true // the rebuild takes the place of the farm's count
 	checked, err := f.release.Check(ctx)
 	if errors.Is(err, verifying.ErrNoProof) || errors.Is(err, recipe.ErrNoRelease) {
 		return cli.Refused(fmt.Errorf("%w. For files that gavel did not release, add --published", err))

@@ -2,7 +2,6 @@ package proof
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,19 +17,18 @@ import (
 
 // verifySettings are the flags of gavel verify.
 type verifySettings struct {
-	request    dossier.Request
-	further    sourceChecks
-	invoice    invoiceSettings
-	proof      string // the only one of proofs, unless the check is of a release
-	proofs     []string
-	release    string
-	online     bool
-	build      string      // the whole id that the bundle must name, or empty
-	today      check.Today // of that build, if the farm answers
-	refuted    string      // the challenge that has withdrawn its result, if the farm names one
-	validators uint16
-	verbose    bool
-	asJSON     bool
+	request dossier.Request
+	further sourceChecks
+	invoice invoiceSettings
+	proof   string // the only one of proofs, unless the check is of a release
+	proofs  []string
+	release string
+	online  bool
+	build   string      // the whole id that the bundle must name, or empty
+	today   check.Today // of that build, if the farm answers
+	refuted string      // the challenge that has withdrawn its result, if the farm names one
+	verbose bool
+	asJSON  bool
 }
 
 func VerifyCommand() *cobra.Command {
@@ -41,13 +39,16 @@ func VerifyCommand() *cobra.Command {
 		Long: `Checks which commands made FILE, from which files, and whether other machines
 got the same results.
 
-  gavel verify downloads             # a release, in a clone; offline
+  gavel verify downloads             # a release, in a clone
   gavel verify app --release v1.0.0  # one file of a release
   gavel verify app --source .        # asks the farm
   gavel verify app --source . --proof app.proof --cluster ID  # offline
   gavel verify 1a2b3c4d              # all outputs of one build
   gavel verify 1a2b3c4d out/app      # your copy of one of them
-  gavel verify --strict summary.sigstore.json out/app --cluster ID  # offline
+  gavel verify summary.sigstore.json out/app --cluster ID  # offline
+
+Every form demands a farm that you have named, steps that succeeded, two more
+machines for each step, and no unexplained input.
 
 With FILE alone, gavel finds the file by its digest and checks every step below
 it. It answers with the file; the count; its commit, packages and image; its
@@ -60,27 +61,24 @@ upload of the whole directory lacks. --policy applies to every step. gavel prove
 writes the file for --proof, and gavel confirm FILE rebuilds the weak steps.
 
 The count says how many machines vouch for the weakest step. The file is right if
-one of them is honest. Warm runs and revoked keys do not count. --validators N
-demands N machines besides the builder, on a farm that you name. Without that
-flag, two colluders can suffice.
+one of them is honest. Warm runs and revoked keys do not count, and workers on
+one computer count once. A trial farm is one machine, unless you have its
+directory, or your policy or GAVEL_ALLOW_TRIAL=1 allows it. --validators N demands
+N machines besides the builder. --strict=false passes any genuine file.
 
 The first line begins with one of:
-  verified:       every step succeeded, and was reproduced by other machines
-  verified, but … the same, but the file is empty, or no second machine counts,
-                  or a release's file was not compared with its tag
-  genuine, but …  the attestation holds, but you have not named the farm, or
-                  the file was not built again, or a failed command left it,
-                  or a record is missing, or an input is not explained
-  NOT verified:   something is wrong
---strict passes only the first two, and only with the genesis, status list,
-transcript and manifest at hand. Use it before you publish a file. A saved
-status list knows no later withdrawal: give a recent one with --status.
---strict needs a farm that you name, because anybody can start one. Name it by
---cluster, --genesis, --farm, $GAVEL_FARM, $GAVEL_CLUSTER, the line in $GAVEL_KEY,
-gavel login, the policy, or its own key in --key. Offline, an address names no
-farm. ./farm counts only if gavel asks it, and it runs on this machine's loopback.
-With --source, --strict refuses an input from another repository of Bazel, unless
-the policy pins its digest.
+  verified:         the file meets all demands
+  verified, but …   the same, with a caveat, such as a bar that you have lowered,
+                    or sources that are not compared
+  genuine, but …    the file passes only because of --strict=false
+  NOT verified (…)  the evidence is genuine, but too little
+  NOT verified:     something is wrong
+A saved status list knows no later withdrawal: give a recent one with --status.
+
+Anybody can start a farm, so name yours: by --cluster, --genesis, --farm,
+$GAVEL_FARM, $GAVEL_CLUSTER, the line in $GAVEL_KEY, gavel login, the policy, or
+its own key in --key. Offline, an address names no farm. ./farm counts only while
+it runs on this machine's loopback.
 
 FOLDER has all files of a release. Its release.proof names the tag, and
 --release TAG demands one. gavel computes each job's action from the gavel.toml
@@ -98,8 +96,9 @@ A file that a CI job built with Bazel's own remote execution has no recipe. It
 needs --proof, and a --policy that names that job's repository, ref and workflow.
 
 A release fails if a result was withdrawn, or if it rests on a worker whose key
-was revoked. The proof knows that only up to its date. --online fetches the farm's
-present list from the log that the commit names. With it, --status may be the
+was revoked. The proof knows that only up to its date, so gavel asks the log that
+the commit names. Without an answer in two seconds it goes on, and prints that
+date. --online fails then, and --online=false asks no log. --status may be the
 address of a log, such as a second farm's. Each --status goes to its own farm.
 
 BUILD is a build's id, or at least its first 8 digits. It stands for the farm's
@@ -121,8 +120,8 @@ proven and all that is not.
 
 --cluster ID or --genesis FILE names the farm that you trust. Take its whole id or
 its genesis from another source than the bundle. Without them gavel takes the
-genesis beside BUNDLE, and the report says so. That genesis names no farm for
---strict. With --key alone gavel checks only BUNDLE.
+genesis beside BUNDLE, which names no farm. With --key alone gavel checks only
+BUNDLE, and that passes only with --strict=false.
 
 --policy FILE adds your own conditions: how many workers of how many operators
 got the same result, in which image, with whose keys, how long ago, and with how
@@ -136,13 +135,13 @@ With a BUNDLE, --open and --source need a builder's attestation, not a summary.
 
 BUNDLE can also be an invoice of gavel statement, and FILE its CSV. gavel then
 audits the farm's log and computes each line again. --farm, --url or --dir says
-where the log is. --strict fails if the month has gained lines since.
+where the log is. The check fails if the month has gained lines since.
 
-Exit status:
-  0  verified, or without --strict genuine. Without --strict, files that are
-     missing are listed as not proven
-  1  not verified
-  2  wrong usage, a file cannot be read, or no farm is named or found
+Exit status, with the verdict of --json:
+  0  verified
+  1  failed: something is wrong
+  2  wrong usage, a file cannot be read, or no farm is found
+  3  unconfirmed: the evidence is genuine, but too little
   4  the farm does not answer`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) < 2 {
@@ -156,8 +155,7 @@ Exit status:
 				return err
 			}
 			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
-			s.request.Validators = int(s.validators)
-			s.request.Known = proving.KnownFarms()
+			proving.ReadTrust(&s.request, s.invoice.farm)
 			s.request.ReadOnce()
 			if s.release != "" || len(args) == 1 && (verifying.IsFolder(args[0]) || s.isDownload(c, args[0])) {
 				return s.verifyRelease(ctx, c, args)
@@ -186,10 +184,9 @@ Exit status:
 			}
 			s.request.File = args[1]
 			s.invoice.log.Recoveries = s.request.Recoveries
-			if v, err := readInvoice(c, args[0]); err != nil {
+			proving.TrustFarmHere(ctx, &s.request, s.invoice.farm)
+			if v, err := s.readInvoice(c, args[0]); err != nil {
 				return err
-			} else if v != nil && s.validators > 0 {
-				return cli.Usage("an invoice has no steps to count: leave --validators out")
 			} else if v != nil {
 				return s.verifyInvoice(ctx, cli.NewTerminal(c), v)
 			}
@@ -199,10 +196,9 @@ Exit status:
 	f := c.Flags()
 	f.Var(proofsFlag{&s.proofs}, "proof", "check FILE offline, with this `PROOF`; gavel prove or gavel release wrote it; with --release, repeat it for more farms")
 	f.StringVar(&s.release, "release", "", "pass only a file that the recipe of this `TAG`'s commit made; the clone is --source, or the working directory")
-	f.BoolVar(&s.online, "online", false, "for a release: fetch each farm's list of withdrawals and revoked keys, and fail without a recent one")
+	f.BoolVar(&s.online, "online", false, "for a release: fail if the farm's log gives no recent list of withdrawals and revoked keys; --online=false asks no log")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
-	f.BoolVar(&s.request.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines of a farm that you name")
-	f.Uint16Var(&s.validators, "validators", 0, "pass only if `N` machines besides the builder vouch for each step; N liars then cannot have forged the file")
+	proving.BarFlags(f, &s.request)
 	f.StringVar(&s.request.Key, "key", "", "the public `KEY` that must have signed BUNDLE, in PEM, such as NAME.pub; for FILE alone or BUILD, the key of the account that asks the farm")
 	f.StringVar(&s.request.Cluster, "cluster", "", "the `ID` of the farm that you trust; it is in hex, as gavel cluster status shows it")
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")
@@ -240,12 +236,20 @@ func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundl
 	if err != nil {
 		return nil, proving.Usage(err)
 	}
-	if s.build != "" && report.Build != s.build && (report.Verified() || report.Build != "") {
-		report.Failures = append(report.Failures, fmt.Sprintf("the attestations are not of build %s: their summary names build %q", s.build, report.Build))
+	if s.build != "" && report.Build != s.build && (report.Genuine() || report.Build != "") {
+		report.Fail("the attestations are not of build %s: their summary names build %q", s.build, report.Build)
 	}
 	before := len(report.Proven)
 	err = s.further.check(ctx, report)
 	return &proving.Bundle{Report: report, Request: &s.request, Name: name, Opened: report.Proven[before:]}, err
+}
+
+// refuseAddress returns a usage error if a check that asks no farm has an address in --farm. Only a directory names a farm.
+func (s *verifySettings) refuseAddress() error {
+	if s.invoice.farm != "" && !new(dossier.Request).AddOwn(s.invoice.farm) {
+		return cli.Usage("this check asks no farm, so --farm must be the directory of one. --cluster ID says which farm you trust")
+	}
+	return nil
 }
 
 func readPublicKey(path string) ([]byte, error) {

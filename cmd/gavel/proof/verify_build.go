@@ -84,7 +84,7 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 		}
 		s.request.File = filepath.Join(dir, filepath.FromSlash(o.Path))
 		b, err := s.check(ctx, fmt.Sprintf("%s of %s", o.Path, name))
-		if err != nil || !b.Verified() {
+		if err != nil || !b.Genuine() {
 			return b, err
 		}
 		if weakest == nil || weaker(b, weakest) {
@@ -100,6 +100,9 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 // weaker reports whether file a is less well verified than file b. An unconfirmed file is weaker than a confirmed one.
 // Otherwise the file for which fewer machines vouch is weaker.
 func weaker(a, b *proving.Bundle) bool {
+	if a.Verified() != b.Verified() {
+		return b.Verified()
+	}
 	if a.Confirmed() != b.Confirmed() {
 		return b.Confirmed()
 	}

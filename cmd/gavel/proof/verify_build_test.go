@@ -22,7 +22,7 @@ func savedBuild(t *testing.T) ([32]byte, dossier.Request) {
 			t.Fatal(err)
 		}
 	}
-	return id, dossier.Request{Bundle: filepath.Join(dir, dossier.FileSummary), File: filepath.Join(dir, "out")}
+	return id, dossier.Request{Bundle: filepath.Join(dir, dossier.FileSummary), File: filepath.Join(dir, "out"), Lax: true}
 }
 
 func TestASummaryMustBeOfTheNamedBuild(t *testing.T) {

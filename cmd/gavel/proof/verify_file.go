@@ -23,12 +23,18 @@ import (
 // verifyFile verifies all build steps that led to a file, using a proof file or the farm. It uses only the file's
 // digest, and never interprets its content.
 func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file string) error {
-	needBundle, needFarm := []string{"with", "alone", "open", "url", "dir"}, []string{"farm", "key"}
+	needBundle := []string{"with", "alone", "open", "url", "dir"}
 	if i := slices.IndexFunc(needBundle, c.Flags().Changed); i >= 0 {
 		return cli.Usage("--%s needs both BUNDLE and FILE, but only one argument was given: gavel verify BUNDLE FILE", needBundle[i])
 	}
-	if i := slices.IndexFunc(needFarm, c.Flags().Changed); i >= 0 && s.proof != "" {
-		return cli.Usage("--proof works offline: leave --%s out. --cluster ID says which farm you trust", needFarm[i])
+	if s.proof != "" {
+		if c.Flags().Changed("key") {
+			return cli.Usage("--proof works offline: leave --key out. --cluster ID says which farm you trust")
+		}
+		if err := s.refuseAddress(); err != nil {
+			return err
+		}
+		proving.TrustFarmHere(ctx, &s.request, s.invoice.farm)
 	}
 	t, r := cli.NewTerminal(c), check.Request{Request: s.request, Proof: s.proof, Source: s.further.source}
 	r.File, r.Key = file, ""

@@ -2,6 +2,7 @@ package proof
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,12 +11,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/shortid"
 	"gavel/internal/money/statement"
+	"gavel/internal/proof/bar"
+	"gavel/internal/proof/headline"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
@@ -36,24 +40,24 @@ func (s *invoiceSettings) flags(f *pflag.FlagSet) {
 // onlyForInvoices lists the flags of gavel verify that, beside a bundle argument, are valid only for an invoice.
 // alsoForInvoices lists the flags that are valid for both invoices and attestations.
 var (
-	onlyForInvoices = map[string]bool{"farm": true, "url": true, "dir": true}
-	alsoForInvoices = map[string]bool{"cluster": true, "genesis": true, "key": true, "json": true, "strict": true}
+	onlyForInvoices = map[string]bool{"url": true, "dir": true}
+	alsoForInvoices = map[string]bool{"farm": true, "cluster": true, "genesis": true, "key": true, "json": true, "strict": true}
 )
 
 // readInvoice returns the invoice in a file, or nil if the file is not an invoice. It refuses flags that do not apply
 // to that kind of file, so that a requested check is never silently skipped.
-func readInvoice(c *cobra.Command, path string) (v *statement.Signed, err error) {
+func (s *verifySettings) readInvoice(c *cobra.Command, path string) (v *statement.Signed, err error) {
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
 		if raw, err := farmdir.ReadFile(path, attest.MaxBundleBytes); err == nil {
 			if v, err = statement.Read(raw); err != nil && !errors.Is(err, statement.ErrNoInvoice) {
-				return nil, notVerified(err)
+				return nil, s.showInvoice(cli.NewTerminal(c), invoiceReport{Verdict: bar.Failed, Failure: err.Error()})
 			}
 		}
 	}
 	c.Flags().Visit(func(f *pflag.Flag) {
 		switch {
 		case v == nil && f.Name == "farm":
-			err = cli.Usage("--farm works only with an invoice, a build id or a single FILE, and %s cannot be read as an invoice", path)
+			err = cmp.Or(err, s.refuseAddress())
 		case v == nil && onlyForInvoices[f.Name]:
 			err = cli.Usage("--%s is for invoices, but %s cannot be read as one", f.Name, path)
 		case v != nil && !onlyForInvoices[f.Name] && !alsoForInvoices[f.Name]:
@@ -65,11 +69,14 @@ func readInvoice(c *cobra.Command, path string) (v *statement.Signed, err error)
 
 // invoiceReport is the JSON output of gavel verify for an invoice.
 type invoiceReport struct {
-	Verified bool   `json:"verified"`
-	Failure  string `json:"failure,omitempty"`
+	Verdict  bar.Verdict `json:"verdict"`
+	Verified bool        `json:"verified"`
+	Failure  string      `json:"failure,omitempty"`
 	*statement.Checked
 	Invoice  *statement.Invoice `json:"invoice"`
 	Warnings []string           `json:"warnings"`
+
+	headline string // empty if the verdict is bar.Failed
 }
 
 // verifyInvoice recomputes an invoice and its statement from the transparency log, and checks that they match.
@@ -86,9 +93,10 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	}
 	check, err := statement.NewCheck(v)
 	if err != nil {
-		return notVerified(err)
+		return s.showInvoice(t, invoiceReport{Verdict: bar.Failed, Failure: err.Error(), Invoice: v.Invoice})
 	}
 	log := &s.invoice.log
+	byFarm := log.Dir == "" && log.URL == ""
 	log.Cluster, log.Genesis, log.Fresh, log.Observe, log.Out, log.Live = s.request.Cluster, s.request.Genesis, true, check.Observe, t.Err, t.Live
 	if err := auditSource(ctx, log, s.invoice.farm, ""); err != nil {
 		return err
@@ -97,43 +105,71 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	if err != nil {
 		return showAudit(t, nil, err, s.asJSON)
 	}
-	r := invoiceReport{Invoice: v.Invoice, Warnings: audited.Warnings}
+	r := invoiceReport{Verdict: bar.Failed, Invoice: v.Invoice, Warnings: audited.Warnings}
 	switch r.Checked, err = check.Close(lines); {
 	case !audited.Clean():
 		err = fmt.Errorf("the log does not pass its audit: %s", &audited.Deviations[0])
 	case err != nil:
 	case key != nil && !bytes.Equal(key, r.Key):
 		err = fmt.Errorf("the invoice is signed by %s, whose key does not match --key %s", cli.Visible(r.Issuer), s.request.Key)
-	case s.request.Strict && key == nil && !s.namesFarmOf(audited):
-		err = fmt.Errorf("--strict: %w", (&dossier.Trust{Known: s.request.Known}).NotNamed())
-	case r.Later > 0 && s.request.Strict:
-		err = errors.New(laterLines(r.Later))
-	case r.Later > 0:
-		r.Warnings = append(r.Warnings, laterLines(r.Later))
+	default:
+		s.holdToBar(&r, key != nil || s.namesFarmOf(audited, byFarm))
 	}
-	r.Verified = err == nil
 	if err != nil {
-		r.Failure, err = err.Error(), notVerified(err)
+		r.Failure = err.Error()
 	}
-	if s.asJSON {
+	return s.showInvoice(t, r)
+}
+
+// holdToBar sets the verdict on an invoice that agrees with the log. named says that the user has named its farm or its signer.
+func (s *verifySettings) holdToBar(r *invoiceReport, named bool) {
+	r.Verdict = bar.Verified
+	r.headline = headline.Facts{Bar: s.request.Bar(), Unnamed: !named}.String()
+	fallShort := func(brief, failure string) {
+		r.Verdict = bar.Unconfirmed
+		r.headline = headline.Short(brief)
+		r.Failure = failure
+	}
+	switch {
+	case r.Later > 0 && s.request.Lax:
+		r.Warnings = append(r.Warnings, laterLines(r.Later))
+	case s.request.Lax:
+	case !named:
+		fallShort(headline.Unnamed, (&dossier.Trust{Known: s.request.Known, Own: s.request.Own}).NotNamed().Error())
+	case r.Later > 0:
+		fallShort("the month has more lines", laterLines(r.Later)+". To get a new invoice, run gavel statement")
+	}
+}
+
+// showInvoice prints the result of an invoice's check, and returns an error unless the invoice is verified.
+func (s *verifySettings) showInvoice(t *cli.Terminal, r invoiceReport) (err error) {
+	r.Verified = r.Verdict == bar.Verified
+	if !r.Verified {
+		err = proving.NotVerified(r.Verdict, []string{r.Failure})
+	}
+	switch {
+	case s.asJSON:
 		return errors.Join(t.JSON(r), err)
+	case !r.Verified:
+		t.Print("%s: %s", cmp.Or(r.headline, headline.NotVerified), s.request.File)
+		return err
 	}
-	if err == nil {
-		t.Print("verified: %s. The log of farm %.16s… gives the same %s and sums. %s has signed the invoice.\n",
-			s.request.File, v.Cluster, words.Count(v.Lines, "line"), cli.Visible(r.Issuer))
-		printInvoice(t, v.Invoice)
-		for _, w := range r.Warnings {
-			t.Print("warning: %s", w)
-		}
+	t.Print("%s: %s. The log of farm %.16s… gives the same %s and sums. %s has signed the invoice.\n",
+		r.headline, s.request.File, r.Invoice.Cluster, words.Count(r.Invoice.Lines, "line"), cli.Visible(r.Issuer))
+	printInvoice(t, r.Invoice)
+	for _, w := range r.Warnings {
+		t.Print("warning: %s", w)
 	}
-	return err
+	return nil
 }
 
 // namesFarmOf reports whether the user has explicitly chosen the farm that the audited log belongs to. The log itself
 // names a farm, in its founding record (genesis), but that does not count as the user's choice.
-func (s *verifySettings) namesFarmOf(audited *audit.Report) bool {
-	byFarm := s.invoice.log.Dir == "" && s.invoice.log.URL == "" && !proving.FoundHere(s.invoice.farm)
-	trust := dossier.Trust{Pinned: s.request.Cluster != "" || s.request.Genesis != "" || byFarm, Known: s.request.Known}
+func (s *verifySettings) namesFarmOf(audited *audit.Report, byFarm bool) bool {
+	if at, err := access.Locate(s.invoice.farm); byFarm && err == nil && !at.FoundHere() {
+		return true
+	}
+	trust := dossier.Trust{Pinned: s.request.Cluster != "" || s.request.Genesis != "", Known: s.request.Known, Own: s.request.Own}
 	cluster, _ := shortid.Whole(audited.Cluster) // the audit wrote it
 	return trust.Names(cluster)
 }

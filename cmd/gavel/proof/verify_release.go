@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -21,10 +20,10 @@ import (
 	"gavel/verify/dossier"
 )
 
-// proofsFlag is the value of the flag --proof, which may be repeated. Its method Type returns the same name as in
-// earlier releases, so that the flag stays compatible.
+// proofsFlag is the value of the flag --proof, which may be repeated.
 type proofsFlag struct{ paths *[]string }
 
+func (proofsFlag) Repeatable()      {}
 func (f proofsFlag) Type() string   { return "string" }
 func (f proofsFlag) String() string { return strings.Join(*f.paths, ", ") }
 
@@ -39,7 +38,7 @@ func (f proofsFlag) Set(path string) error {
 // isDownload reports whether a file should be verified as part of a downloaded release. That is the case if a release's
 // proof lies beside it, and no flag or configured farm selects another check.
 func (s *verifySettings) isDownload(c *cobra.Command, file string) bool {
-	if slices.ContainsFunc(append(notForReleases, "proof"), c.Flags().Changed) || proving.NamesBuild(file) || isProof(file) {
+	if slices.ContainsFunc(append(notForReleases, "proof", "farm"), c.Flags().Changed) || proving.NamesBuild(file) || isProof(file) {
 		return false
 	}
 	_, unnamed := access.Locate("")
@@ -47,7 +46,7 @@ func (s *verifySettings) isDownload(c *cobra.Command, file string) bool {
 }
 
 // notForReleases lists the flags of gavel verify that do not apply to a release.
-var notForReleases = []string{"with", "alone", "open", "url", "dir", "farm", "key"}
+var notForReleases = []string{"with", "alone", "open", "url", "dir", "key"}
 
 // verifyRelease checks that the recipe of a tag's commit made a file, or all files of a folder.
 func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, args []string) error {
@@ -57,8 +56,13 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	if len(args) > 1 {
 		return cli.Usage("the check of a release takes one argument: gavel verify FOLDER, or gavel verify FILE --release TAG")
 	}
+	if err := s.refuseAddress(); err != nil {
+		return err
+	}
+	proving.TrustFarmHere(ctx, &s.request, s.invoice.farm)
 	r := verifying.Request{Request: s.request, Tag: s.release, ByName: s.release == "", Source: s.further.source, Proofs: s.proofs, Online: s.online}
 	r.File = args[0]
+	r.Offline = c.Flags().Changed("online") && !s.online
 	if err := r.SortAddresses(); err != nil {
 		return cli.Usage("%w", err)
 	}
@@ -73,7 +77,7 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 	}
 	switch {
 	case errors.Is(err, recipe.ErrNoRelease):
-		return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %w", err)}
+		return proving.Show(cli.NewTerminal(c), r.File, &check.Report{Failures: []string{err.Error()}}, s.verbose, s.asJSON)
 	case errors.Is(err, verifying.ErrOffline):
 		return &cli.Exit{Code: client.ExitNoFarm, Err: err}
 	case errors.As(err, new(*dossier.BadRequest)):

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	reapi "gavel/api/action"
-	"gavel/api/client"
 	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/plural"
@@ -36,7 +35,7 @@ func (f *sourceChecks) check(ctx context.Context, report *dossier.Report) error 
 	}
 	public, err := keys.ParsePKIX(report.Bundle.PKIX)
 	if err != nil {
-		return notVerified(err)
+		return failed(report, err)
 	}
 	recipe, err := attest.ReadRecipe(report.BundleBytes, public)
 	if err != nil {
@@ -66,11 +65,11 @@ func (f *sourceChecks) checkOpen(report *dossier.Report, recipe *attest.Recipe) 
 		return cli.Usage("this attestation withholds nothing, so there is nothing to reveal: leave --open out")
 	}
 	if w.Commitment() != *recipe.Withheld {
-		return notVerified(fmt.Errorf("%w: %s belongs to another build", attest.ErrWithheld, f.open))
+		return failed(report, fmt.Errorf("%w: %s belongs to another build", attest.ErrWithheld, f.open))
 	}
 	argv, env, err := reapi.ReadCommand(w.Command)
 	if err != nil {
-		return notVerified(err)
+		return failed(report, err)
 	}
 	quoted := make([]string, len(argv))
 	for i, arg := range argv {
@@ -89,7 +88,7 @@ func (f *sourceChecks) checkSource(ctx context.Context, report *dossier.Report, 
 	}
 	_, commit, err := attest.ParseSource(recipe.Source)
 	if err != nil {
-		return notVerified(err)
+		return failed(report, err)
 	}
 	var root *source.Root
 	if recipe.DependencyRoot == (attest.Digest{}) {
@@ -99,17 +98,19 @@ func (f *sourceChecks) checkSource(ctx context.Context, report *dossier.Report, 
 	}
 	switch {
 	case errors.Is(err, source.ErrOtherRoot), errors.Is(err, source.ErrTree):
-		return notVerified(err)
+		return failed(report, err)
 	case err != nil:
 		return cli.Refused(err)
 	}
-	report.Proven = append(report.Proven, fmt.Sprintf("the inputs are the files of commit %s, as computed from %s (%s)", commit, f.source, plural.Of(root.Files, "file", "files")))
+	report.Compared(fmt.Sprintf("the inputs are the files of commit %s, as computed from %s (%s)", commit, f.source, plural.Of(root.Files, "file", "files")))
 	if len(commit) == 2*sha1.Size {
 		report.NotProven = append(report.NotProven, "that no other files have the same commit id: the id is a SHA-1 hash, for which collisions can be made. A repository with SHA-256 ids does not have this problem")
 	}
 	return nil
 }
 
-func notVerified(err error) error {
-	return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %w", err)}
+// failed adds a failure to the report. It returns nil, because the check has come to a result.
+func failed(report *dossier.Report, why error) error {
+	report.Fail("%v", why)
+	return nil
 }

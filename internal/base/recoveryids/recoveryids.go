@@ -104,3 +104,6 @@ func (Flag) String() string { return "" }
 
 // Type implements pflag.Value.
 func (Flag) Type() string { return "id" }
+
+// Repeatable says that the flag takes several ids.
+func (Flag) Repeatable() {}

@@ -1,4 +1,4 @@
-// Package repeated makes a flag repeatable that took only one path in an earlier release.
+// Package repeated decides what a flag does if it is given twice: it collects paths, or it refuses another value.
 package repeated
 
 import (
@@ -6,14 +6,16 @@ import (
 	"strings"
 )
 
-// Flag is the value of a repeatable path flag. It stores the first path in First, the field that earlier releases used,
-// and all further paths in More.
+// Flag is the value of a repeatable path flag. It stores the first path in First, and all further paths in More.
 type Flag struct {
 	First *string
 	More  *[]string
 }
 
-// Type implements pflag.Value. It is the type under which the flag was released.
+// Repeatable tells Once that the flag takes several values.
+func (Flag) Repeatable() {}
+
+// Type implements pflag.Value.
 func (Flag) Type() string { return "string" }
 
 func (f Flag) String() string {

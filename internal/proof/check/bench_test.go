@@ -92,8 +92,8 @@ func BenchmarkCheck(b *testing.B) {
 
 func measure(b *testing.B, raw []byte) {
 	p := must(lineage.Decode(raw))
-	steps, floor := len(passes(b, p, Options{}).Steps), bare(p, raw)
-	check := func() { File(raw, p.File, Options{}) }
+	steps, floor := len(passes(b, p, Options{Bar: lax}).Steps), bare(p, raw)
+	check := func() { File(raw, p.File, Options{Bar: lax}) }
 	timed := func(work func()) float64 {
 		start := time.Now()
 		work()

@@ -49,7 +49,7 @@ func TestASmallProofCostsLittle(t *testing.T) {
 		}{{swapped, "does not belong to the action", 16 << 20}, {signed, "too many for a proof of this size", 400 << 20}} {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			fails(t, c.proof, Options{}, c.says)
+			fails(t, c.proof, Options{Bar: lax}, c.says)
 			runtime.ReadMemStats(&after)
 			if after.TotalAlloc-before.TotalAlloc > c.mostBytes {
 				t.Errorf("%s, %s: %d bytes were allocated", name, c.says, after.TotalAlloc-before.TotalAlloc)

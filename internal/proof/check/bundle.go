@@ -7,6 +7,8 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/failure"
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
@@ -25,7 +27,7 @@ type Bundle struct {
 	Below *Report
 	Graph *Graph
 
-	demand string // the reader's flag that must hold for every step: --validators or --policy, or ""
+	needsSteps bool // the reader's bar or policy must hold for every step
 }
 
 // Given checks a bundle whose files the caller supplies in g. It reads no directory. An error means that nothing was
@@ -35,7 +37,7 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := &Bundle{Report: report, demand: demandOf(g.Validators, false)}
+	b := &Bundle{Report: report, needsSteps: true}
 	if !b.shouldCheckInputs() {
 		return b, nil
 	}
@@ -47,7 +49,8 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := Options{Cluster: g.Cluster, Trust: dossier.Trust{Recoveries: g.Recoveries}, Validators: g.Validators}
+	cluster, _ := shortid.Whole(b.Cluster) // without a summary it is unknown, and names no farm
+	o := Options{Cluster: g.Cluster, Trust: g.Trust(cluster), Bar: g.Bar()}
 	if status := g.Parts[dossier.FileStatus]; status != nil {
 		if list, err := io.ReadAll(io.NewSectionReader(status, 0, evidence.MaxStatusBytes+1)); err != nil {
 			return nil, err
@@ -59,10 +62,10 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	return b, nil
 }
 
-// shouldCheckInputs reports whether to check the steps that made the build's inputs. It is true if the bundle has passed its check
+// shouldCheckInputs reports whether to check the steps that made the build's inputs. It is true if the bundle is genuine
 // and its command succeeded.
 func (b *Bundle) shouldCheckInputs() bool {
-	return b.Verified() && b.Assurance != nil && !b.Assurance.Failed
+	return b.Genuine() && b.Assurance != nil && !b.Assurance.Failed
 }
 
 func (b *Bundle) file() (sum lineage.Sum) {
@@ -81,12 +84,15 @@ func (b *Bundle) checkSavedGraph(raw []byte, o Options) {
 
 func (b *Bundle) unusable(err error) {
 	b.Below = Failed(b.file(), fmt.Errorf("%s: %w", lineage.GraphFile, err))
-	b.Failures = append(b.Failures, b.Below.Failures...)
+	b.addFailuresBelow()
+}
+
+func (b *Bundle) addFailuresBelow() {
+	b.Failures = failure.Merge(b.Report, b.Failures, b.Below, b.Below.Failures, "")
 }
 
 // checkGraph checks the steps that led to the file. The text `from` tells the reader where the graph came from. All
-// the reader's demands apply to each step. An input of unknown origin is a failure only with
-// --strict or --validators.
+// the reader's demands apply to each step. An input of unknown origin is a shortfall.
 func (b *Bundle) checkGraph(graph *lineage.Proof, from string, o Options) {
 	p := *graph
 	if p.File != b.file() {
@@ -103,8 +109,8 @@ func (b *Bundle) checkGraph(graph *lineage.Proof, from string, o Options) {
 		return
 	}
 	b.Below, b.Graph = q.trace()
-	b.Failures = append(b.Failures, b.Below.Failures...)
-	if !b.Verified() {
+	b.addFailuresBelow()
+	if !b.Genuine() {
 		return
 	}
 	b.Proven = append(b.Proven, fmt.Sprintf("%s has %s that led to the file, and none was refuted", from, plural.Count(len(b.Below.Steps), "step")))
@@ -113,7 +119,7 @@ func (b *Bundle) checkGraph(graph *lineage.Proof, from string, o Options) {
 		b.NotProven = append(b.NotProven, fmt.Sprintf("the contents of %s of the build tool, trusted by path, such as %s", plural.Count(n, "input"), shown(b.Below.ToolInputs[0].Path)))
 	}
 	if r := b.Below; r.Lacks != "" && (b.Assurance.Lacks == "" || len(r.Steps) > 1) {
-		b.Weaken(r.doubt, r.Lacks)
+		b.Weaken(r.firstDoubt(), r.Lacks)
 	}
 	if slices.ContainsFunc(b.Below.Steps, func(s Step) bool { return s.AccountID != b.Below.last.AccountID }) {
 		b.NotProven = append(b.NotProven, "that the build's inputs were made by the project's own commands: "+b.Below.accounts()+" chose those commands")
@@ -129,17 +135,7 @@ func (b *Bundle) noteUncheckedSteps(why string) {
 // demands a count or a policy, it also adds a failure, because these steps cannot be judged.
 func (b *Bundle) noteUnavailableSteps(why string) {
 	b.noteUncheckedSteps(why)
-	if b.demand != "" {
-		b.Failures = append(b.Failures, b.demand+": the steps that made the build's inputs cannot be counted: "+why)
+	if b.needsSteps {
+		b.Failures = failure.AddShortfall(b.Report, b.Failures, headline.Unchecked, "the steps that made the build's inputs cannot be counted: "+why)
 	}
-}
-
-func demandOf(validators int, hasPolicy bool) string {
-	switch {
-	case validators > 0:
-		return "--validators"
-	case hasPolicy:
-		return "--policy"
-	}
-	return ""
 }

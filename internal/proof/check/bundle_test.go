@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -25,7 +26,7 @@ func (f *farm) saved(t *testing.T, id build.ID, file string) *Request {
 	} {
 		must(0, os.WriteFile(name, content, 0o600))
 	}
-	return &Request{Request: dossier.Request{Bundle: dossier.FileSummary, File: "app", Known: []dossier.ID{f.World.Cluster}}}
+	return &Request{Request: dossier.Request{Bundle: dossier.FileSummary, File: "app", Validators: 1, Known: []dossier.ID{f.World.Cluster}}}
 }
 
 func TestABuildIsOnlyGenuineIfItsInputsAreInDoubt(t *testing.T) {
@@ -33,17 +34,17 @@ func TestABuildIsOnlyGenuineIfItsInputsAreInDoubt(t *testing.T) {
 	f.Alone(once, task{In: sources, Out: files{"half": "half"}, Exit: 2})
 	r := f.saved(t, f.Alone(once, task{In: files{"in": "half"}, Out: files{"app": "app"}}), "app")
 	for headline, today := range map[string]Today{
-		"verified": func(context.Context, lineage.Sum) (*lineage.Proof, string, error) {
+		"verified, but you have turned --strict off, and only the last step is counted": func(context.Context, lineage.Sum) (*lineage.Proof, string, error) {
 			return nil, "an earlier release", nil
 		},
 		"genuine, but its inputs are not checked": func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return nil, "", errors.New("away") },
 		"genuine, but an input is not explained":  func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil },
 	} {
-		r.Strict = false
+		r.Lax, r.Validators = true, 0
 		report := must(r.CheckBundle(t.Context(), today))
-		r.Strict = true
-		if report.Headline() != headline || must(r.CheckBundle(t.Context(), today)).Verified() != (headline == "verified") {
-			t.Errorf("want %s, and --strict to pass only what is verified:\n%s: %s", headline, report.Headline(), report)
+		r.Lax, r.Validators = false, 1
+		if !strings.HasPrefix(report.Headline(), headline) || must(r.CheckBundle(t.Context(), today)).Verdict() != bar.Unconfirmed {
+			t.Errorf("want %s, and a strict check to find too little evidence:\n%s: %s", headline, report.Headline(), report)
 		}
 		says(t, report.String(), "the account "+requester(f.All())+" chose")
 	}
@@ -67,7 +68,7 @@ func TestAPinCountsBelowABuild(t *testing.T) {
 	f := newFarm(t)
 	r := f.saved(t, f.Alone(once, link(files{"bazel-out/config.h": "expanded"})), "app")
 	today := func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil }
-	r.Strict, r.Genesis = true, dossier.FileGenesis
+	r.Genesis = dossier.FileGenesis
 	_, line, _ := strings.Cut(strings.Join(must(r.CheckBundle(t.Context(), today)).Failures, ""), "--policy: ")
 	r.Policy = piped(t, []byte(`{"type": "gavel.policy/v1", "simulated": true, `+line+`}`))
 	if report := must(r.CheckBundle(t.Context(), today)); !report.Confirmed() {
@@ -120,5 +121,5 @@ func TestAPolicyHoldsForEveryStepBelowABundle(t *testing.T) {
 	}
 	r.Policy = piped(t, []byte(`{"type": "gavel.policy/v1", "simulated": true}`))
 	away := func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return nil, "", errors.New("away") }
-	says(t, strings.Join(must(r.CheckBundle(t.Context(), away)).Failures, ""), "--policy: the steps", "away")
+	says(t, strings.Join(must(r.CheckBundle(t.Context(), away)).Failures, ""), "the steps", "away")
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
@@ -34,21 +35,18 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 	if err != nil {
 		return nil, err
 	}
-	if r.WithdrawnBy != "" && report.Verified() && (r.AsOf == "" || !r.listsWithdrawal(report.Build)) {
-		report.Failures = append(report.Failures, fmt.Sprintf("the farm says that the result was withdrawn: challenge %s found another result. The status list does not show that yet", r.WithdrawnBy))
+	if r.WithdrawnBy != "" && report.Genuine() && (r.AsOf == "" || !r.listsWithdrawal(report.Build)) {
+		report.Fail("the farm says that the result was withdrawn: challenge %s found another result. The status list does not show that yet", r.WithdrawnBy)
 		if report.Assurance != nil {
 			report.Assurance.Withdrawn = true
 		}
 	}
-	b := &Bundle{Report: report, demand: demandOf(r.Validators, r.Policy != "")}
+	b := &Bundle{Report: report, needsSteps: r.Bar().Counts() || r.Policy != ""}
 	if r.Alone || !b.shouldCheckInputs() {
 		return report, nil
 	}
 	if err := r.checkBelow(ctx, b, today); err != nil {
 		return nil, err
-	}
-	if r.Strict && b.Verified() && !b.Confirmed() {
-		b.Failures = append(b.Failures, "--strict: "+b.Assurance.Lacks)
 	}
 	return report, nil
 }
@@ -75,11 +73,11 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 		switch p, lacking, err := today(ctx, b.file()); {
 		case ctx.Err() != nil:
 			return &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
-		case err != nil && b.demand != "":
+		case err != nil && b.needsSteps:
 			b.noteUnavailableSteps(quoteIfUnprintable(err.Error()))
 			return nil
 		case err != nil:
-			b.Weaken("its inputs are not checked", "the farm did not return the steps that made its inputs: "+quoteIfUnprintable(err.Error()))
+			b.Weaken(headline.Unchecked, "the farm did not return the steps that made its inputs: "+quoteIfUnprintable(err.Error()))
 		case p == nil:
 			b.noteUnavailableSteps(lacking)
 		default:
@@ -122,7 +120,7 @@ func (r *Request) optionsBelow(dir string) (Options, error) {
 			d.StatusLists = [][]byte{beside}
 		}
 	}
-	return Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, Validators: r.Validators, Policy: d.Policy, Now: cmp.Or(d.Trust.AsOf, time.Now()), inWorkspace: inWorkspace}, nil
+	return Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, Bar: d.Bar, Policy: d.Policy, Now: cmp.Or(d.Trust.AsOf, time.Now()), inWorkspace: inWorkspace}, nil
 }
 
 // readBeside reads at most limit+1 bytes of a file beside the bundle. The directory is untrusted, so special files such as pipes are refused.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/cirun"
 	"gavel/internal/proof/failure"
 	"gavel/internal/proof/lineage"
@@ -18,7 +19,7 @@ import (
 	"gavel/verify/policy"
 )
 
-// Options says whom the reader trusts and what the reader requires. The zero value trusts the farm that the proof names.
+// Options says whom the reader trusts and what the reader requires. The zero value demands the full bar.
 type Options struct {
 	Trust   dossier.Trust // if Trust has no genesis, the proof's genesis is used; Trust.Key is ignored
 	Cluster *build.ID
@@ -27,10 +28,7 @@ type Options struct {
 	Policy      *policy.Policy
 	Now         time.Time // the time against which a policy's max_age is measured
 	Checkout    *Checkout
-	// Strict fails the check if Report.Lacks is not empty, or if the reader has not said which farm to trust.
-	Strict bool
-	// Validators is how many parties besides the first must vouch for each step. With 0 the check demands no count.
-	Validators int
+	Bar         bar.Bar
 	// AllowUnexplained makes the check report inputs of unknown origin without failing. An input from a faulty step is still a failure.
 	AllowUnexplained bool
 	// Tag is an optional Git tag. If it is set, the file must have been built or fetched by a CI job that ran the policy's workflow for
@@ -70,7 +68,7 @@ func File(raw []byte, file lineage.Sum, o Options) *Report {
 // Failed returns a failed report, with err as the reason, for a file that has no usable proof.
 func Failed(file lineage.Sum, err error) *Report {
 	r := newReport(file)
-	r.fail("%v", err)
+	r.Fail("%v", err)
 	return r
 }
 
@@ -84,7 +82,7 @@ func Proof(p *lineage.Proof, file lineage.Sum, o Options) *Report {
 func startCheck(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 	q := newInquiry(p, file, o)
 	if q.proof.File != file {
-		q.report.fail("the proof is for another file, sha256:%x", p.File)
+		q.report.Fail("the proof is for another file, sha256:%x", p.File)
 	}
 	q.inTurn(q.openFarm, q.checkEvidence)
 	return q
@@ -98,18 +96,18 @@ func (q *inquiry) finish() *Report {
 	q.describeLog()
 	made := q.graph.contents[identity{sum: q.proof.File}]
 	if err := q.graph.locateTrees(q.Checkout); err != nil {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 		q.untraceable = true
 		return q.report
 	}
 	steps, inputs := q.graph.resolve(made, q.Checkout)
 	if err := q.graph.work.err; err != nil {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 		q.untraceable = true
 		return q.report
 	}
 	if len(steps) == 0 {
-		q.report.fail("the file %s", cameFrom(made))
+		q.report.Fail("the file %s", cameFrom(made))
 		q.report.countFailed(made)
 		return q.report
 	}
@@ -118,7 +116,7 @@ func (q *inquiry) finish() *Report {
 	q.untraceable = !q.report.Verified()
 	q.findRunfileSources(inputs)
 	if q.Tag != "" {
-		q.checkWorkflow(steps, inputs)
+		q.checkWorkflow(inputs)
 	}
 	q.checkCommit(made, steps)
 	q.checkLeaves(inputs)
@@ -132,7 +130,7 @@ func (q *inquiry) finish() *Report {
 func (q *inquiry) openFarm() {
 	g, err := dossier.ReadGenesis(q.proof.Genesis)
 	if err != nil {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 		return
 	}
 	id, t := g.Digest(), &q.Trust
@@ -145,14 +143,16 @@ func (q *inquiry) openFarm() {
 	}
 	for _, want := range named {
 		if want != id {
-			q.report.fail("the proof is for cluster %x, not %x: it belongs to another farm", id, want)
+			q.report.Fail("the proof is for cluster %x, not %x: it belongs to another farm", id, want)
 			return
 		}
 	}
 	t.Genesis, t.Key = g, nil
+	t.AllowTrial = t.AllowTrial || q.Policy != nil && q.Policy.Simulated
+	q.report.trialAllowed = g.Simulated && t.AllowTrial && !t.Owns(id)
 	q.report.Farm = &Farm{Name: g.Name, Cluster: hex.EncodeToString(id[:]), Named: t.Names(id), Simulated: g.Simulated}
 	if q.farm, err = dossier.OpenFarm(t, q.proof.Status); err != nil {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 		return
 	}
 	newest, err := q.farm.With(q.StatusLists...)
@@ -160,7 +160,7 @@ func (q *inquiry) openFarm() {
 		q.openBuilds() // with the proof's own list, so that a recovery is not blamed for forged evidence
 	}
 	if err != nil && q.report.Verified() {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 	}
 	q.farm = newest
 }
@@ -186,7 +186,7 @@ func (q *inquiry) openBuilds() {
 		q.builds[id] = b
 		if b != nil && len(q.report.Failures) < maxBriefFailures { // past the limit, checkBuilds skips builds unpredictably
 			for _, why := range b.Report.Failures {
-				q.report.fail("build %s: %s", shortid.Of(id), why)
+				q.report.Fail("build %s: %s", shortid.Of(id), why)
 			}
 		}
 	}
@@ -204,14 +204,14 @@ func (q *inquiry) bindSteps() {
 			err = bound.bind(s)
 		}
 		if err != nil {
-			q.report.fail("step %s: %v", s.name(), err)
+			q.report.Fail("step %s: %v", s.name(), err)
 		}
 	}
 }
 
 func (q *inquiry) needMaker() {
 	if q.report.Release == nil && q.graph.contents[identity{sum: q.proof.File}] == nil {
-		q.report.fail("no step of the proof made the file")
+		q.report.Fail("no step of the proof made the file")
 		q.unmade = true
 	}
 }
@@ -222,15 +222,15 @@ func (q *inquiry) readInputs() {
 		return
 	}
 	if err := q.graph.loadInputs(q.proof.File).work.err; err != nil {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 		return
 	}
 	for _, s := range q.graph.steps {
 		switch {
 		case s.Row == lineage.Alone && s.recipe != nil && s.recipe.IsShift():
-			q.report.fail("step %s: its build is a shift (a batch of actions), so the step must name one of its rows", s.name())
+			q.report.Fail("step %s: its build is a shift (a batch of actions), so the step must name one of its rows", s.name())
 		case s.broken != nil && s.fault == "": // the inputs of a faulty step are not followed
-			q.report.fail("step %s: %v", s.name(), s.broken)
+			q.report.Fail("step %s: %v", s.name(), s.broken)
 		}
 	}
 }
@@ -241,15 +241,15 @@ func (q *inquiry) refuseUnneeded() {
 	}
 	for _, s := range q.graph.steps {
 		if !s.needed && !q.shared {
-			q.report.fail("the proof has step %s, which the file does not need", s.name())
+			q.report.Fail("the proof has step %s, which the file does not need", s.name())
 		}
 	}
 	for i := range q.proof.Builds {
 		b := &q.proof.Builds[i]
 		if q.builds[b.ID] == nil && len(b.Transcript)+len(b.Manifest)+len(b.Ends)+len(b.Provenances) > 0 {
-			q.report.fail("the proof has evidence of build %s, but lacks that build's summary", shortid.Of(b.ID))
+			q.report.Fail("the proof has evidence of build %s, but lacks that build's summary", shortid.Of(b.ID))
 		} else if len(b.Ends) > 0 && !hasGenuineEnds(b) {
-			q.report.fail("the proof's list of exit statuses does not match build %s", shortid.Of(b.ID))
+			q.report.Fail("the proof's list of exit statuses does not match build %s", shortid.Of(b.ID))
 		}
 	}
 	if broken := slices.ContainsFunc(q.graph.steps, func(s *step) bool { return s.broken != nil }); broken || !q.report.Verified() {
@@ -262,7 +262,7 @@ func (q *inquiry) refuseUnneeded() {
 	}
 	for _, sum := range wire.SortedKeys(q.graph.blobs, wire.Compare32) {
 		if !used[sum] && len(q.report.Failures) < maxBriefFailures {
-			q.report.fail("the proof has the blob %x, which no step needs", sum)
+			q.report.Fail("the proof has the blob %x, which no step needs", sum)
 		}
 	}
 }
@@ -277,11 +277,11 @@ func (q *inquiry) checkReleaseClaims(r *lineage.Release) {
 	}
 	for _, config := range r.Images {
 		if image := fmt.Sprintf("sha256:%x", sha256.Sum256(config)); !ran[image] {
-			q.report.fail("the proof has the configuration of the image %s, in which no step ran", image)
+			q.report.Fail("the proof has the configuration of the image %s, in which no step ran", image)
 		}
 	}
 	if _, err := cirun.Read(r.Run); err != nil && len(r.Run) > 0 {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 	}
 }
 

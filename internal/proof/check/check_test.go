@@ -53,21 +53,21 @@ func requester(p *lineage.Proof) string {
 }
 
 func (f *farm) under(rules string) Options {
-	return Options{Cluster: &f.World.Cluster, Policy: must(policy.Parse([]byte(`{"type": "gavel.policy/v1", "simulated": true, ` + rules + `}`)))}
+	return Options{Cluster: &f.World.Cluster, Policy: must(policy.Parse([]byte(`{"type": "gavel.policy/v1", "simulated": true, ` + rules + `}`))), Bar: lax}
 }
 
 func TestAProgramIsFollowedToItsSources(t *testing.T) {
 	f, shift := program(t, once)
 	p := f.prove("app")
 	p.Commit = commit
-	r := passes(t, p, Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster, Strict: true})
-	want := fmt.Sprintf(`verified: app (sha256:%x)
-count: 2 machines of 1 operator (all on one host) in the weakest step
+	r := passes(t, p, Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster, Bar: strict})
+	want := fmt.Sprintf(`verified, but you demand only 1 validator: app (sha256:%x)
+count: 2 machines of 1 operator in the weakest step
 from: 3 source files of commit 111111111111; the workers' own tools; 1 input of the build tool, trusted by path, such as bazel-out/app-2.params
 steps: 3, whose commands the account %s chose; the weakest is %s/0 (bazel-out/a.o), reproduced by 1 other worker
 command: make bazel-out/app
 log: has 2 builds, signed by 3 coordinators; withdrawals are known up to %s
-farm: "audited" (SIMULATED on one machine), cluster %s, which you named
+farm: "audited", cluster %s, which you named
 `, sum("app"), requester(p), short(shift), r.Log.StatusAt.Format("2006-01-02T15:04:05Z"), short(f.World.Cluster))
 	if got := r.Brief("app"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
@@ -80,29 +80,29 @@ farm: "audited" (SIMULATED on one machine), cluster %s, which you named
 	if slices.ContainsFunc(p.Blobs, func(b []byte) bool { return bytes.Contains(bytes.ToLower(b), []byte("secret")) }) {
 		t.Error("the proof shows the command or the inputs of another row")
 	}
-	says(t, passes(t, p, Options{}).Brief("app"), "said to be of commit 111111111111 but not compared with it", fmt.Sprintf("give --cluster %x", f.World.Cluster))
+	says(t, passes(t, p, Options{Bar: lax}).Brief("app"), "said to be of commit 111111111111 but not compared with it", fmt.Sprintf("give --cluster %x", f.World.Cluster))
 
-	fails(t, p, Options{Cluster: &build.ID{1}}, "belongs to another farm")
+	fails(t, p, Options{Cluster: &build.ID{1}, Bar: lax}, "belongs to another farm")
 	other := *f.World.Genesis
 	other.Name = "other"
-	fails(t, p, Options{Trust: dossier.Trust{Genesis: &other, Pinned: true}}, "belongs to another farm")
-	if r := Proof(p, sum("another"), Options{}); r.Verified() {
+	fails(t, p, Options{Trust: dossier.Trust{Genesis: &other, Pinned: true}, Bar: lax}, "belongs to another farm")
+	if r := Proof(p, sum("another"), Options{Bar: lax}); r.Verified() {
 		t.Error("the proof passes for another file")
 	}
 	changed := maps.Clone(sources)
 	changed["lib/c.h"] = "int d;\n"
-	fails(t, p, Options{Checkout: checkoutOf(changed)}, `"lib/c.h"`, "differs from the commit")
+	fails(t, p, Options{Checkout: checkoutOf(changed), Bar: lax}, `"lib/c.h"`, "differs from the commit")
 	delete(changed, "lib/c.h")
-	fails(t, p, Options{Checkout: checkoutOf(changed)}, `"lib/c.h"`, "is unexplained")
+	fails(t, p, Options{Checkout: checkoutOf(changed), Bar: lax}, `"lib/c.h"`, "is unexplained")
 	p.Commit = strings.Repeat("2", 40)
-	fails(t, p, Options{Checkout: checkoutOf(sources)}, "the checkout has commit 1111", "the proof is for commit 2222")
+	fails(t, p, Options{Checkout: checkoutOf(sources), Bar: lax}, "the checkout has commit 1111", "the proof is for commit 2222")
 }
 
 func TestAnObjectFromOutsideTheFarmIsNamed(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(once, compileA)
 	linked := f.Alone(once, link(files{"bazel-out/a.o": "A", "bazel-out/b.o": "from a laptop"}))
-	for _, o := range []Options{{}, {Checkout: checkoutOf(sources)}} {
+	for _, o := range []Options{{Bar: lax}, {Checkout: checkoutOf(sources), Bar: lax}} {
 		r := fails(t, f.prove("app"), o, `"bazel-out/b.o"`, short(linked), "is unexplained")
 		says(t, r.Brief("app"), "1 input UNEXPLAINED")
 	}
@@ -112,9 +112,9 @@ func TestAnObjectFromOutsideTheFarmIsNamed(t *testing.T) {
 func TestGitsDirectoryIsOneFailure(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(once, task{In: files{"a.c": sources["a.c"], "b.c": sources["b.c"], "lib/c.h": sources["lib/c.h"], ".git/HEAD": "ref", ".git/objects/ab/cd": "blob", "lib/.git": "gitdir"}, Out: files{"app": "app"}})
-	r := fails(t, f.prove("app"), Options{Checkout: checkoutOf(sources)}, "3 inputs", `".git/HEAD"`, "gavel submit --git")
+	r := fails(t, f.prove("app"), Options{Checkout: checkoutOf(sources), Bar: lax}, "3 inputs", `".git/HEAD"`, "gavel submit --git")
 	says(t, r.Brief("app"), "3 inputs UNEXPLAINED")
-	passes(t, f.prove("app"), Options{})
+	passes(t, f.prove("app"), Options{Bar: lax})
 }
 
 // A build can branch on test -x, and the mode of a source was not compared.
@@ -135,9 +135,9 @@ func TestTheModeOfASourceIsCompared(t *testing.T) {
 		made := fmt.Sprint("app ", i)
 		f.Alone(once, task{In: c.in, Out: files{c.out: made}})
 		if c.fault == "" {
-			passes(t, f.prove(made), Options{Checkout: checkout})
+			passes(t, f.prove(made), Options{Checkout: checkout, Bar: lax})
 		} else {
-			fails(t, f.prove(made), Options{Checkout: checkout}, c.fault)
+			fails(t, f.prove(made), Options{Checkout: checkout, Bar: lax}, c.fault)
 		}
 	}
 }
@@ -160,20 +160,20 @@ func TestAForgedAnswerThreeStepsDownIsNamed(t *testing.T) {
 		b := buildOf(p, id)
 		record := prooftest.Transcript(b)
 		forger := nameOf(record, record.Build.Attempts[0].Worker)
-		fails(t, p, Options{}, `the input "a.o"`, "came only from step "+short(id), `by worker "`+forger, "refuted")
+		fails(t, p, Options{Bar: lax}, `the input "a.o"`, "came only from step "+short(id), `by worker "`+forger, "refuted")
 
 		// The prover cannot blame a worker for what it did not give.
 		b.Actions[0].Digest[0]++
-		if r := fails(t, p, Options{}, "does not show which worker"); strings.Contains(r.Failures[0], forger) {
+		if r := fails(t, p, Options{Bar: lax}, "does not show which worker"); strings.Contains(r.Failures[0], forger) {
 			t.Error(r.Failures)
 		}
 		b.Summary, b.Transcript, b.Manifest = nil, nil, nil
-		fails(t, p, Options{}, "does not show which worker")
+		fails(t, p, Options{Bar: lax}, "does not show which worker")
 
 		p = f.prove("A")
-		passes(t, p, Options{})
+		passes(t, p, Options{Bar: lax})
 		buildOf(p, id).Actions[0].Refuted = prooftest.Manifest(compileA.Out, 0).Bytes()
-		fails(t, p, Options{}, "the farm delivered that result")
+		fails(t, p, Options{Bar: lax}, "the farm delivered that result")
 	}
 }
 
@@ -199,8 +199,8 @@ func TestThePolicyHoldsForEveryStep(t *testing.T) {
 	weak := f.Shift(unsampled, false, compileA)
 	f.Alone(twice, link(files{"bazel-out/a.o": "A", "bazel-out/app.params": "-o", "external/cc/wrapper.sh": "exec"}))
 	p := f.prove("app")
-	says(t, passes(t, p, Options{}).Brief("app"), "genuine, but not built again, and from a farm that you have not named: app", "the weakest is "+short(weak)+"/0")
-	fails(t, p, Options{Strict: true, Cluster: &f.World.Cluster}, short(weak)+"/0", "not built again")
+	says(t, passes(t, p, Options{Bar: lax}).Brief("app"), "genuine, but not built again, and from a farm that you have not named, and ", "the weakest is "+short(weak)+"/0")
+	fails(t, p, Options{Cluster: &f.World.Cluster, Bar: strict}, short(weak)+"/0", "not built again")
 	const any = `"verdicts": ["agreed", "unsampled"], `
 	r := fails(t, p, f.under(any+`"min_validators": 2, "tool_inputs": ["*"]`), "step "+short(weak)+"/0", "min_validators")
 	if len(r.Violations) != 1 || r.Violations[0].Step != fmt.Sprintf("%x/0", weak) {
@@ -221,16 +221,16 @@ func TestAFreshStatusListWithdrawsAStep(t *testing.T) {
 	before := f.prove("app")
 	must(f.World.Challenge(withdrawn, audittest.FindsOther))
 	after := f.prove("app")
-	passes(t, before, Options{})
-	fails(t, before, Options{StatusLists: [][]byte{after.Status}}, `"a.o"`, "step "+short(withdrawn), `by worker "worker-`, "was withdrawn")
-	fails(t, after, Options{StatusLists: [][]byte{before.Status}}, "was withdrawn")
-	fails(t, before, Options{StatusLists: [][]byte{after.Status[1:]}}, "the status list that you gave")
+	passes(t, before, Options{Bar: lax})
+	fails(t, before, Options{StatusLists: [][]byte{after.Status}, Bar: lax}, `"a.o"`, "step "+short(withdrawn), `by worker "worker-`, "was withdrawn")
+	fails(t, after, Options{StatusLists: [][]byte{before.Status}, Bar: lax}, "was withdrawn")
+	fails(t, before, Options{StatusLists: [][]byte{after.Status[1:]}, Bar: lax}, "the status list that you gave")
 
 	// Another step with the same output explains the input.
 	again := compileA
 	again.Change = func(a *action.Action) { a.Silo = "again" }
 	f.Alone(once, again)
-	if r := passes(t, f.prove("app"), Options{}); len(r.Steps) != 2 {
+	if r := passes(t, f.prove("app"), Options{Bar: lax}); len(r.Steps) != 2 {
 		t.Errorf("%d steps", len(r.Steps))
 	}
 }
@@ -251,10 +251,10 @@ func TestALongerStatusListCannotHideAWithdrawal(t *testing.T) {
 		hiding.Alone(once, task{Out: files{"other": fmt.Sprint(i)}, In: files{"n": fmt.Sprint(i)}})
 	}
 	p := hiding.prove("app")
-	passes(t, p, Options{})
-	fails(t, p, Options{StatusLists: [][]byte{seen}}, "lacks some entries")
-	fails(t, early, Options{StatusLists: [][]byte{seen, p.Status}}, "lacks some entries")
-	fails(t, early, Options{StatusLists: [][]byte{p.Status, seen}}, "lacks some entries")
+	passes(t, p, Options{Bar: lax})
+	fails(t, p, Options{StatusLists: [][]byte{seen}, Bar: lax}, "lacks some entries")
+	fails(t, early, Options{StatusLists: [][]byte{seen, p.Status}, Bar: lax}, "lacks some entries")
+	fails(t, early, Options{StatusLists: [][]byte{p.Status, seen}, Bar: lax}, "lacks some entries")
 }
 
 func TestFailedAndFlakyStepsExplainNothing(t *testing.T) {
@@ -267,12 +267,12 @@ func TestFailedAndFlakyStepsExplainNothing(t *testing.T) {
 		"other":     {short(shift) + "/2", "its command failed: exited 1"},
 		"half":      {short(failed), "its command failed: exited 2"},
 	} {
-		fails(t, f.prove(input), Options{}, append(words, "the file came only from")...)
+		fails(t, f.prove(input), Options{Bar: lax}, append(words, "the file came only from")...)
 		f.Alone(once, task{In: files{"in": input}, Out: files{"out": "of " + input}})
-		fails(t, f.prove("of "+input), Options{}, append(words, `the input "in"`)...)
+		fails(t, f.prove("of "+input), Options{Bar: lax}, append(words, `the input "in"`)...)
 	}
 	// The flaky row spoils neither the verdict nor the validators of its neighbour.
-	if r := passes(t, f.prove("A"), f.under(`"min_validators": 2`)); !r.Confirmed() || r.Weakest.Confirmations != 2 {
+	if r := passes(t, f.prove("A"), f.under(`"min_validators": 2`)); r.Lacks != "" || r.Weakest.Confirmations != 2 {
 		t.Error(r.Brief("a.o"))
 	}
 }
@@ -281,12 +281,12 @@ func TestAnOldShiftIsShownWhole(t *testing.T) {
 	f := newFarm(t)
 	f.Shift(once, true, compileA, compileB)
 	p := f.prove("B")
-	passes(t, p, Options{})
+	passes(t, p, Options{Bar: lax})
 	whole := slices.Clone(p.Blobs)
 	p.Blobs = slices.DeleteFunc(p.Blobs, func(b []byte) bool { return bytes.Contains(b, []byte("bazel-out/a.o")) })
-	fails(t, p, Options{}, "too old")
+	fails(t, p, Options{Bar: lax}, "too old")
 	p.Blobs, p.Builds[0].Actions[0].Digest = whole, compileA.Action(f.Blobs).Digest.Sum()
-	fails(t, p, Options{}, "does not belong to the action")
+	fails(t, p, Options{Bar: lax}, "does not belong to the action")
 }
 
 // An ordinary command can read a list of rows, and lay out its outputs as a shift does. None of those rows has run.
@@ -302,7 +302,7 @@ func TestACommandThatLooksLikeAShiftHasNoRows(t *testing.T) {
 	p := f.All()
 	p.Builds[0].Actions = []lineage.Action{{Row: 0, Digest: innocent.Digest.Sum()}}
 	p.File = sum("evil")
-	o := Options{Checkout: checkoutOf(sources), Strict: true}
+	o := Options{Checkout: checkoutOf(sources), Bar: strict}
 	fails(t, p, o, "its build is not a shift")
 	fails(t, Narrow(p, p.File), o, "this proof lacks it")
 }
@@ -315,7 +315,7 @@ func TestAShiftIsNoStep(t *testing.T) {
 		p := f.All()
 		b := &p.Builds[0]
 		b.Actions = []lineage.Action{{Row: lineage.Alone, Digest: prooftest.Transcript(b).Build.Terms.ActionDigest}}
-		fails(t, Narrow(p, sum(file)), Options{Strict: true}, "must name one of its rows")
+		fails(t, Narrow(p, sum(file)), Options{Bar: strict}, "must name one of its rows")
 	}
 }
 
@@ -353,13 +353,13 @@ func TestAChangedOrNeedlessRecordFails(t *testing.T) {
 	} {
 		p := must(lineage.Decode(good))
 		change(p, buildOf(p, shift))
-		fails(t, p, Options{}, want)
+		fails(t, p, Options{Bar: lax}, want)
 	}
 
 	// The checksum catches every changed byte. Whoever mends it still cannot change what was signed.
 	for i := range good {
 		good[i] ^= 1
-		if r := File(good, sum("app"), Options{}); r.Verified() {
+		if r := File(good, sum("app"), Options{Bar: lax}); r.Verified() {
 			t.Fatalf("byte %d of the file does not matter", i)
 		}
 		good[i] ^= 1
@@ -371,13 +371,13 @@ func TestAChangedOrNeedlessRecordFails(t *testing.T) {
 	for n, record := range append([][]byte{p.Genesis, p.Status[:100], payload, b.Transcript, b.Manifest, b.Ends}, p.Blobs...) {
 		for i := 0; i < len(record); i += 1 + len(record)/7 {
 			record[i] ^= 1
-			if Proof(p, p.File, Options{}).Verified() {
+			if Proof(p, p.File, Options{Bar: lax}).Verified() {
 				t.Errorf("byte %d of record %d does not matter: %q", i, n, record[max(0, i-30):i+1])
 			}
 			record[i] ^= 1
 		}
 	}
-	passes(t, p, Options{})
+	passes(t, p, Options{Bar: lax})
 }
 
 func TestPackagesAndStepsWithoutInputsAreNamed(t *testing.T) {
@@ -392,7 +392,7 @@ func TestPackagesAndStepsWithoutInputsAreNamed(t *testing.T) {
 		},
 	})
 	p := f.prove("app")
-	r := passes(t, p, Options{Checkout: checkoutOf(sources)})
+	r := passes(t, p, Options{Checkout: checkoutOf(sources), Bar: lax})
 	says(t, r.Brief("app"), "1 source file of commit", "1 package", "1 input of the build tool", "without inputs: "+short(made))
 	if text := r.Brief("a\nb") + r.String(); strings.Contains(text, "\x1b") || strings.Contains(text, "a\nb") {
 		t.Errorf("control characters in %q", text)
@@ -419,12 +419,12 @@ func TestTheProvenanceNamesTheJob(t *testing.T) {
 	o.Checkout = checkoutOf(sources)
 	says(t, passes(t, p, o).Brief("a.o"), "taken from the cache by", "team/app", "(only the cluster's signature says so, not the log")
 	p.Commit = strings.Repeat("2", 40)
-	says(t, passes(t, p, Options{}).Brief("a.o"), "ANOTHER commit")
+	says(t, passes(t, p, Options{Bar: lax}).Brief("a.o"), "ANOTHER commit")
 	sign(lineage.Step{Build: last.Build, Row: 1})
-	fails(t, p, Options{}, "which did not make the file")
+	fails(t, p, Options{Bar: lax}, "which did not make the file")
 	job.Cached = false
 	sign(last)
-	fails(t, p, Options{}, "and the log name different CI jobs")
+	fails(t, p, Options{Bar: lax}, "and the log name different CI jobs")
 }
 
 func TestTheReportCountsEquallyWeakSteps(t *testing.T) {

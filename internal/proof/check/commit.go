@@ -104,7 +104,7 @@ func (q *inquiry) refuseGit(files []*input) {
 	} else if small {
 		why = "The build had tags, commits or staged changes that the clone lacks. If your clone is not complete, run git fetch --tags, with --unshallow if it is shallow"
 	}
-	q.report.fail("the inputs include files in .git that do not match the clone: %s, such as %s of step %s. %s",
+	q.report.Fail("the inputs include files in .git that do not match the clone: %s, such as %s of step %s. %s",
 		plural.Count(len(files), "input"), quoted(first.path), first.by.name(), why)
 }
 
@@ -115,11 +115,11 @@ func (q *inquiry) checkCommit(file *content, steps []*step) {
 	if q.Checkout == nil {
 		steps = []*step{file.needs[0].step} // check only the last step: the others may come from other repositories
 	} else if r.Commit, r.Compared = cmp.Or(r.Commit, q.Checkout.Commit), true; r.Commit != q.Checkout.Commit {
-		r.fail("the checkout has commit %s, but the proof is for commit %s: check out the proof's commit", q.Checkout.Commit, r.Commit)
+		r.Fail("the checkout has commit %s, but the proof is for commit %s: check out the proof's commit", q.Checkout.Commit, r.Commit)
 	}
 	for _, s := range steps {
 		if signed := s.commit(); signed != "" && signed != r.Commit {
-			r.fail("the farm's signed record says that step %s was built from commit %s, and not from commit %s", s.name(), signed, r.Commit)
+			r.Fail("the farm's signed record says that step %s was built from commit %s, and not from commit %s", s.name(), signed, r.Commit)
 		}
 	}
 }
@@ -169,17 +169,17 @@ func (q *inquiry) checkComplete(s *step) {
 		g := c.givenTo(t, t.prefix)
 		why = c.unlikeJobs(g)
 		if submodule := c.unseenSubmodule(g); submodule != "" {
-			r.addStrictFailure("a submodule is not checked out", fmt.Sprintf("the job of step %s may read the submodule %s, whose files the clone lacks: run git submodule update --init --recursive", s.name(), quoted(submodule)))
+			r.addDoubt("a submodule is not checked out", fmt.Sprintf("the job of step %s may read the submodule %s, whose files the clone lacks: run git submodule update --init --recursive", s.name(), quoted(submodule)))
 		}
 		selects = slices.ContainsFunc(c.jobsIn(g), func(j *commitJob) bool { return j.inputs != nil })
 	}
 	lacking := c.missingFromUpload(t)
 	switch {
 	case len(lacking) > 0 && !selects:
-		r.fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. The step was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
+		r.Fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. The step was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
 			s.name(), plural.Count(len(lacking), "file"), c.Commit, joinFirstFew(lacking, ", "), ignoreName)
 	case why != "":
-		r.fail("step %s %s. It was built from another commit than %.12s, or with uncommitted changes: run the job again", s.name(), why, c.Commit)
+		r.Fail("step %s %s. It was built from another commit than %.12s, or with uncommitted changes: run the job again", s.name(), why, c.Commit)
 	}
 }
 
@@ -190,7 +190,7 @@ func (q *inquiry) checkJobsRead(steps []*step) {
 			continue
 		}
 		if file := q.Checkout.unreadJobsAbove(s.tree.prefix); file != "" {
-			q.report.addStrictFailure("the commit's jobs cannot be read", fmt.Sprintf("this gavel cannot read %s of the commit, so it does not know which jobs and files step %s needs. A newer gavel may read it", quoted(file), s.name()))
+			q.report.addDoubt("the commit's jobs cannot be read", fmt.Sprintf("this gavel cannot read %s of the commit, so it does not know which jobs and files step %s needs. A newer gavel may read it", quoted(file), s.name()))
 			return
 		}
 	}

@@ -41,7 +41,7 @@ func TestAWholeUploadLacksNoFileOfTheCommit(t *testing.T) {
 		for _, lacking := range []string{"", "b.c", "lib/c.h", "lib/keep.md"} {
 			made := "app" + top + lacking
 			f.Alone(once, task{In: with(uploaded, nil, lacking), Out: files{"app": made}, Change: func(a *action.Action) { a.Silo = made }})
-			o := (Options{Checkout: checkout})
+			o := (Options{Checkout: checkout, Bar: lax})
 			if lacking != "" {
 				fails(t, f.prove(made), o, "had a whole directory", `"`+top+lacking+`"`)
 			} else if r := passes(t, f.prove(made), o); !slices.Contains(r.LeftOut, top+"docs/a") || slices.Contains(r.LeftOut, top+"a.c") {
@@ -52,11 +52,11 @@ func TestAWholeUploadLacksNoFileOfTheCommit(t *testing.T) {
 
 	// A step may take only what it needs. The report says what no step had.
 	f.Alone(once, task{In: files{"a.c": sources["a.c"]}, Out: files{"app": "part"}})
-	says(t, passes(t, f.prove("part"), Options{Checkout: checkoutOf(sources)}).Brief("app"), "2 files of the commit left out, such as b.c")
+	says(t, passes(t, f.prove("part"), Options{Checkout: checkoutOf(sources), Bar: lax}).Brief("app"), "2 files of the commit left out, such as b.c")
 
 	// Neither did a step have a file that another step replaced.
 	f.Alone(once, task{In: with(sources, files{"b.c": "part"}), Out: files{"app": "replaced"}})
-	says(t, passes(t, f.prove("replaced"), Options{Checkout: checkoutOf(sources)}).Brief("app"), "1 file of the commit left out, such as b.c")
+	says(t, passes(t, f.prove("replaced"), Options{Checkout: checkoutOf(sources), Bar: lax}).Brief("app"), "1 file of the commit left out, such as b.c")
 }
 
 func TestASignedCommitCountsAgainstTheProofsClaim(t *testing.T) {
@@ -67,11 +67,11 @@ func TestASignedCommitCountsAgainstTheProofsClaim(t *testing.T) {
 	f.Alone(once, task{In: sources, Out: files{"lib": "old"}, Change: of(other)})
 	f.Alone(once, task{In: files{"lib": "old"}, Out: files{"app": "app"}})
 	f.Alone(once, task{In: with(sources, nil, "b.c"), Out: files{"app": "short"}, Change: of(commit)})
-	o := Options{Checkout: checkoutOf(sources)}
+	o := Options{Checkout: checkoutOf(sources), Bar: lax}
 	p := f.prove("old")
 	p.Commit = commit
 	fails(t, p, o, "was built from commit "+other)
-	fails(t, p, Options{}, "was built from commit "+other)
+	fails(t, p, Options{Bar: lax}, "was built from commit "+other)
 	fails(t, f.prove("app"), o, "was built from commit "+other)
 	fails(t, f.prove("short"), o, `"b.c"`)
 }
@@ -84,10 +84,10 @@ func TestTheReportShowsWhoChoseWhichCommand(t *testing.T) {
 		}})
 	}
 	p := f.prove("short")
-	r := passes(t, p, Options{})
+	r := passes(t, p, Options{Bar: lax})
 	says(t, r.Brief("app"), "the account "+requester(p)+" chose", "\ncommand: cd lib && EXTRA=\"a\\nb\" sh build.sh\n")
 	says(t, string(must(json.Marshal(r))), `"environment":["EXTRA=a\nb"]`, `"directory":"lib"`, `"account_id":"`+r.Steps[0].AccountID[:12])
-	r = passes(t, f.prove("long"), Options{})
+	r = passes(t, f.prove("long"), Options{Bar: lax})
 	says(t, r.Brief("app"), "(2 words and 1 variable); -v shows it")
 	says(t, r.String(), "EXTRA=", long)
 }
@@ -96,12 +96,12 @@ func TestStrictNeedsAFarmThatTheReaderNames(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(once, compileA)
 	p := f.prove("A")
-	passes(t, p, Options{})
-	fails(t, p, Options{Strict: true}, "anybody can start a farm")
-	fails(t, p, Options{Strict: true, Trust: dossier.Trust{Known: []build.ID{{1}}}}, "anybody can start a farm")
-	passes(t, p, Options{Strict: true, Trust: dossier.Trust{Known: []build.ID{{1}, f.World.Cluster}}})
+	passes(t, p, Options{Bar: lax})
+	fails(t, p, Options{Bar: strict}, "anybody can start a farm")
+	fails(t, p, Options{Trust: dossier.Trust{Known: []build.ID{{1}}}, Bar: strict}, "anybody can start a farm")
+	passes(t, p, Options{Trust: dossier.Trust{Known: []build.ID{{1}, f.World.Cluster}}, Bar: strict})
 	o := f.under(fmt.Sprintf(`"clusters": ["%x"]`, sum(string(f.World.ClusterKey.PKIX))))
-	o.Cluster, o.Strict = nil, true
+	o.Cluster, o.Bar = nil, strict
 	passes(t, p, o)
 }
 
@@ -111,9 +111,9 @@ func TestAPolicyPinsAnyLeafByTheLineThatTheReportPrints(t *testing.T) {
 		path           string
 		passes, strict bool // without a pin
 	}{
-		{"external/lib/check.c", true, false},
-		{"external/local_config_cc_too/check.c", true, false},
-		{"bazel-out/bin/external/lib/_virtual_includes/lib/check.h", true, false},
+		{"external/lib/check.c", true, true},
+		{"external/local_config_cc_too/check.c", true, true},
+		{"bazel-out/bin/external/lib/_virtual_includes/lib/check.h", true, true},
 		{"external/bazel_tools/test.sh", true, true},
 		{"external/rules_cc++cc_configure_extension+local_config_cc/wrapper.sh", true, true},
 		{"bazel-out/bin/external/lib/lib.a-2.params", true, true},
@@ -121,11 +121,11 @@ func TestAPolicyPinsAnyLeafByTheLineThatTheReportPrints(t *testing.T) {
 		{"stray \"file\"", false, false},
 	} {
 		f.Alone(once, task{In: files{"a.c": sources["a.c"], c.path: "leaf"}, Out: files{"bazel-out/app": c.path}})
-		p, o := f.prove(c.path), Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster}
-		if r := Proof(p, p.File, o); r.Verified() != c.passes || r.Confirmed() != c.strict || (r.Headline() == "verified") != c.strict {
+		p, o := f.prove(c.path), Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster, Bar: lax}
+		if r := Proof(p, p.File, o); r.Verified() != c.passes || strings.HasPrefix(r.Headline(), "verified") != c.strict {
 			t.Errorf("%s: %s", c.path, r.Brief("app"))
 		}
-		o.Strict = true
+		o.Bar = strict
 		if c.strict {
 			passes(t, p, o)
 			continue
@@ -165,7 +165,7 @@ func TestAFetchedFileCountsIfTheCommitNamesIt(t *testing.T) {
 			a.WorkDir, a.DependencyRoot = attest.SourceDir, a.InputRoot
 			a.Dependencies = []attest.Dependency{{URL: "pkg:generic/data", Digest: attest.Digest{SHA256: sum(c.content), SizeBytes: int64(len(c.content))}}}
 		}})
-		o := (Options{Checkout: checkout})
+		o := (Options{Checkout: checkout, Bar: lax})
 		if c.fault == "" {
 			says(t, passes(t, f.prove(made), o).Brief("app"), "2 source files of commit", "1 package")
 		} else {

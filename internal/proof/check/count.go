@@ -5,10 +5,18 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/failure"
+	"gavel/internal/proof/headline"
 )
 
-// TooFew reports whether the evidence is genuine, and the check failed only because steps have fewer validators than the reader demands.
-func (r *Report) TooFew() bool { return !r.Verified() && r.shortSteps == len(r.Failures) }
+// Rebuildable reports whether new runs of the file's steps can count for the reader. They cannot if something is wrong,
+// if the farm is not named, or if it is a trial farm that counts as one machine.
+func (r *Report) Rebuildable() bool {
+	return r.Genuine() && !slices.ContainsFunc(r.Failures, func(f string) bool {
+		brief := failure.BriefOf(r, f)
+		return brief == headline.Unnamed || brief == headline.Trial
+	})
+}
 
 // Counted returns the report's line that says how many machines vouch for the file's weakest step. The report must have
 // at least one step.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/prooftest"
 )
@@ -11,17 +12,17 @@ import (
 func TestTheWeakestStepMustMeetTheDemand(t *testing.T) {
 	f, shift := program(t, once)
 	p := f.prove("app")
-	o := Options{Cluster: &f.World.Cluster, Validators: 1}
+	o := Options{Cluster: &f.World.Cluster, Bar: bar.Bar{Lax: true, Validators: 1}}
 	r := passes(t, p, o)
 	if text := r.Brief("app") + r.String(); r.Count.Machines != 2 || strings.Contains(text, "chance") {
 		t.Errorf("the count is %v in\n%s", r.Count, text)
 	}
-	o.Validators = 2
+	o.Bar.Validators = 2
 	r = Proof(p, p.File, o)
-	if !r.TooFew() || len(r.Failures) != 2 {
+	if r.Verdict() != bar.Unconfirmed || len(r.Failures) != 2 {
 		t.Fatalf("want both compiler steps to fail:\n%s", r.Brief("app"))
 	}
-	says(t, r.Failures[0], short(shift), "it has 2 machines of 1 operator", "gavel confirm FILE --validators 2")
+	says(t, r.Failures[0], short(shift), "it has 2 machines of 1 operator", "gavel confirm FILE")
 }
 
 // A revoked key lowered only a release's count.
@@ -31,12 +32,12 @@ func TestARevokedKeyDoesNotCount(t *testing.T) {
 	p := f.prove("app")
 	validator := prooftest.Transcript(&p.Builds[0]).Build.Attempts[1].Worker
 	must(0, f.World.Revoke(f.World.Worker(validator)))
-	o := Options{Cluster: &f.World.Cluster, Strict: true, Validators: 2}
+	o := Options{Cluster: &f.World.Cluster}
 	passes(t, p, o) // the proof's own status list is older
 	o.StatusLists = [][]byte{f.All().Status}
 	fails(t, p, o, "not counting 1 revoked key")
-	o.Validators = 0
-	says(t, passes(t, p, o).Brief("app"), "count: 2 machines of 1 operator (all on one host; not counting 1 revoked key)")
+	o.Bar.Validators = 1
+	says(t, passes(t, p, o).Brief("app"), "count: 2 machines of 1 operator (not counting 1 revoked key)")
 }
 
 func TestAnOutvotedWorkerIsNamedAndNotCounted(t *testing.T) {
@@ -47,12 +48,12 @@ func TestAnOutvotedWorkerIsNamedAndNotCounted(t *testing.T) {
 	p := f.prove("app")
 	record := prooftest.Transcript(&p.Builds[0])
 	forger := nameOf(record, record.Build.Attempts[0].Worker)
-	r := passes(t, p, Options{Cluster: &f.World.Cluster})
+	r := passes(t, p, Options{Cluster: &f.World.Cluster, Bar: lax})
 	says(t, r.Brief("app"), "dissent: "+forger+" got another result")
 	if r.Count.Machines != len(record.Build.Agreeing()) {
 		t.Errorf("the count is %v, but %d workers agree", r.Count, len(record.Build.Agreeing()))
 	}
-	for _, checked := range must(Steps(p, Options{})) {
+	for _, checked := range must(Steps(p, Options{Bar: lax})) {
 		if len(checked.Outvoted) != 1 || checked.Outvoted[0] != forger {
 			t.Errorf("the gate would name %q, want %s", checked.Outvoted, forger)
 		}

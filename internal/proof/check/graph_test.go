@@ -196,7 +196,10 @@ func TestTheClassesOfLeaves(t *testing.T) {
 		{"linked/h.h", "a", classDiffers, classUncompared},
 		{"loop/x", "a", classUnexplained, classUncompared},
 		{"__init__.py", "", classUnmade, classEmpty},
-		{bin + "app.runfiles/ws/pkg/__init__.py", "", classPythonMark, classPythonMark},
+		{bin + "app.runfiles/ws/pkg/__init__.py", "", classRunfilesMark, classRunfilesMark},
+		{bin + "app.runfiles/_main/.runfile", "", classRunfilesMark, classRunfilesMark},
+		{bin + "app.runfiles/_main/pkg/.runfile", "", classUnmade, classEmpty},
+		{bin + "app.runfiles/_main/.runfile", "code", classRunfile, classRunfile},
 		{bin + "app.runfiles/ws/pkg/banned.txt", "", classUnmade, classEmpty},
 		{bin + "app.runfiles/ws/empty", "", classSource, classEmpty},
 		{bin + "banned.txt", "", classUnmade, classEmpty},
@@ -239,19 +242,19 @@ func TestAGraphBeyondTheLimitsIsRefused(t *testing.T) {
 	k := task{In: files{strings.Repeat("d/", lineage.MaxDepth+1) + "f": "f"}, Out: files{"o": "o"}}
 	f := newFarm(t)
 	f.Alone(once, k)
-	fails(t, f.prove("o"), Options{}, "exceed one of the limits")
+	fails(t, f.prove("o"), Options{Bar: lax}, "exceed one of the limits")
 }
 
 func TestStepsAreJudgedAsInTheProofOfAFile(t *testing.T) {
 	f, shift := program(t, unsampled)
-	p, o := f.All(), Options{Cluster: &f.World.Cluster}
+	p, o := f.All(), Options{Cluster: &f.World.Cluster, Bar: lax}
 	checked := must(Steps(p, o))
 	for _, s := range passes(t, f.prove("app"), o).Steps {
 		if !reflect.DeepEqual(checked[s.Step].Assurance, s.Assurance) {
 			t.Errorf("step %s is %+v, and in the proof %+v", s.ID, checked[s.Step], s.Assurance)
 		}
 	}
-	if _, err := Steps(p, Options{Cluster: &build.ID{1}}); err == nil {
+	if _, err := Steps(p, Options{Cluster: &build.ID{1}, Bar: lax}); err == nil {
 		t.Error("the steps of another farm pass")
 	}
 	buildOf(p, shift).Actions[0].Digest[0]++

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/judge"
 )
 
@@ -39,7 +40,7 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		listed[named{leaf, in.class}] = true
 		list := &r.Unexplained
 		switch exempt := q.exemption(in); {
-		case in.class == classEmpty, exempt == judge.PythonMark:
+		case in.class == classEmpty, exempt == judge.RunfilesMark:
 			list = &r.Empty
 		case exempt == judge.Source, exempt == judge.Uncompared:
 			list = &r.Sources
@@ -50,18 +51,15 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 			list = &r.Git
 		case exempt == judge.Tool:
 			list = &r.ToolInputs
-			if !q.pinned(in) && !q.answered && q.Checkout != nil && in.fromExternalRepository() {
-				r.addStrictFailure("an input is not explained", fmt.Sprintf("the input %s of step %s is from another repository, and neither a step nor the commit explains it. %s", quoted(in.path), in.by.name(), in.pinHint()))
-			}
 		case exempt == judge.Pinned:
 			list = &r.Pinned
 		case in.class == classRunfile, in.class == classUnmade, q.AllowUnexplained && (in.class == classUnexplained || in.class == classCircular),
 			q.lenient && in.class == classFaulty && !in.made.contradicted():
-			r.addStrictFailure("an input is not explained", fmt.Sprintf("the input %s of step %s %s", quoted(in.path), in.by.name(), q.describeFault(in)))
+			r.addDoubt(headline.Unexplained, fmt.Sprintf("the input %s of step %s %s", quoted(in.path), in.by.name(), q.describeFault(in)))
 		case in.class == classUnexplained && !in.tree.bazel && inGit(in.path):
 			history = append(history, in)
 		default:
-			r.fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.describeFault(in))
+			r.Fail("the input %s of step %s %s", quoted(in.path), in.by.name(), q.describeFault(in))
 			if in.class == classFaulty {
 				r.countFailed(in.made)
 			}
@@ -82,8 +80,8 @@ func (q *inquiry) exemption(in *input) *judge.Exemption {
 		return judge.Package
 	case classGit:
 		return judge.Git
-	case classPythonMark:
-		return judge.PythonMark
+	case classRunfilesMark:
+		return judge.RunfilesMark
 	case classDirectory:
 		return judge.Directory
 	case classTool:

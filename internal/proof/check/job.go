@@ -24,17 +24,17 @@ func (q *inquiry) checkProvenance(file *content) {
 	}
 	claims, err := provenance.Check(q.proof.Provenance, q.proof.File, q.Trust.Genesis, q.farm.Status.Events)
 	if err != nil {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 		return
 	}
 	named := func(n *node) bool { return n.step.Step == claims.Step && n.step.action.Digest == claims.Action }
 	if !slices.ContainsFunc(file.needs, named) {
-		q.report.fail("the file's provenance names step %s, which did not make the file in this proof", provenance.Name(claims.Step))
+		q.report.Fail("the file's provenance names step %s, which did not make the file in this proof", provenance.Name(claims.Step))
 		return
 	}
 	logged, err := claims.Logged(&q.builds[claims.Step.Build].Transcript.Build)
 	if err != nil {
-		q.report.fail("%v", err)
+		q.report.Fail("%v", err)
 	} else if claims.Job != nil {
 		q.report.Job = &Job{Run: claims.Job, Cached: claims.Cached, Logged: logged}
 	}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/judge"
+	"gavel/verify/dossier"
 	"gavel/verify/policy"
 )
 
@@ -13,7 +15,7 @@ import (
 func (q *inquiry) judge(steps []*step, inputs []*input) {
 	rulings := make([]judge.Ruling, len(steps))
 	for i, s := range steps {
-		demands := judge.Demands{Validators: q.Validators, Policy: q.Policy}
+		demands := judge.Demands{Bar: q.Bar, Policy: q.Policy}
 		if s.Build == q.policyApplied {
 			demands.Policy = nil
 		}
@@ -22,16 +24,10 @@ func (q *inquiry) judge(steps []*step, inputs []*input) {
 	if q.Policy != nil {
 		q.reportViolations(steps, rulings, inputs)
 	}
-	if r := q.report; q.proof.Release != nil && r.Release == nil {
-		r.InRelease = true
-		if !r.Farm.Named { // without a named farm, anybody could have made this proof, for any repository
-			r.addStrictFailure("not checked as a release", "nothing outside the proof confirms which farm and which commands made the file")
-		}
+	q.report.InRelease = q.proof.Release != nil && q.report.Release == nil
+	if q.Bar.Counts() {
+		q.holdToBar(steps, rulings)
 	}
-	if q.Strict {
-		q.demandStrict()
-	}
-	q.reportTooFew(steps, rulings)
 	q.listNotProven()
 }
 
@@ -52,11 +48,11 @@ func (q *inquiry) policyEvidence(s *step) *policy.Evidence {
 func (q *inquiry) reportViolations(steps []*step, rulings []judge.Ruling, inputs []*input) {
 	r, p := q.report, q.Policy
 	if !q.Trust.Pinned && !p.NamesFarm() {
-		r.fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
+		r.Fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
 	}
 	breaks := func(s *step, v policy.Violation) {
 		r.Violations = append(r.Violations, Violation{Violation: v, Step: s.id()})
-		r.fail("step %s breaks the policy's %s", s.name(), v)
+		r.Fail("step %s breaks the policy's %s", s.name(), v)
 	}
 	for i, s := range steps {
 		for _, v := range rulings[i].Violations {
@@ -76,39 +72,28 @@ func (q *inquiry) reportViolations(steps []*step, rulings []judge.Ruling, inputs
 	}
 }
 
-// demandStrict applies --strict. The reader must name the farm, because anybody can start a farm that signs anything.
-func (q *inquiry) demandStrict() {
+// holdToBar adds a failure for each demand of the reader's bar that the evidence does not meet.
+func (q *inquiry) holdToBar(steps []*step, rulings []judge.Ruling) {
 	r := q.report
-	if r.Lacks != "" {
-		r.fail("--strict: %s", r.Lacks)
-	}
-	for _, lacks := range r.alsoLacks {
-		r.fail("--strict: %s", lacks)
-	}
 	if !r.Farm.Named && q.Policy == nil { // with a policy, q.reportViolations reports this failure
-		r.fail("--strict: %v", q.Trust.NotNamed())
+		r.fallShort(headline.Unnamed, q.Trust.NotNamed().Error())
 	}
-}
-
-// reportTooFew adds a failure for each step that has fewer validators than --validators demands. An input of unknown
-// origin fails too, because no machine vouches for it.
-func (q *inquiry) reportTooFew(steps []*step, rulings []judge.Ruling) {
-	r := q.report
-	if q.Validators == 0 {
-		return
-	}
-	r.countsUncompared = !r.Compared && len(r.Sources)+len(r.Empty) > 0
-	cure := fmt.Sprintf("To build such steps again, run gavel confirm FILE --validators %d", q.Validators)
-	if r.byRecipe() {
-		cure = fmt.Sprintf("Its maintainer can ask for more with validators = %d in the job", q.Validators)
-	}
-	for i, s := range steps {
-		if err := rulings[i].TooFew; err != nil {
-			r.fail("step %s: %v. %s", s.name(), err, cure)
-			r.shortSteps++
+	for _, d := range r.doubts {
+		if !q.Bar.Lax || d.brief == headline.Unexplained { // no machine vouches for such an input
+			r.fallShort(d.brief, d.sentence)
 		}
 	}
-	if len(r.Unexplained) > 0 && r.Verified() {
-		r.fail("--validators: no machine vouches for the input %s, because no step made it", quoted(r.Unexplained[0].Path))
+	cure := "To build such steps again, run " + q.Bar.ConfirmCommand()
+	if r.byRecipe() {
+		cure = "To check the release without its farm, run gavel rebuild"
+	}
+	for i, s := range steps {
+		switch ruling := rulings[i]; {
+		case ruling.TooFew == nil:
+		case r.Farm.Simulated && s.assurance.Count.Shared > 0:
+			r.fallShort(headline.Trial, dossier.ErrTrial.Error())
+		case ruling.Unconfirmed == nil || q.Bar.Lax: // otherwise r.doubts names the weakest of such steps
+			r.fallShort(headline.TooFew, fmt.Sprintf("step %s: %v. %s", s.name(), ruling.TooFew, cure))
+		}
 	}
 }

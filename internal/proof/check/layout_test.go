@@ -49,21 +49,21 @@ func TestTheSiblingLayoutIsReadAsTheUsualOne(t *testing.T) {
 	}
 }
 
-func TestOtherRepositoriesOfTheSiblingLayoutNeedAPin(t *testing.T) {
+func TestOtherRepositoriesOfTheSiblingLayoutAreTrustedUnlessAPolicyDemandsMore(t *testing.T) {
 	const virtual = "bazel-out/zlib/k8-fastbuild/bin/_virtual_includes/z/y.h"
 	f := newFarm(t)
 	f.Alone(once, sibling(link(files{"a.c": sources["a.c"], "external/zlib/z.h": "z", virtual: "y", "external/bazel_tools/tools/t.sh": "t"}), true))
 	p := f.prove("app")
 	under := func(inputs string) Options {
 		o := f.under(`"tool_inputs": [` + inputs + `]`)
-		o.Checkout, o.Strict = checkoutOf(sources), true
+		o.Checkout, o.Bar = checkoutOf(sources), strict
 		return o
 	}
-	says(t, passes(t, p, Options{Checkout: checkoutOf(sources)}).Brief("app"), "genuine, but an input is not explained", "1 source file of commit")
+	says(t, passes(t, p, Options{Cluster: &f.World.Cluster, Checkout: checkoutOf(sources), Bar: strict}).Brief("app"), "3 inputs of the build tool, trusted by path", "1 source file of commit")
 	z, y, tools := fmt.Sprintf(`"external/zlib/z.h sha256:%x"`, sum("z")), fmt.Sprintf(`"sha256:%x"`, sum("y")), `"external/bazel_tools/*"`
 	passes(t, p, under(z+","+y+","+tools))
-	fails(t, p, under(`"external/*",`+y), "--strict", z)
-	fails(t, p, under(`"*",`+z), "--strict", virtual)
+	fails(t, p, under(y+","+tools), "tool_inputs", z)
+	fails(t, p, under(z+","+tools), "tool_inputs", virtual)
 	fails(t, p, under(z+","+y), "tool_inputs", "external/bazel_tools/tools/t.sh")
 }
 

@@ -15,18 +15,18 @@ import (
 type class uint8
 
 const (
-	classMade       class = iota // the output of a step
-	classSource                  // a file of the commit
-	classRewritten               // a file of the commit after Git's conversion (CRLF or LFS)
-	classPackage                 // a package from a lock file, or a download that the commit's gavel.toml lists
-	classGit                     // a file of gavel's minimal .git that matches the clone
-	classEmpty                   // an empty file of the build tool, or one that may be a source
-	classPythonMark              // an empty __init__.py that Bazel has written
-	classDirectory               // an empty directory
-	classUncompared              // possibly a source, but there is no checkout to compare with
-	classTool                    // a file that the build tool wrote, or fetched from a repository
-	classRunfile                 // a runfile that equals no source and no step's output; it fails --strict
-	classUnmade                  // an empty file, a link or a needed output that neither the commit nor a step explains; it fails --strict
+	classMade         class = iota // the output of a step
+	classSource                    // a file of the commit
+	classRewritten                 // a file of the commit after Git's conversion (CRLF or LFS)
+	classPackage                   // a package from a lock file, or a download that the commit's gavel.toml lists
+	classGit                       // a file of gavel's minimal .git that matches the clone
+	classEmpty                     // an empty file of the build tool, or one that may be a source
+	classRunfilesMark              // an empty __init__.py or .runfile that Bazel has written
+	classDirectory                 // an empty directory
+	classUncompared                // possibly a source, but there is no checkout to compare with
+	classTool                      // a file that the build tool wrote, or fetched from a repository
+	classRunfile                   // a runfile that equals no source and no step's output; a strict check refuses it
+	classUnmade                    // an empty file, a link or a needed output that neither the commit nor a step explains; a strict check refuses it
 	// The remaining classes are failures.
 	classDiffers // the commit has a different file at the input's path
 	classUnexplained
@@ -124,8 +124,8 @@ func (in *input) classifyAsLeaf(checkout *Checkout) class {
 		return classDirectory
 	case compared != classUnexplained:
 		return compared
-	case judge.IsPythonMark(in.path, in.sum) && generated(in.path):
-		return classPythonMark
+	case judge.IsRunfilesMark(in.path, in.sum) && generated(in.path):
+		return classRunfilesMark
 	case empty && (checkout == nil || in.fromTool(true)):
 		return classEmpty
 	case checkout != nil && in.tree.beside && in.tree.packages[in.sum] && checkout.listsDownload(in.sum):
@@ -232,18 +232,6 @@ func (in *input) linksEmptySource(checkout *Checkout) bool {
 
 // bazelsOwn are the repositories that come with Bazel, or that Bazel generates to describe the machine.
 var bazelsOwn = []string{"bazel_tools", "local_config_cc", "local_config_platform", "local_config_sh", "local_config_xcode", "local_jdk"}
-
-// fromExternalRepository reports whether an input is, or links to, a file of an external Bazel repository that is not in bazelsOwn.
-func (in *input) fromExternalRepository() bool {
-	name, ok := repositoryOf(in.path)
-	if generated(in.path) && (in.target != "" || !strings.Contains(in.path, "/_virtual_includes/") && !strings.Contains(in.path, runfilesDir)) {
-		return false
-	}
-	if at := strings.LastIndexAny(name, "~+"); at >= 0 && (strings.HasPrefix(name, "bazel_tools") || strings.HasPrefix(name, "rules_")) {
-		name = name[at+1:] // strip a module extension's prefix, as in rules_cc++cc_configure_extension+local_config_cc
-	}
-	return ok && in.sum != lineage.EmptySum && !slices.Contains(bazelsOwn, name)
-}
 
 // repositoryOf returns the name of the external Bazel repository that a path belongs to, if any.
 func repositoryOf(path string) (name string, ok bool) {

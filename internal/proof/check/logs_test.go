@@ -18,7 +18,7 @@ func TestAStepThatReadsADeclaredLogFails(t *testing.T) {
 			f := newFarm(t)
 			f.Alone(twice, configure)
 			f.Alone(twice, link(files{lib: "L", input: text}))
-			for _, o := range []Options{{}, {Checkout: checkoutOf(sources)}} {
+			for _, o := range []Options{{Bar: lax}, {Checkout: checkoutOf(sources), Bar: lax}} {
 				fails(t, f.prove("app"), o, "build.log", "it is a declared log")
 			}
 		}
@@ -26,5 +26,5 @@ func TestAStepThatReadsADeclaredLogFails(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(twice, configure)
 	f.Alone(twice, link(files{lib: "L"}))
-	passes(t, f.prove("app"), Options{Checkout: checkoutOf(sources)})
+	passes(t, f.prove("app"), Options{Checkout: checkoutOf(sources), Bar: lax})
 }

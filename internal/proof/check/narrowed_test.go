@@ -16,7 +16,7 @@ func TestANarrowedDrawFailsEveryStrictCheck(t *testing.T) {
 	f := newFarm(t)
 	f.World = must(audittest.NewNarrowed())
 	id := f.Alone(audittest.Script{Validators: 2, Priced: true}, link(sources))
-	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster}
+	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Bar: lax}
 	says(t, passes(t, p, o).Brief("app"), "genuine, but checked after a narrowed draw among 6 of 24 parties")
 
 	step := must(Steps(p, o))[lineage.Step{Build: id, Row: lineage.Alone}]
@@ -24,7 +24,7 @@ func TestANarrowedDrawFailsEveryStrictCheck(t *testing.T) {
 		t.Errorf("the gate would say %v", err)
 	}
 
-	o.Strict = true
+	o.Bar = strict
 	fails(t, p, o, number)
 
 	b, genesis := p.Builds[0], must(dossier.ReadGenesis(p.Genesis))

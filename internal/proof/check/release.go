@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/plural"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -72,7 +73,7 @@ func (r *Report) Partial() bool {
 		return false
 	}
 	f := r.Release.Folder
-	return len(r.Failures) == len(f.Missing)+len(f.Foreign)
+	return len(r.Grave()) == len(f.Missing)+len(f.Foreign)
 }
 
 // Project returns the released project's directory in the commit, or ".".
@@ -101,7 +102,7 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 		return len(b.Actions) != 1 || b.Actions[0].Row != lineage.Alone || len(b.Actions[0].Refuted) > 0
 	}
 	if len(p.Builds) == 0 || len(p.Builds) > len(p.Release.Jobs) || slices.ContainsFunc(p.Builds, other) {
-		r.fail("a release's proof must have exactly one build for each job, and no shifts or refuted results")
+		r.Fail("a release's proof must have exactly one build for each job, and no shifts or refuted results")
 	}
 	q.inTurn(q.openFarm, q.checkEvidence)
 	if !r.Verified() {
@@ -116,7 +117,7 @@ func OfRelease(p *lineage.Proof, file lineage.Sum, about *Release, o Options) *R
 	}
 	for _, s := range steps {
 		if s.fault != "" {
-			r.fail("%s, step %s: %s", job(s.Build), s.name(), s.fault)
+			r.Fail("%s, step %s: %s", job(s.Build), s.name(), s.fault)
 		}
 	}
 	q.demandReleaseTerms(job)
@@ -131,7 +132,12 @@ func newInquiry(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 		p, o.shared = new(*p), true
 		p.File = file
 	}
-	return &inquiry{Options: o, proof: p, report: newReport(file)}
+	if o.Tag != "" { // no reader can lower the bar of a workflow's release
+		o.Bar = bar.Bar{Validators: max(o.Bar.Validators, ReleaseConfirmations)}
+	}
+	q := &inquiry{Options: o, proof: p, report: newReport(file)}
+	q.report.bar = o.Bar
+	return q
 }
 
 // readRecipes reads the command of each step, and none of its inputs.
@@ -139,7 +145,7 @@ func (q *inquiry) readRecipes() {
 	for _, s := range q.graph.steps {
 		var err error
 		if s.recipe, err = q.graph.blobs.Recipe(s.action.Digest); err != nil {
-			q.report.fail("step %s: %v", s.name(), err)
+			q.report.Fail("step %s: %v", s.name(), err)
 			return
 		}
 		s.needs = []*node{{hasFiles: true}}

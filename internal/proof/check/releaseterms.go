@@ -17,13 +17,13 @@ func (q *inquiry) demandReleaseTerms(job func(build.ID) string) {
 	for _, b := range q.proof.Builds {
 		var t build.Transcript
 		if err := wire.Decode(b.Transcript, &t); err != nil {
-			q.report.fail("%s has no valid transcript: %v", job(b.ID), err)
+			q.report.Fail("%s has no valid transcript: %v", job(b.ID), err)
 			continue
 		}
 		for i := range q.report.Steps {
 			if s := &q.report.Steps[i]; s.Build == b.ID {
 				if why := unfitForRelease(s, &t.Build.Terms); why != "" {
-					q.report.fail("%s %s", job(b.ID), why)
+					q.report.Fail("%s %s", job(b.ID), why)
 				}
 			}
 		}

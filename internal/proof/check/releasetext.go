@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -94,11 +93,6 @@ func pathsLine(paths []string) []string {
 	return []string{joinFirstFew(quoted, ", ")}
 }
 
-// FewestMachines returns the step with the lowest Step.Machines. The report must have at least one step.
-func (r *Report) FewestMachines() Step {
-	return slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Or(a.Machines-b.Machines, a.Confirmations-b.Confirmations) })
-}
-
 // trustedInputs returns a report line that lists the generated inputs which no step made, or nil if there are none. It
 // applies to a release that a CI workflow built. Only the CI job vouches for such inputs, and a command on the job's
 // machine may have made them.
@@ -122,7 +116,7 @@ func (r *Report) trustedInputs() []string {
 // describeRecipe returns the start of the "from" line in a release report.
 func (r *Report) describeRecipe() string {
 	x := r.Release
-	if !r.Verified() {
+	if !r.Genuine() {
 		return fmt.Sprintf("compared with the recipe in %s of commit %.12s", x.File, x.Commit)
 	}
 	text := fmt.Sprintf("the output %s of the recipe in the commit's %s", shown(x.Output), x.File)

@@ -3,11 +3,14 @@ package check
 import (
 	"cmp"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/bar"
+	"gavel/internal/proof/failure"
 	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
@@ -50,7 +53,7 @@ type Report struct {
 	// Count is the number of machines and operators that vouch for the least verified step. It is nil if there are no
 	// steps.
 	Count *assurance.Count `json:"count,omitempty"`
-	// Lacks says why the file does not pass --strict, such as a step that was not reproduced or an unexplained input.
+	// Lacks says why the file does not pass a strict check, such as a step that was not reproduced or an unexplained input.
 	Lacks string `json:"lacks,omitempty"`
 	Log   *Log   `json:"log,omitempty"`
 	Farm  *Farm  `json:"farm,omitempty"`
@@ -58,22 +61,27 @@ type Report struct {
 	Revoked []string `json:"revoked,omitempty"`
 
 	Violations []Violation `json:"violations,omitempty"`
-	// Failures lists every problem found. If there is any, the file is not verified.
+	// Failures lists every problem found, and then what the evidence lacks. If there is any, the file is not verified.
 	Failures  []string `json:"failures"`
 	NotProven []string `json:"not_proven"`
 
 	// InRelease is true if the file or its proof belongs to a release, but was not checked against that release's commit.
 	InRelease bool `json:"-"`
 
+	failure.Kinds `json:"-"`
+
+	bar            bar.Bar
+	trialAllowed   bool          // the reader accepts a trial farm of somebody else
 	failedCommands int           // how many of the failures say only that a command failed
-	shortSteps     int           // how many of the failures say only that a step has too few validators
-	doubt          string        // a short form of Lacks, for the headline
-	alsoLacks      []string      // further reasons why --strict fails
+	doubts         []doubt       // Lacks is the first of them
 	last           *Step         // the step that made the file
 	farm           *dossier.Farm // knows the revoked keys
-	// countsUncompared says that the reader demands a count, and that an input may come from a step that is not in the proof.
-	countsUncompared bool
-	otherHistory     bool // the build's .git has different commits than the .git recomputed from the clone
+	otherHistory   bool          // the build's .git has different commits than the .git recomputed from the clone
+}
+
+// doubt is a reason why a strict check refuses genuine evidence. brief is for the headline.
+type doubt struct {
+	brief, sentence string
 }
 
 // Leaf is an input that no step made. For a symbolic link, SHA256 is the digest of the target path.
@@ -148,26 +156,53 @@ func newReport(file lineage.Sum) *Report {
 	}
 }
 
-// Verified reports whether there are no failures. A verified file may still have steps that no other machine rebuilt.
+// Verdict returns the result of the check.
+func (r *Report) Verdict() bar.Verdict { return failure.VerdictOf(r, r.Failures) }
+
+// Verified reports whether there are no failures, so that the file meets the reader's bar.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
-// OfFailedBuild reports whether the evidence is genuine, and verification failed only because a command failed.
-func (r *Report) OfFailedBuild() bool { return !r.Verified() && r.failedCommands == len(r.Failures) }
+// Genuine reports whether nothing is wrong with the evidence, although it may be too little.
+func (r *Report) Genuine() bool { return r.Verdict() != bar.Failed }
 
-// Confirmed reports whether the file is verified and Lacks is empty. Among other things, other machines have then reproduced every step.
-func (r *Report) Confirmed() bool { return r.Verified() && r.Lacks == "" }
+// Grave returns the failures that no lower bar excuses.
+func (r *Report) Grave() []string { return failure.Grave(r, r.Failures) }
 
-func (r *Report) fail(format string, args ...any) {
-	r.Failures = append(r.Failures, fmt.Sprintf(format, args...))
+// OfFailedBuild reports whether the records agree, and the verdict is bar.Failed only because a command failed.
+func (r *Report) OfFailedBuild() bool {
+	return r.failedCommands > 0 && r.failedCommands == len(r.Grave())
 }
 
-// addStrictFailure records a reason why --strict fails, in a brief form and as a sentence. The headline shows the brief form of the first reason.
-func (r *Report) addStrictFailure(brief, sentence string) {
-	if r.Lacks == "" {
-		r.doubt, r.Lacks = brief, sentence
-	} else {
-		r.alsoLacks = append(r.alsoLacks, sentence)
+// MarshalJSON encodes the report's fields, and its Verdict.
+func (r *Report) MarshalJSON() ([]byte, error) {
+	type fields Report
+	return json.Marshal(struct {
+		Verdict bar.Verdict `json:"verdict"`
+		*fields
+	}{r.Verdict(), (*fields)(r)})
+}
+
+// Fail adds a failure that no lower bar excuses.
+func (r *Report) Fail(format string, args ...any) {
+	r.Failures = failure.Add(r, r.Failures, fmt.Sprintf(format, args...))
+}
+
+func (r *Report) fallShort(brief, sentence string) {
+	r.Failures = failure.AddShortfall(r, r.Failures, brief, sentence)
+}
+
+// addDoubt records a reason why a strict check refuses the file, in a brief form and as a sentence.
+func (r *Report) addDoubt(brief, sentence string) {
+	r.Lacks = cmp.Or(r.Lacks, sentence)
+	r.doubts = append(r.doubts, doubt{brief, sentence})
+}
+
+// firstDoubt returns the brief form of r.Lacks.
+func (r *Report) firstDoubt() string {
+	if len(r.doubts) == 0 {
+		return ""
 	}
+	return r.doubts[0].brief
 }
 
 func (s *step) id() string { return s.idOf(len(s.Build)) }
@@ -220,12 +255,14 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 	}
 	weakest := slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Compare(strength(a.Assurance), strength(b.Assurance)) })
 	r.Weakest, r.last = &weakest, &r.Steps[slices.Index(steps, last)]
-	if err := unconfirmed(weakest.Assurance); err != nil {
-		r.addStrictFailure(weakest.checked(), fmt.Sprintf("step %s: %v. To rebuild such steps, run gavel confirm FILE", weakest.name, err))
+	refusal := func(s Step) error { return judge.Demands{Bar: r.bar}.Step(s.Assurance, nil).Unconfirmed }
+	if at := slices.IndexFunc(r.Steps, func(s Step) bool { return refusal(s) != nil }); at >= 0 {
+		s := r.Steps[at]
+		r.addDoubt(s.checked(), fmt.Sprintf("step %s: %v. To build such steps again, run %s", s.name, refusal(s), r.bar.ConfirmCommand()))
 	}
 }
 
-// strength ranks a result by the machines that vouch for it. It returns 0 for a result that --strict refuses.
+// strength ranks a result by the machines that vouch for it. It returns 0 for a result that a strict check refuses.
 func strength(a assurance.Assurance) int {
 	if unconfirmed(a) != nil {
 		return 0
@@ -233,7 +270,7 @@ func strength(a assurance.Assurance) int {
 	return 1 + a.Count.Machines
 }
 
-// unconfirmed says why --strict refuses a result, or is nil.
+// unconfirmed says why a strict check refuses a result, or is nil.
 func unconfirmed(a assurance.Assurance) error { return judge.Demands{}.Step(a, nil).Unconfirmed }
 
 func (q *inquiry) describeLog() {

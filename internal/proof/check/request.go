@@ -131,8 +131,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 			return nil, fmt.Errorf("reading the proof: %w", err)
 		}
 	}
-	o := Options{Trust: d.Trust, Cluster: d.Cluster, Tag: r.Tag, StatusLists: d.StatusLists, Policy: d.Policy, Now: d.Trust.AsOf, Strict: r.Strict, AllowUnexplained: r.AllowUnexplained}
-	o.Validators = r.Validators
+	o := Options{Trust: d.Trust, Cluster: d.Cluster, Tag: r.Tag, StatusLists: d.StatusLists, Policy: d.Policy, Now: d.Trust.AsOf, Bar: d.Bar, AllowUnexplained: r.AllowUnexplained}
 	o.inWorkspace = inWorkspace
 	if o.Now.IsZero() {
 		o.Now = time.Now()
@@ -142,11 +141,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	q.Checkout = checkout
-	report := q.finish()
-	if r.Validators > 0 && report.Verified() && !report.Farm.Named { // a forger's own farm has any count
-		report.fail("--validators: %v", q.Trust.NotNamed())
-	}
-	return report, nil
+	return q.finish(), nil
 }
 
 func read(path string) (*lineage.Proof, error) {

@@ -19,18 +19,18 @@ func TestARunfileNeedsEvidence(t *testing.T) {
 	}))
 	p := f.prove("app")
 	p.Commit = commit
-	o := Options{Cluster: &f.World.Cluster}
+	o := Options{Cluster: &f.World.Cluster, Bar: lax}
 	says(t, passes(t, p, o).Brief("app"), "genuine, but an input is not explained", "4 inputs of the build tool, trusted by path")
-	o.Validators = 1
-	fails(t, p, o, "no machine vouches", "body.sh")
-	o.Strict = true
+	o.Bar.Validators = 1
+	fails(t, p, o, "is unexplained", "body.sh")
+	o.Bar = strict
 	fails(t, p, o, "body.sh", "--source CLONE")
 
 	pinned := f.under(fmt.Sprintf(`"tool_inputs": ["sha256:%x", "*MANIFEST", "*.sh"]`, sum("body")))
-	pinned.Strict = true
+	pinned.Bar = strict
 	passes(t, p, pinned)
 
-	o = Options{Cluster: &f.World.Cluster, Checkout: checkoutOf(files{"a.c": "int a;\n", "body.sh": "body"})}
+	o = Options{Cluster: &f.World.Cluster, Checkout: checkoutOf(files{"a.c": "int a;\n", "body.sh": "body"}), Bar: lax}
 	if r := passes(t, p, o); len(r.Unexplained) > 0 {
 		t.Errorf("a source of the commit is unexplained: %v", r.Unexplained)
 	}
@@ -40,7 +40,7 @@ func TestARunfileMayBeASourceOfTheWorkspace(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(twice, link(files{toolRunfiles + "main/lib/body.sh": "body"}))
 	p := f.prove("app")
-	o := Options{Cluster: &f.World.Cluster, Strict: true, inWorkspace: inWorkspace}
+	o := Options{Cluster: &f.World.Cluster, inWorkspace: inWorkspace, Bar: strict}
 	workspace, outputs := t.TempDir(), t.TempDir()
 	t.Chdir(workspace)
 	must(0, os.WriteFile("MODULE.bazel", nil, 0o666))

@@ -48,7 +48,7 @@ func TestAJobWithInputsMustHaveHadExactlyThose(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			checkout, _ := checkoutWithJobs(c.jobs, union(had, c.added))
-			o := Options{Cluster: &f.World.Cluster, Checkout: checkout, Strict: true}
+			o := Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: strict}
 			if c.want == "" {
 				passes(t, p, o)
 			} else {
@@ -65,7 +65,7 @@ func TestAJobWithInputsPassesWithAMarkerOrTheWholeCommit(t *testing.T) {
 	f.Alone(twice, task{In: files{"src/a.c": "a", ".gitignore": "app"}, Out: files{"app": "selected"}, Change: withCC})
 	f.Alone(twice, task{In: all, Out: files{"app": "released"}, Change: withCC})
 	for _, file := range []string{"selected", "released"} {
-		passes(t, f.prove(file), Options{Cluster: &f.World.Cluster, Checkout: checkout, Strict: true})
+		passes(t, f.prove(file), Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: strict})
 	}
 }
 
@@ -78,7 +78,7 @@ func TestAStepIsComparedWithItsJobsDirectory(t *testing.T) {
 		"differs from the commit": {"part/src/a.c": "edited"},
 	} {
 		checkout, _ := checkoutWithJobs(selectingJob+`dir = "part"`, union(part, files{"src/a.c": "a"}))
-		fails(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout}, want)
+		fails(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: lax}, want)
 	}
 }
 
@@ -89,7 +89,7 @@ func TestAJobWithoutACommitMustHaveHadItsCommand(t *testing.T) {
 	f.Alone(twice, task{In: files{"a.c": "a"}, Out: files{"app": "app"}, Change: withCC})
 	under := func(jobs string) Options {
 		checkout, _ := checkoutWithJobs(jobs, files{"part/a.c": "a"})
-		return Options{Cluster: &f.World.Cluster, Checkout: checkout}
+		return Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: lax}
 	}
 	passes(t, f.prove("app"), under(jobs))
 	fails(t, f.prove("app"), under(replaceOnce(t, jobs, `"make"`, `"ninja"`)), "has another command")
@@ -104,7 +104,7 @@ func TestOnlyAJobsOwnFileSparesTheComparisonOfItsCommand(t *testing.T) {
 	f.Alone(twice, task{In: files{"a.c": "a", "gavel.toml": inner}, Out: files{"app": "app"}, Change: withCC})
 	under := func(jobs string) Options {
 		checkout, _ := checkoutWithJobs(jobs, files{"part/a.c": "a", "part/gavel.toml": inner})
-		return Options{Cluster: &f.World.Cluster, Checkout: checkout}
+		return Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: lax}
 	}
 	passes(t, f.prove("app"), under(jobs))
 	fails(t, f.prove("app"), under(replaceOnce(t, jobs, `"make"`, `"ninja"`)), "has another command")
@@ -143,7 +143,7 @@ func TestAJobsProgramMayComeFromTheImagesWorkingDirectory(t *testing.T) {
 		withCC(a)
 		a.Argv = []string{"/app/gen", "app"}
 	}})
-	passes(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Strict: true})
+	passes(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: strict})
 }
 
 func replaceOnce(t *testing.T, text, old, new string) string {
@@ -180,7 +180,7 @@ func TestSomeJobMustAccountForTheStepOfALimitedJob(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			checkout, _ := checkoutWithJobs(c.jobs, union(had, c.added))
 			checkout.unfetched = strings.Fields(c.unfetched)
-			o := Options{Cluster: &f.World.Cluster, Checkout: checkout, Strict: true}
+			o := Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: strict}
 			if c.want == "" {
 				passes(t, f.prove("app"), o)
 			} else {

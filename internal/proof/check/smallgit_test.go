@@ -68,7 +68,7 @@ func TestTheSmallGitIsMadeAgainFromTheClone(t *testing.T) {
 		builds++
 		made := fmt.Sprint("app ", builds)
 		f.Alone(once, task{In: in, Out: files{"app": made}, Change: func(a *action.Action) { a.Silo = made }})
-		return Proof(f.prove(made), sum(made), Options{Checkout: must(OpenCheckout(t.Context(), clone))})
+		return Proof(f.prove(made), sum(made), Options{Checkout: must(OpenCheckout(t.Context(), clone)), Bar: lax})
 	}
 	want := func(name string, in files, verified bool, words string) {
 		t.Helper()

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
@@ -15,6 +16,12 @@ type (
 	files = prooftest.Files
 	task  = prooftest.Task
 	farm  struct{ *prooftest.Farm }
+)
+
+// Most builds of these tests have one validator, or none.
+var (
+	strict = bar.Bar{Validators: 1}
+	lax    = bar.Bar{Lax: true}
 )
 
 func newFarm(t testing.TB) *farm { return &farm{prooftest.New(t)} }
@@ -66,7 +73,7 @@ func fails(t testing.TB, p *lineage.Proof, o Options, words ...string) *Report {
 	t.Helper()
 	r := Proof(p, p.File, o)
 	text := r.Brief("file")
-	if len(r.Failures) != 1 || !strings.HasPrefix(text, "NOT verified: file") {
+	if len(r.Failures) != 1 || !strings.HasPrefix(text, "NOT verified") {
 		t.Fatalf("want one failure with %q, got\n%s", words, text)
 	}
 	says(t, r.Failures[0], words...)

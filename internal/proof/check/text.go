@@ -11,6 +11,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/base/plural"
 	"gavel/internal/base/printable"
+	"gavel/internal/proof/failure"
 	"gavel/internal/proof/headline"
 	"gavel/verify/dossier"
 )
@@ -19,11 +20,16 @@ import (
 func (r *Report) Headline() string {
 	switch {
 	case r.Partial():
-		return "NOT verified as a whole"
+		return headline.NotVerified + " as a whole"
+	case !r.Genuine():
+		return headline.NotVerified
 	case !r.Verified():
-		return "NOT verified"
+		return headline.Short(failure.BriefOf(r, r.Failures[0]))
 	}
-	return headline.Facts{Doubt: r.doubt, Unnamed: r.Farm != nil && !r.Farm.Named, SHA256: r.SHA256, Count: r.Count, InRelease: r.InRelease, Uncompared: r.countsUncompared}.String()
+	return headline.Facts{
+		Bar: r.bar, TrialAllowed: r.trialAllowed, Doubt: r.firstDoubt(), Unnamed: r.Farm != nil && !r.Farm.Named, SHA256: r.SHA256,
+		Count: r.Count, InRelease: r.InRelease, Uncompared: !r.Compared,
+	}.String()
 }
 
 // Brief returns a report's summary and its first failures. If the evidence is bad, it omits the lines about the steps.
@@ -43,10 +49,10 @@ func (r *Report) Brief(name string) string {
 		}
 		fmt.Fprintf(&b, "command: %s\nlog: %s\nfarm: %s\n", r.last.briefCommand(), r.logged(), quoteIfUnprintable(r.trusted()))
 	}
-	if len(r.Revoked) > 0 && r.Verified() {
+	if len(r.Revoked) > 0 && r.Genuine() {
 		b.WriteString("note: " + quoteIfUnprintable(joinFirstFew(r.Revoked, "; ")) + "\n")
 	}
-	if r.InRelease && r.Verified() {
+	if r.InRelease && r.Genuine() {
 		b.WriteString("note: " + AsRelease + "\n")
 	}
 	failures := r.Failures
@@ -138,7 +144,7 @@ func (r *Report) work() string {
 		}
 	}
 	line := fmt.Sprintf("%d, whose commands %s chose; the weakest is %s, %s", len(r.Steps), r.accounts(), r.Weakest.name, r.Weakest.checked())
-	if r.byRecipe() && r.Verified() {
+	if r.byRecipe() && r.Genuine() {
 		line = fmt.Sprintf("%d, whose commands come from the commit, requested by %s", len(r.Steps), cmp.Or(r.Release.CIJob, r.accounts()))
 	} else if r.byRecipe() {
 		line = fmt.Sprintf("%d, which %s requested", len(r.Steps), r.accounts())

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/audittest"
 )
@@ -58,7 +59,7 @@ func TestNoResultHidesTheStepOfANeededJob(t *testing.T) {
 			f.Alone(twice, task{In: sources, Out: c.verified})
 			weak := f.Alone(audittest.Script{}, task{In: sources, Out: c.sent})
 			f.Alone(twice, task{In: union(sources, c.sent), Out: files{"app": "app"}})
-			o := Options{Cluster: &f.World.Cluster, Checkout: checkout}
+			o := Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: lax}
 
 			p := f.prove("app")
 			if r := passes(t, p, o); r.Count.Machines != 1 {
@@ -70,8 +71,8 @@ func TestNoResultHidesTheStepOfANeededJob(t *testing.T) {
 
 			p.Builds = slices.DeleteFunc(p.Builds, func(b lineage.Build) bool { return b.ID == weak })
 			p = Narrow(p, p.File)
-			for _, demand := range []Options{{Strict: true}, {Validators: 2}} {
-				o.Strict, o.Validators = demand.Strict, demand.Validators
+			for _, demand := range []bar.Bar{strict, {Lax: true, Validators: 2}} {
+				o.Bar = demand
 				if r := Proof(p, p.File, o); r.Verified() {
 					t.Errorf("a proof without the weak step passes %+v:\n%s", demand, r)
 				}
@@ -100,7 +101,7 @@ outputs = ["app"]
 	f := newFarm(t)
 	f.Alone(twice, task{In: files{"a.c": "a"}, Out: made})
 	f.Alone(twice, task{In: in, Out: files{"app": "app"}})
-	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Strict: true, Validators: 2}
+	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout}
 	if r := passes(t, p, o); len(r.Steps) != 2 || r.Headline() != "verified" {
 		t.Errorf("want both steps, and no caveat:\n%s", r)
 	}
@@ -113,11 +114,11 @@ outputs = ["app"]
 func TestAnOlderProofWithoutTheStepOfAnEmptyInputFailsOnlyAStrictCheckWithSources(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(twice, task{In: files{"a.c": "a", "stamp": ""}, Out: files{"app": "app"}})
-	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Strict: true}
+	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Bar: strict}
 	passes(t, p, o)
 	o.Checkout = checkoutOf(files{"a.c": "a"})
 	fails(t, p, o, `"stamp"`, "prove the file again")
-	o.Strict = false
+	o.Bar = lax
 	passes(t, p, o)
 }
 
@@ -125,7 +126,7 @@ func TestJobsThatCannotBeReadFailAStrictCheck(t *testing.T) {
 	checkout, sources := checkoutWithJobs(neededJobs+"later = true\n", files{})
 	f := newFarm(t)
 	f.Alone(twice, task{In: sources, Out: files{"app": "app"}})
-	fails(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Strict: true}, "cannot read", jobsName)
+	fails(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: strict}, "cannot read", jobsName)
 }
 
 func TestAStepThatReturnsItsInputCountsOnlyAsANeededJob(t *testing.T) {
@@ -133,7 +134,7 @@ func TestAStepThatReturnsItsInputCountsOnlyAsANeededJob(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(audittest.Script{}, task{In: sources, Out: files{"out": "generated"}})
 	f.Alone(twice, task{In: sources, Out: files{"app": "app"}})
-	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Validators: 2}
+	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Bar: bar.Bar{Lax: true, Validators: 2}}
 	passes(t, p, o)
 	o.Checkout = checkout
 	fails(t, p, o, "it has 1 machine")
@@ -159,5 +160,5 @@ outputs = ["app"]
 	f.Alone(twice, task{In: sources, Out: made})
 	f.Alone(twice, task{In: union(sources, made), Out: files{"lib": "lib"}})
 	f.Alone(twice, task{In: union(union(sources, made), files{"lib": "lib"}), Out: files{"app": "app"}})
-	passes(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Strict: true, Validators: 2})
+	passes(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout})
 }

@@ -5,7 +5,7 @@ import (
 )
 
 // trustWorkflow prepares the check of a release that a CI workflow built, for example with Bazel, and not the jobs of
-// gavel.toml. It removes the workflow from q.Policy, returns it, and turns on Strict. If the policy has no tool_inputs
+// gavel.toml. It removes the workflow from q.Policy, and returns it. If the policy has no tool_inputs
 // list, all inputs from the build tool become allowed.
 func (q *inquiry) trustWorkflow() *policy.Workflow {
 	p := *q.Policy
@@ -14,36 +14,30 @@ func (q *inquiry) trustWorkflow() *policy.Workflow {
 	if p.ToolInputs == nil {
 		p.ToolInputs = []policy.Input{{Pattern: "*"}}
 	}
-	q.Policy, q.Strict = &p, true
+	q.Policy = &p
 	return w
 }
 
 // checkWorkflow checks that a CI job built or fetched the file while it ran the policy's workflow for Options.Tag. The transparency log,
 // which a majority of the coordinators signs, must confirm that. q.Checkout must hold the tag's commit.
-func (q *inquiry) checkWorkflow(steps []*step, inputs []*input) {
+func (q *inquiry) checkWorkflow(inputs []*input) {
 	if q.Policy == nil || q.Policy.Workflow == nil || q.Checkout == nil {
-		q.report.fail("--release needs a clone and a policy with release_workflow, because the file has no recipe")
+		q.report.Fail("--release needs a clone and a policy with release_workflow, because the file has no recipe")
 		return
 	}
 	r, job, w := q.report, q.report.Job, q.trustWorkflow()
 	r.Release = &Release{Tag: q.Tag, Commit: q.Checkout.Commit, Workflow: w.Path, LeftOut: []string{}}
 	if !w.AllowsTag(q.Tag) {
-		r.fail("the tag %s does not match the policy's release_ref, %s", quoted(q.Tag), quoted(w.Ref))
+		r.Fail("the tag %s does not match the policy's release_ref, %s", quoted(q.Tag), quoted(w.Ref))
 	}
 	if job == nil {
-		r.fail("the proof names no CI job that built or fetched the file, so nobody is responsible for the build's commands. The release's job must run gavel confirm FILE and then gavel prove FILE")
+		r.Fail("the proof names no CI job that built or fetched the file, so nobody is responsible for the build's commands. The release's job must run gavel confirm FILE and then gavel prove FILE")
 	} else if err := job.Released(w.Repository, w.Path, q.Tag, q.Checkout.Commit); err != nil {
-		r.fail("the CI job that built or fetched the file %v", err)
+		r.Fail("the CI job that built or fetched the file %v", err)
 	} else if !job.Logged {
-		r.fail("only the cluster's key says that the CI job built or fetched the file. The log does not confirm this claim, because the job did not request the file's last step. The job must run gavel confirm FILE before gavel prove FILE")
+		r.Fail("only the cluster's key says that the CI job built or fetched the file. The log does not confirm this claim, because the job did not request the file's last step. The job must run gavel confirm FILE before gavel prove FILE")
 	} else {
 		r.Release.CIJob, q.answered = job.String(), true
-	}
-	for _, s := range steps {
-		if unconfirmed(s.assurance) == nil && s.assurance.Confirmations < ReleaseConfirmations { // --strict reports the other steps
-			r.fail("step %s was reproduced by only one other worker, but a release needs %d: run gavel confirm FILE", s.name(), ReleaseConfirmations)
-			break
-		}
 	}
 	r.noteDissent(func(s *Step) string { return "step " + s.name })
 	for _, in := range inputs {

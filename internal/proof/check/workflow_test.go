@@ -57,7 +57,7 @@ func TestAReleaseOfBazel(t *testing.T) {
 		"ran the workflow":          func(c *workflowCase) { c.job.Workflow = "team/app/test.yml@refs/tags/v1" },
 		"the tag v1 points at":      func(c *workflowCase) { c.job.Commit = strings.Repeat("2", 40) },
 		"release_ref":               func(c *workflowCase) { c.rules = strings.Replace(rules, "v*", "v2.*", 1) },
-		"only one other worker":     func(c *workflowCase) { c.script.Validators = 1 },
+		"demands 3 machines":        func(c *workflowCase) { c.script.Validators = 1 },
 		"differs from the commit":   func(c *workflowCase) { c.task.In["a.c"] = "backdoor" },
 		"is unexplained":            func(c *workflowCase) { c.task.In["extra.c"] = "backdoor" },
 		"tool_inputs":               func(c *workflowCase) { c.rules += `, "tool_inputs": ["external/*"]` },
@@ -74,7 +74,7 @@ func TestAReleaseOfBazel(t *testing.T) {
 			}},
 		}
 		change(&c)
-		if r := c.check(t); r.Confirmed() != (want == "") || !strings.Contains(strings.Join(r.Failures, "\n"), want) {
+		if r := c.check(t); r.Verified() != (want == "") || !strings.Contains(strings.Join(r.Failures, "\n"), want) {
 			t.Errorf("want %q, got %s", want, r.Brief("app"))
 		} else if want == "" {
 			says(t, r.Brief(r.OfTag("app")), "is from tag v1", "workflow release.yml", "2 inputs of the build tool", "trusted: only the CI job vouches for 1 generated input: bazel-out/bin/stub.py")

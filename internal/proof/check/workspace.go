@@ -7,12 +7,34 @@ import (
 	"path/filepath"
 	"slices"
 
+	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 )
 
 // workspaceMarks are the files by which Bazel knows the top of a workspace.
 var workspaceMarks = []string{"MODULE.bazel", "REPO.bazel", "WORKSPACE.bazel", "WORKSPACE"}
+
+// RunfilesOfWorkspace returns a function that reports whether a runfile needs no step, as a check without a commit
+// decides it: the runfile is Bazel's own, belongs to another repository, or equals a source of the workspace.
+func RunfilesOfWorkspace() func(path string, sum lineage.Sum) bool {
+	type source struct {
+		name string
+		sum  lineage.Sum
+	}
+	known := map[source]bool{} // many programs share a runfile
+	return func(path string, sum lineage.Sum) bool {
+		if runfileOfTool(path) || judge.IsRunfilesMark(path, sum) {
+			return true
+		}
+		_, name := splitRunfile(path)
+		s := source{name, sum}
+		if _, asked := known[s]; !asked {
+			known[s] = inWorkspace(name, sum)
+		}
+		return known[s]
+	}
+}
 
 // inWorkspace reports whether the Bazel workspace that contains the working directory has a source file with this path
 // and digest. Files reached through a link that leaves the workspace, such as bazel-bin, do not count.

@@ -7,10 +7,14 @@ import (
 	"testing"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
 )
+
+// uncounted is the bar of the tests of flaky runs, which name no parties.
+var uncounted = bar.Bar{Lax: true}
 
 func answers(of ...*fakeStep) (q Question) {
 	for _, s := range of {
@@ -147,7 +151,7 @@ func TestATestNeedsAnotherMachineWithItsStatus(t *testing.T) {
 				a = s.early(nil)
 				a.Early.Slashed = c.how == "slashed"
 			}
-			f.wants(t, Question{Answers: []Answer{a}}, c.want)
+			f.wants(t, Question{Answers: []Answer{a}, Bar: uncounted}, c.want)
 		})
 	}
 }
@@ -211,6 +215,8 @@ func TestATestIsFlakyIfEachDrawnMachinePassedItOnce(t *testing.T) {
 			result := prooftest.Manifest(nil, uint32(strings.IndexRune("pf", status)))
 			s.Runs = append(s.Runs, lineage.Run{Worker: build.ID{byte(1 + i%3)}, First: i < 3, Digest: build.RowDigest(s.action, sumOf(result))})
 		}
-		f.wants(t, answers(s), want)
+		q := answers(s)
+		q.Bar = uncounted
+		f.wants(t, q, want)
 	}
 }

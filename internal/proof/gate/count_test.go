@@ -19,10 +19,11 @@ func TestTheDemandReachesEachAnswerAndTheStepsBelow(t *testing.T) {
 	lib := f.run("compile", files{"lib.c": "source"}, files{"lib": "L"}, vouched(2))
 	lib.Outvoted = []string{"worker-3"}
 	q := answers(f.run("link", files{"lib": "L"}, files{"app": "A"}, vouched(4)))
+	q.Bar.Validators = 1
 	if r := f.wants(t, q, ""); r.Count.Machines != 2 || len(r.Outvoted["worker-3"]) != 1 {
 		t.Errorf("the count is %v, and the outvoted workers are %v", r.Count, r.Outvoted)
 	}
-	q.Validators = 2
+	q.Bar.Validators = 2
 	f.wants(t, q, "weak app with lib")
 	q.Answers = append(q.Answers, lib.answer())
 	if r := f.wants(t, q, "weak lib, weak app with lib"); r.Count.Machines != 2 {
@@ -39,7 +40,7 @@ func TestTheDemandReachesEachAnswerAndTheStepsBelow(t *testing.T) {
 
 func TestTheDemandReachesTheStepsOfEarlierBuildsInTheGraph(t *testing.T) {
 	s := newScene()
-	s.Validators = 2
+	s.Bar.Validators = 2
 	s.compile(vouched(2))
 	s.got(s.run("link", files{bin + "lib": "L"}, files{bin + "app": "A"}, vouched(3)))
 	s.wants(t, "weak lib, weak app with lib")
@@ -60,7 +61,7 @@ func TestATestMeetsTheDemandByTheMachinesThatGotItsStatus(t *testing.T) {
 			s.Runs = append(s.Runs, lineage.Run{Worker: build.ID{byte(1 + i%3)}, Voucher: voucher, Digest: build.RowDigest(s.action, sumOf(result))})
 		}
 		q := answers(s)
-		q.Validators = 2
+		q.Bar.Validators = 2
 		f.wants(t, q, want)
 	}
 }
@@ -71,7 +72,7 @@ func TestATestThatRanOnceStandsBesideTheCount(t *testing.T) {
 	test := f.run("a_test", files{"app": "A"}, nil, unsampled)
 	test.Once = true
 	q := answers(test)
-	q.Validators = 2
+	q.Bar.Validators = 2
 	if r := f.wants(t, q, "once a_test"); r.Count.Machines != 3 {
 		t.Errorf("the count is %v", r.Count)
 	}

@@ -12,7 +12,7 @@ import (
 // This file has all questions of the gate to package judge: what a step lacks, and which files need no step.
 
 func (j *judging) rule(a assurance.Assurance) judge.Ruling {
-	return judge.Demands{Validators: j.Validators}.Step(a, nil)
+	return judge.Demands{Bar: j.Bar}.Step(a, nil)
 }
 
 // lacks returns the reason why the output files of a step may not be used, or nil.
@@ -45,8 +45,8 @@ func exemptionOf(name string, sum lineage.Sum) *judge.Exemption {
 		return judge.Tool
 	case !lineage.Generated(name):
 		return judge.Source
-	case judge.IsPythonMark(name, sum):
-		return judge.PythonMark
+	case judge.IsRunfilesMark(name, sum):
+		return judge.RunfilesMark
 	case lineage.WrittenByBazel(name):
 		return judge.Tool
 	}

@@ -31,7 +31,7 @@ func must[T any](value T, err error) T {
 }
 
 var (
-	confirmed = assurance.Assurance{Verdict: assurance.Reproduced, Validators: 2, Confirmations: 2}
+	confirmed = assurance.Assurance{Verdict: assurance.Reproduced, Validators: 2, Confirmations: 2, Count: assurance.Count{Machines: 3, Operators: 1}}
 	unsampled = assurance.Assurance{Verdict: assurance.Unsampled}
 	varying   = assurance.Assurance{Verdict: assurance.NotReproducible, Validators: 2}
 	onlyWarm  = assurance.Assurance{Verdict: assurance.Reproduced, Validators: 2, Confirmations: 2, Warm: true}

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
 	"gavel/raftfsm/build"
@@ -36,8 +37,11 @@ type Question struct {
 	// UnlistedDirect is true if Answers may be incomplete: it lacks direct answers to actions that have two different
 	// confirmed results.
 	UnlistedDirect bool
-	// Validators is how many parties, besides the builder, must vouch for each step. 0 demands no minimum.
-	Validators int
+	// Bar says how many parties must vouch for each step.
+	Bar bar.Bar
+	// NeedsNoStep reports whether a runfile is a source or a file of the build tool. It may be nil, and is not asked with a
+	// Shipment, whose graph says that.
+	NeedsNoStep func(path string, sum lineage.Sum) bool
 	// Shipment, unless nil, names the files and tests that must come entirely from confirmed steps.
 	Shipment *Shipment
 	// Read fetches small output files from the farm by their digests, and omits any that the farm lacks. It is only needed
@@ -180,8 +184,12 @@ type judging struct {
 // Judge checks the evidence for each result that the client got from the farm (q.Answers), and for the steps that made
 // its inputs. Problems go into the report. The returned error is ctx.Err().
 func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Report, error) {
+	needsNoStep := q.NeedsNoStep
+	if q.Shipment != nil {
+		needsNoStep = nil
+	}
 	j := &judging{
-		Question: q, farm: farm, survey: walk.NewSurvey(farm, check, q.Validators), report: Report{Excused: map[string]int{}, Outvoted: map[string][]build.ID{}},
+		Question: q, farm: farm, survey: walk.NewSurvey(farm, check, q.Bar.Demanded(), needsNoStep), report: Report{Excused: map[string]int{}, Outvoted: map[string][]build.ID{}},
 		runs: map[lineage.Sum]*runs{}, listed: map[findingKey]bool{}, blamed: map[*action]Kind{},
 		repairs: repairs{asked: map[*action]bool{}, searched: map[*action]bool{}}, reasons: map[string]bool{},
 	}

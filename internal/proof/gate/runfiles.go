@@ -137,7 +137,7 @@ func (s *Shipment) compareTargets(program *artifact, links map[string]string, ru
 		case generated && isRunfile:
 			listed[a] = true
 		case target == "":
-			if exemptionOf(program.path+runfilesSuffix+"/"+name, lineage.EmptySum) != judge.PythonMark {
+			if exemptionOf(program.path+runfilesSuffix+"/"+name, lineage.EmptySum) != judge.RunfilesMark {
 				return "its manifest makes " + name + " an empty file, which no action of the graph writes"
 			}
 		case ofPathLinks[target], !generated && s.resolvesToRunfileSource(target):

@@ -4,21 +4,23 @@
 package judge
 
 import (
+	"fmt"
+
 	"gavel/internal/assurance"
+	"gavel/internal/proof/bar"
 	"gavel/verify/policy"
 )
 
 // Demands are the reader's conditions. Each of them holds for every step that a file depends on.
 type Demands struct {
-	// Validators is how many parties besides the first must vouch for the step. With 0 no count is demanded.
-	Validators int
+	bar.Bar
 	// Policy may be nil.
 	Policy *policy.Policy
 }
 
 // Ruling lists the demands that a step does not meet.
 type Ruling struct {
-	// Unconfirmed says why a strict check refuses the step, whatever the demands are.
+	// Unconfirmed says why a strict check refuses the step, apart from its count. It is set for a lax bar too.
 	Unconfirmed error
 	// TooFew says that fewer parties vouch for the step than are demanded.
 	TooFew error
@@ -28,9 +30,26 @@ type Ruling struct {
 
 // Step judges one step. Only a policy reads the evidence, so it may be nil without one.
 func (d Demands) Step(a assurance.Assurance, e *policy.Evidence) Ruling {
-	r := Ruling{Unconfirmed: a.Meets(assurance.Strict()), TooFew: a.Count.Demand(d.Validators)}
+	r := Ruling{Unconfirmed: a.Meets(assurance.Strict()), TooFew: a.Count.Demand(d.Demanded())}
+	if d.Validators == bar.NoValidators && !d.Lax {
+		r = ofOneMachine(a)
+	}
 	if d.Policy != nil {
 		r.Violations = d.Policy.Check(e)
+	}
+	return r
+}
+
+// ofOneMachine judges a step for a reader who needs no validator. That excuses only the missing validators: a result
+// that differs between runs still fails, and so does one for which not even its builder counts.
+func ofOneMachine(a assurance.Assurance) (r Ruling) {
+	order := assurance.Order{Succeeded: true, Cold: true}
+	if a.Verdict == assurance.NotReproducible {
+		order = assurance.Strict()
+	}
+	r.Unconfirmed = a.Meets(order)
+	if a.Count.Machines == 0 {
+		r.TooFew = fmt.Errorf("the result %w: it has %v", assurance.ErrTooFew, a.Count)
 	}
 	return r
 }

@@ -318,7 +318,7 @@ func blowUp(t *testing.T, size int, mostBytes uint64, match *regexp.Regexp, ever
 		return true
 	}}
 	for _, p = range []*lineage.Proof{file, release} {
-		if r, _, _ := checked(lineage.Smallest(p, lineage.Body(p))); !r.Verified() {
+		if r, _, _ := checked(lineage.Smallest(p, lineage.Body(p))); !r.Genuine() {
 			t.Fatal(r.Failures)
 		}
 	}

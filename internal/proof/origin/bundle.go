@@ -27,43 +27,23 @@ func lacksSigner(given *dossier.Given, r *dossier.Report, failures []string) boo
 	return failure.KindOf(r, failures[0]) == failure.UnknownSigner && statedRecipe(given, nil) != nil
 }
 
-// contradictions returns a report's failures, except those of the kind failure.Disowned. That kind means that the
-// record is genuine, but does not vouch for its result.
+// contradictions returns a report's failures, except its shortfalls and those of the kind failure.Disowned. That kind
+// means that the record is genuine, but does not vouch for its result.
 func contradictions(r *dossier.Report) []string {
-	return slices.DeleteFunc(slices.Clone(r.Failures), func(f string) bool { return failure.KindOf(r, f) == failure.Disowned })
+	return slices.DeleteFunc(failure.Grave(r, r.Failures), func(f string) bool { return failure.KindOf(r, f) == failure.Disowned })
 }
 
-// lacksValidators reports whether the check failed only because the reader demands more validators. A dossier's report
-// does not show this, so the dossier is checked again without that demand.
-func lacksValidators(given *dossier.Given, r *dossier.Report) bool {
-	if len(r.Failures) != 1 || len(contradictions(r)) != 1 || r.Bundle == nil || r.Count == nil || r.Count.Demand(given.Validators) == nil {
-		return false
-	}
-	lax := *given
-	lax.Validators = 0
-	lax.File = nil // it has been read, and r.Bundle shows that the bundle lists it
-	again, err := lax.Check()
-	return err == nil && len(contradictions(again)) == 0
-}
-
-// ofBundle checks the attestations of one build. The answer's graph has one step. asked is true if the evidence came
-// from the farm at the reader's address, which then counts as named.
-func ofBundle(given *dossier.Given, asked bool) (*Answer, error) {
+// ofBundle checks the attestations of one build. The answer's graph has one step.
+func ofBundle(given *dossier.Given) (*Answer, error) {
 	b, err := check.Given(given)
 	if err != nil {
 		return nil, err
 	}
-	if b.Below != nil && !b.Below.Verified() {
-		return ofSteps(given, b.Below, b.Graph, asked), nil
+	if b.Below != nil && !b.Below.Genuine() {
+		return ofSteps(given, b.Below, b.Graph), nil
 	}
 	r := b.Report
 	a := &Answer{SHA256: r.SHA256, Report: r.String()}
-	if lacksValidators(given, r) {
-		a.rejectTooFew(r.Count, fmt.Sprintf("%v in this build", r.Count), given.Validators)
-		a.addReason(r.Failures)
-		a.addFarmNotes(given, r.Cluster, r.Simulated)
-		return a, nil
-	}
 	bad := contradictions(r)
 	if len(bad) > 0 || r.Assurance == nil {
 		switch {
@@ -81,14 +61,16 @@ func ofBundle(given *dossier.Given, asked bool) (*Answer, error) {
 	}
 	a.Nodes, a.Sources = make([]check.Node, 1), &Sources{Count: -1}
 	a.describe(given, r)
-	if !a.endWithFault() {
-		named := asked || given.Cluster != nil
-		r.FarmNamed = asked || named && r.FarmNamed // a dropped key names no farm, because it may have come with the file
-		a.setPassed(r.Headline())
+	switch {
+	case a.endWithFault():
+	case r.Verified():
 		a.addCount(r.Count, r.Counted())
-		a.addCaveats(r.Assurance.Lacks, named)
+		a.setPassed(r.Headline())
+	default:
+		a.addCount(r.Count, r.Counted())
+		a.setShort(failure.BriefOf(r, r.Failures[0]), r.Failures[0])
 	}
-	if r.Account != "" && r.Verified() {
+	if r.Account != "" && r.Genuine() {
 		a.say("The account %q chose the command.", r.Account)
 	}
 	if given.File == nil {
@@ -101,7 +83,8 @@ func ofBundle(given *dossier.Given, asked bool) (*Answer, error) {
 // OfPublicRecord checks the record of a file's last step, which a farm gives to a reader who is not allowed to get the
 // full proof. The answer is never Genuine, because an earlier step may have failed or been forged.
 func OfPublicRecord(given *dossier.Given) (*Answer, error) {
-	a, err := ofBundle(given, true)
+	given.FromFarm = true
+	a, err := ofBundle(given)
 	if err != nil || a.Nodes == nil {
 		return a, err
 	}
@@ -146,7 +129,7 @@ func (a *Answer) describe(given *dossier.Given, r *dossier.Report) {
 			state.Failed, n.Why = true, fmt.Sprintf("%d of its %d commands did not succeed", failed, rows)
 		}
 	}
-	if !r.Verified() || state.Failed {
+	if !r.Genuine() || state.Failed {
 		n.Fault = check.FaultOf(state)
 	} else {
 		n.Why = ""

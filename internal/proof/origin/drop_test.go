@@ -93,18 +93,22 @@ func TestEachDroppedFileIsChecked(t *testing.T) {
 		changed  Ending
 	}{"proofs": {proofs, Tampered}, "bundles": {bundles, Tampered}, "the farm": {nil, Unknown}} {
 		dropped := with(programs, c.evidence)
-		if a := answers(t, kind, drop(dropped), Genuine, "app: Genuine; 3 machines", "tool: Genuine"); a.Subject != "weak" || !strings.Contains(a.Lines[0], "2 machines") {
+		if a := answers(t, kind, drop(dropped), Rejected, "weak: Not verified: too few machines", "app: Genuine, but", "tool: Genuine"); a.Subject != "weak" || !strings.Contains(a.Lines[0], "2 machines") {
 			t.Errorf("with %s, the answer is not about the lowest count: %+v", kind, a)
 		}
 		d := drop(dropped)
-		d.Reader.Validators = 2
-		answers(t, kind+" and a demand", d, Rejected, "weak: Not verified: too few validators", "app: Genuine")
+		d.Reader.Validators = 1
+		answers(t, kind+" and a lower demand", d, Unconfirmed, "weak: Genuine, but you demand only 1 validator", "app: Genuine")
 		for name := range programs {
-			if a := answers(t, kind+" and a changed "+name, drop(with(dropped, files{name: "changed"})), c.changed); a.Subject != name {
+			d := drop(with(dropped, files{name: "changed"}))
+			d.Reader.Validators = 1
+			if a := answers(t, kind+" and a changed "+name, d, c.changed); a.Subject != name {
 				t.Errorf("with %s, the answer about a changed %s names %s", kind, name, a.Subject)
 			}
 		}
-		answers(t, kind+" and a second app", drop(with(dropped, files{"./app": "changed"})), c.changed, "./app")
+		d = drop(with(dropped, files{"./app": "changed"}))
+		d.Reader.Validators = 1
+		answers(t, kind+" and a second app", d, c.changed, "./app")
 	}
 
 	one := files{"app": "the app", "app.proof": proofs["app.proof"]}

@@ -70,18 +70,23 @@ func clusterOf(folder files) *dossier.ID {
 // everyFileCounts changes and removes each file of an untouched folder in turn.
 func everyFileCounts(t *testing.T, folder files) {
 	cluster := clusterOf(folder)
+	trial := must(dossier.ReadGenesis(must(lineage.Decode([]byte(folder[releasefolder.ProofName]))).Genesis)).Simulated
 	for way, named := range map[string]func(files) files{"as a folder": asFolder, "one by one": oneByOne} {
-		a := answers(t, way, dropOf(cluster, named(folder)), Genuine, "not compared with the project's commit")
-		if len(a.Lines) < 2 || !strings.HasPrefix(a.Lines[0], "The count is 3 machines") || a.Lines[1] != notCompared {
+		count := "The count is 3 machines"
+		endings := map[int]Ending{0: Genuine, 2: Genuine, 3: Rejected}
+		if trial {
+			count = "The count is 1 machine"
+			endings = map[int]Ending{0: Rejected, 1: Rejected, dossier.NoValidators: Unconfirmed}
+		} else if a := answers(t, way, dropOf(cluster, named(folder)), Genuine, "not compared with the project's commit"); !strings.HasPrefix(a.Lines[0], count) || a.Lines[1] != notCompared {
 			t.Errorf("%s, the first lines are %q", way, a.Lines)
 		}
-		answers(t, way+" without the id", dropOf(nil, named(folder)), Unconfirmed, "from a farm that you have not named")
+		answers(t, way+" without the id", dropOf(nil, named(folder)), Rejected, "from a farm that you have not named")
 		answers(t, way+" of another farm", dropOf(&dossier.ID{1}, named(folder)), Rejected, "Not from the farm that you trust")
 		answers(t, way+" with a file more", dropOf(cluster, named(with(folder, files{"extra": "x"}))), Rejected, "Not part of the release: extra")
-		for validators, want := range map[int]Ending{2: Genuine, 3: Rejected} {
+		for validators, want := range endings {
 			d := dropOf(cluster, named(folder))
 			d.Reader.Validators = validators
-			answers(t, fmt.Sprint(way, " with validators ", validators), d, want, "The count is 3 machines")
+			answers(t, fmt.Sprint(way, " with validators ", validators), d, want, count)
 		}
 		for name, content := range folder {
 			top, _, _ := strings.Cut(name, "/")
@@ -176,7 +181,7 @@ func TestOneProgramOfARelease(t *testing.T) {
 	drop := func(name, content string) *Drop {
 		return dropOf(clusterOf(folder), files{releasefolder.ProofName: folder[releasefolder.ProofName], name: content})
 	}
-	answers(t, "the program", drop("app", "the app"), Unconfirmed, "Genuine, but not as a release", "3 machines", notCompared, releasefolder.SumsName)
+	answers(t, "the program", drop("app", "the app"), Unconfirmed, "and not as a release", "3 machines", notCompared, releasefolder.SumsName)
 	answers(t, "a changed program", drop("app", "changed"), Tampered)
 	answers(t, "another program under its name", drop("app", "the script"), Tampered, "install.sh")
 }

@@ -11,12 +11,13 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"net/netip"
+	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"gavel/internal/assurance"
-	"gavel/internal/base/plural"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/headline"
 	"gavel/raftfsm/build"
@@ -30,7 +31,7 @@ type Ending string
 // These are the possible outcomes of a check.
 const (
 	Genuine     Ending = "genuine"     // the commands succeeded, and other machines got the same files
-	Unconfirmed Ending = "unconfirmed" // it is genuine, but nothing shows that other machines got it
+	Unconfirmed Ending = "unconfirmed" // it meets the reader's bar, but with a caveat
 	Failed      Ending = "failed"      // the record is genuine, and a command failed
 	Rejected    Ending = "rejected"    // it is not verified, and nothing shows that somebody changed it
 	Tampered    Ending = "tampered"    // the file and its evidence do not fit, or a worker forged it
@@ -42,10 +43,11 @@ const maxLeaves = 100
 
 // Answer is the result of a check.
 type Answer struct {
-	Ending Ending   `json:"ending"`
-	Title  string   `json:"title"`
-	Lines  []string `json:"lines"`
-	SHA256 string   `json:"sha256,omitempty"`
+	Ending  Ending      `json:"ending"`
+	Verdict bar.Verdict `json:"verdict"`
+	Title   string      `json:"title"`
+	Lines   []string    `json:"lines"`
+	SHA256  string      `json:"sha256,omitempty"`
 	// Subject names the dropped file or the release that the title is about.
 	Subject string `json:"subject,omitempty"`
 	// Nodes are the steps that led to the file, and Sources are the inputs that no step made. Both are empty if the
@@ -59,13 +61,22 @@ type Answer struct {
 }
 
 // ParseValidators parses the page's input field "Validators", which accepts the same numbers as the flag --validators.
-// An empty field sets no minimum.
-func ParseValidators(text string) (int, error) {
-	n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 16)
-	if err != nil {
+// It returns the value for dossier.Given.Validators, so an empty field demands the full bar.
+func ParseValidators(text string) (validators int, _ error) {
+	if text != "" && (bar.ValidatorsFlag{Validators: &validators}).Set(text) != nil {
 		return 0, fmt.Errorf("%.40q is not a number of validators: enter a whole number from 0 to 65535, or leave the field empty", text)
 	}
-	return int(n), nil
+	return validators, nil
+}
+
+// OnThisMachine reports whether a farm's address, as the page's field has it, leads to the reader's own machine.
+func OnThisMachine(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
+	ip, _ := netip.ParseAddr(u.Hostname()) // a name gives an address that is no loopback
+	return ip.IsLoopback() || u.Hostname() == "localhost"
 }
 
 // Sources are the inputs that no step made.
@@ -80,9 +91,9 @@ func (a *Answer) say(format string, args ...any) {
 	a.Lines = append(a.Lines, fmt.Sprintf(format, args...))
 }
 
-// setEnding sets the answer's outcome and title, and adds a line that explains them.
+// setEnding sets the outcome and the title of an answer for which something is wrong, and adds a line that explains them.
 func (a *Answer) setEnding(e Ending, title, format string, args ...any) {
-	a.Ending, a.Title = e, title
+	a.Ending, a.Verdict, a.Title = e, bar.Failed, title
 	a.say(format, args...)
 }
 
@@ -165,7 +176,10 @@ func (a *Answer) endWithFault() bool {
 // setPassed sets the outcome and the title for a report without failures, given the report's headline. The outcome is
 // Unconfirmed if the headline has a caveat. The page never has a clone, so uncompared sources change only the title.
 func (a *Answer) setPassed(first string) {
-	a.Ending, a.Title = Genuine, "Genuine"
+	a.Ending, a.Verdict, a.Title = Genuine, bar.Verified, "Genuine"
+	if a.empty() {
+		a.say(emptyFile)
+	}
 	if first == headline.Verified {
 		return
 	}
@@ -187,25 +201,18 @@ func (a *Answer) addCount(count *assurance.Count, text string) {
 	a.say("The count is %s. A result is right if one of its machines really ran the step with sound tools.", text)
 }
 
-// addCaveats adds lines that explain the caveats of a report without failures. lacks is the report's Lacks, and named is
-// true if the reader has named the farm.
-func (a *Answer) addCaveats(lacks string, named bool) {
-	if lacks != "" {
-		a.addReason([]string{lacks})
+// setShort sets the outcome for genuine evidence that is below the reader's bar. brief and sentence describe the first
+// shortfall.
+func (a *Answer) setShort(brief, sentence string) {
+	a.Ending, a.Verdict, a.Title = Rejected, bar.Unconfirmed, "Not verified: "+brief
+	switch brief {
+	case headline.Unnamed:
+		a.say("Anybody can start a farm that signs anything. Enter the id of the cluster that you trust, and check again.")
+	case headline.Trial:
+		a.say("A trial farm counts as one machine. If you trust that computer, enter 0 as Validators, and check again.")
+	default:
+		a.addReason([]string{sentence})
 	}
-	if !named {
-		a.say("Anybody can start a farm. Enter the id of the cluster that you trust, and check again.")
-	}
-	if a.empty() {
-		a.say(emptyFile)
-	}
-}
-
-// rejectTooFew sets the outcome Rejected for genuine evidence that has fewer validators than the reader demands.
-func (a *Answer) rejectTooFew(count *assurance.Count, text string, validators int) {
-	a.count = count
-	a.setEnding(Rejected, "Not verified: too few validators", "The count is %s, but you demand %d machines: the builder and %s.",
-		text, validators+1, plural.Of(validators, "validator", "validators"))
 }
 
 // addFarmNotes adds the lines about rejected results and about the farm.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/audittest"
@@ -101,7 +102,7 @@ func TestEndings(t *testing.T) {
 		{"good", Genuine, "The count is 3 machines of"},
 		{"good row", Genuine, "The count is 3 machines of"},
 		{"honest", Genuine, "the farm rejected it"},
-		{"unsampled", Unconfirmed, "Genuine, but not built again"},
+		{"unsampled", Rejected, "Not verified: not built again"},
 		{"", Unconfirmed, "no bytes"},
 		{"failed", Failed, " 3."},
 		{"failed row", Failed, "failed build"},
@@ -113,6 +114,9 @@ func TestEndings(t *testing.T) {
 	} {
 		ends(t, "the proof of "+c.file, proofOf(t, all, c.file), c.want, c.says)
 		if id, ok := ids[c.file]; ok {
+			if c.want == Genuine { // only its last step is counted
+				c.want = Unconfirmed
+			}
 			ends(t, "the bundle of "+c.file, bundleOf(all, id, c.file), c.want, c.says)
 		}
 	}
@@ -124,7 +128,7 @@ func TestEndings(t *testing.T) {
 	for file, part := range map[string]string{"withdrawn": dossier.FileStatus, "good": dossier.FileTranscript} {
 		g := bundleOf(all, ids[file], file)
 		delete(g.Parts, part)
-		ends(t, file+" without "+part, g, Unconfirmed, part)
+		ends(t, file+" without "+part, g, Rejected, part)
 	}
 	another := bundleOf(all, ids["failed"], "failed")
 	another.Build = new(ids["good"])
@@ -143,7 +147,7 @@ func TestEndings(t *testing.T) {
 	}
 	ends(t, "an input of a failed step", withGraph(fromFailed, "from failed"), Failed, "failed build")
 	g := withGraph(fromLocal, "from local")
-	ends(t, "an input of no step", g, Unconfirmed, "an input is not explained")
+	ends(t, "an input of no step", g, Rejected, "an input is not explained")
 	g.File, g.Parts[lineage.GraphFile] = strings.NewReader("from local"), strings.NewReader("no proof")
 	ends(t, "a broken graph", g, Tampered, lineage.GraphFile)
 
@@ -183,11 +187,13 @@ func TestTheTitleHasTheCaveatsOfTheTerminal(t *testing.T) {
 		for _, cluster := range []*dossier.ID{nil, &f.World.Cluster} {
 			sum := sha256.Sum256([]byte(file))
 			first := check.Proof(check.Narrow(all, sum), sum, check.Options{Cluster: cluster}).Headline()
-			want := strings.NewReplacer("verified", "Genuine", "genuine", "Genuine").Replace(first)
-			for _, g := range []*dossier.Given{proofOf(t, all, file), bundleOf(all, id, file)} {
+			want := strings.NewReplacer("verified", "Genuine", "NOT verified (", "Not verified: ", ")", "").Replace(first)
+			bundle := bundleOf(all, id, file)
+			bundle.Parts[lineage.GraphFile] = proofOf(t, all, file).Parts["proof"]
+			for _, g := range []*dossier.Given{proofOf(t, all, file), bundle} {
 				g.Cluster = cluster
 				a, err := Check(g)
-				if err != nil || a.Title != want || (a.Ending == Genuine) != (first == "verified") || !strings.HasPrefix(a.Lines[0], "The count is ") {
+				if err != nil || a.Title != want || (a.Ending == Genuine) != (first == "verified, but its sources are not compared") || !strings.HasPrefix(a.Lines[0], "The count is ") {
 					t.Errorf("%s of %q gives %+v, %v, but the terminal says %q", g.Bundle, file, a, err, first)
 				}
 			}
@@ -208,16 +214,16 @@ func TestEveryWayOfCheckingDemandsTheCount(t *testing.T) {
 		validators int // of the weakest step that this way sees
 		passes     Ending
 	}{
-		"a proof":  {proof, Check, 1, Genuine},
+		"a proof":  {proof, Check, 1, Unconfirmed},
 		"a bundle": {bundle, Check, 2, Unconfirmed}, // only its last step is counted
 		"a bundle with its graph": {bundle, func(g *dossier.Given) (*Answer, error) {
 			g.Parts[lineage.GraphFile] = proof().Parts["proof"]
 			return Check(g)
-		}, 1, Genuine},
+		}, 1, Unconfirmed},
 		"the farm's proof": {proof, func(g *dossier.Given) (*Answer, error) {
 			g.Cluster = nil
 			return OfProof(g, sha256.Sum256([]byte("app")))
-		}, 1, Genuine},
+		}, 1, Unconfirmed},
 		"the farm's record of a build": {bundle, func(g *dossier.Given) (*Answer, error) {
 			g.Cluster, g.Build = nil, &id
 			return Check(g)
@@ -228,7 +234,7 @@ func TestEveryWayOfCheckingDemandsTheCount(t *testing.T) {
 			g := c.given()
 			g.Validators = demand
 			a, err := c.check(g)
-			if err != nil || a.Ending != want || strings.Contains(a.Title, "too few validators") != (want == Rejected) ||
+			if err != nil || a.Ending != want || strings.Contains(a.Title, "too few machines") != (want == Rejected) ||
 				!strings.Contains(a.Lines[0], fmt.Sprint(c.validators+1, " machines of")) {
 				t.Errorf("%s with %d validators gives %+v, %v, want %s", name, demand, a, err, want)
 			}
@@ -241,9 +247,27 @@ func TestEveryWayOfCheckingDemandsTheCount(t *testing.T) {
 }
 
 func TestParseValidators(t *testing.T) {
-	for text, want := range map[string]int{"": 0, "0": 0, "3": 3, "65535": 65535, "65536": -1, "-1": -1, "+1": -1, "2.5": -1, "two": -1} {
-		if got, err := ParseValidators(text); (err != nil) != (want < 0) || err == nil && got != want {
+	const bad = -2
+	for text, want := range map[string]int{"": 0, "0": dossier.NoValidators, "3": 3, "65535": 65535, "65536": bad, "-1": bad, "+1": bad, "2.5": bad, "two": bad} {
+		if got, err := ParseValidators(text); (err != nil) != (want == bad) || err == nil && got != want {
 			t.Errorf("%q gives %d, %v", text, got, err)
+		}
+	}
+}
+
+// The page has no farm's directory. So a trial farm is the reader's own only if it serves the evidence on her machine.
+func TestATrialFarmIsOneMachineUnlessItRunsOnTheReadersMachine(t *testing.T) {
+	f := prooftest.NewTrial(t)
+	f.Alone(audittest.Script{Validators: 2, Priced: true}, task{In: files{"a.c": "1"}, Out: files{"out": "app"}})
+	for address, want := range map[string]bar.Verdict{
+		"http://127.0.0.1:7301/": bar.Verified, "http://[::1]/": bar.Verified, "http://localhost:7301/": bar.Verified,
+		"https://farm.example/": bar.Unconfirmed, "http://127.0.0.1.example/": bar.Unconfirmed, "http://localhost@farm.example/": bar.Unconfirmed,
+	} {
+		g := proofOf(t, f.All(), "app")
+		g.OnThisMachine = OnThisMachine(address)
+		ends(t, "a dropped proof", g, Rejected, "one computer made all runs")
+		if a := must(OfProof(g, sha256.Sum256([]byte("app")))); a.Verdict != want {
+			t.Errorf("the proof from %s is %s, want %s", address, a.Verdict, want)
 		}
 	}
 }

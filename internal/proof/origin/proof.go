@@ -9,6 +9,7 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/failure"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
@@ -22,9 +23,9 @@ const PieceBytes = 4 << 20
 // Genuine only if the reader has named the farm, either by entering its id or by fetching the record of given.Build
 // from it. A key or genesis among the dropped files does not count as naming a farm.
 func Check(given *dossier.Given) (*Answer, error) {
-	asked := given.Build != nil
+	given.FromFarm = given.Build != nil
 	if start, _ := readPart(given, given.Bundle, 32); !lineage.IsProof(start) { // the check of a bundle reports an error
-		return ofBundle(given, asked)
+		return ofBundle(given)
 	}
 	if given.File == nil {
 		return nil, errNoFile
@@ -33,18 +34,18 @@ func Check(given *dossier.Given) (*Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ofProof(given, file, asked)
+	return ofProof(given, file)
 }
 
 var errNoFile = errors.New("the file that the proof is for is missing: choose it, or drop it on this page")
 
 // OfProof checks the proof given.Bundle, which the reader's farm has sent, for the file with this SHA-256. It does not read given.File.
 func OfProof(given *dossier.Given, file lineage.Sum) (*Answer, error) {
-	return ofProof(given, file, true)
+	given.FromFarm = true
+	return ofProof(given, file)
 }
 
-// ofProof checks a proof. asked says that the evidence came from the farm at the reader's address, so that farm counts as named.
-func ofProof(given *dossier.Given, file lineage.Sum, asked bool) (*Answer, error) {
+func ofProof(given *dossier.Given, file lineage.Sum) (*Answer, error) {
 	raw, err := readPart(given, given.Bundle, lineage.MaxProofBytes)
 	if err != nil {
 		return nil, err
@@ -55,10 +56,13 @@ func ofProof(given *dossier.Given, file lineage.Sum, asked bool) (*Answer, error
 	}
 	p, err := lineage.Decode(raw)
 	if err != nil {
-		return ofSteps(given, check.Failed(file, err), nil, asked), nil
+		return ofSteps(given, check.Failed(file, err), nil), nil
 	}
 	if p.File == (lineage.Sum{}) && p.Release == nil {
 		return nil, fmt.Errorf("%s is only one of a build's attestation files: drop it on this page together with %s", given.Bundle, dossier.FileSummary)
+	}
+	if g, err := dossier.ReadGenesis(p.Genesis); err == nil { // the check reports a bad genesis
+		o.Trust = given.Trust(g.Digest())
 	}
 	r, graph := check.Trace(p, file, o)
 	if graph == nil {
@@ -66,7 +70,7 @@ func ofProof(given *dossier.Given, file lineage.Sum, asked bool) (*Answer, error
 			return a, nil
 		}
 	}
-	return ofSteps(given, r, graph, asked), nil
+	return ofSteps(given, r, graph), nil
 }
 
 // rejectUntrustedProof calls rejectUntrusted with the proof's status list, and then with the reader's status list. It reports
@@ -78,7 +82,7 @@ func (a *Answer) rejectUntrustedProof(given *dossier.Given, p *lineage.Proof, o 
 // optionsOf returns the check options for the reader's trust settings and requirements. They include the status list if
 // the reader supplied one.
 func optionsOf(given *dossier.Given) (o check.Options, err error) {
-	o = check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries}, Validators: given.Validators}
+	o = check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries}, Bar: given.Bar()}
 	if given.Parts[dossier.FileStatus] != nil {
 		o.StatusLists = make([][]byte, 1)
 		if o.StatusLists[0], err = readPart(given, dossier.FileStatus, evidence.MaxStatusBytes); err == nil && len(o.StatusLists[0]) == 0 {
@@ -89,7 +93,7 @@ func optionsOf(given *dossier.Given) (o check.Options, err error) {
 }
 
 // ofSteps returns the answer for a checked proof. graph is nil if the evidence is bad.
-func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph, asked bool) *Answer {
+func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph) *Answer {
 	a := newAnswer(r)
 	if graph == nil {
 		a.setTampered(r.Failures)
@@ -101,18 +105,12 @@ func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph, asked bo
 		a.Sources.Commit = commit
 	}
 	switch {
-	case r.Verified():
-		r.Farm.Named = r.Farm.Named || asked
-		a.setPassed(r.Headline())
-		a.addCount(r.Count, r.Counted())
+	case r.Genuine():
+		a.setGenuine(r)
 		if r.InRelease {
 			a.say(notCompared)
 		}
-		a.addCaveats(r.Lacks, r.Farm.Named)
 		a.say("The farm built this file in %s. %s", plural.Of(len(a.Nodes), "step", "steps"), r.Chosen())
-	case r.TooFew():
-		a.rejectTooFew(r.Count, r.Counted(), given.Validators)
-		a.addReason(r.Failures)
 	case !a.endWithFault():
 		a.setEnding(Rejected, "Not verified: an input is not explained", "The record is genuine, but it does not show where all inputs came from.")
 		a.addReason(r.Failures)
@@ -125,6 +123,16 @@ func ofSteps(given *dossier.Given, r *check.Report, graph *check.Graph, asked bo
 	}
 	a.addFarmNotes(given, r.Farm.Cluster, r.Farm.Simulated)
 	return a
+}
+
+// setGenuine sets the outcome for a report whose evidence is genuine, and gives its count.
+func (a *Answer) setGenuine(r *check.Report) {
+	a.addCount(r.Count, r.Counted())
+	if r.Verified() {
+		a.setPassed(r.Headline())
+	} else {
+		a.setShort(failure.BriefOf(r, r.Failures[0]), r.Failures[0])
+	}
 }
 
 // gitLast moves the files of Git's own directory to the end, so that the picture shows the sources.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"gavel/internal/base/plural"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/releasefolder"
@@ -159,28 +160,26 @@ func (d *Drop) ofFolder(proof string, files []string) (*Answer, error) {
 	}
 	a.Subject = fmt.Sprintf("release %s, said to be of commit %.12s", check.Shown(p.Release.Tag), p.Commit)
 	a.Report = found.report(r)
-	a.endFolder(found, r, given.Validators)
+	a.endFolder(found, r)
 	a.addFarmNotes(&given, r.Farm.Cluster, r.Farm.Simulated)
 	return a, nil
 }
 
 // endFolder sets the outcome of a folder's check from its most serious finding. The evidence in r must be genuine.
-func (a *Answer) endFolder(f *compared, r *check.Report, validators int) {
+func (a *Answer) endFolder(f *compared, r *check.Report) {
 	switch {
 	case len(f.Changed) > 0:
 		a.setEnding(Tampered, "Tampered with", "Changed: %s. Do not use the release.", joinNames(releasefolder.Paths(f.Changed)))
 		a.addReason(sentences(f.Changed))
-	case r.TooFew():
-		a.rejectTooFew(r.Count, r.Counted(), validators)
-	case !r.Verified():
+	case !r.Genuine():
 		a.setEnding(Rejected, "Not verified: a job's result does not count", "The record is genuine, but the release cannot rest on one of its jobs. Do not use the release.")
 		a.addReason(r.Failures)
 	case len(f.Missing) > 0:
-		a.Ending, a.Title = Rejected, notWhole+"a file is missing"
+		a.Ending, a.Verdict, a.Title = Rejected, bar.Failed, notWhole+"a file is missing"
 	case len(f.Foreign) > 0:
-		a.Ending, a.Title = Rejected, notWhole+"a file is not part of the release"
+		a.Ending, a.Verdict, a.Title = Rejected, bar.Failed, notWhole+"a file is not part of the release"
 	default:
-		a.passedFolder(f, r)
+		a.genuineFolder(f, r)
 		return
 	}
 	if len(f.Missing) > 0 {
@@ -195,9 +194,9 @@ func (a *Answer) endFolder(f *compared, r *check.Report, validators int) {
 	a.say(notCompared)
 }
 
-func (a *Answer) passedFolder(f *compared, r *check.Report) {
+func (a *Answer) genuineFolder(f *compared, r *check.Report) {
 	r.SHA256 = "" // a folder has no digest
-	a.setPassed(r.Headline())
+	a.setGenuine(r)
 	switch {
 	case a.Ending != Genuine:
 	case len(f.Unchecked) > 0:
@@ -207,9 +206,7 @@ func (a *Answer) passedFolder(f *compared, r *check.Report) {
 	default:
 		a.Title = "Genuine files, not compared with the project's commit"
 	}
-	a.addCount(r.Count, r.Counted())
 	a.say(notCompared)
-	a.addCaveats(r.Lacks, r.Farm.Named)
 	a.say("The farm built %s: %s. %s", plural.Of(len(f.Made), "file", "files"), joinNames(f.Made), r.Chosen())
 	for _, sentence := range slices.Concat(r.Release.Dissent, r.Revoked) {
 		a.say("The check says: %s.", sentence)

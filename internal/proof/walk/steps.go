@@ -130,7 +130,7 @@ func (w *walker) readStep(s *step, b lineage.Build) error {
 		f.generated = f.generated || lineage.Generated(in.Path)
 		f.source = f.source || !lineage.Generated(in.Path)
 		if w.surveying {
-			f.notePlace(in.Path)
+			w.notePlace(f, in.Path)
 		}
 		s.await(f, seen)
 	}

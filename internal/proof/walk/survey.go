@@ -76,11 +76,12 @@ type Survey struct {
 }
 
 // NewSurvey returns an empty Survey. A step counts as flawed if it is confirmed by fewer than `validators` parties
-// besides the first.
-func NewSurvey(farm lineage.Farm, check Checker, validators int) *Survey {
+// besides the first. needsNoStep may be nil. It says whether a runfile with this path and digest is explained without a step.
+func NewSurvey(farm lineage.Farm, check Checker, validators int, needsNoStep func(string, lineage.Sum) bool) *Survey {
 	w := newWalker(farm, Options{})
 	w.validators = validators
 	w.surveying = true
+	w.needsNoStep = needsNoStep
 	return &Survey{w: w, check: check, checked: map[lineage.Step]*Step{}}
 }
 
@@ -196,9 +197,11 @@ func (v *Survey) Unexplained() (paths []string) {
 
 // notePlace records a path at which a step reads the file, if a command may have put the file there. The same bytes may
 // come from Bazel at one path and from a local command at another, so each path counts.
-func (f *file) notePlace(path string) {
+func (w *walker) notePlace(f *file, path string) {
 	program, _, isRunfile := strings.Cut(path, ".runfiles/")
 	switch {
+	case isRunfile && w.needsNoStep != nil && w.needsNoStep(path, f.sum):
+		return
 	case isRunfile && lineage.Generated(path) && !lineage.WrittenByBazel(path):
 		path = program + ".runfiles"
 	case !needsCommand(path):

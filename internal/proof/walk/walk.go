@@ -107,6 +107,8 @@ type walker struct {
 	unchecked [][]byte
 	// validators is the number of validators that a Survey requires for each step.
 	validators int
+	// needsNoStep is that of NewSurvey.
+	needsNoStep func(path string, sum lineage.Sum) bool
 }
 
 // stepKey identifies a step. For a refuted result it also includes a file's digest, because one step can have several

@@ -342,7 +342,7 @@ func TestASurveyFindsFlawsAtAnyDepth(t *testing.T) {
 
 // follow returns the flaw below the first run.
 func follow(t *testing.T, runs []run, check walk.Checker) (*walk.Flaw, error) {
-	survey := walk.NewSurvey(&farm{runs: runs}, check, 0)
+	survey := walk.NewSurvey(&farm{runs: runs}, check, 0, nil)
 	if _, err := survey.Follow(t.Context(), []lineage.Step{stepOf(0), stepOf(0)}); err != nil {
 		return nil, err
 	}

@@ -109,9 +109,7 @@ func checkClaims(c *recipe.Commit, p *lineage.Proof) error {
 	return sameProject(c, p)
 }
 
-func (q *inquiry) fail(format string, args ...any) {
-	q.report.Failures = append(q.report.Failures, fmt.Sprintf(format, args...))
-}
+func (q *inquiry) fail(format string, args ...any) { q.report.Fail(format, args...) }
 
 // refuseOthers adds a failure for each job or build in the proof that is not part of the release.
 func (q *inquiry) refuseOthers() {

@@ -79,10 +79,10 @@ func TestEachForgeryFailsAndIsNamed(t *testing.T) {
 		} else if !strings.Contains(r.Brief(""), " go build -o app\n") {
 			t.Error("the report shows another job's command:", r.Brief(""))
 		}
-		names(t, "without --release", check.Proof(proof, cas.Of([]byte(content)).Sum(), check.Options{}), "")
+		names(t, "without --release", check.Proof(proof, cas.Of([]byte(content)).Sum(), check.Options{Cluster: &v1.Farm}), "")
 	}
 	files.GitIn(t, p.dir, "checkout", "-q", "v1")
-	names(t, "with --source", check.Proof(proof, file("the app").Digest.Sum(), check.Options{Checkout: must(check.OpenCheckout(t.Context(), p.dir))}), "")
+	names(t, "with --source", check.Proof(proof, file("the app").Digest.Sum(), check.Options{Cluster: &v1.Farm, Checkout: must(check.OpenCheckout(t.Context(), p.dir))}), "")
 	names(t, "a needed job's output", p.check(v1, proof, "a tool"), "output of job tool, which the commit does not release")
 	names(t, "another file", p.check(v1, proof, "another"), "no released job of v1 made the file")
 	names(t, "the old proof", p.check(v2, proof, "the app"), `the proof is for the tag "v1"`)

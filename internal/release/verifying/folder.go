@@ -2,7 +2,6 @@ package verifying
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -29,13 +28,13 @@ func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.
 	}
 	r := c.Report
 	for _, f := range slices.Concat(found.Changed, found.Foreign) {
-		r.Failures = append(r.Failures, fmt.Sprintf("%.400q %s", f.Path, f.Why))
+		r.Fail("%.400q %s", f.Path, f.Why)
 	}
 	for _, p := range found.Missing {
-		r.Failures = append(r.Failures, fmt.Sprintf("%.400q is missing. To check only a single file, run gavel verify FILE --release TAG", p))
+		r.Fail("%.400q is missing. To check only a single file, run gavel verify FILE --release TAG", p)
 	}
 	r.Release.Notes = append(r.Release.Notes, notesOn(found)...)
-	if !r.Verified() {
+	if !r.Genuine() {
 		r.Release.Folder = &check.Folder{Changed: releasefolder.Paths(found.Changed), Missing: found.Missing, Foreign: releasefolder.Paths(found.Foreign)}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/internal/base/checkout"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/failure"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/releasefolder"
 	"gavel/internal/release/recipe"
@@ -31,10 +32,10 @@ type Request struct {
 	Tag, Source string
 	ByName      bool     // a single file must have its released name
 	Proofs      []string // if empty, the proof in the file's folder is used
-	// Online makes the check require a recent status list of each farm. The lists are fetched from the URLs in Logs. If
-	// those have no list of the commit's farm, that list is fetched from the log address in the commit.
-	Online bool
-	Logs   []string
+	// By default the check asks the log that the commit names for the farm's status list, and goes on without an answer.
+	// Online requires a recent list of each farm, and Offline asks no log. Logs are URLs from which lists are fetched first.
+	Online, Offline bool
+	Logs            []string
 }
 
 // ErrNoProof says that a file or a folder came without the proof of a release.
@@ -247,7 +248,7 @@ func proofAbove(file string) ([]string, error) {
 
 // check checks every proof. Each must pass, and each farm that the policy names must have a proof.
 func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Demands, w Wanted) error {
-	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, Validators: d.Validators, Now: cmp.Or(d.Trust.AsOf, time.Now())}
+	w.Options = check.Options{Trust: d.Trust, Cluster: d.Cluster, Bar: d.Bar, Now: cmp.Or(d.Trust.AsOf, time.Now())}
 	if w.Cluster == nil && d.Trust.Genesis != nil {
 		w.Cluster = new(d.Trust.Genesis.Digest())
 	}
@@ -270,7 +271,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		if err != nil {
 			return err
 		}
-		if report.Verified() && !slices.Contains(passed, report.Farm.Cluster) {
+		if report.Genuine() && !slices.Contains(passed, report.Farm.Cluster) {
 			passed = append(passed, report.Farm.Cluster)
 		}
 		if i == 0 || filepath.Base(path) == ProofName {
@@ -280,15 +281,13 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 			out.Proof, out.Report = p, report
 			continue
 		}
-		if report.Verified() && out.Report.Verified() {
+		if report.Genuine() && out.Report.Genuine() {
 			out.join(p, report, w.Whole)
 		}
-		for _, failure := range report.Failures {
-			out.Report.Failures = append(out.Report.Failures, path+": "+failure)
-		}
+		out.Report.Failures = failure.Merge(out.Report, out.Report.Failures, report, report.Failures, path+": ")
 		out.Report.Violations = append(out.Report.Violations, report.Violations...)
 	}
-	if !out.Report.Verified() {
+	if !out.Report.Genuine() {
 		return nil
 	}
 	out.Report.Release.Farms = passed
@@ -296,7 +295,8 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 	for _, f := range farms {
 		if !slices.Contains(passed, fmt.Sprintf("%x", f.Cluster)) {
 			v := policy.Violation{Rule: "release_farms", Why: fmt.Sprintf("no proof of the farm %x was given: add it with another --proof", f.Cluster)}
-			out.Report.Violations, out.Report.Failures = append(out.Report.Violations, check.Violation{Violation: v}), append(out.Report.Failures, "the release breaks the policy's "+v.String())
+			out.Report.Violations = append(out.Report.Violations, check.Violation{Violation: v})
+			out.Report.Fail("the release breaks the policy's %s", v)
 		}
 	}
 	if w.Whole {
@@ -309,7 +309,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 func (out *Checked) join(p *lineage.Proof, report *check.Report, whole bool) {
 	for _, j := range out.Commit.Jobs {
 		if differences := DifferingJob(out.Proof, j, ResultOf(p, j)); whole && len(differences) > 0 {
-			report.Failures = append(report.Failures, "this proof's farm and the first farm got different results: "+strings.Join(differences, "; "))
+			report.Fail("this proof's farm and the first farm got different results: %s", strings.Join(differences, "; "))
 		}
 	}
 	about := out.Report.Release

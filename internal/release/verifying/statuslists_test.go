@@ -86,13 +86,22 @@ func TestAReaderHearsOfAWithdrawal(t *testing.T) {
 	files.Write(t, dir, map[string]string{"app": "the app", ProofName: string(must(lineage.Encode(proof)))})
 	then := signedAt(proof)
 
-	r := must(p.ask(Request{}, dir, then.Add(72*time.Hour)))
+	r := must(p.ask(Request{Offline: true}, dir, then.Add(72*time.Hour)))
 	names(t, "offline", r, "")
-	if log.asked.Load() > 0 || !strings.Contains(r.Brief(""), "is 3 days old. To fetch a recent list, add --online") {
+	if log.asked.Load() > 0 || !strings.Contains(r.Brief(""), "is 3 days old. To fetch a recent list, leave --online=false out") {
 		t.Errorf("the log was asked %d times:\n%s", log.asked.Load(), r.Brief(""))
 	}
+	goesOn := func() {
+		t.Helper()
+		r := must(p.ask(Request{}, dir, then))
+		if !r.Verified() || !strings.Contains(r.Brief(""), "gave no answer, so withdrawals and revoked keys are known only up to "+r.Log.StatusAt.Format(time.RFC3339)) {
+			t.Errorf("without an answer of the log:\n%s", r.Brief(""))
+		}
+	}
+	goesOn()
 	offline(t, "does not exist")(p.ask(online, dir, then))
 	log.list.Store([]byte("<html>a login page</html>"))
+	goesOn()
 	offline(t, "has no status list of the farm")(p.ask(online, dir, then))
 	log.list.Store(proof.Status)
 	if r := must(p.ask(online, dir, then)); !r.Verified() || strings.Contains(r.Brief(""), " old") {
@@ -104,8 +113,21 @@ func TestAReaderHearsOfAWithdrawal(t *testing.T) {
 	offline(t, "is 3 hours old")(p.ask(online, dir, then.Add(3*time.Hour))) // the server replays the old list
 	log.list.Store(now.Status)
 	names(t, "online", must(p.ask(online, dir, signedAt(now))), "was withdrawn")
+	names(t, "by default", must(p.ask(Request{}, dir, signedAt(now))), "was withdrawn")
 	log.list.Store([]byte(strings.Replace(string(now.Status), "withdrawal/v1", "withdrawal/v2", 1)))
 	names(t, "a changed list", must(p.ask(online, dir, signedAt(now))), "the signatures belong to another list")
+}
+
+func TestACheckGoesOnIfTheLogStaysSilent(t *testing.T) {
+	silent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
+	defer silent.Close()
+	p, dir := withLines(t, fmt.Sprintf("log = '%s'", silent.URL)), t.TempDir()
+	c := p.open("v1")
+	proof := p.release(c, nil).proof(p.All(), c)
+	files.Write(t, dir, map[string]string{"app": "the app", ProofName: string(must(lineage.Encode(proof)))})
+	if r := must(p.ask(Request{}, dir, signedAt(proof))); !r.Verified() || !strings.Contains(r.Brief(""), "gave no answer") {
+		t.Error(r.Brief(""))
+	}
 }
 
 // The keys of workers were not looked at, even with a list that revokes them.
@@ -138,7 +160,7 @@ func TestAReleaseDoesNotRestOnARevokedKey(t *testing.T) {
 		if !strings.Contains(r.Brief(""), `was revoked on 2026-`) || r.Verified() && r.Weakest.Confirmations != 2 {
 			t.Error(r.Brief(""))
 		}
-		if plain := check.Proof(proof, w.File, w.Options); !plain.Verified() || len(plain.Revoked) != 1 {
+		if plain := check.Proof(proof, w.File, w.Options); !plain.Genuine() || len(plain.Revoked) != 1 {
 			t.Errorf("for the proof of a file, what was signed before stands:\n%s", plain.Brief(""))
 		}
 		w.Trust.AsOf = time.UnixMilli(p.World.Genesis.CreatedWallMillis)
@@ -190,10 +212,11 @@ func TestEachStatusListGoesToItsFarm(t *testing.T) {
 	} {
 		names(t, lists, must(p.ask(r, dir, now, strings.Fields(lists)...)), words)
 	}
+	r.Offline = true
 	if _, err := p.ask(r, dir, now, other.URL); err == nil || other.asked.Load() > 0 {
-		t.Errorf("an address without --online: %v", err)
+		t.Errorf("an address with --online=false: %v", err)
 	}
-	r.Online = true
+	r.Offline, r.Online = false, true
 	first.list.Store(one.Status)
 	other.list.Store(two.Status)
 	offline(t, "names no log of the farm")(p.ask(r, dir, now, "2"))

@@ -93,5 +93,5 @@ func TestTheGitOfRecipe2ComesFromTheClone(t *testing.T) {
 	p.commit("v2", map[string]string{".gavelignore": "notes/\n", "notes/a": "left out"})
 	proof := p.proofOf(p.open("v2"), 2)
 	files.GitIn(t, p.dir, "gc", "-q")
-	names(t, "with --source", check.Proof(proof, file("the app").Digest.Sum(), check.Options{Checkout: must(check.OpenCheckout(t.Context(), p.dir))}), "")
+	names(t, "with --source", check.Proof(proof, file("the app").Digest.Sum(), check.Options{Cluster: &p.World.Cluster, Checkout: must(check.OpenCheckout(t.Context(), p.dir))}), "")
 }

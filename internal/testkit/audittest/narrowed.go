@@ -4,7 +4,7 @@ import "gavel/raftfsm/build"
 
 // NewNarrowed is NewScripted with 24 operators in the priced pool, of which all but six are draining.
 func NewNarrowed() (*World, error) {
-	w, err := begin(Options{Bidders: 24}, 3)
+	w, err := begin(Options{real: true, Bidders: 24}, 3)
 	if err != nil {
 		return nil, err
 	}

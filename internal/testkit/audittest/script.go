@@ -31,8 +31,13 @@ type Result struct {
 func NewScripted() (*World, error) { return NewScriptedAs("") }
 
 // NewScriptedAs is NewScripted for a farm with another name, and so with another id.
-func NewScriptedAs(name string) (*World, error) {
-	w, err := begin(Options{name: name}, 3)
+func NewScriptedAs(name string) (*World, error) { return newScripted(Options{name: name, real: true}) }
+
+// NewTrial is NewScripted for a trial farm.
+func NewTrial() (*World, error) { return newScripted(Options{}) }
+
+func newScripted(o Options) (*World, error) {
+	w, err := begin(o, 3)
 	if err == nil {
 		w.register()
 		w.switchRules()

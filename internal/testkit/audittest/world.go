@@ -24,6 +24,7 @@ type Options struct {
 	Keys    bool   // revoke and replace keys meanwhile, including the cluster's
 
 	name         string // of the farm
+	real         bool   // the farm is no trial farm
 	unbondMillis int64  // 0 means 20 s
 }
 
@@ -121,7 +122,7 @@ func begin(o Options, coordinators int) (*World, error) {
 		plans: map[raftfsm.ID]*plan{}, orders: map[raftfsm.ID]int{}, nonces: map[raftfsm.ID]build.Reveal{}, clock: 1_790_000_000_000,
 	}
 	w.clusterKeys, w.changesKeys = map[string]*Party{string(w.ClusterKey.PKIX): w.ClusterKey}, o.Keys
-	if err := w.found(cmp.Or(o.name, "audited"), cmp.Or(o.Bidders, 12), cmp.Or(o.unbondMillis, 20_000)); err != nil {
+	if err := w.found(cmp.Or(o.name, "audited"), !o.real, cmp.Or(o.Bidders, 12), cmp.Or(o.unbondMillis, 20_000)); err != nil {
 		return nil, fmt.Errorf("founding a world: %w", err)
 	}
 	if err := w.generateKeys(); err != nil {
@@ -131,9 +132,9 @@ func begin(o Options, coordinators int) (*World, error) {
 }
 
 // found makes the genesis and starts the state machine from it.
-func (w *World) found(name string, bidders int, unbondMillis int64) error {
+func (w *World) found(name string, simulated bool, bidders int, unbondMillis int64) error {
 	g := &raftfsm.Genesis{
-		Name: name, CreatedWallMillis: w.clock, Currency: "credits", Simulated: true, Params: build.DefaultParams(), Pools: pools(),
+		Name: name, CreatedWallMillis: w.clock, Currency: "credits", Simulated: simulated, Params: build.DefaultParams(), Pools: pools(),
 		AdminKey: w.Admin.PKIX, ClusterKey: w.ClusterKey.PKIX, Drop: 1_000_000 * credit,
 	}
 	g.Params.RevealMillis, g.Params.UnbondMillis, g.Params.Treasury = 2_000, unbondMillis, build.TreasurySmooth

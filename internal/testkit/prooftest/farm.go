@@ -57,6 +57,11 @@ func New(t testing.TB) *Farm {
 	return &Farm{t: t, World: must(audittest.NewScripted()), Blobs: lineage.Blobs{}}
 }
 
+// NewTrial returns a trial farm without builds.
+func NewTrial(t testing.TB) *Farm {
+	return &Farm{t: t, World: must(audittest.NewTrial()), Blobs: lineage.Blobs{}}
+}
+
 func putTree(blobs lineage.Blobs, in Files) cas.Digest {
 	d, below := new(repb.Directory), map[string]Files{}
 	for _, path := range slices.Sorted(maps.Keys(in)) {

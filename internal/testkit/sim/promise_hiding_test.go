@@ -97,14 +97,14 @@ var hidings = []hiding{
 	{name: "an empty directory", row: judge.Directory, output: "list", unpacks: true, sends: sending(directoryOf())},
 	{name: "another file at a pinned path", row: judge.Pinned, output: "list", sends: sending("forged pin")},
 	{name: "an older output", row: judge.Uncompared, output: "list", sends: func(s *scene) string { return s.cooked(s.olderSource) }},
-	{name: "Python's mark", row: judge.PythonMark, output: "list.runfiles/__init__.py", sends: sending(""), long: true},
+	{name: "Python's mark", row: judge.RunfilesMark, output: "list.runfiles/__init__.py", sends: sending(""), long: true},
 
 	honestBazel,
 	{name: "an empty file", bazel: true, output: "list", sends: sending("")},
 	{name: "an empty runfile", bazel: true, output: "list", runfile: true, sends: sending(""), long: true},
 	{name: "a copy of an input", row: judge.Source, bazel: true, output: "list", sends: copyOfInput, gaps: likeBazelsLink, removable: true},
 	{name: "a file of arguments", row: judge.Tool, bazel: true, output: "list.params", sends: sending("--forged"), removable: true},
-	{name: "Python's mark", row: judge.PythonMark, bazel: true, output: "__init__.py", runfile: true, sends: sending(""), removable: true},
+	{name: "Python's mark", row: judge.RunfilesMark, bazel: true, output: "__init__.py", runfile: true, sends: sending(""), removable: true},
 }
 
 const committedText = "the list of last year"

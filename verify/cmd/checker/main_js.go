@@ -17,6 +17,7 @@ import (
 	"syscall/js"
 
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/origin"
 	"gavel/verify/attest"
@@ -65,9 +66,10 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 	if given.Validators, err = origin.ParseValidators(job.Get("validators").String()); err != nil {
 		return nil, err
 	}
+	given.OnThisMachine = job.Get("farm").Truthy() && origin.OnThisMachine(job.Get("farm").String())
 	switch job.Get("kind").String() {
 	case "audit":
-		if given.Validators > 0 {
+		if given.Validators != 0 {
 			return nil, errors.New("a replay of the log counts no validators: empty the field Validators")
 		}
 		report, err := audit.Whole(context.Background(), &tlog.Batching{Source: farm{}}, audit.Options{Cluster: given.Cluster, Recoveries: given.Recoveries, Progress: func(p audit.Progress) {
@@ -78,12 +80,12 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 		}
 		if report.Clean() && report.Newer.Leaves > 0 {
 			lines := []string{"The replay found no broken rule.", fmt.Sprintf("Newer, and not replayed: %v. Check again in a moment.", &report.Newer)}
-			return &origin.Answer{Ending: origin.Genuine, Title: "The log is correct as far as it was replayed", Lines: lines, Report: report.String()}, nil
+			return &origin.Answer{Ending: origin.Genuine, Verdict: bar.Verified, Title: "The log is correct as far as it was replayed", Lines: lines, Report: report.String()}, nil
 		}
 		if report.Clean() {
-			return &origin.Answer{Ending: origin.Genuine, Title: "The log is correct", Lines: []string{"The replay found no broken rule."}, Report: report.String()}, nil
+			return &origin.Answer{Ending: origin.Genuine, Verdict: bar.Verified, Title: "The log is correct", Lines: []string{"The replay found no broken rule."}, Report: report.String()}, nil
 		}
-		return &origin.Answer{Ending: origin.Tampered, Title: "The log breaks the rules", Lines: []string{"The replay found changed files or broken rules. The report names them."}, Report: report.String()}, nil
+		return &origin.Answer{Ending: origin.Tampered, Verdict: bar.Failed, Title: "The log breaks the rules", Lines: []string{"The replay found changed files or broken rules. The report names them."}, Report: report.String()}, nil
 	case "build":
 		if file := job.Get("file"); file.Truthy() {
 			given.File = open(file)

@@ -40,7 +40,11 @@ func TestAnUnsampledFileIsOnlyGenuine(t *testing.T) {
 	for _, c := range []struct {
 		flag, begins string
 		status       int
-	}{{"--alone", "genuine, but not built again: app\n", exitGood}, {"--strict", "NOT verified: app\n", exitBad}, {"--json", `{"sha256":`, exitGood}} {
+	}{
+		{"--strict=false", "genuine, but not built again, and ", exitGood},
+		{"--alone", "NOT verified (not built again): app\n", exitShort},
+		{"--json", `{"verdict":"unconfirmed",`, exitShort},
+	} {
 		var out bytes.Buffer
 		if got := run(t.Context(), []string{"bundle", c.flag, "--key", "key", "bundle", "app"}, &out, &out, false); got != c.status || !strings.HasPrefix(out.String(), c.begins) {
 			t.Errorf("%s: exit status %d, want %d and %q:\n%s", c.flag, got, c.status, c.begins, &out)

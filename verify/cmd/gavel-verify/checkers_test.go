@@ -15,6 +15,7 @@ import (
 	"gavel/api/action"
 	"gavel/cmd/gavel/cli"
 	commands "gavel/cmd/gavel/proof"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/origin"
@@ -92,12 +93,12 @@ func TestAllCheckersGiveTheSameAnswers(t *testing.T) {
 		program := func(status func(args []string) int, line string) answer {
 			with := func(flag string) bool {
 				got := status(strings.Fields(strings.Replace(line, "FLAGS", flag+" --cluster "+id, 1)))
-				if got != exitGood && got != exitBad {
+				if got != exitGood && got != exitBad && got != exitShort {
 					t.Errorf("%s: %s ends with %d", name, line, got)
 				}
 				return got == exitGood
 			}
-			return answer{with(""), with("--strict")}
+			return answer{with("--strict=false"), with("")}
 		}
 		small := func(args []string) int { return run(t.Context(), args, io.Discard, io.Discard, false) }
 		gavel := func(args []string) int { status, _ := verify(t, args...); return status }
@@ -106,7 +107,7 @@ func TestAllCheckersGiveTheSameAnswers(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return answer{a.Ending == origin.Genuine || a.Ending == origin.Unconfirmed, a.Ending == origin.Genuine}
+			return answer{a.Verdict != bar.Failed, a.Verdict == bar.Verified}
 		}
 		got := map[string]answer{
 			"gavel verify --proof": program(gavel, "FLAGS app --proof "+lineage.GraphFile),
@@ -130,8 +131,8 @@ func TestAllCheckersGiveTheSameAnswers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got["gavel verify FILE, gavel confirm"] = answer{byFile.Verified(), byFile.Confirmed()}
-		got["gavel verify BUILD, Farm.Verify"] = answer{byBuild.Verified(), byBuild.Confirmed()}
+		got["gavel verify FILE, gavel confirm"] = answer{byFile.Genuine(), byFile.Verified()}
+		got["gavel verify BUILD, Farm.Verify"] = answer{byBuild.Genuine(), byBuild.Verified()}
 		for checker, a := range got {
 			if a != c.want {
 				t.Errorf("%s: %s says %+v, want %+v", name, checker, a, c.want)

@@ -8,7 +8,8 @@
 //
 // It offers the commands gavel verify and gavel audit as a separate program. It is built only from verify/
 // and the state machine, so an auditor need not run the rest of the farm's code.
-// The exit status is 0 if the check passes, 1 if it fails, and 2 if nothing could be checked.
+// The exit status is 0 if the check passes, 1 if something is wrong, 2 if nothing could be checked, and 3 if the
+// evidence is genuine but too little.
 package main
 
 import (
@@ -21,24 +22,20 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/base/repeated"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
 	"gavel/verify/page"
 )
 
-// The exit statuses.
-const (
-	exitGood     = 0
-	exitBad      = 1
-	exitUnusable = 2
-)
+// exitUnusable is the exit status if nothing was checked. A verdict gives the others.
+const exitUnusable = 2
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -58,9 +55,9 @@ const manual = `gavel-verify checks what a build farm leaves behind, offline.
   gavel-verify audit --export OUT --url URL         a copy of all that an audit needs
   gavel-verify page [FILE]                          write a page that checks in a browser
 
-Before you use a file, check it with --strict --cluster ID.
---help after a command or --proof lists its flags. Exit status: 0 all is well,
-1 it is not, 2 there is nothing that could be checked.
+Name the farm that you trust with --cluster ID. --help after a command or --proof
+lists its flags. Exit status: 0 all is well, 1 something is wrong, 2 there is
+nothing that could be checked, 3 the evidence is genuine but too little.
 `
 
 // run executes the command line, and returns the exit status. It is separate from main so that it can be called without
@@ -71,26 +68,26 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer, live bool
 		command = args[0]
 	}
 	var result fmt.Stringer
-	var good, asJSON bool
+	var asJSON bool
+	verdict := bar.Verified
 	var err error
 	switch command {
 	case "bundle":
-		result, good, asJSON, err = bundle(ctx, args[1:], stderr)
+		result, verdict, asJSON, err = bundle(ctx, args[1:], stderr)
 	case "audit":
-		result, good, asJSON, err = auditing(ctx, args[1:], stderr, live)
+		result, verdict, asJSON, err = auditing(ctx, args[1:], stderr, live)
 	case "page":
 		result, err = writePage(args[1:], stderr, page.Bytes)
-		good = true
 	default:
 		if !slices.ContainsFunc(args, namesProof) {
 			_, _ = io.WriteString(stderr, manual)
 			return exitUnusable
 		}
-		result, good, asJSON, err = checkProof(ctx, args, stderr)
+		result, verdict, asJSON, err = checkProof(ctx, args, stderr)
 	}
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		return exitGood
+		return 0
 	case err != nil:
 		_, _ = fmt.Fprintf(stderr, "gavel-verify: %v\n", err)
 		return exitUnusable
@@ -103,36 +100,15 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer, live bool
 		_, _ = fmt.Fprintf(stderr, "gavel-verify: writing the report: %v\n", err)
 		return exitUnusable
 	}
-	if !good {
-		return exitBad
-	}
-	return exitGood
+	return verdict.Status()
 }
 
 // listFlag is a flag that may be repeated.
 type listFlag []string
 
+func (*listFlag) Repeatable()          {}
 func (l *listFlag) String() string     { return strings.Join(*l, " ") }
 func (l *listFlag) Set(s string) error { *l = append(*l, s); return nil }
-
-// countFlag is a flag whose value is a non-negative integer.
-type countFlag struct{ n *int }
-
-func (c countFlag) String() string {
-	if c.n == nil {
-		return "0"
-	}
-	return strconv.Itoa(*c.n)
-}
-
-func (c countFlag) Set(s string) error {
-	n, err := strconv.ParseUint(s, 10, 16)
-	if err != nil {
-		return errors.New("want a number, such as 2")
-	}
-	*c.n = int(n)
-	return nil
-}
 
 func flags(name, usage string, stderr io.Writer) *flag.FlagSet {
 	f := flag.NewFlagSet(name, flag.ContinueOnError)
@@ -147,6 +123,7 @@ func flags(name, usage string, stderr io.Writer) *flag.FlagSet {
 // parseFlags parses the flags, and rejects a flag with an empty value. An empty value most likely comes from an unset shell
 // variable, and would silently disable a check.
 func parseFlags(f *flag.FlagSet, args []string) (err error) {
+	f.VisitAll(func(g *flag.Flag) { g.Value = repeated.Once(g.Value) })
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -162,8 +139,9 @@ func parseFlags(f *flag.FlagSet, args []string) (err error) {
 // help text, which says where the default genesis and status list are found.
 func defineTrustFlags(f *flag.FlagSet, r *dossier.Request, where string) {
 	r.Recoveries = recoveryids.Accepted()
-	f.BoolVar(&r.Strict, "strict", false, "pass only a file whose steps all succeeded and were reproduced by other machines of a farm that you name")
-	f.Var(countFlag{&r.Validators}, "validators", "pass only if `N` machines besides the builder vouch for each step")
+	r.ReadEnvironment()
+	f.Var(bar.StrictFlag{Lax: &r.Lax}, "strict", bar.StrictUsage)
+	f.Var(bar.ValidatorsFlag{Validators: &r.Validators}, "validators", bar.ValidatorsUsage)
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
 	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")
@@ -175,7 +153,7 @@ func defineTrustFlags(f *flag.FlagSet, r *dossier.Request, where string) {
 	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint (default: all, or as many as the policy says)")
 }
 
-func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
+func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bar.Verdict, bool, error) {
 	var r dossier.Request
 	f := flags("bundle", "[flags] BUNDLE FILE", stderr)
 	defineTrustFlags(f, &r, "beside BUNDLE")
@@ -184,10 +162,10 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 	f.BoolVar(&r.Alone, "alone", false, "look at BUNDLE and --key, and at nothing beside it")
 	asJSON := f.Bool("json", false, "print JSON")
 	if err := parseFlags(f, args); err != nil {
-		return nil, false, false, err
+		return nil, bar.Failed, false, err
 	}
 	if f.NArg() != 2 {
-		return nil, false, false, errors.New("give BUNDLE and FILE after the flags")
+		return nil, bar.Failed, false, errors.New("give BUNDLE and FILE after the flags")
 	}
 	r.Bundle, r.File = f.Arg(0), f.Arg(1)
 	report, err := (&check.Request{Request: r}).CheckBundle(ctx, nil)
@@ -195,9 +173,9 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 		err = fmt.Errorf("nothing was checked: %w", bad.Err)
 	}
 	if err != nil {
-		return nil, false, false, err
+		return nil, bar.Failed, false, err
 	}
-	return bundleReport{report, r.File}, report.Verified(), *asJSON, nil
+	return bundleReport{report, r.File}, report.Verdict(), *asJSON, nil
 }
 
 // bundleReport is a dossier's report that prints with a headline for the file. Its JSON is that of the embedded report.
@@ -210,7 +188,7 @@ func (h bundleReport) String() string {
 	return fmt.Sprintf("%s: %s\n%s", h.Headline(), h.file, h.Report)
 }
 
-func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, bool, bool, error) {
+func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, bar.Verdict, bool, error) {
 	r := audit.Request{Out: stderr, Live: live, Recoveries: recoveryids.Accepted()}
 	var since, receipts listFlag
 	f := flags("audit", "[flags] --dir DIR | --url URL", stderr)
@@ -226,10 +204,10 @@ func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (
 	out := f.String("export", "", "copy all that an audit needs into the new directory `OUT`")
 	asJSON := f.Bool("json", false, "print JSON")
 	if err := parseFlags(f, args); err != nil {
-		return nil, false, false, err
+		return nil, bar.Failed, false, err
 	}
 	if f.NArg() != 0 {
-		return nil, false, false, fmt.Errorf("%q is one argument too many", f.Arg(0))
+		return nil, bar.Failed, false, fmt.Errorf("%q is one argument too many", f.Arg(0))
 	}
 	r.Since, r.Receipts = since, receipts
 	var report *audit.Report
@@ -240,10 +218,13 @@ func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (
 		report, err = r.Audit(ctx)
 	}
 	if err != nil {
-		return nil, false, false, err
+		return nil, bar.Failed, false, err
 	}
 	if *asJSON && report.Resumed > 0 { // the JSON is the same as that of a whole audit
 		fmt.Fprintln(stderr, report.Part())
 	}
-	return report, report.Clean(), *asJSON, nil
+	if !report.Clean() {
+		return report, bar.Failed, *asJSON, nil
+	}
+	return report, bar.Verified, *asJSON, nil
 }

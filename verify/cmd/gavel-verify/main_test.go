@@ -80,3 +80,10 @@ func TestAuditFromTheCommandLine(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+// The exit statuses of the verdicts.
+const (
+	exitGood  = 0
+	exitBad   = 1
+	exitShort = 3
+)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"gavel/api/client/farmdir"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/origin"
@@ -47,7 +48,7 @@ func TestAStrictCheckNeedsANamedFarm(t *testing.T) {
 		t.Setenv(name, t.TempDir())
 	}
 
-	const unnamed = "anybody can start a farm. Name the farm that you trust with --cluster ID"
+	const unnamed = "anybody can start a farm. Add --cluster ID"
 	for _, c := range []struct {
 		flags, variable string
 		refusal         string // empty if the file passes
@@ -78,7 +79,7 @@ func TestAStrictCheckNeedsANamedFarm(t *testing.T) {
 			lines = append(lines, "gavel FLAGS app --proof app.proof", "gavel-verify FLAGS app --proof app.proof")
 		}
 		for _, line := range lines {
-			args := strings.Fields(strings.Replace(line, "FLAGS", "--strict "+c.flags, 1))
+			args := strings.Fields(strings.Replace(line, "FLAGS", c.flags, 1))
 			var status int
 			var said string
 			want := c.refusal
@@ -88,11 +89,8 @@ func TestAStrictCheckNeedsANamedFarm(t *testing.T) {
 				var out strings.Builder
 				status = run(t.Context(), args[1:], &out, &out, false)
 				said = out.String()
-				if c.flags == "" { // gavel-verify reads no variable
-					want = unnamed
-				}
 			}
-			if want == "" && status != exitGood || want != "" && (status != exitBad || !strings.Contains(said, want)) {
+			if want == "" && status != exitGood || want != "" && (status == exitGood || !strings.Contains(said, want)) {
 				t.Errorf("%s %v ends with %d, want the refusal %q:\n%s", c.variable, args, status, want, said)
 			}
 		}
@@ -100,7 +98,7 @@ func TestAStrictCheckNeedsANamedFarm(t *testing.T) {
 
 	for named, want := range map[string]bool{"": false, cluster: true} {
 		r, err := (&dossier.Request{Bundle: dossier.FileSummary, File: "app", Cluster: named}).Check(t.Context())
-		if err != nil || !r.Verified() || r.Confirmed() != want {
+		if err != nil || !r.Genuine() || r.Verified() != want {
 			t.Errorf("with the cluster %q, package dossier gives %+v, %v", named, r, err)
 		}
 	}
@@ -111,18 +109,18 @@ func TestAStrictCheckNeedsANamedFarm(t *testing.T) {
 	}
 	for _, c := range []struct {
 		given dossier.Given
-		want  origin.Ending
+		want  bar.Verdict
 	}{
-		{dossier.Given{Bundle: dossier.FileSummary}, origin.Unconfirmed},
-		{dossier.Given{Bundle: dossier.FileSummary, Key: dossier.FileClusterKey}, origin.Unconfirmed},
-		{dossier.Given{Bundle: "app.proof"}, origin.Unconfirmed},
-		{dossier.Given{Bundle: dossier.FileSummary, Cluster: &f.World.Cluster}, origin.Genuine},
-		{dossier.Given{Bundle: dossier.FileSummary, Build: &id}, origin.Genuine}, // the page has asked the reader's farm
+		{dossier.Given{Bundle: dossier.FileSummary}, bar.Unconfirmed},
+		{dossier.Given{Bundle: dossier.FileSummary, Key: dossier.FileClusterKey}, bar.Unconfirmed},
+		{dossier.Given{Bundle: "app.proof"}, bar.Unconfirmed},
+		{dossier.Given{Bundle: dossier.FileSummary, Cluster: &f.World.Cluster}, bar.Verified},
+		{dossier.Given{Bundle: dossier.FileSummary, Build: &id}, bar.Verified}, // the page has asked the reader's farm
 	} {
 		g := c.given
 		g.Parts = parts
 		g.File = strings.NewReader("app")
-		if a, err := origin.Check(&g); err != nil || a.Ending != c.want {
+		if a, err := origin.Check(&g); err != nil || a.Verdict != c.want {
 			t.Errorf("for %+v the page gives %+v, %v, want %s", c.given, a, err, c.want)
 		}
 	}

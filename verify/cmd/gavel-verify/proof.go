@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 )
 
@@ -16,7 +17,7 @@ func namesProof(arg string) bool {
 }
 
 // checkProof checks a file against its proof. Flags may come before or after the file's name.
-func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bool, bool, error) {
+func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bar.Verdict, bool, error) {
 	var r check.Request
 	f := flags("FILE", "--proof PROOF [flags]", stderr)
 	defineTrustFlags(f, &r.Request, "in the proof")
@@ -30,7 +31,7 @@ func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Strin
 	var files []string
 	for {
 		if err := parseFlags(f, args); err != nil {
-			return nil, false, false, err
+			return nil, bar.Failed, false, err
 		}
 		if f.NArg() == 0 {
 			break
@@ -38,14 +39,14 @@ func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Strin
 		files, args = append(files, f.Arg(0)), f.Args()[1:]
 	}
 	if len(files) != 1 || r.Proof == "" {
-		return nil, false, false, errors.New("give one FILE and its proof: gavel-verify FILE --proof PROOF")
+		return nil, bar.Failed, false, errors.New("give one FILE and its proof: gavel-verify FILE --proof PROOF")
 	}
 	r.File = files[0]
 	report, err := r.Check(ctx)
 	if err != nil {
-		return nil, false, false, fmt.Errorf("nothing was checked: %w", err)
+		return nil, bar.Failed, false, fmt.Errorf("nothing was checked: %w", err)
 	}
-	return proofReport{report, r.File, *verbose}, report.Verified(), *asJSON, nil
+	return proofReport{report, r.File, *verbose}, report.Verdict(), *asJSON, nil
 }
 
 // proofReport is a proof's report that can be printed as text. Its JSON is that of the embedded report.

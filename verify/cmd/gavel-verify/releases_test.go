@@ -178,7 +178,7 @@ func (row evidenceRow) publish(t *testing.T) *published {
 
 // checkWithoutClone asks the checkers that have only the file and the proof. Their reader accepts the commit's recoveries.
 func (p *published) checkWithoutClone(file string, flags []string, want bool) {
-	given := &dossier.Given{Bundle: verifying.ProofName, Parts: map[string]io.ReaderAt{verifying.ProofName: bytes.NewReader(p.read(verifying.ProofName))}}
+	given := &dossier.Given{Cluster: &p.project.World.Cluster, Bundle: verifying.ProofName, Parts: map[string]io.ReaderAt{verifying.ProofName: bytes.NewReader(p.read(verifying.ProofName))}}
 	content, err := os.ReadFile(file)
 	p.must(err)
 	given.File = bytes.NewReader(content)
@@ -188,13 +188,16 @@ func (p *published) checkWithoutClone(file string, flags []string, want bool) {
 	for _, id := range p.release.Commit.Recoveries {
 		flags, given.Recoveries = append(flags, "--recovery", fmt.Sprintf("%x", id)), append(given.Recoveries, id)
 	}
-	flags = append(flags, file, "--proof", filepath.Join(p.folder, verifying.ProofName))
+	flags = append(flags, "--cluster", fmt.Sprintf("%x", *given.Cluster), file, "--proof", filepath.Join(p.folder, verifying.ProofName))
 	status, said := verify(p.T, flags...)
 	small := new(strings.Builder)
 	smallStatus := run(p.Context(), flags, small, io.Discard, false)
 	page, err := origin.Check(given)
 	p.must(err)
-	headline := map[bool]string{true: "genuine, but ", false: "NOT verified"}[want]
+	headline := map[bool]string{true: "verified, but ", false: "NOT verified"}[want]
+	if status == exitShort { // the count of a file is as strict as that of its release
+		want, headline = false, "NOT verified (too few machines"
+	}
 	if (status == exitGood) != want || smallStatus != status || !strings.HasPrefix(said, headline) || !strings.HasPrefix(small.String(), headline) {
 		p.Errorf("gavel verify --proof ends with %d:\n%s\ngavel-verify with %d:\n%s", status, said, smallStatus, small)
 	}

@@ -13,7 +13,9 @@ import (
 
 	"gavel/cas"
 	"gavel/internal/assurance"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -50,19 +52,12 @@ func order(validators int) assurance.Order {
 
 // Demand specifies how well each build step of a file must be verified.
 type Demand struct {
-	// Validators is how many workers besides the builder must have got the same result for a step.
+	// Validators is how many machines besides the builder must vouch for a step, as gavel verify counts them.
 	Validators int
-	// Counted is true if two kinds of confirmation do not count towards Validators. One comes from a run that reused a
-	// cache of earlier builds (a warm run). The other comes from a worker whose key was revoked.
-	Counted bool
 }
 
 func (d Demand) shortfall(s check.Step) error {
-	o := order(d.Validators)
-	if d.Counted {
-		o = o.Counting(d.Validators)
-	}
-	return s.Assurance.Meets(o)
+	return judge.Demands{Bar: bar.Bar{Validators: bar.Typed(d.Validators)}}.Step(s.Assurance, nil).Lacks()
 }
 
 // Weak returns the steps that are not verified as well as d demands. A step is weak if too few machines confirmed it,
@@ -78,7 +73,7 @@ func (d Demand) Weak(steps []check.Step) []check.Step {
 // among equals. An old run may have many confirmations that d does not count, because the workers reused caches or
 // their keys were revoked. The new run needs at least as many, or the proof would still use the old run.
 func (d Demand) Ordered(weak []check.Step) int {
-	ordered := d.Validators
+	ordered := max(1, d.Validators)
 	for _, s := range weak {
 		if s.Assurance.Meets(order(d.Validators)) == nil && d.shortfall(s) != nil {
 			ordered = max(ordered, s.Assurance.Confirmations)

@@ -108,7 +108,7 @@ func TestAStepWithWarmConfirmationsIsBuiltAgainAsOften(t *testing.T) {
 	mostlyWarm := reproduced(3)
 	mostlyWarm.Count = assurance.Count{Machines: 1, Operators: 1, Warm: 3}
 	steps := []check.Step{{ActionSHA256: "a", Assurance: mostlyWarm}, {ActionSHA256: "b", Assurance: reproduced(2)}}
-	demand := confirm.Demand{Validators: 2, Counted: true}
+	demand := confirm.Demand{Validators: 2}
 	weak := demand.Weak(steps)
 	if len(weak) != 1 || demand.Ordered(weak) != 3 {
 		t.Fatalf("%d steps are weak, and get %d validators; want 1 and 3", len(weak), demand.Ordered(weak))

@@ -23,8 +23,8 @@ type Question struct {
 }
 
 // Ask connects to the farm and calls Gather. If no key is named and the default account has no proof, it tries the
-// account "local", as which Bazel builds without a proxy. Unless there is an error, the caller must close the returned
-// farm.
+// account "local", as which Bazel builds without a proxy. It adds the farms that the user trusts to q.Request. Unless
+// there is an error, the caller must close the returned farm.
 func (q *Question) Ask(ctx context.Context, t *cli.Terminal) (*client.Farm, *Gathered, error) {
 	if err := checkRegular(q.File); err != nil {
 		return nil, nil, err
@@ -34,6 +34,7 @@ func (q *Question) Ask(ctx context.Context, t *cli.Terminal) (*client.Farm, *Gat
 		return nil, nil, q.advise(err)
 	}
 	at.Recoveries = q.Recoveries
+	ReadTrust(&q.Request.Request, q.Farm)
 	farm, g, err := q.askAs(ctx, t, at, q.Account)
 	local := q.localKey(at)
 	if err != nil || g.Proof != nil || local == "" {
@@ -67,7 +68,8 @@ func (q *Question) askAs(ctx context.Context, t *cli.Terminal, at *access.Place,
 		return nil, nil, q.advise(err)
 	}
 	t.Watch(farm)
-	g, err := gather(ctx, farm, q.Request, q.Provenances, !q.Strict || chosenByUser(q.Farm, at))
+	pinConnected(&q.Request.Request, at, farm)
+	g, err := Gather(ctx, farm, q.Request, q.Provenances)
 	if err != nil {
 		farm.Close()
 		return nil, nil, err

@@ -2,7 +2,6 @@ package proving
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -105,7 +104,7 @@ func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key
 		}
 		t.Say("The farm does not answer, so gavel checks the saved attestations. They do not show a later withdrawal.")
 		r.Bundle = filepath.Join(at.Dir.Attestations(id), dossier.FileSummary)
-		if r.Cluster == "" && r.Genesis == "" && !(r.Strict && FoundHere(farm)) {
+		if r.Cluster == "" && r.Genesis == "" && !at.FoundHere() {
 			r.Genesis = at.Dir.Genesis()
 		}
 		return nil, nil
@@ -118,9 +117,7 @@ func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key
 		return nil, cli.Refused(fmt.Errorf("the farm's log has no summary of build %s yet: try again in a moment", digits))
 	}
 	cluster := n.Farm.Cluster()
-	if r.Cluster == "" && r.Genesis == "" && (!r.Strict || chosenByUser(farm, at)) {
-		r.Cluster = hex.EncodeToString(cluster[:])
-	}
+	pinConnected(r, at, n.Farm)
 	r.Recoveries = append(r.Recoveries, n.Farm.Rosters().RecoveryID(cluster)) // the connection takes only accepted ones
 	return n, nil
 }

@@ -1,63 +1,98 @@
 package proving
 
 import (
+	"context"
 	"encoding/hex"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
+	"time"
 
-	"gavel/api"
+	"gavel/api/client"
 	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
-	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/shortid"
+	"gavel/verify/dossier"
 )
 
-// ClusterVariable is the environment variable with the farm's cluster id. It is for the case that GAVEL_FARM gives only
-// an address.
-const ClusterVariable = "GAVEL_CLUSTER"
-
-// KnownFarms returns the cluster ids of the farms that the user's environment variables and saved login name. It
-// excludes ./farm, because that directory could have come with the file that is being checked.
-func KnownFarms() (ids [][32]byte) {
+// ReadTrust adds to a request the farms that the user has named: by the directory in --farm, by the environment, and by
+// a saved login. It leaves out ./farm, because that directory could have come with the file that is being checked.
+func ReadTrust(r *dossier.Request, farmFlag string) {
+	r.ReadEnvironment()
+	if farmFlag != "" {
+		r.AddOwn(farmFlag) // an address is no word of the user about the id
+	}
 	if id := access.ClusterOfVariable(); id != [32]byte{} {
-		ids = append(ids, id)
-	}
-	if id, ok := shortid.Whole(strings.TrimSpace(os.Getenv(ClusterVariable))); ok {
-		ids = append(ids, id)
-	}
-	if dir := strings.TrimSpace(os.Getenv(farmdir.FarmVariable)); dir != "" {
-		var o api.Options
-		if farmdir.Dir(dir).Trust(&o) == nil { // an address says nothing offline
-			ids = append(ids, o.Cluster)
-		}
+		r.Known = append(r.Known, id)
 	}
 	if l, _ := access.ReadLogin(); l != nil { // a damaged login names no farm
 		if id, err := access.ParseCluster(l.Cluster); err == nil {
-			ids = append(ids, id)
+			r.Known = append(r.Known, id)
 		}
 	}
-	return ids
+}
+
+// IsNamed reports whether the user has named the farm that answers at a place.
+func IsNamed(at *access.Place) bool {
+	if at.Chosen() {
+		return true
+	}
+	var named, here dossier.Request
+	ReadTrust(&named, "")
+	return here.AddOwn(string(at.Dir)) && slices.Contains(named.Known, here.Own[0])
+}
+
+// askHereTimeout limits the wait for the farm of ./farm in a check that needs no farm. It runs on this machine.
+const askHereTimeout = time.Second
+
+// TrustFarmHere makes the farm of ./farm the user's own, if no other farm is named and that one runs on this machine.
+func TrustFarmHere(ctx context.Context, r *dossier.Request, farmFlag string) {
+	at, err := access.Locate(farmFlag)
+	if err != nil || !at.FoundHere() || !at.Chosen() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, askHereTimeout)
+	defer cancel()
+	if farm, err := client.ConnectAt(ctx, at, ""); err == nil {
+		trustConnected(r, at, farm)
+		farm.Close()
+	}
+}
+
+// trustConnected adds a farm that has answered to the farms that a request trusts, if the user has chosen it.
+func trustConnected(r *dossier.Request, at *access.Place, farm *client.Farm) {
+	if !at.Chosen() {
+		return
+	}
+	id := farm.Cluster()
+	if at.Dir != "" {
+		r.Own = append(slices.Clip(r.Own), id)
+	} else {
+		r.Known = append(slices.Clip(r.Known), id)
+	}
+}
+
+// pinConnected is like trustConnected, but also refuses evidence of any other farm, unless the request names one.
+func pinConnected(r *dossier.Request, at *access.Place, farm *client.Farm) {
+	trustConnected(r, at, farm)
+	if r.Cluster == "" && r.Genesis == "" && at.Chosen() {
+		r.Cluster = fmt.Sprintf("%x", farm.Cluster())
+	}
 }
 
 // WholeCluster expands an abbreviated cluster id, as reports print it, to the full id. It returns any other text
 // unchanged.
 //
 // A forger can create a farm whose id has the same prefix. So the prefix only selects among the farms that the user has
-// named: KnownFarms, and the directory of --farm.
+// named: see ReadTrust.
 func WholeCluster(text, farmFlag string) (string, error) {
 	if _, whole := shortid.Whole(text); whole || !shortid.Valid(text) {
 		return text, nil
 	}
-	named := KnownFarms()
-	var o api.Options
-	if farmFlag != "" && farmdir.Dir(farmFlag).Trust(&o) == nil { // an address is no word of the user about the id
-		named = append(named, o.Cluster)
-	}
+	var named dossier.Request
+	ReadTrust(&named, farmFlag)
 	var found []string
-	for _, id := range named {
+	for _, id := range slices.Concat(named.Known, named.Own) {
 		if whole := hex.EncodeToString(id[:]); strings.HasPrefix(whole, strings.ToLower(text)) && !slices.Contains(found, whole) {
 			found = append(found, whole)
 		}
@@ -70,25 +105,4 @@ func WholeCluster(text, farmFlag string) (string, error) {
 		return found[0], nil
 	}
 	return "", cli.Refused(shortid.Ambiguous("farms", text, found))
-}
-
-// FoundHere reports whether gavel takes ./farm, because neither --farm nor GAVEL_FARM names a farm.
-func FoundHere(flag string) bool {
-	return flag == "" && strings.TrimSpace(os.Getenv(farmdir.FarmVariable)) == "" && farmdir.Named("") != ""
-}
-
-// chosenByUser reports whether a farm that has answered counts as the user's own choice, and can therefore be trusted.
-//
-// A farm that was only found in ./farm counts only if all its addresses are on this machine. An attacker could ship
-// such a directory together with the checked file, and point it at the attacker's own farm. But a download cannot start
-// a farm on this machine.
-func chosenByUser(flag string, at *access.Place) bool {
-	if !FoundHere(flag) {
-		return true
-	}
-	if at.Dir == "" || len(at.Dir.Remembered()) > 0 { // the addresses are in other files
-		return false
-	}
-	file, err := at.Dir.Read()
-	return err == nil && !slices.ContainsFunc(file.Endpoints, func(address string) bool { return !secure.Loopback(address) })
 }

@@ -12,6 +12,7 @@ import (
 	"gavel/api/client/access"
 	"gavel/api/client/farmdir"
 	"gavel/internal/testkit/farmfiles"
+	"gavel/verify/dossier"
 )
 
 // A stranger can send a directory ./farm that has the addresses of the stranger's own farm.
@@ -36,7 +37,7 @@ func TestAFarmThatLiesHereCountsOnlyOnLoopback(t *testing.T) {
 			t.Fatal(err)
 		}
 		at, err := access.Locate(c.flag)
-		if err != nil || chosenByUser(c.flag, at) != c.want {
+		if err != nil || at.Chosen() != c.want {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
@@ -64,7 +65,7 @@ func TestAShortClusterChoosesAmongNamedFarms(t *testing.T) {
 		{text: short, flag: "farm", clusterVariable: alike, refusal: "2 farms match"},
 	} {
 		t.Setenv(farmdir.FarmVariable, c.farmVariable)
-		t.Setenv(ClusterVariable, c.clusterVariable)
+		t.Setenv(dossier.ClusterVariable, c.clusterVariable)
 		got, err := WholeCluster(c.text, c.flag)
 		if got != c.want || err != nil && !strings.Contains(err.Error(), c.refusal) {
 			t.Errorf("%+v: got %q, %v", c, got, err)

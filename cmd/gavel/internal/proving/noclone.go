@@ -25,8 +25,8 @@ func AdviseClone(none *verifying.NoCloneError, checked string) error {
 	return fmt.Errorf(`%w, so nothing was checked.
 Clone the project. Then run this command again in the clone, or add --source CLONE.
 Without a clone, gavel can check one file at a time against the proof:
-  gavel verify %s --proof %s
-That shows which commands made the file, and which machines got the same bytes. It does not show that the sources and commands are the project's, or that the project trusts the farm`,
+  gavel verify %s --proof %s --cluster ID
+Take the farm's ID from the project. That shows which commands made the file, and which machines got the same bytes. It does not show that the sources and commands are the project's`,
 		none, asArgument(file), asArgument(none.Proof))
 }
 

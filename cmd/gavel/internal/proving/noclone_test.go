@@ -16,7 +16,7 @@ func TestWithoutACloneTheAdviceNamesAReleasedFile(t *testing.T) {
 	})
 	for checked, want := range map[string]string{"dl": "'dl/my app'", "dl/README": "dl/README", "bare": "bare/FILE", ".": "./-x"} {
 		err := AdviseClone(&verifying.NoCloneError{Tag: "v1", Proof: "release.proof"}, checked)
-		if !strings.Contains(err.Error(), "\n  gavel verify "+want+" --proof release.proof\n") {
+		if !strings.Contains(err.Error(), "\n  gavel verify "+want+" --proof release.proof --cluster ID\n") {
 			t.Errorf("for %s it says:\n%v", checked, err)
 		}
 	}

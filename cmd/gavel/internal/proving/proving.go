@@ -4,7 +4,6 @@ package proving
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -32,15 +31,9 @@ type Gathered struct {
 	pending bool // it has none yet
 }
 
-// Gather fetches the proof of the request's file and checks it. It trusts the connected farm, unless the request names
-// another one. If provenances is true, the proof includes the workers' own provenance statements.
+// Gather fetches the proof of the request's file and checks it. Only the request says which farm is trusted. If
+// provenances is true, the proof includes the workers' own provenance statements.
 func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances bool) (*Gathered, error) {
-	return gather(ctx, farm, r, provenances, true)
-}
-
-// gather implements Gather. If the argument `trusted` is true and r names no farm, the proof is checked against the
-// connected farm. If it is false, gather does not fill in that farm.
-func gather(ctx context.Context, farm *client.Farm, r check.Request, provenances, trusted bool) (*Gathered, error) {
 	asked, err := r.Demands() // so a mistake in a flag shows before the walk
 	if err != nil {
 		return nil, Usage(err)
@@ -73,17 +66,13 @@ func gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	}
 	var refused error
 	p.Provenance, refused = fetch.Provenance(ctx, farm.Client, sum, last.Step, p.Commit)
-	id := farm.Cluster()
-	if r.Cluster == "" && r.Genesis == "" && trusted {
-		r.Cluster = hex.EncodeToString(id[:])
-	}
 	r.Recoveries = append(slices.Clip(r.Recoveries), farm.Rosters().RecoveryID(farm.Cluster())) // the connection takes only accepted ones
 	r.Gathered = check.Narrow(p, sum)
 	report, err := r.Check(ctx)
 	if err != nil {
 		return nil, Usage(err)
 	}
-	if refused != nil && report.Verified() { // otherwise the report says why
+	if refused != nil && report.Genuine() { // otherwise the report says why
 		farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(refused))
 	}
 	return &Gathered{Proof: r.Gathered, Last: last.Step, Report: report}, nil

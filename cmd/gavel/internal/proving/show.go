@@ -11,6 +11,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/table"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/headline"
 	"gavel/verify/dossier"
@@ -37,7 +38,7 @@ func Show(t *cli.Terminal, name string, r *check.Report, verbose, asJSON bool) (
 	if r.Partial() {
 		return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("%s: %s", r.Headline(), r.Failures[0])}
 	}
-	return notVerified(r.Failures)
+	return NotVerified(r.Verdict(), r.Failures)
 }
 
 // Bundle is the result of checking a file against one attestation.
@@ -57,7 +58,7 @@ func (b *Bundle) Show(t *cli.Terminal, verbose, asJSON bool) error {
 		if err := json.NewEncoder(t.Out).Encode(b.Report); err != nil {
 			return err
 		}
-		return notVerified(b.Failures)
+		return NotVerified(b.Verdict(), b.Failures)
 	}
 	if verbose || !cli.IsTerminal(t.Out) {
 		t.Print("%s: %s\n%s", b.Headline(), b.Name, b.Report)
@@ -65,20 +66,22 @@ func (b *Bundle) Show(t *cli.Terminal, verbose, asJSON bool) error {
 	if cli.IsTerminal(t.Out) {
 		return b.brief().print(t, verbose)
 	}
-	return notVerified(b.Failures)
+	return NotVerified(b.Verdict(), b.Failures)
 }
 
-func notVerified(failures []string) error {
+// NotVerified returns the error that ends a check with the status of its verdict, or nil if there are no failures.
+func NotVerified(v bar.Verdict, failures []string) error {
 	if len(failures) == 0 {
 		return nil
 	}
-	return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("NOT verified: %s", failures[0])}
+	return &cli.Exit{Code: v.Status(), Err: fmt.Errorf("%s: %s", headline.NotVerified, failures[0])}
 }
 
 // brief is the short form of a check's report, for a terminal.
 type brief struct {
 	headline, name string
 	facts          [][2]string // a label and its text
+	verdict        bar.Verdict
 	failures       []string
 	// genuine is true if the evidence is valid and the only failure is that the build itself failed.
 	genuine bool
@@ -97,7 +100,7 @@ func (b *brief) add(label, format string, args ...any) {
 
 // ofFile returns the short report for a file. It takes its facts from the labelled lines of r.Brief.
 func ofFile(name string, r *check.Report) *brief {
-	b := &brief{headline: r.Headline(), name: name, failures: r.Failures, genuine: r.OfFailedBuild(), partial: r.Partial()}
+	b := &brief{headline: r.Headline(), name: name, verdict: r.Verdict(), failures: r.Failures, genuine: r.OfFailedBuild(), partial: r.Partial()}
 	b.disputed = r.Release != nil && len(r.Release.Dissent) > 0
 	for _, line := range strings.Split(r.Brief(name), "\n")[1:] {
 		label, text, ok := strings.Cut(line, ": ")
@@ -123,9 +126,9 @@ func (b *brief) explainEmpty(sum string) {
 }
 
 func (b *Bundle) brief() *brief {
-	out, a := &brief{headline: b.Headline(), name: b.Name, failures: b.Failures}, b.Assurance
+	out, a := &brief{headline: b.Headline(), name: b.Name, verdict: b.Verdict(), failures: b.Failures}, b.Assurance
 	out.genuine = len(b.Failures) == 1 && b.Level == "FAILED" && a != nil && a.Failed && b.Violations == nil
-	if !b.Verified() || a == nil {
+	if !b.Genuine() || a == nil {
 		return out
 	}
 	out.add("count", "%s", b.Counted())
@@ -157,13 +160,13 @@ func (b *Bundle) brief() *brief {
 	for _, fact := range b.Opened {
 		out.add("proven", "%s", fact)
 	}
-	if b.Simulated || a.Machines == 1 && a.Confirmations > 0 {
+	if b.Simulated && b.Verified() {
 		out.add("note", "all workers ran on one machine, so they are no independent check")
 	}
 	if b.Guessable {
 		out.add("note", "the command wrote no output, so building it again proves little")
 	}
-	if a.Lacks != "" {
+	if a.Lacks != "" && b.Verified() {
 		out.add("note", "%s", a.Lacks)
 	}
 	out.explainEmpty(b.SHA256)
@@ -178,7 +181,7 @@ var digests = regexp.MustCompile(`\b([0-9a-f]{12})[0-9a-f]{52}([^\w"]|$)`)
 // whose evidence is complete.
 func (b *brief) colour() string {
 	switch {
-	case len(b.failures) > 0 && !b.genuine && !b.partial:
+	case b.verdict == bar.Failed && !b.genuine && !b.partial:
 		return cli.Red
 	case b.headline == headline.Verified && !b.disputed:
 		return cli.Green
@@ -211,7 +214,7 @@ func (b *brief) print(t *cli.Terminal, verbose bool) error {
 		t.Print("%s", t.Paint(cli.Dim, "-v lists every check, and what is not proven."))
 	}
 	if len(b.failures) > 0 && cli.IsTerminal(t.Err) {
-		return &cli.Exit{Code: client.ExitFailed} // the error is on the screen already
+		return &cli.Exit{Code: b.verdict.Status()} // the error is on the screen already
 	}
-	return notVerified(b.failures)
+	return NotVerified(b.verdict, b.failures)
 }

@@ -14,6 +14,8 @@ import (
 func TestADossierThatLacksAPartIsNotGreen(t *testing.T) {
 	for lacks, want := range map[string]string{"": cli.Green, "the status list is missing": cli.Yellow} {
 		b := &Bundle{Report: &dossier.Report{FarmNamed: true, Assurance: &dossier.Assurance{Lacks: lacks}}, Request: new(dossier.Request)}
+		b.CountSteps(dossier.Count{Machines: 3})
+		b.Compared("the inputs are those of the commit")
 		if got := b.brief(); (got.headline == "verified") != (lacks == "") || got.colour() != want {
 			t.Errorf("with %q, %s has the colour %s, want %s", lacks, got.headline, got.colour(), want)
 		}
@@ -47,7 +49,10 @@ func TestAnEmptyFileIsNotGreen(t *testing.T) {
 		f, sum := prooftest.New(t), sha256.Sum256([]byte(content))
 		f.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{In: prooftest.Files{"a.c": "1"}, Out: prooftest.Files{"out": content}})
 		r := check.Proof(check.Narrow(f.All(), sum), sum, check.Options{Cluster: &f.World.Cluster})
+		r.Compared = true
 		bundle := &Bundle{Report: &dossier.Report{FarmNamed: true, SHA256: r.SHA256, Assurance: new(dossier.Assurance)}, Request: new(dossier.Request)}
+		bundle.CountSteps(*r.Count)
+		bundle.Compared("the inputs are those of the commit")
 		for _, got := range []*brief{ofFile("out", r), bundle.brief()} {
 			if got.colour() != want || len(got.failures) > 0 {
 				t.Errorf("%q has the colour %s, want %s: %+v", content, got.colour(), want, got)

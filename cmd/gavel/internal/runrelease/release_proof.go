@@ -170,6 +170,7 @@ func (r *run) proveRelease(ctx context.Context) (p *lineage.Proof, farm string, 
 	p.Commit, p.Release = c.ID, claim
 	cluster, w := r.farm.Cluster(), verifying.Wanted{Whole: true}
 	w.Cluster, w.Trust.Recoveries = &cluster, append(recoveryids.Accepted(), r.newestRecovery())
+	w.Trust.AllowTrial = true // the readers of the release decide that
 	if r.release.first != nil {
 		w.Account = account
 	} else if c.Repository != "" {
