@@ -69,7 +69,7 @@ func (p *Publisher) checkpoint(ctx context.Context) error {
 		return err
 	}
 	note = p.witnessed(ctx, note)
-	// Publish a status list before the first checkpoint, because gavel verify --strict needs one for every build.
+	// Publish a status list before the first checkpoint, because gavel verify needs one for every build.
 	if p.log().Published().Size == 0 {
 		if err := p.statusAt(ctx, at.Leaves); err != nil {
 			return err

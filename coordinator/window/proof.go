@@ -60,7 +60,7 @@ func proofCommands(id, cluster []byte, m *build.Manifest) []proofCommand {
 	file, dir := shellquote.Join(out+"/"+m.Outputs[i].Path), inputs+"/attestations/"
 	return []proofCommand{
 		{"Fetch the outputs and the attestations", fmt.Sprintf("gavel download %x -o %s\ngavel download %x --inputs %s", id, out, id, inputs)},
-		{"Check them with gavel", fmt.Sprintf("gavel verify --strict %s %s \\\n  --cluster %x", dir+dossier.FileSummary, file, cluster)},
+		{"Check them with gavel", fmt.Sprintf("gavel verify %s %s \\\n  --cluster %x", dir+dossier.FileSummary, file, cluster)},
 		{"Check them with cosign", fmt.Sprintf("(jq -e '%s' \\\n  %s &&\ncosign verify-blob-attestation --type https://slsa.dev/verification_summary/v1 \\\n  --key %s --bundle %s \\\n  --trusted-root %s %s)",
 			cosignPolicy, dir+dossier.FileSummary, dir+dossier.FileClusterKey, dir+dossier.FileSummary, dir+dossier.FileTrustedRoot, file)},
 	}

@@ -159,7 +159,7 @@ func functionsOf(t *testing.T, file string) map[string]bool {
 func TestTheManualIsOfToday(t *testing.T) {
 	for _, page := range append(manual(t), "README.md") {
 		name := filepath.Base(page)
-		if strings.HasPrefix(page, "docs/spec/") || name == "UPGRADING.md" || name == "OLD-RELEASES.md" {
+		if strings.HasPrefix(page, "docs/spec/") || name == "UPGRADING.md" || name == "OLD-RELEASES.md" || name == "CHANGELOG.md" {
 			continue
 		}
 		text := strings.Join(linesOf(t, page), "\n")

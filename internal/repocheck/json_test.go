@@ -208,6 +208,8 @@ const mayBeAbsent = ", may be absent"
 func (k *keys) value(path string, of types.Type, absent string) {
 	of = types.Unalias(pointee(of))
 	switch {
+	case has(of, "MarshalJSON") && has(of, "Verdict"): // the report of a check writes its fields, and its verdict
+		k.add(strings.TrimPrefix(path+".verdict", "."), "string", "")
 	case has(of, "MarshalJSON"):
 		k.add(path, "written by its own method", absent)
 		return

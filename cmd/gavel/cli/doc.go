@@ -11,6 +11,7 @@
 //	flags_invitation.go   the argument that is an invitation
 //	flags_mistyped.go     hints for a mistyped command, flag or duration
 //	flags_names.go        checks of names
+//	flags_once.go         a flag of a check or a build takes no second, different value
 //	output.go             standard output remembers a failed write
 //	terminal.go           output to a terminal or a pipe
 //	terminal_progress.go  the line that shows progress

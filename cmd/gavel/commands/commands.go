@@ -119,7 +119,7 @@ func Root() *cobra.Command {
 	complete(root)
 	root.SetFlagErrorFunc(cli.MistypedFlag)
 	cli.Understand(root)
-	refuseSecondValues(root)
+	cli.RefuseSecondValues(root)
 	farmflag.Explain(root)
 	return root
 }

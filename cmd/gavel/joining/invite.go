@@ -104,7 +104,7 @@ after a third of its life. It never replaces one that was revoked.`,
 		}
 		term := call.Term
 		if info, err := f.Info(ctx); err == nil && isSimulated(info) {
-			term.Say("warning: this is a trial farm, which gavel up made on one machine. Its attestations say SIMULATED for ever, also with more machines, and a policy refuses them. gavel up --machines N makes a real farm")
+			term.Say("warning: this is a trial farm, which gavel up made on one machine. Its attestations say SIMULATED for ever, also with more machines, and other people's checks count it as one machine. gavel up --machines N makes a real farm")
 		}
 		if v.Stake > 0 {
 			term.Say("%s lends the worker a stake of %s credits when it joins", o.Sponsor, v.Stake)

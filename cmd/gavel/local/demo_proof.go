@@ -111,7 +111,7 @@ func (p *demoProof) write(to *screen) {
 	to.step("packed", "one more build put %s of %s into %s", p.of.output, p.of.name, demoArchive)
 	to.step("proof", "gavel prove %s -o release.proof%s: %s", demoArchive, source, words.Size(p.sizeBytes))
 	to.because("The farm found the file by its digest, and then the build that made each of its inputs.")
-	to.step("offline", "gavel verify %s --proof release.proof%s --cluster ID --strict", demoArchive, source)
+	to.step("offline", "gavel verify %s --proof release.proof%s --farm FARM", demoArchive, source)
 	to.line("")
 	for line := range strings.Lines(p.report.Brief(demoArchive)) {
 		to.line("  " + strings.TrimSuffix(line, "\n"))

@@ -36,7 +36,7 @@ type recalledStep struct {
 	Through   string `json:"through,omitempty"`
 	Requester string `json:"requester,omitempty"`
 	Settled   string `json:"settled,omitempty"` // RFC 3339
-	// Confirmations is how many other machines got the step's result. Doubt is empty if the result passes --strict.
+	// Confirmations is how many other machines got the step's result. Doubt is empty if the result passes a strict check.
 	Confirmations int            `json:"confirmations"`
 	Refuted       bool           `json:"refuted"`
 	Doubt         string         `json:"doubt,omitempty"`

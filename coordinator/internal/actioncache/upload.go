@@ -211,7 +211,7 @@ func truncateWords(words []string) (out []string) {
 }
 
 // findUpload returns the newest upload that a reader may use, and records the use. It ignores the caller's verification
-// requirements, because a client that only uses the cache must get its hits. gavel confirm --strict checks those hits
+// requirements, because a client that only uses the cache must get its hits. gavel confirm checks those hits
 // afterwards.
 func (s uploads) findUpload(ctx context.Context, who reader, q Query, n name) (*repb.ActionResult, error) {
 	lists := s.lists(n, q.Instance, who.readCircles()...)

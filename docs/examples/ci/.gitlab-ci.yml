@@ -28,7 +28,7 @@ farm:
     - gavel download "$build" -o out
     - cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
     # The line in GAVEL_KEY names the farm that must have built the file. Elsewhere, give --cluster ID.
-    - gavel verify --strict attestations/summary.sigstore.json out/hello
+    - gavel verify attestations/summary.sigstore.json out/hello
   # A cancelled job cancels its build. This is a new shell, often in a new container.
   after_script:
     - dir="$CI_PROJECT_DIR.tmp/gavel-$CI_JOB_ID"

@@ -56,7 +56,7 @@ jobs:
           gavel download "$BUILD" -o out
           cp -R ~/.local/share/gavel/*/attestations/"$BUILD" attestations
       - name: Verify the result
-        run: gavel verify --strict attestations/summary.sigstore.json out/hello --cluster "$GAVEL_CLUSTER"
+        run: gavel verify attestations/summary.sigstore.json out/hello --cluster "$GAVEL_CLUSTER"
       # An artefact loses modes, and has copies in place of links. A tar file keeps both.
       - name: Pack the result
         run: tar -cf hello.tar out attestations

@@ -50,7 +50,7 @@ jobs:
           cp -R ~/.local/share/gavel/*/attestations/"$BUILD" attestations
       # The line in GAVEL_KEY names the farm that must have built the file. Elsewhere, give --cluster ID.
       - name: Verify the result
-        run: gavel verify --strict attestations/summary.sigstore.json out/hello
+        run: gavel verify attestations/summary.sigstore.json out/hello
       # An artefact loses modes, and has copies in place of links. A tar file keeps both.
       - name: Pack the result
         run: tar -cf hello.tar out attestations

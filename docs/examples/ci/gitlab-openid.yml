@@ -35,7 +35,7 @@ farm:
     - gavel wait "$build"
     - gavel download "$build" -o out
     - cp -R ~/.local/share/gavel/*/attestations/"$build" attestations
-    - gavel verify --strict attestations/summary.sigstore.json out/hello --cluster "$GAVEL_CLUSTER"
+    - gavel verify attestations/summary.sigstore.json out/hello --cluster "$GAVEL_CLUSTER"
   # A cancelled job cancels its build. This is a new shell, often in a new container.
   after_script:
     - dir="$CI_PROJECT_DIR.tmp/gavel-$CI_JOB_ID"

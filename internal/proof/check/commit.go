@@ -183,7 +183,7 @@ func (q *inquiry) checkComplete(s *step) {
 	}
 }
 
-// checkJobsRead fails --strict if a step may be a job whose needs are unknown.
+// checkJobsRead records a doubt if a step may be a job whose needs are unknown.
 func (q *inquiry) checkJobsRead(steps []*step) {
 	for _, s := range steps {
 		if q.Checkout == nil || !s.tree.takesWholes {

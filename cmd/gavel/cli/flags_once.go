@@ -1,4 +1,4 @@
-package commands
+package cli
 
 import (
 	"flag"
@@ -14,8 +14,8 @@ import (
 // last value of a flag, so that a service's settings can override its unit's.
 var judging = []string{"verify", "confirm", "prove", "audit", "rebuild", "diff", "bazel", "submit", "wait", "run", "release", "download"}
 
-// refuseSecondValues makes each flag of the judging commands refuse a second, different value, unless it takes a list.
-func refuseSecondValues(root *cobra.Command) {
+// RefuseSecondValues makes each flag of the judging commands refuse a second, different value, unless it takes a list.
+func RefuseSecondValues(root *cobra.Command) {
 	for _, c := range root.Commands() {
 		if !slices.Contains(judging, c.Name()) {
 			continue
