@@ -10,6 +10,7 @@
 //	prepare_kubernetes.go  the same in a pod of the Helm chart
 //	remove.go              gavel cluster remove
 //	rules.go               the admin's command that switches the rules
+//	rules_old.go           gavel up switches a private farm whose rules take no new builds
 //	wait.go                waiting until a change of the coordinators is complete
 //	faults.go              the faults and warnings that a cluster's status shows
 package cluster

@@ -10,7 +10,6 @@
 //	up_machineflags.go the flags that such a machine takes and remembers
 //	up_newcomers.go    the first machine invites the others, and reports who has joined
 //	up_supervisor.go   the processes of coordinators and workers
-//	up_rules.go        an upgraded private farm switches to the newest rules
 //	up_sandbox.go      the choice of its sandbox
 //	up_restart.go      a node that has ended is started again
 //	demo.go            gavel demo

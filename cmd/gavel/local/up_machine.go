@@ -246,7 +246,7 @@ func (m *machine) run(ctx context.Context) error {
 	var reporter sync.WaitGroup
 	first := slices.Clone(m.nodes) // watch replaces nodes
 	reporter.Go(func() { m.report(reporting, first, others) })
-	reporter.Go(func() { leaveOldRules(reporting, m.dir, m.say) })
+	reporter.Go(func() { cluster.LeaveOldRules(reporting, m.dir, m.say) })
 	m.watch(ctx)
 	stop()
 	reporter.Wait()

@@ -16,6 +16,7 @@ import (
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/internal/doctor"
 	"gavel/cmd/gavel/joining"
@@ -23,6 +24,7 @@ import (
 	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
 	"gavel/internal/node/budget"
+	"gavel/internal/protocol/oldrules"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
@@ -306,6 +308,30 @@ func (f *upFarm) readPool(ctx context.Context, farm gavelv1.FarmClient) bool {
 	}
 	f.pool, f.rules = firstPool(info.Pools), build.Rules(info.Rules)
 	return true
+}
+
+// renewRules runs cluster.LeaveOldRules while the farm runs, and waits for it for at most workersPatience. The caller must call stop.
+func (f *upFarm) renewRules(ctx context.Context) (stop func()) {
+	if oldrules.Refusal(f.rules) == "" {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	switched := make(chan bool, 1)
+	go func() {
+		defer close(switched)
+		switched <- cluster.LeaveOldRules(ctx, f.dir, f.say)
+	}()
+	select {
+	case yes := <-switched:
+		if yes {
+			f.rules = build.NewestRules
+		}
+	case <-time.After(workersPatience):
+	}
+	return func() {
+		cancel()
+		<-switched
+	}
 }
 
 // allIn reports whether every running worker is present in the farm's initial pool. Workers that take no new work count

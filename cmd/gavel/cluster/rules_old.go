@@ -1,9 +1,10 @@
-package local
+package cluster
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -12,7 +13,6 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/internal/leftout"
 	"gavel/internal/base/retry"
 	"gavel/internal/protocol/oldrules"
@@ -22,9 +22,9 @@ import (
 // errPrices says why only the admin switches a farm with prices.
 var errPrices = errors.New("a switch changes the open leases and fines of a farm with prices")
 
-// leaveOldRules switches an upgraded private farm to the newest rules, if its own take no new builds. It needs the admin's
+// LeaveOldRules switches an upgraded private farm to the newest rules, if its own take no new builds. It needs the admin's
 // key in dir. It tries until ctx ends, because other machines may be upgraded later.
-func leaveOldRules(ctx context.Context, dir farmdir.Dir, say func(format string, args ...any)) (switched bool) {
+func LeaveOldRules(ctx context.Context, dir farmdir.Dir, say func(format string, args ...any)) (switched bool) {
 	admin := connectAsAdmin(ctx, dir)
 	if admin == nil {
 		return false
@@ -57,16 +57,19 @@ func leaveOldRules(ctx context.Context, dir farmdir.Dir, say func(format string,
 
 // connectAsAdmin waits until a coordinator answers. It returns nil if dir has no admin's key that works.
 func connectAsAdmin(ctx context.Context, dir farmdir.Dir) *client.Farm {
-	for key := dir.Key(farmdir.KeyAdmin); exists(key); {
+	key := dir.Key(farmdir.KeyAdmin)
+	if _, err := os.Stat(key); err != nil {
+		return nil
+	}
+	for {
 		admin, err := client.ConnectKey(ctx, string(dir), key)
 		if err == nil {
 			return admin
 		}
 		if !errors.Is(err, api.ErrNoCluster) || !retry.Pause(ctx, time.Second) {
-			break
+			return nil
 		}
 	}
-	return nil
 }
 
 // switchUnlessHarmful switches to the newest rules, unless the farm has prices or a worker would lose work.
@@ -81,29 +84,5 @@ func switchUnlessHarmful(ctx context.Context, admin *client.Farm, info *gavelv1.
 	if len(losers) > 0 {
 		return fmt.Errorf("%s would lose work, and gavel cluster rules says why", strings.Join(losers, ", "))
 	}
-	return cluster.SwitchRules(ctx, admin, build.NewestRules, "gavel up: the farm's rules took no new builds")
-}
-
-// renewRules runs leaveOldRules while the farm runs, and waits for it for at most workersPatience. The caller must call stop.
-func (f *upFarm) renewRules(ctx context.Context) (stop func()) {
-	if oldrules.Refusal(f.rules) == "" {
-		return func() {}
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	switched := make(chan bool, 1)
-	go func() {
-		defer close(switched)
-		switched <- leaveOldRules(ctx, f.dir, f.say)
-	}()
-	select {
-	case yes := <-switched:
-		if yes {
-			f.rules = build.NewestRules
-		}
-	case <-time.After(workersPatience):
-	}
-	return func() {
-		cancel()
-		<-switched
-	}
+	return SwitchRules(ctx, admin, build.NewestRules, "gavel up: the farm's rules took no new builds")
 }
