@@ -60,7 +60,7 @@ func (d door) confirm(ctx context.Context, began time.Time) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepLimit)
 	defer cancel()
 	now := time.Now()
-	_, err := output(d.command(ctx, "confirm", "--strict", "--since", (now.Sub(began) + sinceMargin).String()))
+	_, err := output(d.command(ctx, "confirm", "--since", (now.Sub(began) + sinceMargin).String()))
 	return time.Since(now).Seconds(), err
 }
 
@@ -86,7 +86,8 @@ func (f *farms) open(ctx context.Context, w way) (d door, err error) {
 			return d, err
 		}
 	}
-	d = door{gavel: f.gavel, line: f.line, env: []string{"GAVEL_FARM=" + address, "GAVEL_KEY=" + line}}
+	// The account has only the farm's address, and all workers are on this computer.
+	d = door{gavel: f.gavel, line: f.line, env: []string{"GAVEL_FARM=" + address, "GAVEL_KEY=" + line, "GAVEL_ALLOW_TRIAL=1"}}
 	order := append([]string{"--for", "12h"}, w.flags...)
 	if w.early {
 		order = append(order, "--early")

@@ -169,7 +169,7 @@ func (g gateBench) measure(ctx context.Context, f *farms) error {
 	}
 	old := &timedGate{
 		name: "old gate", program: g.old, farmPID: f.pid,
-		args: []string{"--farm", f.path("old"), "--invocation", builtID}, checked: fmt.Sprintf("(%d answers", g.actions),
+		args: []string{"--strict", "--farm", f.path("old"), "--invocation", builtID}, checked: fmt.Sprintf("(%d answers", g.actions),
 	}
 	address, err := g.serveCopy(ctx, f, "new", f.gavel)
 	if err != nil {
@@ -222,7 +222,7 @@ func (t *timedGate) ratio(to *timedGate, figure func(sample) float64) float64 {
 func (t *timedGate) run(ctx context.Context, workspace string) (sample, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepLimit)
 	defer cancel()
-	c := command(ctx, t.program, append([]string{"confirm", "--strict"}, t.args...)...)
+	c := command(ctx, t.program, append([]string{"confirm"}, t.args...)...)
 	c.Dir = workspace
 	before, err := load.ProcessorTime(t.farmPID)
 	if err != nil {

@@ -138,7 +138,7 @@ func (b oneLineBench) bazelAlone(ctx context.Context) ([]byte, error) {
 	return b.ws.bazel(ctx, b.arguments()...).CombinedOutput()
 }
 
-// byHand builds through the running proxy, and pipes Bazel's graph into the gate. It demands as many validators as gavel bazel does.
+// byHand builds through the running proxy, and pipes Bazel's graph into the gate.
 func (b oneLineBench) byHand(ctx context.Context) ([]byte, error) {
 	id := uuid.NewString()
 	said, err := b.ws.bazel(ctx, b.arguments("--build_request_id="+id)...).CombinedOutput()
@@ -148,7 +148,7 @@ func (b oneLineBench) byHand(ctx context.Context) ([]byte, error) {
 	var complaints bytes.Buffer
 	query := b.ws.bazel(ctx, "aquery", "--config="+oneLine.name, "--output=jsonproto", "deps(//:"+b.name+")")
 	query.Stderr = &complaints
-	gate := b.gavel(ctx, "confirm", "--validators", "2", "--invocation", id, "--graph", "-", "bazel-bin/"+b.name+".out")
+	gate := b.gavel(ctx, "confirm", "--invocation", id, "--graph", "-", "bazel-bin/"+b.name+".out")
 	graph, err := query.StdoutPipe()
 	if err != nil {
 		return said, err

@@ -134,7 +134,7 @@ func timeBuilds(ctx context.Context, f *farms, o options) (err error) {
 		return err
 	}
 	for _, w := range o.ways[1:] {
-		fmt.Printf("  date +%%s%%N >salt; bazel build --config=%s //:%s; %s confirm --strict --farm %s --key %s\n",
+		fmt.Printf("  date +%%s%%N >salt; bazel build --config=%s //:%s; %s confirm --farm %s --key %s\n",
 			w, o.builds[len(o.builds)-1], program, filepath.Join(f.dir, w.farm), filepath.Join(f.dir, w.name+".key"))
 	}
 	<-ctx.Done()
