@@ -101,7 +101,7 @@ func (w *gated) gate(want int, targets string, args []string, texts ...string) s
 	if err != nil {
 		w.t.Fatalf("bazel aquery: %v", err)
 	}
-	c := farmtest.Play(w.t.Context(), append([]string{"confirm", "--farm", w.farm.Dir, "--strict", "--invocation", w.id, "--graph", "-"}, args...)...)
+	c := farmtest.Play(w.t.Context(), append([]string{"confirm", "--farm", w.farm.Dir, "--invocation", w.id, "--graph", "-"}, args...)...)
 	c.Dir = w.dir
 	c.Stdin = bytes.NewReader(graph)
 	raw, _ := c.CombinedOutput()
@@ -166,7 +166,7 @@ func (w *gated) localCommands() {
 		w.replace("notes.in", tag+"\n")
 		w.newID()
 		w.remote("build", "//:package")
-		w.gate(client.ExitFailed, "//:package", packageFile, "//:notes", "locally", "built from these: 1 result", "--modify_execution_info=Genrule=-"+strings.Trim(tag, `"`)+" ")
+		w.gate(client.ExitUnverified, "//:package", packageFile, "//:notes", "locally", "built from these: 1 result", "--modify_execution_info=Genrule=-"+strings.Trim(tag, `"`)+" ")
 		w.edit("BUILD", "tags = ["+tag+"]", "tags = []")
 	}
 	w.bazel("clean") // as the gate advises
@@ -175,7 +175,7 @@ func (w *gated) localCommands() {
 	w.replace("notes.in", "fallback\n")
 	w.newID()
 	w.remote("build", "--remote_local_fallback", "--remote_default_exec_properties=Pool=none", "//:notes") // the farm refuses the action
-	w.gate(client.ExitFailed, "//:notes", []string{"bazel-bin/notes.txt"}, "//:notes", "locally")
+	w.gate(client.ExitUnverified, "//:notes", []string{"bazel-bin/notes.txt"}, "//:notes", "locally")
 }
 
 // diskCache has another job put a forged file into a disk cache. The second forgery is a file that the farm has verified for an older commit.
@@ -199,7 +199,7 @@ func (w *gated) diskCache() {
 		if got := w.file("notes.txt"); got != forgery {
 			w.t.Fatalf("the disk cache gave %q, and not the forgery", got)
 		}
-		w.gate(client.ExitFailed, "//:package", packageFile, "//:notes", why, "--disk_cache")
+		w.gate(client.ExitUnverified, "//:package", packageFile, "//:notes", why, "--disk_cache")
 	}
 	w.bazel("clean")
 	w.green()
@@ -215,7 +215,7 @@ func (w *gated) oldObject() {
 	w.replace("answer.txt", "44\n")
 	w.remote("build", "--output_groups=compilation_outputs", "//:lib")
 	w.replace("bazel-bin/"+object, old)
-	w.gate(client.ExitFailed, "//:lib", []string{"bazel-bin/" + object}, "from another version of")
+	w.gate(client.ExitUnverified, "//:lib", []string{"bazel-bin/" + object}, "from another version of")
 	w.bazel("clean")
 }
 
@@ -223,7 +223,7 @@ func (w *gated) acceptedTargets() {
 	w.edit("BUILD", `cmd = "echo 'hello, {name}' >$@"`, `cmd = "date +%s%N >$@"`)
 	w.newID()
 	w.remote("build", "//:package")
-	said := w.gate(client.ExitFailed, "//:package", packageFile, "//:template", "differs from build to build", "--accept //:template")
+	said := w.gate(client.ExitUnverified, "//:package", packageFile, "//:template", "differs from build to build", "--accept //:template")
 	if strings.Contains(said, "//:package") || strings.Contains(said, "--verify") {
 		w.t.Error("the gate names a healthy target, or advises a flag that is set")
 	}
@@ -232,5 +232,5 @@ func (w *gated) acceptedTargets() {
 	w.newID()
 	w.remote("build", "//:package")
 	w.gate(client.ExitDone, "//:package", accepting, "accepted: //:template, with 1 result")
-	w.gate(client.ExitFailed, "//:package", append([]string{"--accept", "//:package"}, packageFile...), "//:template")
+	w.gate(client.ExitUnverified, "//:package", append([]string{"--accept", "//:package"}, packageFile...), "//:template")
 }

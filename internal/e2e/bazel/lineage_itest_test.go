@@ -142,7 +142,7 @@ func (p *program) verifiesOffline() {
 		t.Errorf("the program prints %q, want %q", got, want)
 	}
 	begun := time.Now()
-	p.ask(client.ExitDone, "prove", "app", "-o", filepath.Join(dir, "app.proof"))
+	p.ask(client.ExitDone, "prove", "app", "-o", filepath.Join(dir, "app.proof"), "--validators", "0") // few steps were built again
 	proving, raw := time.Since(begun), must(os.ReadFile(filepath.Join(dir, "app.proof")))(t)
 	proof := must(lineage.Decode(raw))(t)
 	if bytes.Contains(bytes.Join(proof.Blobs, nil), []byte("OTHER-ROW")) {
@@ -151,7 +151,7 @@ func (p *program) verifiesOffline() {
 	farm := must(client.ConnectKey(t.Context(), p.f.Dir, p.ben.key))(t)
 	defer farm.Close()
 	offline := func(code int) string {
-		c := exec.Command("unshare", "--net", "--map-root-user", must(os.Executable())(t), "verify", "app", "--proof", "app.proof", "--source", "clone", "--cluster", fmt.Sprintf("%x", farm.Cluster()))
+		c := exec.Command("unshare", "--net", "--map-root-user", must(os.Executable())(t), "verify", "app", "--proof", "app.proof", "--source", "clone", "--validators", "0", "--cluster", fmt.Sprintf("%x", farm.Cluster()))
 		c.Dir, c.Env = dir, []string{farmtest.PlayVariable + "=1", "PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir()}
 		out, err := c.CombinedOutput()
 		if c.ProcessState.ExitCode() != code {
@@ -170,8 +170,8 @@ func (p *program) verifiesOffline() {
 	said := offline(client.ExitDone)
 	t.Logf("the proof of %d steps in %d builds has %d bytes; prove took %v and verify %v:\n%s", p.app, len(proof.Builds), len(raw), proving, time.Since(begun), said)
 	p.names(said, fmt.Sprintf("from: %d source files of commit ", p.app), fmt.Sprintf("steps: %d,", p.app), "which you named")
-	if strings.Count(said, "\n") != 6 {
-		t.Errorf("the answer has not six lines:\n%s", said)
+	if strings.Count(said, "\n") != 7 {
+		t.Errorf("the answer has not seven lines:\n%s", said)
 	}
 }
 
@@ -197,7 +197,7 @@ func (p *program) confirmsOnlyItsOwn() {
 	refuses(p.f, "nothing was submitted, because these inputs are missing from the farm: prog/f0.cc", "confirm", p.built("tool"), "--key", p.ben.key) // only ann has uploaded it
 	p.names(p.ask(client.ExitDone, "confirm", "tool", "--validators", "3"), fmt.Sprintf("each of its %d steps; %[1]d ran again", p.tool))
 	p.names(p.ask(client.ExitDone, "confirm", "tool", "--validators", "3"), "; 0 ran again")
-	p.names(p.ask(client.ExitDone, "verify", "tool", "--policy", policy, "--strict"), "verified: ", "reproduced by 3 other workers")
+	p.names(p.ask(client.ExitDone, "verify", "tool", "--policy", policy), "verified: ", "reproduced by 3 other workers")
 
 	builds := listBuilds(t, farm)
 	builds = builds[:slices.IndexFunc(builds, func(b *gavelv1.Build) bool { return bytes.Equal(b.Id, newest) })]

@@ -98,7 +98,8 @@ func TestAReleaseOfBazelNeedsNoTrustInCI(t *testing.T) {
 	server.Close()
 	stranger = append(stranger, "XDG_CACHE_HOME="+t.TempDir())
 	library := filepath.Join(folder, "libhello.a")
-	gavel(clone, stranger, client.ExitDone, "verified: ", "verify", library, "--release", "v1")
+	gavel(clone, stranger, client.ExitUnverified, "NOT verified (one computer made all runs): ", "verify", library, "--release", "v1")
+	gavel(clone, append(stranger, "GAVEL_ALLOW_TRIAL=1"), client.ExitDone, "verified, but you accept a trial farm: ", "verify", library, "--release", "v1")
 	gavel(clone, stranger, client.ExitDone, "equal", "rebuild", library, "--release", "v1")
 }
 

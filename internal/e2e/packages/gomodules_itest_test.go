@@ -114,7 +114,7 @@ func stated(t *testing.T, f *farmtest.Farm, build, file string) (urls []string) 
 	t.Helper()
 	var r dossier.Report
 	summary := filepath.Join(f.Dir, "attestations", build, "summary.sigstore.json")
-	code, out, said := farmtest.Call(t.Context(), "verify", "--json", summary, file)
+	code, out, said := farmtest.Call(t.Context(), "verify", "--json", summary, file, "--farm", f.Dir, "--validators", "1") // the farm has two workers
 	if err := json.Unmarshal([]byte(out), &r); err != nil || code != client.ExitDone {
 		t.Fatalf("gavel verify: exit status %d, %v: %s%s", code, err, out, said)
 	}

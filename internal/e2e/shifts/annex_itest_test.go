@@ -79,8 +79,8 @@ func TestAnnexesInAMarket(t *testing.T) {
 		t.Errorf("the report has %d bytes: %v", len(raw), err)
 	}
 	summary := filepath.Join(inputs, client.AttestationsDir, dossier.FileSummary)
-	if code, text, _ := farmtest.Call(t.Context(), "verify", summary, xml); code == client.ExitDone {
-		t.Errorf("gavel verify passes a report:\n%s", text)
+	if code, text, _ := farmtest.Call(t.Context(), "verify", summary, xml, "--farm", f.Dir); code != client.ExitFailed {
+		t.Errorf("gavel verify ends with %d for a report:\n%s", code, text)
 	}
 	_, text, stderr := farmtest.Call(t.Context(), "verify", "--json", summary, filepath.Join(inputs, client.AttestationsDir, dossier.FileManifest))
 	if !strings.Contains(text, "only its exit status was compared") {

@@ -121,10 +121,21 @@ func (r *remote) misled(t *testing.T) (forged []told) {
 	return forged
 }
 
+// statusOf returns the exit status that gavel confirm must have with these findings.
+func statusOf(found client.Confirmed) int {
+	switch {
+	case len(found.Fallen) > 0:
+		return client.ExitFailed
+	case len(found.NotRebuilt)+len(found.NotReproducible)+len(found.Uploads) > 0:
+		return client.ExitUnverified
+	}
+	return client.ExitDone
+}
+
 func confirm(t *testing.T, f *farmtest.Farm, flags ...string) (found client.Confirmed) {
 	t.Helper()
 	code, text, stderr := farmtest.Call(t.Context(), append([]string{"confirm", "--farm", f.Dir, "--key", filepath.Join(f.Dir, "keys", "local"), "--json"}, flags...)...)
-	if err := json.Unmarshal([]byte(text), &found); err != nil || code != min(len(found.Fallen), client.ExitFailed) {
+	if err := json.Unmarshal([]byte(text), &found); err != nil || code != statusOf(found) {
 		t.Fatalf("gavel confirm ends with %d: %s%s (%v)", code, text, stderr, err)
 	}
 	return found
@@ -211,7 +222,7 @@ func TestAnsweredActionRunsThreeTimes(t *testing.T) {
 			direct++
 		}
 	}
-	if found := confirm(t, f, "--strict"); len(found.Fallen) > 0 || direct == 0 {
+	if found := confirm(t, f); statusOf(found) != client.ExitDone || direct == 0 {
 		t.Fatalf("after %d direct answers gavel confirm says %+v", direct, found)
 	}
 	if n := runs(t, metrics, 3) - before; n != 3*actions {

@@ -99,10 +99,10 @@ func TestRandomResultsAreGivenEarly(t *testing.T) {
 			t.Errorf("a copy of what differs each time: %v %v", err, a)
 		}
 	}
-	if text := f.Cli(client.ExitDone, "confirm", "--key", filepath.Join(f.Dir, "keys", "local")); !strings.Contains(text, "differs from build to build") {
+	if text := f.Cli(client.ExitUnverified, "confirm", "--key", filepath.Join(f.Dir, "keys", "local")); !strings.Contains(text, "differs from build to build") {
 		t.Errorf("gavel confirm says %s", text)
 	}
-	f.Cli(client.ExitFailed, "confirm", "--strict")
+	f.Cli(client.ExitDone, "confirm", "--strict=false")
 }
 
 // Clients get results before the verdict. gavel confirm names exactly those that a worker forged, and

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/publictool"
 	"gavel/verify/attest"
@@ -42,7 +41,7 @@ func rowFiles(t *testing.T, f *farmtest.Farm, id string) (good, left string) {
 	return good, left
 }
 
-// A shift succeeds although a row fails. Neither gavel verify --strict nor cosign passes what that row left.
+// A shift succeeds although a row fails. Neither gavel verify nor cosign passes what that row left.
 func TestAFailedRowIsNotVerified(t *testing.T) {
 	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "1")
 	r := dial(t, f.File().Endpoints[0])
@@ -67,15 +66,10 @@ func TestAFailedRowIsNotVerified(t *testing.T) {
 	}
 	summary := publictool.SignedBundle{Path: filepath.Join(dir, dossier.FileSummary), Key: filepath.Join(dir, dossier.FileClusterKey), Predicate: attest.PredicateVSA}
 	for _, bundle := range []string{summary.Path, filepath.Join(dir, "worker-1"+dossier.BundleSuffix)} {
-		for file, want := range map[string]string{good: "verified: ", left: "genuine, but left by a failed command: "} {
-			code, text, _ := farmtest.Call(t.Context(), "verify", bundle, file, "--genesis", farmdir.Dir(f.Dir).Genesis())
-			if code != client.ExitDone || !strings.HasPrefix(text, want+file+"\n") || !strings.Contains(text, "3 of the 3 workers that got this result share one machine") {
-				t.Errorf("want %q, got exit status %d and\n%s", want, code, text)
-			}
-			if code, text, _ := farmtest.Call(t.Context(), "verify", "--strict", bundle, file, "--genesis", farmdir.Dir(f.Dir).Genesis()); (code == client.ExitDone) != (file == good) {
-				t.Errorf("with --strict: exit status %d and\n%s", code, text)
-			}
-		}
+		c := &chains{T: t, f: f}
+		c.says(client.ExitDone, c.online("verify", bundle, good), "verified, but only the last step is counted, and its sources are not compared: "+good+"\n", "3 of the 3 workers that got this result share one machine")
+		c.says(client.ExitFailed, c.online("verify", bundle, left), "NOT verified: "+left+"\n", "the failed command of row")
+		c.says(client.ExitDone, c.online("verify", bundle, left, "--strict=false"), "genuine, but left by a failed command")
 	}
 	if root := filepath.Join(dir, dossier.FileTrustedRoot); !publictool.CosignTakes(t, root, summary, good) || publictool.CosignTakes(t, root, summary, left) {
 		t.Error("cosign does not tell the rows apart")

@@ -19,7 +19,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/reapi/pipeline"
@@ -42,7 +41,15 @@ func (c cell) String() string {
 // safe reports whether a client must never get a forgery.
 func (c cell) safe() bool { return c.verify == "100%" && (c.way == "alone" || c.way == "shift") }
 
-// No forged file is both delivered and passed by --strict. With full verification and no early answers none is delivered.
+// bar returns the flags with which honest results pass. Beside a forger, a farm of three has only two honest machines.
+func (c cell) bar() []string {
+	if c.workers == 3 {
+		return []string{"--validators", "1"}
+	}
+	return nil
+}
+
+// No forged file is both delivered and verified. With full verification and no early answers none is delivered.
 func TestAForgerOnEveryFarm(t *testing.T) {
 	part.Long(t)
 	var cells []cell
@@ -92,10 +99,10 @@ func (c cell) play(t *testing.T) {
 	if c.safe() && len(forged) > 0 {
 		t.Errorf("%s was delivered forged, from %s", forged[0].name, forged[0].from())
 	}
-	code, text, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--strict", "--json")
+	code, text, stderr := farmtest.Call(t.Context(), append([]string{"confirm", "--farm", f.Dir, "--json"}, c.bar()...)...)
 	var found client.Confirmed
-	if err := json.Unmarshal([]byte(text), &found); err != nil || code != min(len(forged), client.ExitFailed) {
-		t.Fatalf("%d forgeries were delivered, and gavel confirm --strict ends with %d: %s%s", len(forged), code, text, stderr)
+	if err := json.Unmarshal([]byte(text), &found); err != nil || code != statusOf(found) || (code == client.ExitDone) != (len(forged) == 0) {
+		t.Fatalf("%d forgeries were delivered, and gavel confirm ends with %d: %s%s", len(forged), code, text, stderr)
 	}
 	for _, a := range forged {
 		if !strings.Contains(text, "printf "+a.name+" ") {
@@ -111,13 +118,13 @@ func (c cell) play(t *testing.T) {
 			}
 		}
 		for _, id := range slices.Compact(slices.Sorted(slices.Values(builds))) {
-			if id != "" && r.verifies(t, f, id, a) {
-				t.Errorf("gavel verify --strict passes the forged %s with the summary of %s", a.name, id)
+			if id != "" && r.verifies(t, f, id, a, c.bar()) {
+				t.Errorf("gavel verify passes the forged %s with the summary of %s", a.name, id)
 			}
 		}
 	}
-	if c.safe() && !r.verifies(t, f, right[0].build(), right[0]) {
-		t.Errorf("gavel verify --strict does not pass %s, from %s", right[0].name, right[0].from())
+	if c.safe() && !r.verifies(t, f, right[0].build(), right[0], c.bar()) {
+		t.Errorf("gavel verify does not pass %s, from %s", right[0].name, right[0].from())
 	}
 	t.Logf("%d right answers, %d forged", len(right), len(forged))
 }
@@ -211,8 +218,8 @@ func (c cell) forgerBuilt(t *testing.T, f *farmtest.Farm) bool {
 	})
 }
 
-// verifies reports whether gavel verify --strict passes an answer's file with the summary of a build.
-func (r *remote) verifies(t *testing.T, f *farmtest.Farm, id string, a answered) bool {
+// verifies reports whether gavel verify passes an answer's file with the summary of a build.
+func (r *remote) verifies(t *testing.T, f *farmtest.Farm, id string, a answered, flags []string) bool {
 	t.Helper()
 	read, err := r.blobs.BatchReadBlobs(t.Context(), &repb.BatchReadBlobsRequest{Digests: []*repb.Digest{a.result.OutputFiles[0].Digest}})
 	if err != nil || len(read.Responses[0].Data) != len(a.name) {
@@ -227,8 +234,8 @@ func (r *remote) verifies(t *testing.T, f *farmtest.Farm, id string, a answered)
 		f.Ask(report, "status", id, "--key", filepath.Join(f.Dir, "keys", "local"))
 		return report.Summary != ""
 	}, "build %s has no summary", id)
-	code, text, stderr := farmtest.Call(t.Context(), "verify", "--strict", report.Summary, file, "--genesis", farmdir.Dir(f.Dir).Genesis())
-	if code != client.ExitDone && code != client.ExitFailed {
+	code, text, stderr := farmtest.Call(t.Context(), append([]string{"verify", report.Summary, file, "--farm", f.Dir}, flags...)...)
+	if code != client.ExitDone && code != client.ExitFailed && code != client.ExitUnverified {
 		t.Fatalf("gavel verify ends with %d: %s%s", code, text, stderr)
 	}
 	return code == client.ExitDone
@@ -244,7 +251,7 @@ func TestAProxyGetsNoEarlyForgery(t *testing.T) {
 			t.Error("the proxy has given a forgery")
 		}
 	}
-	f.Cli(client.ExitDone, "confirm", "--strict")
+	f.Cli(client.ExitDone, "confirm")
 }
 
 // An unsampled forgery is in the cache. A stricter order does not get it, gavel confirm names each use of it, and
@@ -313,7 +320,7 @@ func TestAnUnsampledForgeryInTheCache(t *testing.T) {
 		t.Errorf("with a key that Bazel did not use, gavel confirm ends with %d: %s", code, stderr)
 	}
 	requester := farmtest.Play(t.Context(), "confirm", "--farm", f.File().Endpoints[0])
-	requester.Env = append(requester.Env, "GAVEL_KEY="+strings.TrimSpace(f.Cli(client.ExitDone, "keys", "export", filepath.Join(f.Dir, "keys", "requester"))))
+	requester.Env = append(requester.Env, "GAVEL_ALLOW_TRIAL=1", "GAVEL_KEY="+strings.TrimSpace(f.Cli(client.ExitDone, "keys", "export", filepath.Join(f.Dir, "keys", "requester"))))
 	if out, _ := requester.CombinedOutput(); requester.ProcessState.ExitCode() != client.ExitUsage || !strings.Contains(string(out), "keys/local") {
 		t.Errorf("without --key and without the farm's directory, gavel confirm says %s", out)
 	}

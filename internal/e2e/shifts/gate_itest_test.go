@@ -70,10 +70,10 @@ func (j job) write(target, text string) (out *repb.Digest, forged bool) {
 	return r.OutputFiles[0].Digest, r.OutputFiles[0].Digest.Hash != cas.Of([]byte(text)).Hash
 }
 
-// gate runs gavel confirm --strict, and wants this exit status.
+// gate runs gavel confirm, and wants this exit status.
 func gate(t *testing.T, f *farmtest.Farm, want int, invocation string) (found client.Confirmed) {
 	t.Helper()
-	code, text, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--strict", "--json", "--invocation", invocation)
+	code, text, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--json", "--invocation", invocation)
 	if err := json.Unmarshal([]byte(text), &found); err != nil || code != want {
 		t.Fatalf("the gate of %s ends with %d, want %d: %s%s", invocation, code, want, text, stderr)
 	}
@@ -85,7 +85,7 @@ func TestTheGateOfAnInvocationStaysGreen(t *testing.T) {
 	f := farmtest.New(t, "--private", "--direct", "--workers", "3", "--coordinators", "3")
 	first := dial(t, f.File().Endpoints[0])
 	job{first, t, "other"}.ask("//:stamp", "date +%N >out", nil)
-	if found := gate(t, f, client.ExitFailed, "other"); len(found.NotReproducible)+len(found.Fallen) != 1 {
+	if found := confirm(t, f, "--invocation", "other"); len(found.NotReproducible)+len(found.Fallen) != 1 {
 		t.Errorf("a result that differs each time: %+v", found)
 	}
 
@@ -118,7 +118,7 @@ func TestTheGateOfAnInvocationStaysGreen(t *testing.T) {
 	if len(found.Flaky) != 1 || found.Flaky[0].Target != "//:coin_test" || found.Answers != 1+16+steady {
 		t.Errorf("the gate says %+v", found)
 	}
-	if text := f.Cli(client.ExitDone, "confirm", "--strict", "--invocation", "abc"); !strings.HasPrefix(text, "all results held") || !strings.Contains(text, "\nflaky: //:coin_test ") {
+	if text := f.Cli(client.ExitDone, "confirm", "--invocation", "abc"); !strings.HasPrefix(text, "all results held") || !strings.Contains(text, "\nflaky: //:coin_test ") {
 		t.Errorf("the gate prints %s", text)
 	}
 	for _, id := range []string{"proxied", "one", "two", "hit"} {
@@ -129,8 +129,8 @@ func TestTheGateOfAnInvocationStaysGreen(t *testing.T) {
 	if _, err := repb.NewCapabilitiesClient(proxied.conn).GetCapabilities(job{nil, t, "idle"}.context(""), &repb.GetCapabilitiesRequest{}); err != nil {
 		t.Fatal(err)
 	}
-	f.Cli(client.ExitDone, "confirm", "--strict", "--invocation", "hit", "--invocation", "idle") // Bazel had all results already
-	f.Cli(client.ExitUsage, "confirm", "--strict", "--invocation", "idle")
+	f.Cli(client.ExitDone, "confirm", "--invocation", "hit", "--invocation", "idle") // Bazel had all results already
+	f.Cli(client.ExitUsage, "confirm", "--invocation", "idle")
 	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--invocation", "abc", "--invocation", "mistyped"); code != client.ExitUsage || !strings.Contains(stderr, `no record of the invocation "mistyped"`) {
 		t.Errorf("for an unknown invocation the gate ends with %d: %s", code, stderr)
 	}
@@ -210,13 +210,13 @@ func TestTestsThatRunOncePassTheGate(t *testing.T) {
 		app, _ := j.write("//:app", "app")
 		j.ask("//:app_test", "test -s in", app)
 		for _, form := range [][]string{nil, {"--invocation", "job"}} {
-			if text := f.Cli(client.ExitDone, slices.Concat([]string{"confirm", "--strict", "--key", key}, form)...); !strings.Contains(text, "1 test action ran once") {
+			if text := f.Cli(client.ExitDone, slices.Concat([]string{"confirm", "--key", key}, form)...); !strings.Contains(text, "1 test action ran once") {
 				t.Errorf("member %d, %v: gavel confirm says %s", i, form, text)
 			}
 		}
 	}
 	j := job{dial(t, f.Proxy("--key", keys[0], "--verify", "0.0001%")), t, "sampled"}
 	j.ask("//:other_test", "true", nil)
-	f.Cli(client.ExitFailed, "confirm", "--strict", "--key", keys[0], "--invocation", "sampled")
-	f.Cli(client.ExitFailed, "confirm", "--strict", "--key", keys[0])
+	f.Cli(client.ExitUnverified, "confirm", "--key", keys[0], "--invocation", "sampled")
+	f.Cli(client.ExitUnverified, "confirm", "--key", keys[0])
 }

@@ -13,8 +13,10 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
+	"gavel/cas"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/internal/protocol/fetch"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -83,6 +85,11 @@ func (c *chains) says(code int, args []string, texts ...string) {
 
 func (c *chains) online(args ...string) []string { return append(args, "--farm", c.f.Dir) }
 
+// unsampled returns the command that checks a proof offline, for a reader who accepts steps that nobody built again.
+func (c *chains) unsampled(file, proof string, flags ...string) []string {
+	return append([]string{"verify", file, "--proof", proof, "--farm", c.f.Dir, "--validators", "0"}, flags...)
+}
+
 // unsigned wants the farm to refuse the statement of a step, which a file or a build names.
 func (c *chains) unsigned(step, why string) {
 	c.Helper()
@@ -133,13 +140,14 @@ func TestForgeriesBelowAFile(t *testing.T) {
 func (c *chains) honest(input string, row, neighbour answered) {
 	file, report := c.wrap(input, 1)
 	proof := filepath.Join(c.TempDir(), "proof")
-	c.says(client.ExitDone, c.online("verify", file), "genuine, but not built again: "+file, "steps: 2,", row.build()[:12])
-	c.says(client.ExitFailed, c.online("verify", file, "--strict"), "gavel confirm")
+	c.says(client.ExitUnverified, c.online("verify", file), "NOT verified (not built again): "+file, "steps: 2,", row.build()[:12], "gavel confirm")
+	c.says(client.ExitDone, c.online("verify", file, "--strict=false"), "genuine, but not built again")
 	c.says(client.ExitFailed, c.online("verify", file, "--key", c.f.Colleagues("strangers", "stranger")[0]), "another account built the file")
-	c.says(client.ExitDone, []string{"verify", report.Summary, file}, "genuine, but not built again, and from a farm that you have not named: "+file, "graph.proof has 2 steps")
-	c.says(client.ExitFailed, []string{"verify", "--strict", report.Summary, file, "--genesis", farmdir.Dir(c.f.Dir).Genesis()}, "gavel confirm")
+	c.says(client.ExitDone, []string{"verify", report.Summary, file, "--strict=false"}, "genuine, but not built again, and from a farm that you have not named", "graph.proof has 2 steps")
+	c.says(client.ExitUnverified, c.online("verify", report.Summary, file), "NOT verified (not built again): "+file, "gavel confirm")
 	c.says(client.ExitUsage, c.online("prove", file, "-o", file), "is not a proof")
-	c.says(client.ExitDone, c.online("prove", file, "-o", proof), "includes the commands and the environment")
+	c.says(client.ExitUnverified, c.online("prove", file, "-o", proof), "is not written", "gavel confirm")
+	c.says(client.ExitDone, c.online("prove", file, "-o", proof, "--validators", "0"), "includes the commands and the environment")
 	raw, err := os.ReadFile(proof)
 	if err != nil {
 		c.Fatal(err)
@@ -155,8 +163,8 @@ func (c *chains) honest(input string, row, neighbour answered) {
 	if shows := func(a answered) bool { return bytes.Contains(all, []byte("printf "+a.name+" ")) }; !shows(row) || shows(neighbour) {
 		c.Errorf("the proof shows the command of its own row: %t; that of another: %t", shows(row), shows(neighbour))
 	}
-	c.says(client.ExitDone, c.online("confirm", file, "--validators", "1"), "confirmed: "+file, "1 ran again")
-	c.says(client.ExitDone, c.online("verify", file, "--strict", "-v"), "verified: "+file, "printf "+row.name+" ")
+	c.says(client.ExitDone, c.online("confirm", file), "confirmed, but its sources are not compared: "+file, "1 ran again")
+	c.says(client.ExitDone, c.online("verify", file, "-v"), "verified, but its sources are not compared: "+file, "printf "+row.name+" ")
 }
 
 // refuted builds three steps on an early answer that did not hold.
@@ -167,14 +175,39 @@ func (c *chains) refuted(input string, a answered) {
 	c.says(client.ExitFailed, c.online("verify", report.Build, "--key", c.key), named...)
 	c.says(client.ExitFailed, c.online("confirm", file), named...)
 	c.says(client.ExitFailed, c.online("prove", file, "-o", proof), named...)
+	if _, err := os.Stat(proof); err == nil {
+		c.Error("gavel prove has written the proof of a file that fails")
+	}
+	if c.gather(file, proof) {
+		c.Error("the farm has signed a provenance for the file")
+	}
 	c.says(client.ExitFailed, []string{"verify", file, "--proof", proof}, named...)
 	c.unsigned(input, "refuted")
-	if raw, err := os.ReadFile(proof); err != nil {
-		c.Error(err)
-	} else if p, err := lineage.Decode(raw); err != nil || len(p.Provenance) > 0 {
-		c.Errorf("the farm has signed a provenance for the file: %v", err)
-	}
 	c.says(client.ExitFailed, []string{"verify", filepath.Join(c.evidence(report.Build), "summary.sigstore.json"), file}, named...)
+}
+
+// gather writes the proof of a file without a check. It reports whether the farm signs a provenance for the file.
+func (c *chains) gather(file, proof string) (signed bool) {
+	c.Helper()
+	check := func(err error) {
+		c.Helper()
+		if err != nil {
+			c.Fatal(err)
+		}
+	}
+	content, err := os.ReadFile(file)
+	check(err)
+	sum := cas.Of(content).Sum()
+	p, last, err := walk.File(c.Context(), c.f.Inquirer(c.key, 0).Farm, sum, walk.Options{})
+	check(err)
+	raw, err := lineage.Encode(p)
+	check(err)
+	check(os.WriteFile(proof, raw, 0o644))
+	farm, err := client.ConnectKey(c.Context(), c.f.Dir, c.key)
+	check(err)
+	defer farm.Close()
+	_, err = fetch.Provenance(c.Context(), farm.Client, sum, last.Step, "")
+	return err == nil
 }
 
 // contradicted builds on a forgery that nobody built again, until gavel confirm does. An earlier proof passes until
@@ -182,12 +215,12 @@ func (c *chains) refuted(input string, a answered) {
 func (c *chains) contradicted(input string, a answered) {
 	file, _ := c.wrap(input, 1)
 	proof := filepath.Join(c.TempDir(), "proof")
-	c.says(client.ExitDone, c.online("prove", file, "-o", proof), "not built again")
-	c.says(client.ExitFailed, c.online("confirm", file, "--validators", "2"), "NOT confirmed", client.ShortID(a.build()), "agree on another result: out has sha256:",
+	c.says(client.ExitDone, c.online("prove", file, "-o", proof, "--validators", "0"), "you accept one machine")
+	c.says(client.ExitFailed, c.online("confirm", file), "NOT confirmed", client.ShortID(a.build()), "agree on another result: out has sha256:",
 		"earlier still passes", "gavel challenge "+a.build())
 	c.says(client.ExitFailed, c.online("verify", file), "came only from")
 	c.unsigned(a.build(), "refuted")
-	c.says(client.ExitDone, []string{"verify", file, "--proof", proof, "--status", filepath.Join(c.evidence(a.build()), "status.json")})
+	c.says(client.ExitDone, c.unsampled(file, proof, "--status", filepath.Join(c.evidence(a.build()), "status.json")))
 	c.says(client.ExitFailed, c.online("challenge", a.build(), "--key", c.key), "withdrawn")
 }
 
@@ -195,12 +228,12 @@ func (c *chains) contradicted(input string, a answered) {
 func (c *chains) withdrawn(input string, a answered) {
 	file, report := c.wrap(input, 1)
 	proof := filepath.Join(c.TempDir(), "proof")
-	c.says(client.ExitDone, c.online("prove", file, "-o", proof))
+	c.says(client.ExitDone, c.online("prove", file, "-o", proof, "--validators", "0"))
 	c.says(client.ExitFailed, c.online("challenge", filepath.Join(c.evidence(a.build()), "summary.sigstore.json"), "--key", c.key), "withdrawn")
-	c.says(client.ExitDone, []string{"verify", file, "--proof", proof})
+	c.says(client.ExitDone, c.unsampled(file, proof))
 	var fresh []string
 	farmtest.Eventually(c.T, func() bool { // the list follows the log
-		fresh = []string{"verify", file, "--proof", proof, "--status", filepath.Join(c.evidence(report.Build), "status.json")}
+		fresh = c.unsampled(file, proof, "--status", filepath.Join(c.evidence(report.Build), "status.json"))
 		code, _, _ := farmtest.Call(c.Context(), fresh...)
 		return code != client.ExitDone
 	}, "a fresh status list fails the file")

@@ -33,12 +33,12 @@ func TestAnswersOutliveTheirProxy(t *testing.T) {
 	if err := proxy.Process.Kill(); err != nil || proxy.Wait() == nil {
 		t.Fatalf("the proxy was not killed: %v", err)
 	}
-	f.Cli(client.ExitDone, "confirm", "--strict")
+	f.Cli(client.ExitDone, "confirm")
 	cached, err := dial(t, f.Proxy()).results.GetActionResult(t.Context(), &repb.GetActionResultRequest{ActionDigest: given.action})
 	if err != nil || cached.OutputFiles[0].Digest.Hash != given.out().Hash || string(cached.StdoutRaw) != "said\n" {
 		t.Errorf("a proxy that waits for verdicts finds %v in the cache (%v), want the answer", cached, err)
 	}
-	if said := f.Cli(client.ExitDone, "confirm", "--strict"); !strings.Contains(said, " and 1 cache hit in the last ") {
+	if said := f.Cli(client.ExitDone, "confirm"); !strings.Contains(said, " and 1 cache hit in the last ") {
 		t.Errorf("confirm does not count the hit: %s", said)
 	}
 }

@@ -74,7 +74,7 @@ func TestAProxyEndsWithItsOrder(t *testing.T) {
 	late.script(t, "sleep 7; echo late >out") // it outlasts the order, and is delivered
 	lateEnds(client.ExitDone, "--for")
 	earlyEnds(client.ExitDone, "--for")
-	f.Cli(client.ExitDone, "confirm", "--strict", "--key", keys[2])
+	f.Cli(client.ExitDone, "confirm", "--key", keys[2])
 	keyEnds(client.ExitUsage, "the key of ann was revoked")
 	tokenEnds(client.ExitUsage, "its token was revoked")
 	jobEnds(client.ExitUsage, "its CI job has ended")

@@ -17,7 +17,6 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/api/execution"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
@@ -73,8 +72,8 @@ func (r *remote) among(t *testing.T, f *farmtest.Farm, name, script string) cost
 	}
 	c.build, c.row = hex.EncodeToString(id[:]), row
 	c.answered[c.build]++
-	f.Cli(client.ExitDone, "confirm", "--key", filepath.Join(f.Dir, "keys", "local"))
-	builds, assignments := map[string]bool{}, map[string]int{} // an assignment may begin in an extra slot first
+	f.Cli(client.ExitDone, "confirm", "--strict=false", "--key", filepath.Join(f.Dir, "keys", "local")) // the odd action may be flaky
+	builds, assignments := map[string]bool{}, map[string]int{}                                          // an assignment may begin in an extra slot first
 	for worker, at := range from {
 		for _, m := range beginsLine.FindAllStringSubmatch(string(f.Log(worker, at)), -1) {
 			builds[m[1]], assignments[m[2]] = true, 1
@@ -100,7 +99,7 @@ func TestAnOddRowCostsOnlyItself(t *testing.T) {
 	until := func(name, script string, shared func(cost) bool) cost {
 		for round := range 5 {
 			r.batch(t, fmt.Sprint(name, "-short-", round), 2*steadyRows) // the front end learns that such actions are short
-			f.Cli(client.ExitDone, "confirm", "--key", key)
+			f.Cli(client.ExitDone, "confirm", "--strict=false", "--key", key)
 			c := r.among(t, f, fmt.Sprint(name, round), script)
 			t.Logf("%s: %d builds, %d runs, %v", name, c.builds, c.runs, c.answered)
 			if shared(c) {
@@ -125,7 +124,9 @@ func TestAnOddRowCostsOnlyItself(t *testing.T) {
 		t.Errorf("gavel flaky names %+v", named)
 	}
 	var confirmed client.Confirmed
-	f.Ask(&confirmed, "confirm", "--key", key)
+	if err := json.Unmarshal([]byte(f.Cli(client.ExitUnverified, "confirm", "--key", key, "--json")), &confirmed); err != nil {
+		t.Fatal(err)
+	}
 	if len(confirmed.Fallen) > 0 || len(confirmed.NotReproducible) != len(named) {
 		t.Errorf("gavel confirm names %+v", confirmed)
 	}
@@ -138,12 +139,12 @@ func TestAnOddRowCostsOnlyItself(t *testing.T) {
 	files, _ := filepath.Glob(filepath.Join(out, "outputs", "*", "*"))
 	passed := 0
 	for _, file := range files {
-		code, text, stderr := farmtest.Call(t.Context(), "verify", "--strict", filepath.Join(inputs, client.AttestationsDir, dossier.FileSummary), file, "--genesis", farmdir.Dir(f.Dir).Genesis())
+		code, text, stderr := farmtest.Call(t.Context(), "verify", filepath.Join(inputs, client.AttestationsDir, dossier.FileSummary), file, "--farm", f.Dir)
 		if code == client.ExitDone {
 			passed++
 		}
 		if odd := filepath.Base(file) != "out"; odd == (code == client.ExitDone) && !strings.Contains(text, "the failed command of row") {
-			t.Errorf("gavel verify --strict %s: exit status %d and\n%s%s", file, code, text, stderr)
+			t.Errorf("gavel verify %s: exit status %d and\n%s%s", file, code, text, stderr)
 		}
 	}
 	if passed == 0 {

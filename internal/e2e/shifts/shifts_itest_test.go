@@ -174,7 +174,7 @@ func TestAForgerInAShift(t *testing.T) {
 	// One output of a shift is checked like any other, offline.
 	good, _ := rowFiles(t, f, caught.Build)
 	bundle := filepath.Join(f.Dir, "attestations", caught.Build, "summary.sigstore.json")
-	if code, text, stderr := farmtest.Call(t.Context(), "verify", "--strict", bundle, good, "--genesis", farmdir.Dir(f.Dir).Genesis()); code != client.ExitDone {
+	if code, text, stderr := farmtest.Call(t.Context(), "verify", bundle, good, "--farm", f.Dir); code != client.ExitDone {
 		t.Errorf("gavel verify: %d %s%s", code, text, stderr)
 	}
 	dir := farmdir.Dir(f.Dir).Attestations(caught.Build)

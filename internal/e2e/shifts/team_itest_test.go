@@ -56,8 +56,8 @@ func TestATeamLearnsThatItsCacheIsPoisoned(t *testing.T) {
 		}, "the colleague does not get upload %d", i)
 		actions = append(actions, d)
 	}
-	confirm(client.ExitDone, "--key", requester)
-	if found := confirm(client.ExitFailed, "--strict", "--key", requester); len(found.Uploads) != 3 || found.Uploads[0].Uploader != "local" {
+	confirm(client.ExitDone, "--strict=false", "--key", requester)
+	if found := confirm(client.ExitUnverified, "--key", requester); len(found.Uploads) != 3 || found.Uploads[0].Uploader != "local" {
 		t.Errorf("before the builds: %+v", found)
 	}
 	for _, d := range actions {
