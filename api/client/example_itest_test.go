@@ -84,7 +84,8 @@ func ExampleFarm_Wait() {
 // Check a downloaded release against a clone of its project. This needs no farm.
 func Example_checkRelease() {
 	folder, clone := downloadRelease()
-	report, err := release.Check(context.Background(), release.Request{Request: dossier.Request{File: folder}, Clone: clone, Tag: "image"})
+	file := dossier.Request{File: folder, AllowTrial: true} // a trial farm made this release; for a real farm, leave AllowTrial out
+	report, err := release.Check(context.Background(), release.Request{Request: file, Clone: clone, Tag: "image"})
 	if err != nil {
 		log.Fatal(err) // no check was possible
 	}

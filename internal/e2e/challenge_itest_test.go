@@ -51,7 +51,7 @@ func TestRefutedResultIsWithdrawn(t *testing.T) {
 	}
 	farmtest.Eventually(t, func() bool { // the status list may be on its way
 		f.Ask(old, "status", old.Build)
-		_, said, _ := farmtest.Call(t.Context(), "verify", old.Summary, hello)
+		_, said, _ := farmtest.Call(t.Context(), "verify", old.Summary, hello, "--farm", f.Dir)
 		return strings.Contains(said, "no withdrawal is known as of")
 	}, "a verified result that stands")
 	first := f.Balanced()
@@ -111,7 +111,7 @@ func checkWithdrawn(t *testing.T, f *farmtest.Farm, old *client.Report, challeng
 	t.Helper()
 	verify := func(code int, says string, flags ...string) {
 		t.Helper()
-		got, stdout, stderr := farmtest.Call(t.Context(), append([]string{"verify", old.Summary, hello}, flags...)...)
+		got, stdout, stderr := farmtest.Call(t.Context(), append([]string{"verify", old.Summary, hello, "--farm", f.Dir}, flags...)...)
 		if got != code || !strings.Contains(stdout, says) {
 			t.Errorf("gavel verify %s: exit status %d, want %d and %q: %s%s", strings.Join(flags, " "), got, code, says, stdout, stderr)
 		}
@@ -150,7 +150,7 @@ func checkReplaced(t *testing.T, f *farmtest.Farm, old *client.Report) {
 	if content, err := os.ReadFile(filepath.Join(to, "out", "hello")); r.Build == old.Build || r.Verdict != "agreed" || r.WithdrawnBy != "" || string(content) != "HELLO\n" {
 		t.Errorf("built again: %q (%v), %+v", content, err, r)
 	}
-	if code, stdout, stderr := farmtest.Call(t.Context(), "verify", r.Summary, filepath.Join(to, "out", "hello")); code != client.ExitDone {
+	if code, stdout, stderr := farmtest.Call(t.Context(), "verify", r.Summary, filepath.Join(to, "out", "hello"), "--farm", f.Dir); code != client.ExitDone {
 		t.Errorf("verifying the new result: %d %s%s", code, stdout, stderr)
 	}
 }

@@ -74,15 +74,16 @@ func playParrotConfirmsNothing(t *testing.T) {
 	}
 	to := t.TempDir()
 	f.Cli(client.ExitDone, "download", r.Build, "-o", to)
-	if code, said, stderr := farmtest.Call(t.Context(), "verify", r.Summary, to+"/out/hello", "--json"); code != client.ExitDone || !strings.Contains(said, "GAVEL_REPRODUCED_1") {
-		t.Errorf("gavel verify: %d\n%s%s", code, said, stderr)
+	f.Cli(client.ExitUnverified, "verify", r.Summary, to+"/out/hello") // the parrot does not count
+	if said := f.Cli(client.ExitDone, "verify", r.Summary, to+"/out/hello", "--validators", "1", "--json"); !strings.Contains(said, "GAVEL_REPRODUCED_1") {
+		t.Errorf("gavel verify:\n%s", said)
 	}
 	if r.Guessable {
 		t.Error("a result with bytes is said to be guessable")
 	}
 	stamp := f.Submit("mkdir -p out; : > out/stamp\n").Report(client.ExitDone)
 	f.Cli(client.ExitDone, "download", stamp.Build, "-o", to+"/stamp")
-	if _, said, stderr := farmtest.Call(t.Context(), "verify", stamp.Summary, to+"/stamp/out/stamp"); !stamp.Guessable || len(stamp.Fined) > 0 || !strings.Contains(said, "rebuilds prove little") {
+	if _, said, stderr := farmtest.Call(t.Context(), "verify", stamp.Summary, to+"/stamp/out/stamp", "--farm", f.Dir); !stamp.Guessable || len(stamp.Fined) > 0 || !strings.Contains(said, "rebuilds prove little") {
 		t.Errorf("an empty stamp: %+v\n%s%s", stamp, said, stderr)
 	}
 	f.Audits()

@@ -44,12 +44,11 @@ func TestAForgerIsCaughtAndTheOutputIsProved(t *testing.T) {
 	f.Cli(client.ExitDone, "prove", output, "-o", proof)
 	f.Balanced()
 	farmtest.CheckAudit(t, f, 1)
-	cluster := f.Led().Cluster
 	f.Stop()
 
 	verify := func(want int) {
 		t.Helper()
-		if code, stdout, stderr := farmtest.Call(t.Context(), "verify", "--strict", output, "--proof", proof, "--cluster", cluster); code != want {
+		if code, stdout, stderr := farmtest.Call(t.Context(), "verify", output, "--proof", proof, "--farm", f.Dir); code != want {
 			t.Errorf("gavel verify: exit status %d, want %d: %s%s", code, want, stdout, stderr)
 		}
 	}

@@ -156,7 +156,7 @@ func checkDownload(t *testing.T, f *farmtest.Farm, r *client.Report) {
 		if filepath.Dir(bundle) != filepath.Join(f.Dir, "attestations", r.Build) {
 			t.Errorf("%s is not where it is looked for", bundle)
 		}
-		if code, out, stderr := farmtest.Call(t.Context(), "verify", bundle, hello, "--key", key); code != client.ExitDone || !strings.Contains(out, "SIMULATED") {
+		if code, out, stderr := farmtest.Call(t.Context(), "verify", bundle, hello, "--key", key, "--farm", f.Dir); code != client.ExitDone || !strings.Contains(out, "SIMULATED") {
 			t.Errorf("verify: %d %s%s", code, out, stderr)
 		}
 		if code, _, stderr := farmtest.Call(t.Context(), "verify", bundle, forged, "--key", key); code != client.ExitFailed || !strings.Contains(stderr, "NOT verified") {

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -224,7 +225,7 @@ func (b *bazelFarm) verifyDownloads() {
 			return err
 		}
 		d := farmdir.Dir(b.f.Dir)
-		code, out, said := farmtest.Call(b.t.Context(), "verify", filepath.Join(d.Attestations(build), dossier.FileSummary), filepath.Join(b.dir, path), "--genesis", d.Genesis())
+		code, out, said := farmtest.Call(b.t.Context(), "verify", filepath.Join(d.Attestations(build), dossier.FileSummary), filepath.Join(b.dir, path), "--farm", b.f.Dir)
 		if code != client.ExitDone || !strings.HasPrefix(out, "verified") {
 			b.t.Errorf("gavel verify ends with %d for %s: %s%s", code, path, out, said)
 		}
@@ -353,12 +354,20 @@ func (b *bazelFarm) read(d *repb.Digest) []byte {
 	return got.Responses[0].Data
 }
 
-// confirm waits for the verdicts about all that the farm has ever answered.
+// confirm waits for the verdicts about all that the farm has ever answered. Only randomOutput may stay unconfirmed.
 func (b *bazelFarm) confirm() {
 	b.t.Helper()
+	// The check reaches back further than --since, because the farm has just started.
+	out := b.f.Cli(client.ExitUnverified, "confirm", "--key", farmdir.Dir(b.f.Dir).Key(farmdir.KeyLocal), "--since", "24h", "--json")
 	var found client.Confirmed
-	b.f.Ask(&found, "confirm", "--key", farmdir.Dir(b.f.Dir).Key(farmdir.KeyLocal), "--since", "24h")                                     // it reaches back further, since the farm has just started
-	if len(found.Fallen) > 0 || found.Builds == 0 || found.Unchecked == 0 || found.Partial != strings.HasSuffix(b.t.Name(), "/c4bcb39") { // that release kept no record
-		b.t.Errorf("gavel confirm says %+v, want that all held but for %s", found, randomOutput)
+	b.must(json.Unmarshal([]byte(out), &found))
+	keptNoRecord := strings.HasSuffix(b.t.Name(), "/c4bcb39")
+	if len(found.Fallen)+len(found.Uploads)+len(found.Unexplained) > 0 || found.Unfollowed != "" || found.Builds == 0 || found.Unchecked == 0 || found.Partial != keptNoRecord {
+		b.t.Errorf("gavel confirm says %s, want that all held but for %s", out, randomOutput)
+	}
+	for _, result := range slices.Concat(found.NotReproducible, found.NotRebuilt) {
+		if len(result.Outputs) != 1 || filepath.Base(result.Outputs[0]) != randomOutput {
+			b.t.Errorf("gavel confirm does not confirm %+v", result)
+		}
 	}
 }

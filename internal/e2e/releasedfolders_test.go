@@ -3,13 +3,16 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"gavel/api/client"
+	"gavel/internal/proof/headline"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/needs"
+	"gavel/verify/dossier"
 )
 
 // A folder that gavel release of an earlier release wrote is checked and rebuilt by every later one, with neither a farm
@@ -34,13 +37,19 @@ func TestReleasedFolders(t *testing.T) {
 					t.Errorf("gavel %s %s --release %s: exit status %d, want %d and %q: %s%s", command, file, tag, code, want, says, stdout, stderr)
 				}
 			}
+			// A trial farm has made each folder, and the archive does not have its directory.
+			gavel(t, "verify", "own", "own", client.ExitUnverified, dossier.AllowTrialVariable+"=1")
+			t.Setenv(dossier.AllowTrialVariable, "1")
 			gavel(t, "verify", "own", "own", client.ExitDone, "is the whole release of tag own")
 			gavel(t, "verify", "image", "image", client.ExitDone, "is the whole release of tag image")
 			for _, file := range []string{"own/hello", "own/doc/page", "image/hello"} { // as a reader without a clone
 				tag, _, _ := strings.Cut(file, "/")
-				code, stdout, stderr := farmtest.Call(t.Context(), "verify", filepath.Join(dir, file), "--proof", filepath.Join(dir, tag, "release.proof"))
-				if code != client.ExitDone || !strings.HasPrefix(stdout, "genuine, but ") {
+				verify := []string{"verify", filepath.Join(dir, file), "--proof", filepath.Join(dir, tag, "release.proof")}
+				if code, stdout, stderr := farmtest.Call(t.Context(), verify...); code != client.ExitUnverified || !strings.HasPrefix(stdout, headline.Short(headline.Unnamed)) {
 					t.Errorf("gavel verify %s --proof: exit status %d: %s%s", file, code, stdout, stderr)
+				}
+				if code, stdout, stderr := farmtest.Call(t.Context(), append(verify, "--cluster", farmOf(t, filepath.Join(dir, "app"), tag))...); code != client.ExitDone || !strings.HasPrefix(stdout, "verified, but ") {
+					t.Errorf("gavel verify %s --proof --cluster: exit status %d: %s%s", file, code, stdout, stderr)
 				}
 			}
 			gavel(t, "verify", "own/hello", "own", client.ExitDone, "is from tag own")
@@ -58,4 +67,14 @@ func TestReleasedFolders(t *testing.T) {
 			})
 		})
 	}
+}
+
+// farmOf returns the id of the farm that the commit of a tag names.
+func farmOf(t *testing.T, clone, tag string) string {
+	t.Helper()
+	found := regexp.MustCompile(`(?m)^farm = "(\w{64})"`).FindStringSubmatch(files.GitIn(t, clone, "show", tag+":gavel.toml"))
+	if found == nil {
+		t.Fatalf("the gavel.toml of tag %s names no farm", tag)
+	}
+	return found[1]
 }

@@ -75,7 +75,7 @@ func TestSourceAndWithheldCommand(t *testing.T) {
 			t.Fatalf("%+v, %v", recipe, err)
 		}
 		key := strings.TrimSuffix(bundle, ".sigstore.json") + ".pub"
-		code, stdout, stderr := farmtest.Call(t.Context(), "verify", bundle, hello, "--key", key, "--open", opens, "--source", clone)
+		code, stdout, stderr := farmtest.Call(t.Context(), "verify", bundle, hello, "--key", key, "--open", opens, "--source", clone, "--farm", f.Dir)
 		if code != client.ExitDone {
 			t.Fatalf("%d: %s", code, stderr)
 		}

@@ -158,7 +158,7 @@ describe_project() {
 released() {
 	local file=release/$1/$2
 	[[ $(in_app cat "$file") == "$1 $4" ]] || fail "$file has $(in_app cat "$file"), and not $1 $4"
-	on ci env -C app gavel verify --json --validators 2 --release "$1" "$file" >"$WORK/logs/verify"
+	on ci env -C app gavel verify --json --release "$1" "$file" >"$WORK/logs/verify"
 	jq -e --arg file "$2" --arg prefix "$3" \
 		'.steps | map(select(.outputs == [$file])) | length == 1 and all((.worker | startswith($prefix)) and .confirmations == 2)' "$WORK/logs/verify" >/dev/null ||
 		fail "the proof of $file has other steps: $(jq -c '[.steps[] | {outputs, worker, confirmations}]' "$WORK/logs/verify")"
@@ -168,7 +168,7 @@ release() {
 	in_app git commit -q --allow-empty -m "Release $1"
 	in_app git tag "$1"
 	logged release in_app gavel release
-	logged verify on ci env -C app gavel verify --validators 2 "release/$1"
+	logged verify on ci env -C app gavel verify "release/$1"
 	released "$1" app-amd64 x x86_64
 	released "$1" app-arm64 a aarch64
 	say "$1 has a file from each architecture, and gavel verify passes the folder and each file"

@@ -182,7 +182,7 @@ check_result() {
 	job gavel download "$id" -o "$out" &>"$WORK/logs/download"
 	[[ $(job cat "$out/out") == $'kept-in-a-file\n'$1 ]] || fail "the output of $1 is wrong"
 	summary=$(job gavel status --json "$id" | jq -r .summary)
-	job gavel verify --strict "$summary" "$out/out" &>"$WORK/logs/verify"
+	job gavel verify "$summary" "$out/out" &>"$WORK/logs/verify"
 }
 
 # audited N: an audit ends, and has replayed so many builds or has failed.

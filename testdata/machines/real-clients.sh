@@ -151,7 +151,7 @@ for client in $clients; do
 	say "$client: exit status $status, and $error"
 
 	job gavel prove out/hello -o hello.proof &>"$WORK/logs/prove"
-	inside gavel verify out/hello --proof hello.proof --cluster "$cluster" --strict --json >"$WORK/logs/verify"
+	inside gavel verify out/hello --proof hello.proof --cluster "$cluster" --json >"$WORK/logs/verify"
 	jq -e --arg image "$digest" '.images == [$image] and (.steps | length) == 2 and .weakest.confirmations == 2 and any(.sources[]; .path == "hello.c")' \
 		"$WORK/logs/verify" >/dev/null || fail "the proof of $client lacks a step, the source or the image: $(<"$WORK/logs/verify")"
 	say "$client: verified offline: $(jq -r '[.steps[] | "\(.worker) made \(.outputs[-1])"] | join(", ")' "$WORK/logs/verify"), in the image, and two others agree"

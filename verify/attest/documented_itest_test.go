@@ -14,7 +14,7 @@ import (
 	"gavel/verify/keys"
 )
 
-// The command with cosign, exactly as docs/spec/ATTESTATIONS.md has it, passes only what gavel verify --strict passes.
+// The command with cosign, exactly as docs/spec/ATTESTATIONS.md has it, passes only what gavel verify passes.
 func TestDocumentedCosignCommand(t *testing.T) {
 	doc, err := os.ReadFile("../../docs/spec/ATTESTATIONS.md")
 	if err != nil {

@@ -66,7 +66,7 @@ func TestFromZeroToZero(t *testing.T) {
 	if len(old.Attestations) != 3 {
 		t.Errorf("the build has the statements %v, want 3", old.Attestations)
 	}
-	if code, out, said := farmtest.Call(t.Context(), "verify", old.Summary, filepath.Join(dir, "out")); code != client.ExitDone {
+	if code, out, said := farmtest.Call(t.Context(), "verify", old.Summary, filepath.Join(dir, "out"), "--farm", f.Dir); code != client.ExitDone {
 		t.Errorf("gavel verify ends with %d: %s%s", code, out, said)
 	}
 	f.Audits()

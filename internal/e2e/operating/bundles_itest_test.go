@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
+	"gavel/internal/proof/headline"
 	"gavel/internal/testkit/farmtest"
 	"gavel/verify/dossier"
 )
@@ -33,12 +33,12 @@ func TestEverySavedBundleHasItsEarlierSteps(t *testing.T) {
 	dir := projectWith(t, map[string]string{"gavel.toml": jobsWithAWeakStep, "text": "one\n"})
 	refuses := func(savedBy, attestations string) {
 		t.Helper()
-		verify := []string{"verify", filepath.Join(attestations, dossier.FileSummary), filepath.Join(dir, "app"), "--genesis", farmdir.Dir(f.Dir).Genesis()}
-		if code, out, said := farmtest.Call(t.Context(), verify...); code != client.ExitDone {
-			t.Errorf("the bundle of %s fails without a demand: %s%s", savedBy, out, said)
+		verify := []string{"verify", filepath.Join(attestations, dossier.FileSummary), filepath.Join(dir, "app"), "--farm", f.Dir}
+		if code, out, said := farmtest.Call(t.Context(), append(verify, "--validators", "1")...); code != client.ExitDone {
+			t.Errorf("the bundle of %s fails if one validator is enough: %s%s", savedBy, out, said)
 		}
-		code, out, said := farmtest.Call(t.Context(), append(verify, "--validators", "2")...)
-		if code != client.ExitFailed || !strings.Contains(out+said, "--validators 2") {
+		code, out, said := farmtest.Call(t.Context(), verify...)
+		if code != client.ExitUnverified || !strings.HasPrefix(out, headline.Short(headline.TooFew)) {
 			t.Errorf("the bundle of %s gives status %d: %s%s", savedBy, code, out, said)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,10 +17,12 @@ import (
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/issuertest"
+	"gavel/verify/dossier"
 )
 
 // The examples for CI systems build a project on a farm of another machine: they have only its
-// address, and a key or an OpenID token. The farm listens on all addresses, after a restart too.
+// address, and a key or an OpenID token. The farm listens on all addresses, after a restart too. It is a trial farm, so
+// the jobs allow that.
 func TestCIExamples(t *testing.T) {
 	listen := "0.0.0.0:0"
 	if (&founding.Settings{Coordinators: 1, Listen: listen}).ChoosePorts() != nil {
@@ -59,11 +62,13 @@ func TestCIExamples(t *testing.T) {
 		t.Errorf("the farm was at %s, and is at %s after a restart", address, again)
 	}
 	for name, variables := range map[string][]string{".gitlab-ci.yml": {"GAVEL_FARM=" + address, "GAVEL_KEY=" + line}, "gitlab-openid.yml": settings} {
-		j := newJob(t, helloProject(t), append(variables, archive...)...)
+		j := newJob(t, helloProject(t), slices.Concat(variables, archive, []string{allowTrial})...)
 		j.gitLab("docs/examples/ci/"+name, "farm", func(audience string) string { return issuer.Token(audience, issuertest.GitLab("push", "main")) })
 		runsHello(t, j.artifact("farm"))
 	}
 }
+
+const allowTrial = dossier.AllowTrialVariable + "=1"
 
 // usedAt asks a farm at one of its addresses.
 func usedAt(t *testing.T, address, key string) {
@@ -91,7 +96,7 @@ func helloProject(t *testing.T) string {
 // example runs an example for GitHub, in a repository with these variables and secrets.
 func example(t *testing.T, name string, archive, settings []string, env ...string) {
 	t.Helper()
-	j, bazel := newJob(t, helloProject(t), env...), name == "github-bazel.yml"
+	j, bazel := newJob(t, helloProject(t), append(env, allowTrial)...), name == "github-bazel.yml"
 	if bazel {
 		if err := errors.Join(
 			os.CopyFS(filepath.Join(j.workspace, "third_party"), os.DirFS(filepath.Join(farmtest.Root(t), "testdata", "bazel", "third_party"))),

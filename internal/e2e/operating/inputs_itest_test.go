@@ -244,11 +244,10 @@ func TestACachedFileVerifiesAtLaterCommitsUntilItsInputsChange(t *testing.T) {
 		}
 		return filepath.Join(proofs, "program.proof")
 	}
-	cluster := f.Led().Cluster
 	verify := func(code int, proof, words string) {
 		t.Helper()
-		failsWith(t, code, words, "verify", program, "--strict", "--source", dir, "--farm", f.Dir)
-		failsWith(t, code, words, "verify", program, "--strict", "--source", dir, "--proof", proof, "--cluster", cluster)
+		failsWith(t, code, words, "verify", program, "--source", dir, "--farm", f.Dir)
+		failsWith(t, code, words, "verify", program, "--source", dir, "--proof", proof, "--farm", f.Dir)
 	}
 	first := run("lib", "test", "app")
 	commitFiles(t, dir, map[string]string{"README.md": "more words"})
@@ -291,7 +290,7 @@ func TestALaterCIJobDownloadsAndProvesTheResultsOfItsRule(t *testing.T) {
 		j.action(t.TempDir(), slices.Concat(settings, archive))
 		has(t, filepath.Join(j.workspace, "junit.xml"), "links")
 		proof := filepath.Join(j.artifact("gavel-proofs"), "program.proof")
-		ends(t, client.ExitDone, "verify", filepath.Join(j.workspace, "program"), "--strict", "--source", dir, "--proof", proof, "--cluster", cluster)
+		ends(t, client.ExitDone, "verify", filepath.Join(j.workspace, "program"), "--source", dir, "--proof", proof, "--farm", f.Dir)
 		summary, err := os.ReadFile(j.env["GITHUB_STEP_SUMMARY"])
 		if err != nil {
 			t.Fatal(err)
@@ -311,6 +310,6 @@ func TestALaterCIJobDownloadsAndProvesTheResultsOfItsRule(t *testing.T) {
 	if !strings.Contains(summary, "3 from the cache") {
 		t.Errorf("the CI job of a tag:\n%s", summary)
 	}
-	ends(t, client.ExitDone, "verify", j.artifact("gavel-release"), "--source", dir)
+	ends(t, client.ExitDone, "verify", j.artifact("gavel-release"), "--source", dir, "--farm", f.Dir)
 	ends(t, client.ExitDone, "rebuild", j.artifact("gavel-release"), "--source", dir)
 }

@@ -48,9 +48,9 @@ func TestTestsOutlastTheLogin(t *testing.T) {
 	j := newJob(t, dir, append(env, "GITHUB_REF_TYPE=tag", "GITHUB_REF_NAME=v1")...)
 	j.action(t.TempDir(), append(settings, released(t)...))
 	for _, file := range []string{"built", "package"} {
-		ends(t, client.ExitDone, "verify", filepath.Join(j.workspace, file), "--proof", filepath.Join(j.artifact("gavel-proofs"), file+".proof"), "--cluster", cluster)
+		ends(t, client.ExitDone, "verify", filepath.Join(j.workspace, file), "--proof", filepath.Join(j.artifact("gavel-proofs"), file+".proof"), "--farm", f.Dir)
 	}
-	ends(t, client.ExitDone, "verify", j.artifact("gavel-release"), "--source", dir)
+	ends(t, client.ExitDone, "verify", j.artifact("gavel-release"), "--source", dir, "--farm", f.Dir)
 	if logins := issuer.Faults.Refused.Load(); logins < 3 {
 		t.Errorf("the job logged in %d times, want two for its run and one for its release", logins)
 	}

@@ -16,6 +16,7 @@ import (
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/issuertest"
+	"gavel/verify/dossier"
 )
 
 const projectFile = `[jobs.part]
@@ -94,6 +95,7 @@ func templates(t *testing.T, f *farmtest.Farm) {
 	failTokensOnce(issuer)
 	settings := accept(f, issuer, "github", "--tag", "v*", "--lifetime", shortLogin)
 	cluster := strings.TrimPrefix(settings[1], "GAVEL_CLUSTER=")
+	t.Setenv(dossier.AllowTrialVariable, "1") // for the readers of the artefacts; the jobs do not get it
 	dir, commit := tagRelease(t, cluster, issuer, ".github/workflows/ci.yml")
 	onMain := func(cache string, inputs []string, env ...string) {
 		j := newJob(t, dir, append(issuer.Runner("push", "refs/heads/main"), env...)...)

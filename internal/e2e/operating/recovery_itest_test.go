@@ -191,8 +191,8 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	failsWith(t, client.ExitUsage, howToAccept, "audit", "--dir", at("after"), "--fresh")
 	ends(t, client.ExitDone, "audit", "--dir", at("after"), "--fresh", "--recovery", r.ID)
 	failsWith(t, client.ExitFailed, "which lost the last", "audit", "--dir", at("after"), "--fresh", "--recovery", r.ID, "--since", kept)
-	verify := func(b *client.Report, out string, more ...string) []string {
-		return append([]string{"verify", "--strict", b.Summary, at(out + "/out/hello"), "--cluster", r.Cluster}, more...)
+	verify := func(b *client.Report, out string, more ...string) []string { // the old directory knows no recovery
+		return append([]string{"verify", b.Summary, at(out + "/out/hello"), "--farm", f.Dir}, more...)
 	}
 	ends(t, client.ExitDone, verify(early, "early")...)
 	ends(t, client.ExitDone, verify(early, "early", "--status", at("after/status.json"), "--recovery", r.ID)...)
@@ -205,8 +205,8 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 	old, recovered := at("early/out/hello"), "RECOVERED: you accept recovery "+r.ID[:12]
 	failsWith(t, client.ExitDone, recovered, "verify", old, "--farm", dir)
 	ends(t, client.ExitDone, "prove", old, "--farm", dir, "-o", at("old.proof"))
-	failsWith(t, client.ExitFailed, howToAccept, "verify", old, "--proof", at("old.proof"))
-	failsWith(t, client.ExitDone, recovered, "verify", old, "--proof", at("old.proof"), "--recovery", r.ID)
+	failsWith(t, client.ExitFailed, howToAccept, "verify", old, "--proof", at("old.proof"), "--farm", f.Dir)
+	failsWith(t, client.ExitDone, recovered, "verify", old, "--proof", at("old.proof"), "--farm", f.Dir, "--recovery", r.ID)
 
 	// A directory remembers the recovery once it has met the farm, so each command gets a new one.
 	for _, args := range [][]string{{"prove", old, "-o", at("old.proof")}, {"prove", old, "--statement"}, {"confirm", old}, {"confirm"}} {

@@ -54,7 +54,7 @@ func TestOnlyTheJobOfATagReleases(t *testing.T) {
 	release("refs/tags/v1", `"$GAVEL" release`)
 	version := filepath.Join(dir, "release/v1/dist/version")
 	has(t, version, "v1\n")
-	if code, out, said := farmtest.Call(t.Context(), "verify", version, "--release", "v1", "--source", dir); code != client.ExitDone || !strings.Contains(out, "job pack, built with the farm's own tools") || !strings.Contains(out, "a job of") {
+	if code, out, said := farmtest.Call(t.Context(), "verify", version, "--release", "v1", "--source", dir, "--farm", f.Dir); code != client.ExitDone || !strings.Contains(out, "job pack, built with the farm's own tools") || !strings.Contains(out, "a job of") {
 		t.Errorf("the check: %s%s", out, said)
 	}
 }

@@ -73,7 +73,7 @@ func TestCommandsWorkAfterARotation(t *testing.T) {
 	do(short, "status", "--key", alice)
 	do("building", "logs", short, "--key", alice)
 	do("", "download", short, "-o", t.TempDir(), "--key", alice)
-	do("", "confirm", "--key", alice)
+	do("", "confirm", "--key", alice, "--validators", "1") // the farm has two workers
 	do("", "keys", "token", "--key", alice)
 	running := f.Submit("sleep 600", "--key", alice, "--validators", "1")
 	id := running.ID()

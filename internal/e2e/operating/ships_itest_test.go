@@ -11,6 +11,7 @@ import (
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
+	"gavel/verify/dossier"
 )
 
 // prints runs gavel, and fails unless it ends with a status and prints each text.
@@ -59,6 +60,8 @@ func TestAReleaseShipsWhatTheProjectShips(t *testing.T) {
 	if said := output(t, "sh", "-c", `"$0"/*/usr/local/bin/greet`, untar(t, archives[0])); said != "hello" {
 		t.Errorf("the released program says %q", said)
 	}
+	prints(t, client.ExitUnverified, "verify "+archives[0], "gavel rebuild", dossier.AllowTrialVariable+"=1")
+	t.Setenv(dossier.AllowTrialVariable, "1")
 	prints(t, client.ExitDone, "verify "+archives[0], "is from tag v1.0.0")
 	prints(t, client.ExitDone, "rebuild --published "+archives[0], "equal  v1.0.0", "1 of 1 file\n")
 

@@ -66,9 +66,9 @@ func TestAStatementIsComputedAgainFromACopyOfTheLog(t *testing.T) {
 	verify(client.ExitDone, "requester has signed the invoice", "--key", filepath.Join(f.Dir, "keys", "requester.pub"))
 	verify(client.ExitFailed, "whose key does not match", "--key", filepath.Join(f.Dir, "keys", "admin.pub"))
 	verify(client.ExitUsage, "--policy is for attestations", "--policy", "any")
-	verify(client.ExitDone, "verified: ", "--strict")
-	if code, stdout, stderr := farmtest.Call(t.Context(), "verify", "--strict", s.InvoiceFile, s.StatementFile, "--dir", log); code != client.ExitFailed || !strings.Contains(stderr, "--cluster ID") {
-		t.Errorf("--strict with the log's own genesis: exit status %d: %s%s", code, stdout, stderr)
+	verify(client.ExitDone, "verified: ")
+	if code, stdout, stderr := farmtest.Call(t.Context(), "verify", s.InvoiceFile, s.StatementFile, "--dir", log); code != client.ExitUnverified || !strings.Contains(stdout+stderr, "--cluster ID") {
+		t.Errorf("with the log's own genesis: exit status %d: %s%s", code, stdout, stderr)
 	}
 	lines, err := os.ReadFile(s.StatementFile)
 	if err == nil {

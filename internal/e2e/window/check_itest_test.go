@@ -21,6 +21,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/farmtest"
@@ -34,7 +35,7 @@ import (
 
 const maxCheckerBytes = 6_000_000 // of the page as it is sent
 
-const unnamed = "from a farm that you have not named"
+const unnamed = "Not verified: " + headline.Unnamed
 
 func succeed(t testing.TB, err error) {
 	t.Helper()
@@ -147,7 +148,7 @@ func (s *scene) proofIsChecked(t *testing.T) {
 	}
 	b.controlsHaveNames("a result")
 	b.enter("validators", "9")
-	b.checked("rejected", "too few validators", "in this build")
+	b.checked("rejected", headline.TooFew, "in this build")
 	b.enter("validators", "")
 	b.checked("genuine", "The count is")
 	b.press("#cluster", strings.Repeat("0", 64))
@@ -210,7 +211,7 @@ func (s *scene) savedPageChecks(t *testing.T) {
 		t.Fatal("the tab is not offline")
 	}
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), append(parts, file)))
-	saysAs(t, "genuine, but "+unnamed+": "+file+"\n"+b.checked("unconfirmed", unnamed, "binary", "sh build.sh"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
+	saysAs(t, headline.Short(headline.Unnamed)+": "+file+"\n"+b.checked("rejected", unnamed, "binary", "sh build.sh"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
 	b.drop(other)
 	b.checked("tampered", markupName, "no subject has")
 	b.staysText()
@@ -219,9 +220,9 @@ func (s *scene) savedPageChecks(t *testing.T) {
 	})]
 	b.press("#forget", "")
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), []string{worker, strings.TrimSuffix(worker, ".pub") + ".sigstore.json"}))
-	b.checked("unconfirmed", "without a file")
+	b.checked("rejected", "without a file")
 	b.drop(file)
-	b.checked("unconfirmed", "only its signer's word", "binary")
+	b.checked("rejected", "only its signer's word", "binary")
 
 	// With a network, and without a login, it checks what the log shows of a build.
 	b.setOffline(false)
@@ -261,7 +262,7 @@ func (s *scene) proofIsDropped(t *testing.T) {
 	b.drop(proof)
 	b.checked("unusable", "the file that the proof is for is missing")
 	b.drop(file)
-	b.checked("unconfirmed", unnamed)
+	b.checked("rejected", unnamed)
 	eval[string](b, fmt.Sprintf(`cluster.value = "%x"`, f.World.Cluster))
 	b.drop(file)
 	r := check.Proof(p, p.File, check.Options{Cluster: &f.World.Cluster})
@@ -303,7 +304,7 @@ func (s *scene) droppedFileIsLookedUp(t *testing.T) {
 	b.controlsHaveNames("a picture")
 	b.staysText()
 	b.enter("validators", "9")
-	b.checked("rejected", "too few validators")
+	b.checked("rejected", headline.TooFew)
 	b.enter("validators", "")
 	b.checked("genuine", "The count is")
 	dropped(b, "half")

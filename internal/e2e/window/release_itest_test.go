@@ -13,6 +13,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"gavel/internal/proof/headline"
 	"gavel/internal/testkit/prooftest"
 	"gavel/internal/testkit/releasetest"
 	checking "gavel/verify/page"
@@ -47,7 +48,7 @@ func TestAReleaseIsCheckedInTheBrowser(t *testing.T) {
 			b.open(c.address)
 			b.setOffline(true)
 			b.drop(dir)
-			b.checked("unconfirmed", unnamed)
+			b.checked("rejected", unnamed)
 			b.enter("cluster", fmt.Sprintf("%x", p.World.Cluster))
 			b.checked("genuine", "The count is 3 machines", "did not compare the release with the project's commit", "built 3 files")
 			for _, file := range files {
@@ -70,7 +71,7 @@ func TestAReleaseIsCheckedInTheBrowser(t *testing.T) {
 			b.checked("genuine")
 
 			b.enter("validators", "3")
-			b.checked("rejected", "too few validators", "The count is 3 machines")
+			b.checked("rejected", headline.TooFew, "The count is 3 machines")
 			b.enter("validators", "three")
 			b.checked("unusable", `"three" is not a number of validators`)
 			b.enter("validators", "2")

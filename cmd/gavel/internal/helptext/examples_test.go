@@ -166,7 +166,7 @@ func checkCall(args []string) error {
 // mention matches gavel with words and a flag in a sentence.
 var mention = regexp.MustCompile(`\bgavel((?: [a-z][a-z-]*)+) --([a-z][a-z-]*)`)
 
-// checkProse checks the flags that sentences give to a command, as in "see gavel verify --strict".
+// checkProse checks the flags that sentences give to a command, as in "see gavel verify --source".
 func checkProse(prose string) (err error) {
 	root := commands.Root()
 	prose = strings.ReplaceAll(prose, "\n  --", ". --") // the next row of a table begins another sentence

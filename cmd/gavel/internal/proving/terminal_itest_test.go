@@ -48,7 +48,7 @@ func TestShortIDsAndScreens(t *testing.T) {
 		}
 	}
 	check("verify "+good, client.ExitDone, green+"verified")
-	check("verify --strict "+good+" good/out", client.ExitDone, "3 machines of 3 operators")
+	check("verify "+good+" good/out", client.ExitDone, "3 machines of 3 operators")
 	check("verify "+bundle+" good/out", client.ExitDone, "which you named")
 	check("verify good/out", client.ExitDone, green+"verified")
 	check("verify good/out --proof proof", client.ExitDone, green+"verified")
@@ -62,7 +62,7 @@ func TestShortIDsAndScreens(t *testing.T) {
 	check("builds", client.ExitDone, good+"  "+green+"passed")
 	check("worker list", client.ExitDone, "OPERATOR")
 	check("cluster status", client.ExitDone, "COORDINATOR")
-	if out := f.Cli(client.ExitDone, "verify", good); !strings.HasPrefix(out, "verified: out of build "+good) || !strings.Contains(out, "\nnot proven:\n") {
+	if out := f.Cli(client.ExitDone, "verify", good); !strings.HasPrefix(out, "verified, but ") || !strings.Contains(out, ": out of build "+good) || !strings.Contains(out, "\nnot proven:\n") {
 		t.Errorf("in a pipe:\n%s", out)
 	}
 
@@ -73,7 +73,7 @@ func TestShortIDsAndScreens(t *testing.T) {
 	check("status "+failed, client.ExitUsage, filepath.Base(twin))
 
 	check("down", client.ExitDone, "Stopped")
-	check("verify --strict "+good+" good/out", client.ExitDone, "saved attestations")
+	check("verify "+good+" good/out", client.ExitDone, "saved attestations")
 	check("verify "+good, client.ExitNoFarm, "does not answer")
 
 	// A stopped ./farm may have come with the file.
@@ -81,7 +81,8 @@ func TestShortIDsAndScreens(t *testing.T) {
 	if err := os.Symlink(f.Dir, "farm"); err != nil {
 		t.Fatal(err)
 	}
-	check("verify "+bundle+" good/out", client.ExitDone, "not checked. If this is your farm")
-	check("verify --strict "+good+" good/out", client.ExitFailed, "anybody can start a farm")
-	check("verify --strict "+good+" good/out --farm farm", client.ExitDone, "saved attestations")
+	check("verify "+bundle+" good/out", client.ExitUnverified, "anybody can start a farm")
+	check("verify "+good+" good/out", client.ExitUnverified, "anybody can start a farm")
+	check("verify --strict=false "+bundle+" good/out", client.ExitDone, "not checked. If this is your farm")
+	check("verify "+good+" good/out --farm farm", client.ExitDone, "saved attestations")
 }
