@@ -28,6 +28,9 @@ const (
 	absentPause    = time.Second
 )
 
+// startPatience is how long a submission waits for a new farm's coordinators to generate their key.
+const startPatience = 15 * time.Second
+
 // submit calls send, which must submit the terms t. If the farm refuses because workers are absent, submit retries for up to
 // absentPatience. If the farm refuses because the cached result is gone from the store, submit clears t.Cached and retries.
 func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, send func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
@@ -43,6 +46,7 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 			f.Tell("the cached result of this build was removed from the farm's store or turned out to be wrong, so the build runs again")
 			t.Cached = false
 			continue
+		case ok && refused.Code == build.CodeNotReady && time.Since(begun) < startPatience:
 		case !ok || !t.MayPass(refused.Code) || time.Since(begun) >= absentPatience:
 			return receipt, err
 		case !absent():
