@@ -139,7 +139,8 @@ func (s *scene) proofIsChecked(t *testing.T) {
 	b := s.loggedIn(t)
 	b.open(s.url + "/build/" + s.agreed)
 	b.press(`a[href^="/check#build="]`, "")
-	b.checked("genuine", "build "+s.agreed, "of the log, under a checkpoint", "the summary agrees with the transcript",
+	// A build without earlier steps has no graph, and the page cannot tell that from a missing one.
+	b.checked("unconfirmed", "Genuine, but "+headline.LastStepOnly, "build "+s.agreed, "of the log, under a checkpoint", "the summary agrees with the transcript",
 		"signed a provenance for it", "claimed by the signers:", "that the genesis belongs to the farm you mean")
 	size := eval[int](b, `performance.getEntriesByType("navigation")[0].encodedBodySize`)
 	t.Logf("the page was sent in %d bytes", size)
@@ -150,7 +151,7 @@ func (s *scene) proofIsChecked(t *testing.T) {
 	b.enter("validators", "9")
 	b.checked("rejected", headline.TooFew, "in this build")
 	b.enter("validators", "")
-	b.checked("genuine", "The count is")
+	b.checked("unconfirmed", headline.LastStepOnly, "The count is")
 	b.press("#cluster", strings.Repeat("0", 64))
 	b.press("#check-build button", "")
 	b.checked("rejected", "Not from the farm that you trust")
@@ -228,7 +229,7 @@ func (s *scene) savedPageChecks(t *testing.T) {
 	b.setOffline(false)
 	b.press("#farm", s.url)
 	b.press("#build-id", s.agreed[:8])
-	if report := b.checked("genuine", "their statements are missing"); strings.Contains(report, "signed a provenance for it") {
+	if report := b.checked("unconfirmed", headline.LastStepOnly, "their statements are missing"); strings.Contains(report, "signed a provenance for it") {
 		t.Errorf("a stranger got the workers' statements:\n%s", report)
 	}
 }
@@ -250,7 +251,7 @@ func (s *scene) proofIsDropped(t *testing.T) {
 		tasks = append(tasks, prooftest.Task{In: prooftest.Files{"a.c": "a"}, Out: prooftest.Files{object: content}},
 			prooftest.Task{In: prooftest.Files{"chain": fmt.Sprint("link ", i)}, Out: prooftest.Files{"bazel-out/chain": fmt.Sprint("link ", i+1)}})
 	}
-	f.Shift(audittest.Script{Validators: 1}, false, append(tasks, prooftest.Task{In: objects, Out: prooftest.Files{"bazel-out/app": "app"}})...)
+	f.Shift(audittest.Script{Validators: 2}, false, append(tasks, prooftest.Task{In: objects, Out: prooftest.Files{"bazel-out/app": "app"}})...)
 	p := check.Narrow(f.All(), sha256.Sum256([]byte("app")))
 	raw, err := lineage.Encode(p)
 	proof, file := write("app.proof", raw, err), write("app", []byte("app"), nil)

@@ -151,6 +151,8 @@ func (b *Bundle) brief() *brief {
 	case b.Cluster == "" || b.Request.Alone:
 	case b.FarmNamed:
 		out.add("farm", "cluster %.12s, which you named", b.Cluster)
+	case b.Simulated: // a trial farm passes only for its owner
+		out.add("farm", "not checked. If this is your farm, give its directory with --farm")
 	default:
 		out.add("farm", "not checked. If this is your farm, give --cluster %s", b.Cluster)
 	}

@@ -10,7 +10,9 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/proof/headline"
 	"gavel/internal/testkit/farmtest"
+	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/ports"
 	"gavel/verify/dossier"
 )
@@ -24,7 +26,12 @@ func TestShortIDsAndScreens(t *testing.T) {
 	// Nothing may answer at this address after gavel down. On 127.0.0.1, the farm of another test could take the port.
 	f := farmtest.New(t, "--coordinators", "1", "--private", "--workers", "4", "--listen", ports.Apart(t, 1)[0])
 	t.Setenv("GAVEL_FARM", f.Dir)
-	good := f.Submit("echo good >out").Report(client.ExitDone).Build[:8]
+	const script = "echo good >out"
+	files.Write(t, ".", map[string]string{"clone/build.sh": script})
+	for _, command := range []string{"init", "add .", "commit -m first"} {
+		files.GitIn(t, "clone", strings.Fields(command)...)
+	}
+	good := f.Submit(script).Report(client.ExitDone).Build[:8]
 	failed := f.Submit("echo left >out; exit 3").Report(client.ExitFailed).Build[:8]
 	f.Cli(client.ExitDone, "download", good, "-o", "good")
 	f.Cli(client.ExitDone, "prove", "good/out", "-o", "proof")
@@ -47,11 +54,13 @@ func TestShortIDsAndScreens(t *testing.T) {
 			}
 		}
 	}
-	check("verify "+good, client.ExitDone, green+"verified")
+	uncompared := yellow + "verified, but " + headline.Uncompared
+	check("verify good/out --source clone", client.ExitDone, green+"verified")
+	check("verify "+good, client.ExitDone, uncompared)
 	check("verify "+good+" good/out", client.ExitDone, "3 machines of 3 operators")
 	check("verify "+bundle+" good/out", client.ExitDone, "which you named")
-	check("verify good/out", client.ExitDone, green+"verified")
-	check("verify good/out --proof proof", client.ExitDone, green+"verified")
+	check("verify good/out", client.ExitDone, uncompared)
+	check("verify good/out --proof proof", client.ExitDone, uncompared)
 	check("verify "+failed, client.ExitFailed, yellow+"NOT verified, because the build failed")
 	check("verify "+failed+" tampered", client.ExitFailed, red+"NOT verified")
 	check("verify "+good+" tampered", client.ExitFailed, red+"NOT verified")
@@ -62,7 +71,7 @@ func TestShortIDsAndScreens(t *testing.T) {
 	check("builds", client.ExitDone, good+"  "+green+"passed")
 	check("worker list", client.ExitDone, "OPERATOR")
 	check("cluster status", client.ExitDone, "COORDINATOR")
-	if out := f.Cli(client.ExitDone, "verify", good); !strings.HasPrefix(out, "verified, but ") || !strings.Contains(out, ": out of build "+good) || !strings.Contains(out, "\nnot proven:\n") {
+	if out := f.Cli(client.ExitDone, "verify", good); !strings.HasPrefix(out, "verified, but "+headline.Uncompared+": out of build "+good) || !strings.Contains(out, "\nnot proven:\n") {
 		t.Errorf("in a pipe:\n%s", out)
 	}
 
@@ -81,8 +90,9 @@ func TestShortIDsAndScreens(t *testing.T) {
 	if err := os.Symlink(f.Dir, "farm"); err != nil {
 		t.Fatal(err)
 	}
-	check("verify "+bundle+" good/out", client.ExitUnverified, "anybody can start a farm")
-	check("verify "+good+" good/out", client.ExitUnverified, "anybody can start a farm")
-	check("verify --strict=false "+bundle+" good/out", client.ExitDone, "not checked. If this is your farm")
+	check("verify "+bundle+" good/out", client.ExitUnverified, "If this is your farm, give its directory with --farm")
+	check("verify "+bundle+" good/out --farm farm", client.ExitDone, "which you named")
+	check("verify "+good+" good/out", client.ExitUnverified, headline.Short(headline.Unnamed))
+	check("verify --strict=false "+bundle+" good/out", client.ExitDone, "genuine, but ")
 	check("verify "+good+" good/out --farm farm", client.ExitDone, "saved attestations")
 }
