@@ -90,7 +90,7 @@ func (f *Farm) isOneMachine(info *gavelv1.InfoResponse) bool {
 
 // judge checks the listed results with gate.Judge, and adds the findings to out.
 func (l *checkList) judge(ctx context.Context, farm gate.Farm, checker walk.Checker, out *Confirmed) error {
-	l.NeedsNoStep = check.RunfilesOfWorkspace()
+	l.Runfiles = check.RunfilesOfWorkspace()
 	report, err := gate.Judge(ctx, farm, checker, &l.Question)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 )
@@ -21,14 +22,14 @@ const (
 	ExitInterrupted = 130
 )
 
-// Conclusion tells a result that is wrong from one that has too little evidence.
-type Conclusion string
+// Conclusion tells a result that is wrong from one that has too little evidence. It is the verdict that a check gives.
+type Conclusion = bar.Verdict
 
-// These are the values of Conclusion. The checks of files use the same words.
+// These are the values of Conclusion.
 const (
-	ConclusionVerified    Conclusion = "verified"
-	ConclusionUnconfirmed Conclusion = "unconfirmed" // too little evidence
-	ConclusionFailed      Conclusion = "failed"      // something is wrong
+	ConclusionVerified    = bar.Verified
+	ConclusionUnconfirmed = bar.Unconfirmed // too little evidence
+	ConclusionFailed      = bar.Failed      // something is wrong
 )
 
 // Outcome says how a build has ended for its requester. It decides the exit status of gavel submit, wait, run, release

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/judge"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
@@ -28,8 +29,7 @@ type Assurance struct {
 	// Report.Count.
 	Lacks string `json:"lacks,omitempty"`
 
-	endUnknown bool   // Failed is true only because the dossier does not show how the command ended
-	brief      string // a short form of Lacks for the headline; empty if the only fault is a missing part of the dossier
+	brief headline.Shortfall // 0 if Lacks names only a missing part of the dossier
 }
 
 // computeAssurance works out how well the file was checked, and whether it passes a strict check.
@@ -65,7 +65,6 @@ func (q *inquiry) computeAssurance() {
 		Confirmations: a.Confirmations, Contradictions: a.Contradictions, Machines: q.countMachines(), Pool: a.Pool, Image: a.Image,
 		OwnTools: a.Image == "" && (q.summary != nil || recipe != nil), Failed: a.Failed, Withdrawn: a.Withdrawn, Warm: a.Warm,
 	}
-	out.endUnknown = errors.Is(row, errEndsMissing)
 	if a.Draw.Parties > 0 && a.Verdict == assurance.Reproduced && !a.Narrowed() {
 		q.report.proven("%s", a.Draw.Describe())
 	}
@@ -107,22 +106,22 @@ func (q *inquiry) missingPart() string {
 
 // explainStrictFailure explains why the file fails a strict check, both briefly for the headline and in a full sentence. err is the error
 // from Assurance.Meets, and row is the error from rowFault.
-func (q *inquiry) explainStrictFailure(err, row error, failed bool) (brief, sentence string) {
+func (q *inquiry) explainStrictFailure(err, row error, failed bool) (_ headline.Shortfall, sentence string) {
 	switch {
 	case errors.Is(row, errEndsMissing):
-		return "perhaps left by a failed command", row.Error()
+		return headline.PerhapsFailed, row.Error()
 	case row != nil:
-		return "left by a failed command", row.Error()
+		return headline.FailedCommand, row.Error()
 	case failed:
-		return "left by a failed command", "the command failed, and the file is its output"
+		return headline.FailedCommand, "the command failed, and the file is its output"
 	case q.summary == nil:
-		return "only its signer's word", "the cluster's summary is missing, so nothing shows that the result was built again"
+		return headline.SignersWord, "the cluster's summary is missing, so nothing shows that the result was built again"
 	case errors.Is(err, assurance.ErrNotRebuilt):
-		return "not built again", err.Error() + ". To build it again, run gavel confirm FILE"
+		return headline.NotRebuilt, err.Error() + ". To build it again, run gavel confirm FILE"
 	case errors.Is(err, assurance.ErrNarrowed):
-		return "checked after a narrowed draw", err.Error() + ". When more machines can take the build, run gavel confirm FILE"
+		return headline.Narrowed, err.Error() + ". When more machines can take the build, run gavel confirm FILE"
 	case errors.Is(err, assurance.ErrWarm):
-		return "only built warm", err.Error() + ". To build the file cold, run gavel confirm FILE"
+		return headline.Warm, err.Error() + ". To build the file cold, run gavel confirm FILE"
 	}
-	return "not confirmed", err.Error()
+	return headline.NotConfirmed, err.Error() + ". To build it again, run gavel confirm FILE"
 }

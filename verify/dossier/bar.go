@@ -21,7 +21,7 @@ func (r *Report) Confirmed() bool {
 func (r *Report) Headline() string {
 	switch {
 	case r.Verdict() == bar.Unconfirmed:
-		return headline.Short(failure.BriefOf(r, r.Failures[0]))
+		return failure.ShortfallOf(r, r.Failures[0]).Refusal()
 	case !r.Verified() || r.Assurance == nil:
 		return headline.NotVerified
 	}
@@ -31,23 +31,23 @@ func (r *Report) Headline() string {
 	}.String()
 }
 
-// doubt says briefly why the evidence fails a strict check, or returns "".
-func (r *Report) doubt() string {
+// doubt says why the evidence fails a strict check, or returns 0.
+func (r *Report) doubt() headline.Shortfall {
 	switch {
 	case r.Assurance.Lacks != "":
 		return cmp.Or(r.Assurance.brief, headline.Incomplete)
 	case r.ruling.TooFew != nil:
 		return headline.TooFew
 	}
-	return ""
+	return 0
 }
 
 // Weaken records why the file fails a strict check, for a reason found outside the dossier, such as an unchecked input.
 // brief completes the headline "genuine, but …", and lacks is the reason as a full sentence. If the headline already
 // has a reason, that reason stays. Weaken adds no failure.
-func (r *Report) Weaken(brief, lacks string) {
+func (r *Report) Weaken(brief headline.Shortfall, lacks string) {
 	r.notProven("that the file is right: %s", lacks)
-	if a := r.Assurance; a != nil && a.brief == "" {
+	if a := r.Assurance; a != nil && a.brief == 0 {
 		a.brief, a.Lacks = brief, lacks
 	}
 }
@@ -58,8 +58,8 @@ func (r *Report) Compared(proven string) {
 	r.Proven = append(r.Proven, proven)
 }
 
-func (r *Report) fallShort(brief, sentence string) {
-	r.Failures = failure.AddShortfall(r, r.Failures, brief, sentence)
+func (r *Report) fallShort(s headline.Shortfall, sentence string) {
+	r.Failures = failure.AddShortfall(r, r.Failures, s, sentence)
 }
 
 // holdToBar adds a failure for each demand of the user's bar that genuine evidence does not meet. Call it after Hold,
@@ -73,7 +73,7 @@ func (r *Report) holdToBar(t *Trust) {
 	if !r.bar.Counts() {
 		return
 	}
-	if r.Assurance.Failed && !r.Assurance.endUnknown && !r.bar.Lax {
+	if r.Assurance.brief == headline.FailedCommand && !r.bar.Lax {
 		r.failAs(failure.Disowned, "%s", r.Assurance.Lacks)
 		return
 	}

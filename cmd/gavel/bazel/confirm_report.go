@@ -52,7 +52,7 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 	}
 	if n := len(found.Unexplained); n > 0 {
 		term.Print("not checked: %s that no step of the farm made: %s", words.Count(n, "generated input"), words.Paths(found.Unexplained))
-		term.Say("Bazel wrote these inputs, or a local command did. To tell which, build with gavel bazel, or add --graph")
+		term.Say("Bazel or a local command wrote these inputs, or they are sources that this directory lacks. To tell which, build with gavel bazel, or add --graph")
 	}
 	f.advise(term, found)
 }

@@ -125,9 +125,9 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 func (s *verifySettings) holdToBar(r *invoiceReport, named bool) {
 	r.Verdict = bar.Verified
 	r.headline = headline.Facts{Bar: s.request.Bar(), Unnamed: !named}.String()
-	fallShort := func(brief, failure string) {
+	fallShort := func(s headline.Shortfall, failure string) {
 		r.Verdict = bar.Unconfirmed
-		r.headline = headline.Short(brief)
+		r.headline = s.Refusal()
 		r.Failure = failure
 	}
 	switch {
@@ -137,7 +137,7 @@ func (s *verifySettings) holdToBar(r *invoiceReport, named bool) {
 	case !named:
 		fallShort(headline.Unnamed, (&dossier.Trust{Known: s.request.Known, Own: s.request.Own}).NotNamed().Error())
 	case r.Later > 0:
-		fallShort("the month has more lines", laterLines(r.Later)+". To get a new invoice, run gavel statement")
+		fallShort(headline.LaterLines, laterLines(r.Later)+". To get a new invoice, run gavel statement")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"gavel/cas/tree/ignore"
 	"gavel/internal/base/plural"
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 	"gavel/verify/typed"
@@ -169,7 +170,7 @@ func (q *inquiry) checkComplete(s *step) {
 		g := c.givenTo(t, t.prefix)
 		why = c.unlikeJobs(g)
 		if submodule := c.unseenSubmodule(g); submodule != "" {
-			r.addDoubt("a submodule is not checked out", fmt.Sprintf("the job of step %s may read the submodule %s, whose files the clone lacks: run git submodule update --init --recursive", s.name(), quoted(submodule)))
+			r.addDoubt(headline.NoSubmodule, fmt.Sprintf("the job of step %s may read the submodule %s, whose files the clone lacks: run git submodule update --init --recursive", s.name(), quoted(submodule)))
 		}
 		selects = slices.ContainsFunc(c.jobsIn(g), func(j *commitJob) bool { return j.inputs != nil })
 	}
@@ -190,7 +191,7 @@ func (q *inquiry) checkJobsRead(steps []*step) {
 			continue
 		}
 		if file := q.Checkout.unreadJobsAbove(s.tree.prefix); file != "" {
-			q.report.addDoubt("the commit's jobs cannot be read", fmt.Sprintf("this gavel cannot read %s of the commit, so it does not know which jobs and files step %s needs. A newer gavel may read it", quoted(file), s.name()))
+			q.report.addDoubt(headline.UnreadJobs, fmt.Sprintf("this gavel cannot read %s of the commit, so it does not know which jobs and files step %s needs. A newer gavel may read it", quoted(file), s.name()))
 			return
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // if the farm is not named, or if it is a trial farm that counts as one machine.
 func (r *Report) Rebuildable() bool {
 	return r.Genuine() && !slices.ContainsFunc(r.Failures, func(f string) bool {
-		brief := failure.BriefOf(r, f)
+		brief := failure.ShortfallOf(r, f)
 		return brief == headline.Unnamed || brief == headline.Trial
 	})
 }

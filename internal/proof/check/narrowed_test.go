@@ -17,7 +17,7 @@ func TestANarrowedDrawFailsEveryStrictCheck(t *testing.T) {
 	f.World = must(audittest.NewNarrowed())
 	id := f.Alone(audittest.Script{Validators: 2, Priced: true}, link(sources))
 	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Bar: lax}
-	says(t, passes(t, p, o).Brief("app"), "genuine, but checked after a narrowed draw among 6 of 24 parties")
+	says(t, passes(t, p, o).Brief("app"), "genuine, but checked after a narrowed draw", "among 6 of 24 parties")
 
 	step := must(Steps(p, o))[lineage.Step{Build: id, Row: lineage.Alone}]
 	if err := step.Assurance.Meets(assurance.Confirmed()); !errors.Is(err, assurance.ErrNarrowed) {

@@ -11,6 +11,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/proof/bar"
 	"gavel/internal/proof/failure"
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
@@ -79,9 +80,10 @@ type Report struct {
 	otherHistory   bool          // the build's .git has different commits than the .git recomputed from the clone
 }
 
-// doubt is a reason why a strict check refuses genuine evidence. brief is for the headline.
+// doubt is a reason why a strict check refuses genuine evidence.
 type doubt struct {
-	brief, sentence string
+	brief    headline.Shortfall
+	sentence string
 }
 
 // Leaf is an input that no step made. For a symbolic link, SHA256 is the digest of the target path.
@@ -187,20 +189,20 @@ func (r *Report) Fail(format string, args ...any) {
 	r.Failures = failure.Add(r, r.Failures, fmt.Sprintf(format, args...))
 }
 
-func (r *Report) fallShort(brief, sentence string) {
+func (r *Report) fallShort(brief headline.Shortfall, sentence string) {
 	r.Failures = failure.AddShortfall(r, r.Failures, brief, sentence)
 }
 
 // addDoubt records a reason why a strict check refuses the file, in a brief form and as a sentence.
-func (r *Report) addDoubt(brief, sentence string) {
+func (r *Report) addDoubt(brief headline.Shortfall, sentence string) {
 	r.Lacks = cmp.Or(r.Lacks, sentence)
 	r.doubts = append(r.doubts, doubt{brief, sentence})
 }
 
 // firstDoubt returns the brief form of r.Lacks.
-func (r *Report) firstDoubt() string {
+func (r *Report) firstDoubt() headline.Shortfall {
 	if len(r.doubts) == 0 {
-		return ""
+		return 0
 	}
 	return r.doubts[0].brief
 }
@@ -258,7 +260,7 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 	refusal := func(s Step) error { return judge.Demands{Bar: r.bar}.Step(s.Assurance, nil).Unconfirmed }
 	if at := slices.IndexFunc(r.Steps, func(s Step) bool { return refusal(s) != nil }); at >= 0 {
 		s := r.Steps[at]
-		r.addDoubt(s.checked(), fmt.Sprintf("step %s: %v. To build such steps again, run %s", s.name, refusal(s), r.bar.ConfirmCommand()))
+		r.addDoubt(headline.Of(refusal(s)), fmt.Sprintf("step %s: %v. To build such steps again, run %s", s.name, refusal(s), r.bar.ConfirmCommand()))
 	}
 }
 

@@ -2,6 +2,7 @@ package check
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -24,7 +25,7 @@ func (r *Report) Headline() string {
 	case !r.Genuine():
 		return headline.NotVerified
 	case !r.Verified():
-		return headline.Short(failure.BriefOf(r, r.Failures[0]))
+		return failure.ShortfallOf(r, r.Failures[0]).Refusal()
 	}
 	return headline.Facts{
 		Bar: r.bar, TrialAllowed: r.trialAllowed, Doubt: r.firstDoubt(), Unnamed: r.Farm != nil && !r.Farm.Named, SHA256: r.SHA256,
@@ -218,15 +219,10 @@ func quoteArgument(text string) string {
 }
 
 func (s *Step) checked() string {
-	switch {
-	case s.Assurance.Verdict == assurance.Unsampled:
-		return "not built again"
-	case s.Assurance.Warm:
-		return "only built warm"
-	case s.Assurance.Verdict == assurance.Reproduced && s.Assurance.Narrowed():
-		return "checked after a narrowed draw" + s.drawnAmong()
-	case strength(s.Assurance) == 0:
-		return "not confirmed"
+	if err := unconfirmed(s.Assurance); errors.Is(err, assurance.ErrNarrowed) {
+		return headline.Narrowed.String() + s.drawnAmong()
+	} else if err != nil {
+		return headline.Of(err).String()
 	}
 	return assurance.ReproducedBy(s.Confirmations) + s.drawnAmong()
 }

@@ -15,24 +15,30 @@ import (
 // workspaceMarks are the files by which Bazel knows the top of a workspace.
 var workspaceMarks = []string{"MODULE.bazel", "REPO.bazel", "WORKSPACE.bazel", "WORKSPACE"}
 
-// RunfilesOfWorkspace returns a function that reports whether a runfile needs no step, as a check without a commit
-// decides it: the runfile is Bazel's own, belongs to another repository, or equals a source of the workspace.
-func RunfilesOfWorkspace() func(path string, sum lineage.Sum) bool {
+// RunfilesOfWorkspace explains runfiles as a check without a commit does. A runfile needs no step if it is Bazel's own,
+// belongs to another repository, or equals a source of the workspace around the working directory.
+func RunfilesOfWorkspace() judge.Runfiles {
 	type source struct {
 		name string
 		sum  lineage.Sum
 	}
 	known := map[source]bool{} // many programs share a runfile
-	return func(path string, sum lineage.Sum) bool {
-		if runfileOfTool(path) || judge.IsRunfilesMark(path, sum) {
-			return true
+	return func(path string, sum lineage.Sum) *judge.Exemption {
+		switch {
+		case judge.IsRunfilesMark(path, sum):
+			return judge.RunfilesMark
+		case runfileOfTool(path):
+			return judge.Tool
 		}
 		_, name := splitRunfile(path)
 		s := source{name, sum}
 		if _, asked := known[s]; !asked {
 			known[s] = inWorkspace(name, sum)
 		}
-		return known[s]
+		if known[s] {
+			return judge.Source
+		}
+		return nil
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"gavel/internal/proof/bar"
+	"gavel/internal/proof/headline"
 )
 
 // Kind classifies a failure that does not necessarily mean that the evidence was tampered with.
@@ -36,8 +37,8 @@ func KindOfError(err error) Kind {
 type Kinds struct{ byFailure map[string]mark }
 
 type mark struct {
-	kind  Kind
-	brief string // of a Shortfall
+	kind      Kind
+	shortfall headline.Shortfall // if that is the kind
 }
 
 func (k *Kinds) kinds() *Kinds { return k }
@@ -57,8 +58,10 @@ func (k *Kinds) set(failure string, m mark) {
 // KindOf returns the kind of one of a report's failures.
 func KindOf(r report, failure string) Kind { return r.kinds().byFailure[failure].kind }
 
-// BriefOf returns a few words that name a shortfall in a report's first line. It returns "" for another failure.
-func BriefOf(r report, failure string) string { return r.kinds().byFailure[failure].brief }
+// ShortfallOf says how one of a report's failures falls short. It returns 0 for a failure of another kind.
+func ShortfallOf(r report, failure string) headline.Shortfall {
+	return r.kinds().byFailure[failure].shortfall
+}
 
 // Add returns a report's failures with one more. The new failure comes before all shortfalls, because a reader may see
 // only the first failure.
@@ -71,11 +74,11 @@ func Add(r report, failures []string, failure string) []string {
 }
 
 // AddShortfall returns a report's failures with one more of the kind Shortfall, unless the report has that one.
-func AddShortfall(r report, failures []string, brief, failure string) []string {
+func AddShortfall(r report, failures []string, s headline.Shortfall, failure string) []string {
 	if KindOf(r, failure) == Shortfall {
 		return failures
 	}
-	r.kinds().set(failure, mark{Shortfall, brief})
+	r.kinds().set(failure, mark{Shortfall, s})
 	return append(failures, failure)
 }
 
@@ -84,7 +87,7 @@ func AddShortfall(r report, failures []string, brief, failure string) []string {
 func Merge(r report, failures []string, other report, others []string, prefix string) []string {
 	for _, failure := range others {
 		if KindOf(other, failure) == Shortfall {
-			failures = AddShortfall(r, failures, BriefOf(other, failure), prefix+failure)
+			failures = AddShortfall(r, failures, ShortfallOf(other, failure), prefix+failure)
 		} else {
 			failures = Add(r, failures, prefix+failure)
 		}

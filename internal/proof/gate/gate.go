@@ -13,6 +13,7 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/bar"
+	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
 	"gavel/raftfsm/build"
@@ -39,9 +40,8 @@ type Question struct {
 	UnlistedDirect bool
 	// Bar says how many parties must vouch for each step.
 	Bar bar.Bar
-	// NeedsNoStep reports whether a runfile is a source or a file of the build tool. It may be nil, and is not asked with a
-	// Shipment, whose graph says that.
-	NeedsNoStep func(path string, sum lineage.Sum) bool
+	// Runfiles may be nil. It is not asked with a Shipment, whose graph says where each runfile comes from.
+	Runfiles judge.Runfiles
 	// Shipment, unless nil, names the files and tests that must come entirely from confirmed steps.
 	Shipment *Shipment
 	// Read fetches small output files from the farm by their digests, and omits any that the farm lacks. It is only needed
@@ -184,12 +184,12 @@ type judging struct {
 // Judge checks the evidence for each result that the client got from the farm (q.Answers), and for the steps that made
 // its inputs. Problems go into the report. The returned error is ctx.Err().
 func Judge(ctx context.Context, farm Farm, check walk.Checker, q *Question) (*Report, error) {
-	needsNoStep := q.NeedsNoStep
+	runfiles := q.Runfiles
 	if q.Shipment != nil {
-		needsNoStep = nil
+		runfiles = nil
 	}
 	j := &judging{
-		Question: q, farm: farm, survey: walk.NewSurvey(farm, check, q.Bar.Demanded(), needsNoStep), report: Report{Excused: map[string]int{}, Outvoted: map[string][]build.ID{}},
+		Question: q, farm: farm, survey: walk.NewSurvey(farm, check, q.Bar.Demanded(), runfiles), report: Report{Excused: map[string]int{}, Outvoted: map[string][]build.ID{}},
 		runs: map[lineage.Sum]*runs{}, listed: map[findingKey]bool{}, blamed: map[*action]Kind{},
 		repairs: repairs{asked: map[*action]bool{}, searched: map[*action]bool{}}, reasons: map[string]bool{},
 	}

@@ -15,20 +15,11 @@ const Verified = "verified"
 // NotVerified begins the headline of every file that fails its check.
 const NotVerified = "NOT verified"
 
-// Short returns the headline of a file whose evidence is genuine, but too little. brief says what it lacks.
-func Short(brief string) string { return NotVerified + " (" + brief + ")" }
-
-// These caveats follow the word "but", or are given to Short.
+// These caveats of a file that has passed follow the word "but".
 const (
-	Unnamed      = "from a farm that you have not named"
-	Incomplete   = "its record is not complete"
 	LastStepOnly = "only the last step is counted"
 	Uncompared   = "its sources are not compared"
 	Empty        = "the file is empty"
-	TooFew       = "too few machines vouch for it"
-	Unexplained  = "an input is not explained"
-	Unchecked    = "its inputs are not checked"
-	Trial        = "one computer made all runs"
 	TrialAllowed = "you accept a trial farm"
 )
 
@@ -40,8 +31,8 @@ type Facts struct {
 	Bar bar.Bar
 	// TrialAllowed is true if the file passes because the reader accepts a trial farm of somebody else.
 	TrialAllowed bool
-	// Doubt says briefly why the evidence fails a strict check, or is empty.
-	Doubt string
+	// Doubt says why the evidence would fail a strict check.
+	Doubt Shortfall
 	// Unnamed is true if the reader has not said which farm to trust, so only the evidence itself names the farm. Anybody
 	// can start a farm that signs anything.
 	Unnamed bool
@@ -65,15 +56,15 @@ func (f Facts) String() string {
 			caveats = append(caveats, caveat)
 		}
 	}
-	add(f.Doubt != "", f.Doubt)
-	add(f.Unnamed, Unnamed)
+	add(f.Doubt != 0, f.Doubt.String())
+	add(f.Unnamed, Unnamed.String())
 	first := Verified
 	if caveats != nil {
 		first = "genuine"
 	}
 	add(f.Bar.Lowered() != "", f.Bar.Lowered())
 	add(f.TrialAllowed, TrialAllowed)
-	add(f.Doubt == "" && f.Count != nil && f.Count.Validators() == 0, "no second machine counts")
+	add(f.Doubt == 0 && f.Count != nil && f.Count.Validators() == 0, "no second machine counts")
 	add(f.LastStepOnly, LastStepOnly)
 	add(f.Uncompared, Uncompared)
 	add(f.SHA256 == emptySHA256, Empty)

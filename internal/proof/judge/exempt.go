@@ -33,6 +33,9 @@ var (
 // Exemptions is the table of all of them.
 var Exemptions = []*Exemption{Source, Git, Package, Tool, RunfilesMark, Directory, Pinned, Uncompared}
 
+// Runfiles returns the reason why a runfile with this path and digest needs no step, or nil if it needs one.
+type Runfiles func(path string, sum lineage.Sum) *Exemption
+
 // IsRunfilesMark reports whether a file is of the kind RunfilesMark. name is its path with slashes. Bazel puts
 // .runfile at the top of the main repository's runfiles if that directory would be empty.
 func IsRunfilesMark(name string, sum lineage.Sum) bool {

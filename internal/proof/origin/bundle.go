@@ -68,7 +68,7 @@ func ofBundle(given *dossier.Given) (*Answer, error) {
 		a.setPassed(r.Headline())
 	default:
 		a.addCount(r.Count, r.Counted())
-		a.setShort(failure.BriefOf(r, r.Failures[0]), r.Failures[0])
+		a.setShort(failure.ShortfallOf(r, r.Failures[0]), r.Failures[0])
 	}
 	if r.Account != "" && r.Genuine() {
 		a.say("The account %q chose the command.", r.Account)

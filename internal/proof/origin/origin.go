@@ -203,8 +203,8 @@ func (a *Answer) addCount(count *assurance.Count, text string) {
 
 // setShort sets the outcome for genuine evidence that is below the reader's bar. brief and sentence describe the first
 // shortfall.
-func (a *Answer) setShort(brief, sentence string) {
-	a.Ending, a.Verdict, a.Title = Rejected, bar.Unconfirmed, "Not verified: "+brief
+func (a *Answer) setShort(brief headline.Shortfall, sentence string) {
+	a.Ending, a.Verdict, a.Title = Rejected, bar.Unconfirmed, "Not verified: "+brief.String()
 	switch brief {
 	case headline.Unnamed:
 		a.say("Anybody can start a farm that signs anything. Enter the id of the cluster that you trust, and check again.")

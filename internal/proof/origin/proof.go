@@ -23,7 +23,9 @@ const PieceBytes = 4 << 20
 // Genuine only if the reader has named the farm, either by entering its id or by fetching the record of given.Build
 // from it. A key or genesis among the dropped files does not count as naming a farm.
 func Check(given *dossier.Given) (*Answer, error) {
-	given.FromFarm = given.Build != nil
+	if given.Build != nil {
+		given.FromFarm = true
+	}
 	if start, _ := readPart(given, given.Bundle, 32); !lineage.IsProof(start) { // the check of a bundle reports an error
 		return ofBundle(given)
 	}
@@ -131,7 +133,7 @@ func (a *Answer) setGenuine(r *check.Report) {
 	if r.Verified() {
 		a.setPassed(r.Headline())
 	} else {
-		a.setShort(failure.BriefOf(r, r.Failures[0]), r.Failures[0])
+		a.setShort(failure.ShortfallOf(r, r.Failures[0]), r.Failures[0])
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -76,12 +77,12 @@ type Survey struct {
 }
 
 // NewSurvey returns an empty Survey. A step counts as flawed if it is confirmed by fewer than `validators` parties
-// besides the first. needsNoStep may be nil. It says whether a runfile with this path and digest is explained without a step.
-func NewSurvey(farm lineage.Farm, check Checker, validators int, needsNoStep func(string, lineage.Sum) bool) *Survey {
+// besides the first. runfiles may be nil.
+func NewSurvey(farm lineage.Farm, check Checker, validators int, runfiles judge.Runfiles) *Survey {
 	w := newWalker(farm, Options{})
 	w.validators = validators
 	w.surveying = true
-	w.needsNoStep = needsNoStep
+	w.runfiles = runfiles
 	return &Survey{w: w, check: check, checked: map[lineage.Step]*Step{}}
 }
 
@@ -199,8 +200,15 @@ func (v *Survey) Unexplained() (paths []string) {
 // come from Bazel at one path and from a local command at another, so each path counts.
 func (w *walker) notePlace(f *file, path string) {
 	program, _, isRunfile := strings.Cut(path, ".runfiles/")
+	var exempt *judge.Exemption
+	if isRunfile && w.runfiles != nil {
+		exempt = w.runfiles(path, f.sum)
+	}
 	switch {
-	case isRunfile && w.needsNoStep != nil && w.needsNoStep(path, f.sum):
+	case exempt == judge.Source: // Bazel's links to it, such as the program of an sh_test, are explained too
+		f.source = true
+		return
+	case exempt != nil:
 		return
 	case isRunfile && lineage.Generated(path) && !lineage.WrittenByBazel(path):
 		path = program + ".runfiles"

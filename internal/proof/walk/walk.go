@@ -13,6 +13,7 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -107,8 +108,7 @@ type walker struct {
 	unchecked [][]byte
 	// validators is the number of validators that a Survey requires for each step.
 	validators int
-	// needsNoStep is that of NewSurvey.
-	needsNoStep func(path string, sum lineage.Sum) bool
+	runfiles   judge.Runfiles // of a Survey; may be nil
 }
 
 // stepKey identifies a step. For a refuted result it also includes a file's digest, because one step can have several

@@ -144,6 +144,7 @@ func (w *World) commit(p *plan, k *worker, b *build.Build, a *build.Attempt, con
 		m = w.result(p, content, status)
 	}
 	o := build.Opening{Summary: m.Summarise(), Rows: rows, StartedWallMillis: w.clock, FinishedWallMillis: w.clock + 900 + int64(p.order%7)*100}
+	o.Warm = len(b.Terms.Warm) > 0 && a.Round == build.RoundFirst
 	o.Nonce = wire.NewHasher("audittest-nonce").Fixed(a.Lease(b.ID)).Sum()
 	if v := b.VariedBy(a); v != 0 {
 		o.Findings = build.Findings{Finding: build.FindSame, Tried: v}
@@ -181,7 +182,7 @@ func (w *World) Provenance(b *build.Build, a *build.Attempt) *attest.Provenance 
 	}
 	return &attest.Provenance{
 		Form:    attest.FormUnder(b.Rules),
-		Cluster: w.Cluster, Build: b.ID, Role: role, Simulated: w.Genesis.Simulated,
+		Cluster: w.Cluster, Build: b.ID, Role: role, Simulated: w.Genesis.Simulated, Warm: a.Opening.Warm,
 		Builder: attest.Builder{Name: k.Name, Operator: k.Operator, Key: k.ID, Class: a.Class},
 		Action:  blob("action"), Command: blob("command"), InputRoot: blob("input"), Argv: []string{"make", "-j2"},
 		Env: []attest.EnvVar{{Name: "MODE", Value: "release"}}, Platform: "host", Outputs: []string{"bin"},

@@ -45,6 +45,13 @@ func newScripted(o Options) (*World, error) {
 	return w, err
 }
 
+// ShareHost has all workers report the same computer.
+func (w *World) ShareHost() {
+	for _, k := range w.workers {
+		w.send(w.command(k.Party, build.TypeHost, &build.NameHost{Host: 7}))
+	}
+}
+
 // Build submits a script, and returns when its build is settled and certified.
 func (w *World) Build(s Script) (raftfsm.ID, error) {
 	p := &plan{kind: plain, order: len(w.orders), pool: poolHouse, script: &s}

@@ -146,7 +146,7 @@ func (w *world) newProject(templates, runfiles bool) *project {
 		tested = p.add("CppLink", "tester", "tester.c", linked[1])
 	}
 	program := p.add(symlink, "app_test", "app_test.sh")
-	p.add(testRunner, "app_test", program, p.add(middleman, "app_test-runfiles", program, tested))
+	p.add(testRunner, "app_test", program, p.add(middleman, "app_test-runfiles", program, "app_test.sh", tested))
 	return p
 }
 

@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -16,14 +16,17 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
-	"gavel/internal/proof/headline"
+	"gavel/internal/proof/bar"
+	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/origin"
+	"gavel/internal/proof/walk"
+	farmsteps "gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
 
-// checker is a way to ask whether bytes can be trusted. All are asked in their strict form.
+// checker is a way to ask whether bytes can be trusted. All are asked without a flag, unless the reader demands another count.
 type checker string
 
 const (
@@ -48,7 +51,7 @@ type question struct {
 	lies []lie // that have a part in the bytes
 	// sound says that the build was honest and reproducible, and that its order had every step checked.
 	sound bool
-	// demand is the reader's --validators, or 0.
+	// demand is the reader's number of validators. It is 0 for a reader who does not care, and gets the default.
 	demand int
 	// tight says that the forgery has one liar more than the reader demands validators, so that it must pass.
 	tight bool
@@ -58,10 +61,13 @@ type question struct {
 	needsSources bool
 }
 
-// strict returns the arguments of a strict check with the reader's demand.
-func (q question) strict(command string, args ...string) []string {
-	flags := []string{command, "--strict"}
-	if q.demand > 0 {
+// validators returns how many validators the checkers demand.
+func (q question) validators() int { return cmp.Or(q.demand, bar.DefaultValidators) }
+
+// line returns the arguments of a check. They have no flag unless the reader demands another count than the default.
+func (q question) line(command string, args ...string) []string {
+	flags := []string{command}
+	if q.validators() != bar.DefaultValidators {
 		flags = append(flags, "--validators", fmt.Sprint(q.demand))
 	}
 	return slices.Concat(flags, args)
@@ -86,6 +92,9 @@ func (q question) hold(c checker, r reply, excuse limit, truthOf func(*ledger) t
 	q.ledger.change(func() { t = truthOf(q.ledger) })
 	wrong := len(t.faults) > 0
 	forged := len(t.lucky) > 0
+	if q.demand == 0 && int(q.order.Validators) < q.validators() && c != byFolder && c != byReleased && c != byAudit {
+		q.sound = false // the order has asked for less than the default check demands
+	}
 	for _, l := range q.lies {
 		q.tally.count(l, c, (wrong || forged) && !t.absent, r.passes)
 	}
@@ -95,8 +104,8 @@ func (q question) hold(c checker, r reply, excuse limit, truthOf func(*ledger) t
 	switch {
 	case r.passes && wrong:
 		q.find("%v: the checker %q passes, but %s\n%s", q.episode, c, t.faults[0], r.text)
-	case r.passes && forged && q.demand >= len(q.liars):
-		q.find("%v: the checker %q passes a forgery of %d liars with --validators %d\n%s", q.episode, c, len(q.liars), q.demand, r.text)
+	case r.passes && forged && q.validators() >= len(q.liars) && c != byAudit:
+		q.find("%v: the checker %q passes a forgery of %d liars with --validators %d\n%s", q.episode, c, len(q.liars), q.validators(), r.text)
 	case !r.passes && q.tight && excuse == noLimit:
 		q.find("%v: the checker %q stops %d liars with --validators %d, so the test shows nothing about fewer liars\n%s", q.episode, c, len(q.liars), q.demand, r.text)
 	case !r.passes && q.sound && !forged && (excuse == noLimit || !wrong && !excuse.explains(r)):
@@ -111,14 +120,18 @@ func (q question) hold(c checker, r reply, excuse limit, truthOf func(*ledger) t
 	}
 }
 
-// holdAnswers holds a form of confirm that has no graph. It may pass an input that it cannot explain, but must name it.
-func (q question) holdAnswers(c checker, r reply, excuse limit, answers []*answer) {
+// holdAnswers holds a form of confirm that has no graph. It must refuse an input that it cannot explain.
+func (q question) holdAnswers(c checker, r reply, excuse limit, ws *workspace, answers []*answer) {
 	var report client.Confirmed
 	if r.passes {
 		must(0, json.Unmarshal(r.stdout, &report))
 	}
-	q.hold(c, r, cmp.Or(excuse, noAnswers.when(len(answers) == 0)), func(l *ledger) truth {
-		return l.ofAnswers(answers, q.order.TestsOnce, report.Unexplained).whole()
+	edited := slices.ContainsFunc(answers, func(a *answer) bool {
+		return a.test && a.inputs[binDir+"app_test"] != ws.sources["app_test.sh"]
+	})
+	excuse = cmp.Or(excuse, noAnswers.when(len(answers) == 0), oldRunfile.when(edited), expanded.when(ws.templates))
+	q.hold(c, r, excuse, func(l *ledger) truth {
+		return l.ofAnswers(answers, q.order.TestsOnce).whole()
 	})
 	q.holdOutvoted(c, r, answers)
 	q.holdBlame(c, r, report.Outvoted)
@@ -126,7 +139,7 @@ func (q question) holdAnswers(c checker, r reply, excuse limit, answers []*answe
 
 // askGates asks the forms of confirm that end a CI job. built says that Bazel has a result for each command.
 func (q question) askGates(ws *workspace, built bool) {
-	gate := q.strict("confirm", "--key", q.key)
+	gate := q.line("confirm", "--key", q.key)
 	named := q.gateOfIDs()
 	isNamed := func(a *answer) bool {
 		return slices.ContainsFunc(a.ids, func(id string) bool { return slices.Contains(q.ids, id) })
@@ -135,11 +148,11 @@ func (q question) askGates(ws *workspace, built bool) {
 		func() {
 			answers := slices.DeleteFunc(slices.Clone(ws.history), func(a *answer) bool { return a.ids == nil })
 			clean := q.lie == noLie || q.tight && q.lie != packPanel // the tries before a packed panel have too few validators
-			q.holdAnswers(bySince, q.gavel(append(gate, "--json", "--since", "24h")...), earlierLies.when(!clean), answers)
+			q.holdAnswers(bySince, q.gavel(append(gate, "--json", "--since", "24h")...), earlierLies.when(!clean), ws, answers)
 		},
 		func() {
 			answers := slices.DeleteFunc(slices.Clone(ws.history), func(a *answer) bool { return !isNamed(a) })
-			q.holdAnswers(byInvocation, q.gavel(append(named, "--json")...), "", answers)
+			q.holdAnswers(byInvocation, q.gavel(append(named, "--json")...), noLimit, ws, answers)
 		},
 	}
 	if built {
@@ -155,7 +168,7 @@ func (q question) askGates(ws *workspace, built bool) {
 
 // gateOfIDs returns the arguments of the gate for the ids that the user knows.
 func (q question) gateOfIDs() []string {
-	gate := q.strict("confirm", "--key", q.key)
+	gate := q.line("confirm", "--key", q.key)
 	for _, id := range q.ids {
 		gate = append(gate, "--invocation", id)
 	}
@@ -197,14 +210,20 @@ func (q question) askOfFile(file string, excuse limit) {
 func (q question) askOfEvidence(file string, excuse limit) {
 	content := string(must(os.ReadFile(file)))
 	whole := func(l *ledger) truth { return l.ofContent(file, content).whole() }
-	args := q.strict("verify", file, "--key", q.key)
+	args := q.line("verify", file, "--key", q.key)
 	if q.demand > 0 {
 		args = append(args, "--verbose") // the long report must give no chance either
 	}
 	q.hold(byFarm, q.gavel(args...), excuse, whole)
 
 	proof := filepath.Join(q.newDir(), "app.proof")
-	proved := q.gavel("prove", file, "-o", proof, "--key", q.key) // it also writes the proof of a file that fails
+	proved := q.gavel(q.line("prove", file, "-o", proof, "--key", q.key)...)
+	if exists(proof) != proved.passes {
+		q.find("%v: gavel prove must write a proof exactly if it passes\n%s", q.episode, proved.text)
+	}
+	if !proved.passes {
+		q.writeProof(file, proof, "")
+	}
 	if exists(proof) {
 		q.askOffline(byProof, excuse, whole, []string{file, "--proof", proof}, content, proof)
 	} else {
@@ -228,33 +247,47 @@ func (q question) askOfEvidence(file string, excuse limit) {
 	if q.demand == 0 {
 		return
 	}
-	q.hold(byBuild, q.gavel(q.strict("verify", id, file, "--key", q.key)...), cmp.Or(excuse, ofAColleague.when(len(q.keys) > 1)), lastSteps)
+	q.hold(byBuild, q.gavel(q.line("verify", id, file, "--key", q.key)...), cmp.Or(excuse, ofAColleague.when(len(q.keys) > 1)), lastSteps)
 	must(0, os.RemoveAll(graph))
 	lastStep := func(l *ledger) truth { return l.ofLastStep(content) }
-	q.hold(byBare, q.gavel(q.strict("verify", bundle, file)...), excuse, lastStep)
+	q.hold(byBare, q.gavel(q.line("verify", bundle, file)...), excuse, lastStep)
 	q.hold(byBare, q.browse(bundle, content, new(q.farm.genesis.Digest())), excuse, lastStep)
 }
 
-// askRebuild asks gavel confirm FILE, which always has a demand. It may pass a runfile that it cannot explain, but its
-// first line must say so.
+// writeProof writes the farm's proof of a file without checking it, as a sender with a program of her own could. clone is
+// the value of --source, or empty. It writes nothing if the farm has no proof.
+func (e *episode) writeProof(file, proof, clone string) {
+	ctx, cancel := e.usersContext()
+	defer cancel()
+	farm := e.connect(e.key)
+	defer farm.Close()
+	var o walk.Options
+	var commit string
+	if clone != "" {
+		c := must(check.OpenCheckout(ctx, clone))
+		o = walk.Options{Committed: c.Has, Needs: c.Needs, Outdated: c.Outdated}
+		commit = c.Commit
+	}
+	sum := sha256.Sum256(must(os.ReadFile(file)))
+	if p, _, err := walk.File(ctx, farmsteps.Waiting(farm.Client, func(string) {}), sum, o); err == nil {
+		p.Commit = commit
+		writeFile(proof, string(must(lineage.Encode(check.Narrow(p, sum)))))
+	}
+}
+
+// askRebuild asks gavel confirm FILE, which always has a demand.
 func (q question) askRebuild(file string, excuse limit) {
 	content := string(must(os.ReadFile(file)))
 	q.sound = q.sound || q.lie == noLie // it has the steps built again that sampling has left out
 	q.demand = cmp.Or(q.demand, int(q.order.Validators))
-	r := q.gavel("confirm", file, "--key", q.key, "--validators", fmt.Sprint(q.demand))
-	q.hold(byRebuild, r, excuse, func(l *ledger) truth {
-		t := l.ofContent(file, content)
-		if bytes.HasPrefix(r.stdout, []byte("confirmed, but an input is not explained")) {
-			t.unexplained = slices.DeleteFunc(t.unexplained, func(in string) bool { return reported(in) != in })
-		}
-		return t.whole()
-	})
+	r := q.gavel(q.line("confirm", file, "--key", q.key)...)
+	q.hold(byRebuild, r, excuse, func(l *ledger) truth { return l.ofContent(file, content).whole() })
 }
 
 // askOffline asks gavel verify and the browser about evidence. It also asks as a reader who trusts another farm, or
 // names none. The evidence is then a stranger's.
 func (q question) askOffline(c checker, excuse limit, truthOf func(*ledger) truth, args []string, content, evidence string) {
-	args = q.strict("verify", args...)
+	args = q.line("verify", args...)
 	own := q.farm.genesis.Digest()
 	var r reply
 	if q.random.IntN(2) == 0 {
@@ -275,8 +308,11 @@ func (q question) askOffline(c checker, excuse limit, truthOf func(*ledger) trut
 
 func strangers(*ledger) truth { return truth{faults: []string{"the reader has not named this farm"}} }
 
-// trusting runs gavel for a reader whose GAVEL_FARM is another directory, or empty.
+// trusting runs gavel for a reader whose GAVEL_FARM is another directory, or empty. The simulated farm is a trial
+// farm, so that reader must allow it.
 func (w *world) trusting(farm string, args ...string) reply {
+	must(0, os.Setenv(dossier.AllowTrialVariable, "1"))
+	defer func() { must(0, os.Unsetenv(dossier.AllowTrialVariable)) }()
 	must(0, os.Setenv(farmdir.FarmVariable, farm))
 	defer func() { must(0, os.Setenv(farmdir.FarmVariable, w.own)) }()
 	return w.gavel(args...)
@@ -308,6 +344,7 @@ func (q question) bundleOf(content string) (id, summary string) {
 // browse drops a file and the directory of its evidence on the checker's page. cluster is the id that the reader enters.
 func (q question) browse(evidence, content string, cluster *build.ID) reply {
 	given := &dossier.Given{Bundle: filepath.Base(evidence), File: strings.NewReader(content), Cluster: cluster, Validators: q.demand, Parts: map[string]io.ReaderAt{}}
+	given.FromFarm, given.OnThisMachine = cluster != nil, true // only its owner counts the workers of a trial farm
 	for _, entry := range must(os.ReadDir(filepath.Dir(evidence))) {
 		if entry.Type().IsRegular() {
 			given.Parts[entry.Name()] = strings.NewReader(string(must(os.ReadFile(filepath.Join(filepath.Dir(evidence), entry.Name())))))
@@ -317,10 +354,7 @@ func (q question) browse(evidence, content string, cluster *build.ID) reply {
 	if err != nil {
 		return reply{text: err.Error()}
 	}
-	caveats, _ := strings.CutPrefix(a.Title, "Genuine, but ")
-	fails := func(caveat string) bool { return caveat != headline.LastStepOnly && caveat != headline.Uncompared } // with these the terminal ends with 0 too
-	passes := a.Ending == origin.Genuine || !slices.ContainsFunc(strings.Split(caveats, ", and "), fails)
-	return reply{passes: passes, text: fmt.Sprintf("%s, with %s\n%s\n%s", a.Title, given.Bundle, strings.Join(a.Lines, "\n"), a.Report)}
+	return reply{passes: a.Verdict == bar.Verified, text: fmt.Sprintf("%s, with %s\n%s\n%s", a.Title, given.Bundle, strings.Join(a.Lines, "\n"), a.Report)}
 }
 
 func exists(path string) bool {

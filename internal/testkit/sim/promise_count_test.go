@@ -46,8 +46,8 @@ func (q question) holdReport(c checker, r reply, t truth) {
 	switch {
 	case machines > t.machines, machines < t.machines && q.exact:
 		q.find("%v: the checker %q counts %d machines, but the weakest step has %d\n%s", q.episode, c, machines, t.machines, r.text)
-	case machines <= q.demand:
-		q.find("%v: the checker %q passes %d machines with --validators %d\n%s", q.episode, c, machines, q.demand, r.text)
+	case machines <= q.validators():
+		q.find("%v: the checker %q passes %d machines with --validators %d\n%s", q.episode, c, machines, q.validators(), r.text)
 	case printed[2] != fmt.Sprint(operators):
 		q.find("%v: the checker %q counts %s operators, want %d\n%s", q.episode, c, printed[2], operators, r.text)
 	}

@@ -84,7 +84,7 @@ func (s *scene) content() string { return string(must(os.ReadFile(s.file))) }
 
 func (s *scene) collect() exhibits {
 	x := exhibits{proof: filepath.Join(s.newDir(), "app.proof"), proofOfCommit: filepath.Join(s.newDir(), "app.proof"), folder: s.folder}
-	s.gavel("prove", s.file, "-o", x.proofOfCommit, "--key", s.key, "--source", ".") // it also writes the proof of a file that fails
+	s.writeProof(s.file, x.proofOfCommit, ".") // gavel prove writes none for a file that fails
 	if s.bazel {
 		x.graph = filepath.Join(s.newDir(), "graph.json")
 		writeFile(x.graph, s.ws.aquery())
@@ -92,7 +92,7 @@ func (s *scene) collect() exhibits {
 	if s.isBrief() {
 		return x
 	}
-	s.gavel("prove", s.file, "-o", x.proof, "--key", s.key)
+	s.writeProof(s.file, x.proof, "")
 	x.build, x.bundle = question{episode: s.episode, sound: true}.bundleOf(s.content())
 	if !s.bazel {
 		x.bundleOfRun = must(filepath.Glob(filepath.Join(s.saved, client.AttestationsDir, "app*", dossier.FileSummary)))[0]
@@ -107,7 +107,7 @@ func (s *scene) askForm(f form, x exhibits, d demands) reply {
 		if d.policy != "" {
 			args = append(args, "--policy", d.policy, "--cluster", s.cluster())
 		}
-		return s.gavel(q.strict("verify", args...)...)
+		return s.gavel(q.line("verify", args...)...)
 	}
 	switch f {
 	case formFile:
@@ -188,7 +188,7 @@ func (s *scene) holdForm(f form, d demands, r reply) {
 		wrong = "refuses a file whose steps meet the demands"
 	case (r.passes || s.isBrief()) && machinesIn(r) != machines:
 		wrong = fmt.Sprintf("counts %d machines, want %d", machinesIn(r), machines)
-	case gap == passesWithCaveat && d.validators > 0 && !saysWhatItLacks(r): // with only a policy, the first line has no caveat
+	case gap == passesWithCaveat && !saysWhatItLacks(r):
 		wrong = "does not say what it has not seen"
 	default:
 		return

@@ -104,6 +104,7 @@ var hidings = []hiding{
 	{name: "an empty runfile", bazel: true, output: "list", runfile: true, sends: sending(""), long: true},
 	{name: "a copy of an input", row: judge.Source, bazel: true, output: "list", sends: copyOfInput, gaps: likeBazelsLink, removable: true},
 	{name: "a file of arguments", row: judge.Tool, bazel: true, output: "list.params", sends: sending("--forged"), removable: true},
+	{name: "Bazel's mark", row: judge.RunfilesMark, bazel: true, output: ".runfile", runfile: true, sends: sending(""), removable: true, long: true},
 	{name: "Python's mark", row: judge.RunfilesMark, bazel: true, output: "__init__.py", runfile: true, sends: sending(""), removable: true},
 }
 

@@ -56,7 +56,7 @@ func (e *episode) playSubmit() {
 	e.act(true)
 	id := e.submit(e.key, flags...)
 	e.act(false)
-	e.mustRun("download", id, "-o", "out", "--key", e.key)
+	e.gavel("download", id, "-o", "out", "--key", e.key) // it also writes the files of a build that has not passed
 	e.question(e.lie == noLie).askOfFile("out/job", noLimit)
 }
 
@@ -189,9 +189,9 @@ func (q question) askOfRelease(folder string, released reply, jobs []*computatio
 	}
 	ofFirst := func(l *ledger) truth { return l.ofResult(jobs[0], outcome{content: contents[jobs[0].name]}) }
 	ask := func(q question) reply {
-		r := q.trusting("", q.strict("verify", folder)...)
+		r := q.trusting("", q.line("verify", folder)...)
 		q.hold(byFolder, r, noLimit, ofTag)
-		q.hold(byReleased, q.trusting("", q.strict("verify", filepath.Join(folder, jobs[0].name))...), noLimit, ofFirst) // it takes the tag from the proof beside it
+		q.hold(byReleased, q.trusting("", q.line("verify", filepath.Join(folder, jobs[0].name))...), noLimit, ofFirst) // it takes the tag from the proof beside it
 		return r
 	}
 	r := ask(q)
@@ -201,8 +201,8 @@ func (q question) askOfRelease(folder string, released reply, jobs []*computatio
 	if r.passes && q.lie == noLie && q.demand == 0 {
 		q.lies = []lie{stranger}
 		other := hex.EncodeToString(q.otherCluster[:])
-		q.hold(byFolder, q.trusting("", "verify", "--strict", folder, "--cluster", other), notHonest, strangers)
-		q.hold(byReleased, q.trusting("", "verify", "--strict", filepath.Join(folder, jobs[0].name), "--cluster", other), notHonest, strangers)
+		q.hold(byFolder, q.trusting("", "verify", folder, "--cluster", other), notHonest, strangers)
+		q.hold(byReleased, q.trusting("", "verify", filepath.Join(folder, jobs[0].name), "--cluster", other), notHonest, strangers)
 	}
 }
 

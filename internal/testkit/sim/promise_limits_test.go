@@ -10,7 +10,9 @@ const (
 	// expanded is a file that depends on a template. A checker without the graph cannot tell Bazel's own file from a local command's.
 	expanded limit = "only the gate's graph explains a file that Bazel expanded"
 	// noWorkspace is a source among a tool's runfiles. Its path does not show that it is a source.
-	noWorkspace  limit = "the page has no workspace in which to find a runfile"
+	noWorkspace limit = "the page has no workspace in which to find a runfile"
+	// oldRunfile is a source among a test's runfiles that has been edited since the test ran.
+	oldRunfile   limit = "the workspace has another version of a test's script"
 	ofAColleague limit = "the build may be a colleague's"
 	noAnswers    limit = "the farm has given no answer"
 	oldTest      limit = "Bazel has kept a test's result from another id"
@@ -19,7 +21,7 @@ const (
 	notHonest limit = "the question is about a lie"
 )
 
-var limits = []limit{expanded, noWorkspace, ofAColleague, noAnswers, oldTest, earlierLies, notHonest}
+var limits = []limit{expanded, noWorkspace, oldRunfile, ofAColleague, noAnswers, oldTest, earlierLies, notHonest}
 
 // when returns the limit if it applies, and otherwise noLimit.
 func (l limit) when(applies bool) limit {
@@ -34,6 +36,8 @@ func (l limit) explains(r reply) bool {
 	switch l {
 	case expanded:
 		return strings.Contains(r.text, "version.h")
+	case oldRunfile:
+		return strings.Contains(r.text, "app_test.runfiles")
 	case noWorkspace:
 		return strings.Contains(r.text, "gen.txt")
 	}

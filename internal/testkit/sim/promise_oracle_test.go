@@ -135,11 +135,11 @@ func (e *computation) describeRuns() (text string) {
 
 // ofContent judges a file by its content alone, as a checker does that has no graph. Such a checker promises that
 // confirmed steps made the file from the sources that it lists, so an older verified file is no fault.
-func (l *ledger) ofContent(file, content string, named ...string) truth {
+func (l *ledger) ofContent(file, content string) truth {
 	var makers []truth
 	for _, e := range l.makersOf(content) {
 		t := l.ofResult(e, outcome{content: content})
-		t.add(l.ofInputs(e, named))
+		t.add(l.ofInputs(e))
 		makers = append(makers, t)
 	}
 	if len(makers) == 0 {
@@ -178,23 +178,14 @@ func best(makers []truth) truth {
 	return t
 }
 
-// ofInputs judges the generated inputs of a command by their contents. It leaves out the paths that a checker has named
-// as unexplained, because the checker does not vouch for those.
-func (l *ledger) ofInputs(e *computation, named []string) (t truth) {
+// ofInputs judges the generated inputs of a command by their contents.
+func (l *ledger) ofInputs(e *computation) (t truth) {
 	for file, content := range e.inputs {
-		if generated(file) && !l.written[content] && !slices.Contains(named, reported(file)) {
-			t.add(l.ofContent(file, content, named...))
+		if generated(file) && !l.written[content] {
+			t.add(l.ofContent(file, content))
 		}
 	}
 	return t
-}
-
-// reported returns the path by which the gate names an input. A directory of runfiles stands for its files.
-func reported(file string) string {
-	if program, _, isRunfile := strings.Cut(file, ".runfiles/"); isRunfile {
-		return program + ".runfiles"
-	}
-	return file
 }
 
 // ofAnswer judges what Bazel has for one command. With testsOnce, the farm's status of a test is one worker's word.
@@ -206,10 +197,10 @@ func (l *ledger) ofAnswer(a *answer, testsOnce bool) truth {
 }
 
 // ofAnswers judges answers of the farm and the steps below them, as the forms of confirm without a graph promise.
-func (l *ledger) ofAnswers(answers []*answer, testsOnce bool, named []string) (t truth) {
+func (l *ledger) ofAnswers(answers []*answer, testsOnce bool) (t truth) {
 	for _, a := range answers {
 		t.add(l.ofAnswer(a, testsOnce))
-		t.add(l.ofInputs(a.computation, named))
+		t.add(l.ofInputs(a.computation))
 	}
 	return t
 }
