@@ -207,7 +207,8 @@ package() {
 	expect "the farm takes the newest rules" '^done$' eventually gavel cluster rules newest
 	expect "the upgraded farm builds" '^done$' eval 'build "echo after >out" && echo done'
 	id=$(sed -E 's/.*"build": ?"([0-9a-f]+)".*/\1/;t;d' before.json | head -n 1)
-	expect "the old build downloads and proves" '^before$' eval 'gavel download "$id" -o got && gavel prove got/out -o got.proof && cat got/out'
+	# Both workers are on this computer, and count as one machine.
+	expect "the old build downloads and proves" '^before$' eval 'gavel download "$id" -o got && gavel prove --validators 0 got/out -o got.proof && cat got/out'
 	GAVEL_FARM= $(gavel cluster invite 2>/dev/null) --name second --dir /var/lib/gavel/second --listen 127.0.0.1:7330
 	start gavel-coordinator@second.service
 	expect "a coordinator that root has joined counts" '^2$' eval 'gavel cluster status --wait --json | grep -o \"member\" | wc -l'

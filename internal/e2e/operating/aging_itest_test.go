@@ -87,7 +87,7 @@ func foundAging(t *testing.T, random *rand.Rand, bucket, old bool) *agingFarm {
 	f.admin, f.requester = filepath.Join(first.dir, "keys", "admin"), filepath.Join(first.dir, "keys", "requester")
 	f.coordinators = append(f.coordinators, f.start(first))
 	f.as(f.admin, "cluster", "status", "--wait")
-	for range 2 {
+	for range 3 {
 		w := f.node("worker")
 		join := append(strings.Fields(f.as(f.admin, "cluster", "invite", "--worker", "--operator", "acme"))[1:], "--dir", w.dir, "--name", w.name)
 		if said, err := farmtest.OnComputer(t, w.name, f.command(join...)).CombinedOutput(); err != nil {
@@ -198,7 +198,7 @@ func (f *agingFarm) build(input []byte, script string) string {
 	defer os.RemoveAll(src)
 	noError(f.t, os.WriteFile(filepath.Join(src, "in"), input, 0o644))
 	var r client.Report
-	noError(f.t, json.Unmarshal([]byte(f.as(f.requester, "submit", "--json", "--validators", "1", "--output", "out", src, "--", "sh", "-c", script)), &r))
+	noError(f.t, json.Unmarshal([]byte(f.as(f.requester, "submit", "--json", "--output", "out", src, "--", "sh", "-c", script)), &r))
 	return r.Build
 }
 
