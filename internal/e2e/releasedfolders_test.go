@@ -45,7 +45,7 @@ func TestReleasedFolders(t *testing.T) {
 			for _, file := range []string{"own/hello", "own/doc/page", "image/hello"} { // as a reader without a clone
 				tag, _, _ := strings.Cut(file, "/")
 				verify := []string{"verify", filepath.Join(dir, file), "--proof", filepath.Join(dir, tag, "release.proof")}
-				if code, stdout, stderr := farmtest.Call(t.Context(), verify...); code != client.ExitUnverified || !strings.HasPrefix(stdout, headline.Short(headline.Unnamed)) {
+				if code, stdout, stderr := farmtest.Call(t.Context(), verify...); code != client.ExitUnverified || !strings.HasPrefix(stdout, headline.Unnamed.Refusal()) {
 					t.Errorf("gavel verify %s --proof: exit status %d: %s%s", file, code, stdout, stderr)
 				}
 				if code, stdout, stderr := farmtest.Call(t.Context(), append(verify, "--cluster", farmOf(t, filepath.Join(dir, "app"), tag))...); code != client.ExitDone || !strings.HasPrefix(stdout, "verified, but ") {

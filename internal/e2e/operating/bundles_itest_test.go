@@ -38,7 +38,7 @@ func TestEverySavedBundleHasItsEarlierSteps(t *testing.T) {
 			t.Errorf("the bundle of %s fails if one validator is enough: %s%s", savedBy, out, said)
 		}
 		code, out, said := farmtest.Call(t.Context(), verify...)
-		if code != client.ExitUnverified || !strings.HasPrefix(out, headline.Short(headline.TooFew)) {
+		if code != client.ExitUnverified || !strings.HasPrefix(out, headline.TooFew.Refusal()) {
 			t.Errorf("the bundle of %s gives status %d: %s%s", savedBy, code, out, said)
 		}
 	}

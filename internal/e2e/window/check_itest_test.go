@@ -35,7 +35,7 @@ import (
 
 const maxCheckerBytes = 6_000_000 // of the page as it is sent
 
-const unnamed = "Not verified: " + headline.Unnamed
+var unnamed = "Not verified: " + headline.Unnamed.String()
 
 func succeed(t testing.TB, err error) {
 	t.Helper()
@@ -149,7 +149,7 @@ func (s *scene) proofIsChecked(t *testing.T) {
 	}
 	b.controlsHaveNames("a result")
 	b.enter("validators", "9")
-	b.checked("rejected", headline.TooFew, "in this build")
+	b.checked("rejected", headline.TooFew.String(), "in this build")
 	b.enter("validators", "")
 	b.checked("unconfirmed", headline.LastStepOnly, "The count is")
 	b.press("#cluster", strings.Repeat("0", 64))
@@ -212,7 +212,7 @@ func (s *scene) savedPageChecks(t *testing.T) {
 		t.Fatal("the tab is not offline")
 	}
 	b.do(chromedp.SetUploadFiles(chromedp.CSS("#choose"), append(parts, file)))
-	saysAs(t, headline.Short(headline.Unnamed)+": "+file+"\n"+b.checked("rejected", unnamed, "binary", "sh build.sh"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
+	saysAs(t, headline.Unnamed.Refusal()+": "+file+"\n"+b.checked("rejected", unnamed, "binary", "sh build.sh"), "verify", filepath.Join(filepath.Dir(parts[0]), "summary.sigstore.json"), file)
 	b.drop(other)
 	b.checked("tampered", markupName, "no subject has")
 	b.staysText()
@@ -305,7 +305,7 @@ func (s *scene) droppedFileIsLookedUp(t *testing.T) {
 	b.controlsHaveNames("a picture")
 	b.staysText()
 	b.enter("validators", "9")
-	b.checked("rejected", headline.TooFew)
+	b.checked("rejected", headline.TooFew.String())
 	b.enter("validators", "")
 	b.checked("genuine", "The count is")
 	dropped(b, "half")

@@ -71,7 +71,7 @@ func TestAReleaseIsCheckedInTheBrowser(t *testing.T) {
 			b.checked("genuine")
 
 			b.enter("validators", "3")
-			b.checked("rejected", headline.TooFew, "The count is 3 machines")
+			b.checked("rejected", headline.TooFew.String(), "The count is 3 machines")
 			b.enter("validators", "three")
 			b.checked("unusable", `"three" is not a number of validators`)
 			b.enter("validators", "2")

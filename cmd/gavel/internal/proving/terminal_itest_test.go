@@ -92,7 +92,7 @@ func TestShortIDsAndScreens(t *testing.T) {
 	}
 	check("verify "+bundle+" good/out", client.ExitUnverified, "If this is your farm, give its directory with --farm")
 	check("verify "+bundle+" good/out --farm farm", client.ExitDone, "which you named")
-	check("verify "+good+" good/out", client.ExitUnverified, headline.Short(headline.Unnamed))
+	check("verify "+good+" good/out", client.ExitUnverified, headline.Unnamed.Refusal())
 	check("verify --strict=false "+bundle+" good/out", client.ExitDone, "genuine, but ")
 	check("verify "+good+" good/out --farm farm", client.ExitDone, "saved attestations")
 }
