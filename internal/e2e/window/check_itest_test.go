@@ -27,8 +27,10 @@ import (
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
 	"gavel/internal/testkit/prooftest"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/verify/evidence"
 	checking "gavel/verify/page"
 	"gavel/verify/tlog"
 )
@@ -178,8 +180,12 @@ func (s *scene) changedLogIsNamed(t *testing.T) {
 	b.shows("#count", " leaves, ")
 
 	// This log stands still, so the page must say exactly what the command says.
-	address, dir := serveLog(t, audittest.Options{Seed: 8}, forgeLastDraw)
-	name, _ = changeByte(t, filepath.Join(dir, "transcript", "*"))
+	var first string // a transcript that the replay reaches before it stops at the forged draw
+	address, dir := serveLog(t, audittest.Options{Seed: 8}, forgeLastDraw, func(_ testing.TB, log *audittest.Served) {
+		at := slices.IndexFunc(log.Items, func(item raftfsm.Item) bool { return item.Certified != nil })
+		first = evidence.TranscriptPath(log.Items[at].Certified.Transcript)
+	})
+	name, _ = changeByte(t, filepath.Join(dir, first))
 	changeByte(t, filepath.Join(dir, "tile", "entries", "*", "*"))
 	eval[string](b, fmt.Sprintf(`document.querySelector("#farm").value = %q`, address))
 	b.press("#check-audit button", "")
