@@ -239,7 +239,6 @@ func (s *Server) findImage(caller build.ID, name string) (*gavelv1.Image, error)
 	}
 	var out *gavelv1.Image
 	s.FSM.Read(func(st *raftfsm.State) { out = showImage(&n, st) })
-	out.OtherOwner = found.OtherOwner
 	meant := n.Names // by a tag in another spelling
 	if slices.Contains(n.Names, name) {
 		meant = []string{name}

@@ -288,11 +288,8 @@ func TestADroppedKeyThatStaysACustomerChangesNoImage(t *testing.T) {
 		wantCode(t, add(name, "third"), codes.PermissionDenied, "no member now")
 		_, err = leaver.Farm().RemoveImage(ctx, &gavelv1.RemoveImageRequest{Name: name})
 		wantCode(t, err, codes.PermissionDenied, "no member now")
-		found, err := f.requester.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: name})
+		_, err = f.requester.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: name}) // a customer's name would be refused
 		check(t, err)
-		if found.Images[0].OtherOwner != "" {
-			t.Errorf("a former member's image is said to be a customer's: %v", found)
-		}
 	}
 	check(t, add("own", "fourth"))
 	check(t, add("own", "fifth"))
@@ -303,22 +300,21 @@ func TestADroppedKeyThatStaysACustomerChangesNoImage(t *testing.T) {
 	}
 }
 
-func TestANameSaysThatItIsAnotherCustomers(t *testing.T) {
+func TestAnotherCustomersImageNameIsRefused(t *testing.T) {
 	f, ctx := newFarm(t), t.Context()
 	const name = "registry.example/tools:1"
 	customer := f.newcomer("customer")
 	own, err := customer.Farm().PutImage(ctx, imageRequest(t, customer, name, "layer"))
 	check(t, err)
-	var said string
+	cure := "name it by its digest, " + own.Digest
 	user := &client.Farm{Client: f.requester.Client}
-	user.Say = func(format string, args ...any) { said = fmt.Sprintf(format, args...) }
-	_, err = user.FindImage(ctx, name)
-	check(t, err)
-	resolved, err := gavelv1.NewRegistriesClient(f.requester.CASConn()).Resolve(ctx, &gavelv1.ResolveImageRequest{Name: "docker://" + name})
-	check(t, err)
-	if own.OtherOwner != "" || !strings.Contains(said, "belongs to account customer") || resolved.OtherOwner != "customer" {
-		t.Errorf("the owner gets %v, and another account %q and %v", own, said, resolved)
+	if _, err := user.FindImage(ctx, name); err == nil || !strings.Contains(err.Error(), cure) {
+		t.Errorf("another account gets %v", err)
 	}
+	_, err = gavelv1.NewRegistriesClient(f.requester.CASConn()).Resolve(ctx, &gavelv1.ResolveImageRequest{Name: "docker://" + name})
+	wantCode(t, err, codes.FailedPrecondition, cure)
+	_, err = user.FindImage(ctx, own.Digest)
+	check(t, err)
 
 	check(t, f.server.Blobs.images.Allow(ctx, "registry.example", false))
 	_, err = f.requester.Farm().Images(ctx, &gavelv1.ImagesRequest{Image: name})

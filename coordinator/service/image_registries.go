@@ -84,7 +84,7 @@ func (r registries) Resolve(ctx context.Context, q *gavelv1.ResolveImageRequest)
 	if err != nil {
 		return nil, err
 	}
-	out := &gavelv1.ResolvedImage{Digest: img.Root, Bytes: img.Bytes, OtherOwner: img.OtherOwner}
+	out := &gavelv1.ResolvedImage{Digest: img.Root, Bytes: img.Bytes}
 	for _, v := range img.Env {
 		out.Env = append(out.Env, v.Name+"="+v.Value)
 	}

@@ -29,8 +29,8 @@ func CheckName(n string) error {
 // MaxEarlier is how many earlier images of a name a farm remembers.
 const MaxEarlier = 100
 
-// OtherOwnerWarning returns the warning for a user whose image name resolved to an image of an account that the farm's
+// OtherOwnerRefusal returns the refusal of an image name that belongs to an account that the farm's
 // admin does not vouch for.
-func OtherOwnerWarning(n, owner, root string) string {
+func OtherOwnerRefusal(n, owner, root string) string {
 	return fmt.Sprintf("image %s belongs to account %s, which is no member of the farm. If you trust this image, name it by its digest, %s", n, owner, root)
 }

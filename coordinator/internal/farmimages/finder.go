@@ -132,7 +132,10 @@ func (f *Finder) look(ctx context.Context, q question, ref ociimage.Reference) (
 		if err := f.refresh(ctx, q.strict); err != nil {
 			return m, err
 		}
-		if found, err = f.Stored(q.account, ref); err != nil && !errors.Is(err, images.ErrNotFound) {
+		switch found, err = f.Stored(q.account, ref); {
+		case errors.Is(err, errOnlyStrangers):
+			return m, status.Error(codes.FailedPrecondition, err.Error())
+		case err != nil && !errors.Is(err, images.ErrNotFound):
 			return m, err
 		}
 		m.pulls = found.pulls
@@ -140,7 +143,6 @@ func (f *Finder) look(ctx context.Context, q question, ref ociimage.Reference) (
 	switch {
 	case found.Image != nil:
 		m.Image, err = f.describe(ctx, found.Image)
-		m.OtherOwner = found.OtherOwner
 		return m, err
 	case ref.Name == "" || ref.Digest != "" && f.Offered(ref.Digest): // the submission is refused if workers lack it
 		return match{Image: platform.Image{Root: ref.Digest}}, nil

@@ -112,9 +112,9 @@ func (r rig) refuses(name string, code codes.Code, says ...string) {
 
 func TestUsualNames(t *testing.T) {
 	r := newRig(t)
-	root, manifest := r.add("tools:1", alice, "CC=cc -D=1")
-	latest, _ := r.add("library/base", alice, "A=1")
-	hosted, _ := r.add("registry.example:5000/a__b/c:V1_rc", alice, "A=2")
+	root, manifest := r.add("tools:1", member, "CC=cc -D=1")
+	latest, _ := r.add("library/base", member, "A=1")
+	hosted, _ := r.add("registry.example:5000/a__b/c:V1_rc", member, "A=2")
 	for name, want := range map[string]string{
 		"docker://tools:1": root, "tools:1": root, "library/tools:1": root, "docker://tools@" + manifest: root, "tools:2@" + manifest: root,
 		"docker://" + root: root, "docker://Any Name@" + root: root, "docker://" + manifest: root, "base": latest, "docker://base:latest": latest,
@@ -137,9 +137,9 @@ func TestUsualNames(t *testing.T) {
 func TestANameThatMovesElsewhereIsSeenAfterAMoment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
-		old, _ := r.add("tools:1", alice, "A=1")
+		old, _ := r.add("tools:1", member, "A=1")
 		r.finds(bob, "tools:1", old)
-		moved, _ := r.add("tools:1", alice, "A=2")
+		moved, _ := r.add("tools:1", member, "A=2")
 		r.finds(bob, "tools:1", old)
 		time.Sleep(platform.ImagesRemembered)
 		r.finds(bob, "tools:1", moved)

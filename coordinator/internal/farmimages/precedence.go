@@ -8,12 +8,12 @@ import (
 	"gavel/internal/ociimage"
 )
 
+// errOnlyStrangers is an images.ErrNotFound for a name that only strangers have given to an image.
+var errOnlyStrangers = fmt.Errorf("%w", images.ErrNotFound)
+
 // Stored is the image in the farm's store to which a name resolves for an account.
 type Stored struct {
 	*images.Image
-	// OtherOwner is the name of the account that owns the image's name, if that is neither the asking account nor a member.
-	OtherOwner string
-
 	pulls bool // as in match
 }
 
@@ -36,10 +36,11 @@ func (f *Finder) Stored(account [32]byte, ref ociimage.Reference) (Stored, error
 // tag.
 //
 // The first choice is an image that the account itself, the admin or a member of the farm has added. The second is the
-// image that the farm pulled from the registry. The last is an image of any other account.
+// image that the farm pulled from the registry. A tag never means the image of any other account, because anybody
+// can open an account and take a free name.
 //
-// `allowed` is true if the farm may pull the tag. The last choice is then ruled out. If ref also names the registry's
-// host, the images of other members are ruled out too.
+// `allowed` is true if the farm may pull the tag. If ref then also names the registry's host, the images of other
+// members are ruled out too.
 func (f *Finder) byTag(account [32]byte, ref ociimage.Reference, allowed bool) (Stored, error) {
 	all, err := f.Registry.Tagged(ref)
 	if err != nil {
@@ -59,5 +60,5 @@ func (f *Finder) byTag(account [32]byte, ref ociimage.Reference, allowed bool) (
 			"Account %s has added another image under this name: to use that one, name it by its digest, %s",
 			images.ErrNotFound, ref, f.NameOf(all[0].Owner), all[0].Root())
 	}
-	return Stored{Image: all[0].Image, OtherOwner: f.NameOf(all[0].Owner)}, nil
+	return Stored{}, fmt.Errorf("%w: %s", errOnlyStrangers, ociimage.OtherOwnerRefusal(ref.String(), f.NameOf(all[0].Owner), all[0].Root()))
 }

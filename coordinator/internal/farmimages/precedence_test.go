@@ -9,37 +9,41 @@ import (
 	"gavel/internal/ociimage"
 )
 
-func TestAnotherCustomersImageComesLast(t *testing.T) {
+func TestAnotherCustomersImageNeedsItsDigest(t *testing.T) {
 	r := newRig(t)
 	ref, err := ociimage.ParseReference("debian")
 	r.check(err)
-	means := func(account [32]byte, root, otherOwner string) {
+	means := func(account [32]byte, root string) {
 		t.Helper()
 		r.Changed()
-		if got, err := r.Known(t.Context(), account, "debian"); err != nil || got.Root != root || got.OtherOwner != otherOwner {
-			t.Fatalf("debian is %+v, %v; want %s of %q", got, err, root, otherOwner)
+		if got, err := r.Known(t.Context(), account, "debian"); err != nil || got.Root != root {
+			t.Fatalf("debian is %+v, %v; want %s", got, err, root)
 		}
 	}
 	bobs, _ := r.add("debian", bob, "A=1")
-	means(alice, bobs, "account-2")
-	means(bob, bobs, "")
+	r.Changed()
+	if got, err := r.Known(t.Context(), alice, "debian"); err == nil || !strings.Contains(err.Error(), "account-2") || !strings.Contains(err.Error(), bobs) {
+		t.Fatalf("for another customer, debian is %+v, %v", got, err)
+	}
+	r.finds(alice, bobs, bobs)
+	means(bob, bobs)
 
 	// Stored only says that the registry is next, so this test asks no registry.
 	r.check(r.Registry.Allow(t.Context(), ref.Registry, false))
 	if got, err := r.Stored(alice, ref); !errors.Is(err, images.ErrNotFound) || !got.pulls || !strings.Contains(err.Error(), "account-2") {
 		t.Fatalf("with an allowed registry, debian is %+v, %v", got, err)
 	}
-	means(bob, bobs, "")
+	means(bob, bobs)
 
 	r.check(r.Registry.Allow(t.Context(), ref.Registry, true))
 	pulled, _ := r.add("other", alice, "A=2")
 	img, err := r.Registry.Find(pulled)
 	r.check(err)
 	r.check(r.Registry.PutPulled(t.Context(), ref, img, bob, func() error { return nil }))
-	means(alice, pulled, "")
+	means(alice, pulled)
 
 	admins, _ := r.add("library/debian:latest", admin, "A=3")
-	means(alice, admins, "")
+	means(alice, admins)
 }
 
 func TestAMembersImageComesBeforeARegistryThatTheNameOmits(t *testing.T) {
@@ -49,7 +53,7 @@ func TestAMembersImageComesBeforeARegistryThatTheNameOmits(t *testing.T) {
 	r.check(err)
 	r.check(r.Registry.Allow(t.Context(), ref.Registry, false))
 	r.Registry.IsMember = nil // she was dropped
-	if got, err := r.Stored(alice, ref); err != nil || got.Root() != members || got.OtherOwner != "" || got.pulls {
+	if got, err := r.Stored(alice, ref); err != nil || got.Root() != members || got.pulls {
 		t.Errorf("debian is %+v, %v", got, err)
 	}
 }

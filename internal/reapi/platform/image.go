@@ -26,9 +26,6 @@ type Image struct {
 	Root  string          // its config digest
 	Env   []attest.EnvVar // its ENV; callers share it
 	Bytes uint64          // in the store; 0 if only workers can have it
-	// OtherOwner is set if the image was found under a name that belongs to a stranger: an account that is neither the
-	// caller nor a member of the farm. It is then the name of that account.
-	OtherOwner string
 }
 
 // ImageReference reads the value of container-image. The error has a gRPC status.

@@ -17,7 +17,6 @@ import (
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/ociimage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -79,9 +78,6 @@ func (f Farm) Place(ctx context.Context, p *repb.Platform) (action.Place, error)
 			return action.Place{}, fmt.Errorf("%w: the platform names two images, %.200q and %.200q: leave one out", action.ErrMalformed, r.images[0], name)
 		}
 		r.at.Root, r.at.Env = image.Root, image.Env
-		if image.OtherOwner != "" {
-			r.at.Warnings = append(r.at.Warnings, ociimage.OtherOwnerWarning(name, image.OtherOwner, image.Root))
-		}
 	}
 	return r.at, nil
 }

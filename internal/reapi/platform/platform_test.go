@@ -20,9 +20,6 @@ import (
 var errNoImage = errors.New("no such image")
 
 func testImages(_ context.Context, name string) (Image, error) {
-	if name == "docker://bobs" {
-		return Image{Root: "sha256:2", OtherOwner: "bob"}, nil
-	}
 	if name != "docker://tools:1" && name != "sha256:1" {
 		return Image{}, errNoImage
 	}
@@ -166,9 +163,6 @@ func TestWhatIsNotGrantedIsSaid(t *testing.T) {
 func TestImages(t *testing.T) {
 	if at := placed(t, usual, "container-image=docker://tools:1 root=sha256:1"); at.Root != "sha256:1" || len(at.Env) != 1 {
 		t.Errorf("one image by two names: %+v", at)
-	}
-	if w := placed(t, usual, "container-image=docker://bobs").Warnings; len(w) != 1 || !strings.Contains(w[0], "belongs to account bob") {
-		t.Errorf("another customer's image: warnings %q", w)
 	}
 	if _, err := place(usual, "container-image=docker://other"); !errors.Is(err, errNoImage) {
 		t.Errorf("an unknown image: %v", err)

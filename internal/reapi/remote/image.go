@@ -54,7 +54,10 @@ func (i images) resolve(ctx context.Context, name string) (platform.Image, error
 		if r.Pulling { // the coordinator has waited
 			continue
 		}
-		img := platform.Image{Root: r.Digest, Bytes: r.Bytes, OtherOwner: r.OtherOwner}
+		if r.OtherOwner != "" { // a coordinator of an earlier release does not refuse the name itself
+			return platform.Image{}, status.Error(codes.FailedPrecondition, ociimage.OtherOwnerRefusal(name, r.OtherOwner, r.Digest))
+		}
+		img := platform.Image{Root: r.Digest, Bytes: r.Bytes}
 		for _, kv := range r.Env {
 			name, value, _ := strings.Cut(kv, "=")
 			img.Env = append(img.Env, attest.EnvVar{Name: name, Value: value})
