@@ -95,7 +95,6 @@ func (r *run) writeFolder(ctx context.Context, dir string, layout []verifying.Pl
 			return fmt.Errorf("writing %s: %w", placed.Path, err)
 		}
 	}
-	r.nameLinks()
 	r.nameRenamed(layout)
 	inputs, err := r.writeInputs(ctx, dir)
 	if err != nil {
@@ -153,20 +152,5 @@ func (r *run) warnOfEqualNames() {
 	}
 	if _, err := verifying.Layout(c, declared); err != nil {
 		r.term.Say("warning: unless they are directories, %v", err)
-	}
-}
-
-// nameLinks warns about outputs that are symbolic links, which a flat release folder omits.
-func (r *run) nameLinks() {
-	var links []string
-	for _, t := range r.released() {
-		for _, m := range t.outputs {
-			if m.Type == tree.Symlink && r.release.commit.Flat {
-				links = append(links, path.Join(t.Dir, m.Path))
-			}
-		}
-	}
-	if len(links) > 0 {
-		r.term.Say("warning: a flat folder has only files, so these links are left out: %s. To publish them, let the job pack them into an archive", words.Paths(links))
 	}
 }

@@ -87,6 +87,9 @@ func (r *run) publish(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("nothing was written: %w", rel.commit.Locate(err))
 	}
+	if err := r.checkLinks(); err != nil {
+		return err
+	}
 	if len(verifying.Files(layout)) == 0 {
 		return errors.New("the released jobs made no file, so there is nothing to publish")
 	}
