@@ -77,6 +77,7 @@ Exit status:
   80  a result is wrong or not confirmed
   81  not everything could be checked
   82  the farm does not answer, or refuses the key or the order
+  1   the build has failed, or --build_event_json_file was not written
   2   wrong usage
 Any other status is Bazel's own, or that of the program which run has started.`,
 		DisableFlagParsing: true,

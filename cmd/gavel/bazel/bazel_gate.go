@@ -51,7 +51,11 @@ func (r *gatedRun) run(ctx context.Context) (err error) {
 	r.events, err = r.bazel.Events()
 	if err == nil {
 		if err := r.bazel.CopyEvents(r.events); err != nil {
-			r.term.Say("warning: the file of --build_event_json_file was not written: %v", err)
+			err = fmt.Errorf("the file of --build_event_json_file was not written: %w", err)
+			if r.built() {
+				return &cli.Exit{Code: client.ExitFailed, Err: fmt.Errorf("nothing is confirmed, because %w", err)}
+			}
+			r.term.Say("%v", err) // Bazel's own failure gives the status
 		}
 	}
 	var found *client.Confirmed

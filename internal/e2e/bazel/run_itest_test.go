@@ -33,6 +33,7 @@ func (c *checkout) ends(want int, text string, args ...string) {
 
 // Bazel writes only the last file of events that is named, and gavel names its own.
 func (c *checkout) writesTheUsersEvents() {
+	c.ends(1, "--build_event_json_file was not written", "build", "--build_event_json_file", "/dev/full", "//:branch")
 	c.ends(0, "all results held", "build", "--build_event_json_file", "events.json", "//:branch")
 	events, err := os.ReadFile(filepath.Join(c.dir, "events.json"))
 	for _, want := range []string{`"targetCompleted":{"label":"//:branch"`, `"lastMessage":true`} {
