@@ -61,18 +61,23 @@ func (s source) open() (io.ReadCloser, error) {
 }
 
 // writeStandardOutput lets write fill standard output. If that is a file, it becomes private and is synced, like a
-// backup that has a name.
+// backup that has a name. Nothing is written to a file that others can still read.
 func writeStandardOutput(term *cli.Terminal, write func(io.Writer) error) error {
 	f, ok := cli.Underlying(term.Out).(*os.File)
 	if !ok {
 		return write(term.Out)
 	}
 	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() {
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
 		return write(f)
 	}
-	if err := f.Chmod(info.Mode().Perm() &^ 0o077); err != nil {
-		term.Say("warning: other users may be able to read the backup, which has private keys: %v", err)
+	if mode := info.Mode().Perm(); mode&0o077 != 0 {
+		if err := f.Chmod(mode &^ 0o077); err != nil {
+			return fmt.Errorf("a backup has private keys, and its file cannot be made private: %w. Redirect the output to a new file of your own", err)
+		}
 	}
 	if err := write(f); err != nil {
 		return err

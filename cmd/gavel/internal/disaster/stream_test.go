@@ -71,3 +71,18 @@ func TestARedirectedBackupIsPrivateBeforeItIsWritten(t *testing.T) {
 		t.Errorf("the file is %v: %v", info, err)
 	}
 }
+
+func TestNoBackupIsWrittenToAFileThatStaysReadable(t *testing.T) {
+	f, err := os.Open("/proc/self/status") // a regular file whose mode not even root can change
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	err = writeStandardOutput(&cli.Terminal{Out: f, Err: io.Discard}, func(io.Writer) error {
+		t.Error("the backup was written")
+		return nil
+	})
+	if !errors.Is(err, os.ErrPermission) {
+		t.Errorf("the backup ends with %v", err)
+	}
+}
