@@ -62,7 +62,8 @@ func TestJoiningAndLeavingNameWhatTheyAffect(t *testing.T) {
 	o.says(done, "account admit acme --drop ann --add "+cy+".pub", "operator acme: 2 keys", "dropped ann from acme. The farm now refuses",
 		"team acme: the account is out", "token laptop: refused", "CI rule app: jobs are refused", "image tools:1: kept")
 	o.says(refused, "keys token --name again --key "+ann)
-	o.says(done, "account admit acme "+ann+".pub", "the new list lacks ", "dropped ben from acme", "It has no account")
+	o.says(refused, "account admit acme "+ann+".pub", "the new list lacks ", "gavel account admit acme --drop ")
+	o.says(done, "account admit acme --add "+ann+".pub --drop ben "+cy+".pub", "dropped ben from acme", "It has no account")
 
 	o.says(done, "account admit --add acme requester")
 	o.says(done, "account admit acme requester --drop", "It stays a member")

@@ -147,7 +147,7 @@ func (c *callers) drop(isPrivate bool) {
 	if a := c.visit("login", "GET /build/{id}/log"); a.served != isPrivate { // teams share only in private pools
 		c.t.Fatalf("a member of the owner's team asks for the log, and gets %s", a.text)
 	}
-	c.farm.Cli(client.ExitDone, "account", "admit", "leavers", c.keyFile("stays")+".pub")
+	c.farm.Cli(client.ExitDone, "account", "admit", "leavers", "--drop", "dropped")
 }
 
 // catchUp returns when the called coordinator has applied all that the test has changed. Tokens.List waits for that.

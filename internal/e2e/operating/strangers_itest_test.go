@@ -41,7 +41,7 @@ func TestJobsOfADroppedPayerCannotLogIn(t *testing.T) {
 		}
 	}
 	logIn(client.ExitDone, "")
-	f.Cli(client.ExitDone, "account", "admit", "acme", keys[0]+".pub")
+	f.Cli(client.ExitDone, "account", "admit", "acme", "--drop", "leaves")
 	logIn(client.ExitUsage, "leaves, who pays for this CI job, is not admitted")
 	f.Cli(client.ExitDone, "ci", "add", "other", "--github", "acme/app", "--branch", "main", "--issuer", issuer.URL, "--payer", "stays")
 	says(t, client.ExitDone, "", gitHub, "ci", "login", filepath.Join(t.TempDir(), "key"))

@@ -53,6 +53,9 @@ func (r *snapshot) plan(c *change) (*edit, error) {
 	}
 	if c.Replace {
 		r.planRest(e, c.Operator)
+		if len(e.drop) > 0 && r.admissions != nil { // an earlier release has no other way to drop a key
+			return nil, r.unnamedDrops(e, c.Operator)
+		}
 	}
 	r.warnOfOwnWorkers(e, c.Operator)
 	return e, nil
@@ -152,6 +155,18 @@ func (r *snapshot) planRest(e *edit, operator string) {
 			e.drop = append(e.drop, id)
 		}
 	}
+}
+
+// unnamedDrops returns the refusal of a whole list that lacks some of the operator's keys. The admin may have forgotten
+// --add, or may want these keys out, so neither keeping nor dropping them is safe.
+func (r *snapshot) unnamedDrops(e *edit, operator string) error {
+	var lacking []string
+	for _, id := range e.drop {
+		lacking = append(lacking, r.name(id))
+	}
+	slices.Sort(lacking)
+	return fmt.Errorf("the new list lacks %s. To add keys and keep the others, give --add. To drop them, first run: gavel account admit %s --drop %s",
+		strings.Join(lacking, ", "), operator, strings.Join(lacking, " "))
 }
 
 func (r *snapshot) isWorker(id build.ID) bool {

@@ -102,7 +102,8 @@ func TestAChangeGivesAList(t *testing.T) {
 		"a key that is not listed":  {before: "ann new", drop: "eve", refusal: shortid.Of(key("new"))},
 		"both at once":              {before: "ann", add: "eve", drop: "ann", want: "eve"},
 		"one account in both":       {before: "ann", add: "ann", drop: "ann.pub", refusal: "both --add and --drop"},
-		"a new list keeps workers":  {before: "ann new w=m-w rack=m-rack joined=m", replace: true, add: "eve.pub", want: "eve rack=m-rack joined=m"},
+		"a new list keeps workers":  {before: "ann rack=m-rack joined=m", replace: true, add: "ann.pub eve.pub", want: "rack=m-rack joined=m ann eve"},
+		"a new list lacks a user":   {before: "ann ben rack=m-rack", replace: true, add: "eve.pub", refusal: "gavel account admit acme --drop ann ben"},
 		"a new list names a worker": {before: "rack=m-rack joined=m", replace: true, add: "rack.pub joined.pub", want: "rack=m-rack joined=m"},
 	} {
 		t.Run(name, func(t *testing.T) {

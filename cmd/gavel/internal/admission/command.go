@@ -41,8 +41,8 @@ a free name, so compare the fingerprint that --add prints with the user's own.
 --drop names the team, tokens, CI rules and images of each account, and says
 what becomes of them. It refuses a registered worker: use gavel worker remove.
 
-Without --add and --drop, all arguments are files, and they replace the
-operator's keys. Its workers stay, and everybody who is dropped is named.
+Without --add and --drop, all arguments are files, and they are the operator's
+whole list. Its workers stay. A list that lacks any other key is refused.
 
 An operator's workers may join the farm's private pools, and its requesters
 build there for free. A worker never builds for its own operator, so keep users
