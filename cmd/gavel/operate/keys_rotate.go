@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
@@ -241,7 +242,8 @@ keeps its id, its credits and everything else.
 Make NEWKEY with gavel keys new: a key that any account ever had is refused. The
 old key must sign the new one, so give it with --key. If the old key was
 revoked, the admin signs instead, and you leave --key out. The old key's log key
-is copied to NEWKEY-log, so that earlier logs stay readable.
+is copied to NEWKEY-log, so that earlier logs stay readable. If that copy
+fails, the key is replaced all the same, and the status is 1.
 
 Never overwrite or delete the old key while you keep older backups. Only the
 admin's old key restores them, and the restored farm knows only the old keys.
@@ -333,7 +335,7 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 		return nil
 	}
 	if err := f.PassLogKey(call.Args[1], fresh.ID); err != nil {
-		call.Term.Say("warning: the new key does not open the logs of earlier builds: %v", err)
+		return fmt.Errorf("the key was replaced, but the new key does not open the logs of earlier builds: %w. Keep the old key's log key, and copy it to %s", err, call.Args[1]+access.LogKeySuffix)
 	}
 	return nil
 }

@@ -88,6 +88,18 @@ func TestCommandsWorkAfterARotation(t *testing.T) {
 	do("", "cancel", id, "--key", alice)
 	running.Report(farmtest.AnyExit)
 	f.Submit(farmtest.Honest+"echo again >out/again", "--key", alice, "--validators", "1").Report(client.ExitDone)
+
+	// A log key that cannot be copied once gave status 0.
+	third := key("alice-third")
+	if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", third); code != client.ExitDone {
+		t.Fatal(stderr)
+	}
+	if _, err := access.LogKeyAt(third + access.LogKeySuffix); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, stderr := farmtest.Call(t.Context(), "keys", "rotate", "alice", third, "--key", alice, "--farm", f.Dir); code != client.ExitFailed || !strings.Contains(stderr, "does not open the logs") {
+		t.Errorf("a rotation to a key with another log key ends with %d: %s", code, stderr)
+	}
 }
 
 // gavel keys vouch once looked only for keys/coordinator, which a farm of gavel up does not have.
