@@ -144,7 +144,7 @@ func replaceClusterKey(t *testing.T, f *farmtest.Farm, before []publictool.Signe
 	}
 	copied := filepath.Join(t.TempDir(), "export")
 	do("audit", "export", "-o", copied, "--farm", f.Dir)
-	do("audit", "--dir", copied, "--fresh")
+	do("audit", "--dir", copied, "--fresh", "--genesis", filepath.Join(f.Dir, "genesis.bin"))
 	if raw, err := os.ReadFile(filepath.Join(copied, evidence.TrustedRootPath)); err != nil || !bytes.Contains(raw, []byte(`"end":`)) {
 		t.Errorf("the export's root is %s (%v)", raw, err)
 	}

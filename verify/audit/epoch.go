@@ -116,7 +116,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	applied, err := a.apply(e)
 	if errors.As(err, new(raftfsm.OtherDraft)) {
 		a.verifyBeaconSignatures(true)
-		if a.report.Clean() {
+		if a.report.noViolation() {
 			return nil, false, err
 		}
 	}
@@ -133,7 +133,7 @@ func (a *auditor) replayEntry(at uint64, e *raftfsm.Entry) (items []raftfsm.Item
 	if record := wire.Encode(e); !bytes.Equal(record, applied.Record) {
 		if err := a.checkSwitch(e); err != nil {
 			a.verifyBeaconSignatures(true)
-			if a.report.Clean() {
+			if a.report.noViolation() {
 				return nil, false, fmt.Errorf("%w: the farm switched rules at entry %d: %w", ErrUnusable, e.Index, err)
 			}
 		}

@@ -14,7 +14,9 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/testkit/part"
+	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
 )
@@ -227,6 +229,27 @@ func TestUnusableLogLeavesNoCopy(t *testing.T) {
 		}
 		if left, err := os.ReadDir(dir); len(left) > 0 || errors.Is(err, fs.ErrNotExist) != made {
 			t.Errorf("left behind: %v, %v", left, err)
+		}
+	}
+}
+
+// The log of a farm that anybody had started once passed, with a warning.
+func TestARequestPassesOnlyTheLogOfANamedFarm(t *testing.T) {
+	part.Slow(t)
+	dir, s := t.TempDir(), small()
+	check(t, s.Write(dir))
+	for name, c := range map[string]struct {
+		request Request
+		want    bar.Verdict
+	}{
+		"no farm":      {Request{}, bar.Unconfirmed},
+		"another farm": {Request{Known: []raftfsm.ID{{1}}}, bar.Unconfirmed},
+		"a known farm": {Request{Known: []raftfsm.ID{{1}, s.Genesis.Digest()}}, bar.Verified},
+		"its id":       {Request{Cluster: hexOf(s.Genesis.Digest())}, bar.Verified},
+	} {
+		c.request.Dir, c.request.Fresh, c.request.Out = dir, true, io.Discard
+		if r := must(c.request.Audit(t.Context())); r.Verdict() != c.want || r.Clean() != (c.want == bar.Verified) {
+			t.Errorf("%s: the verdict is %s, want %s:\n%s", name, r.Verdict(), c.want, r)
 		}
 	}
 }

@@ -53,11 +53,11 @@ type periodMemory struct {
 func runPeriod(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	o.List = nil
 	a, err := run(ctx, src, o, periodMemory{})
-	if err == nil && a.report.Clean() || err != nil && !errors.Is(err, ErrUnusable) {
+	if err == nil && a.report.noViolation() || err != nil && !errors.Is(err, ErrUnusable) {
 		return reportOf(a, err)
 	}
 	r, err := reportOf(run(ctx, src, o, periodMemory{whole: true}))
-	if err == nil && r.Clean() {
+	if err == nil && r.noViolation() {
 		r.warn("auditing only that month failed, so the log was audited from its beginning")
 	}
 	return r, err

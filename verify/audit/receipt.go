@@ -101,7 +101,7 @@ func (a *auditor) newReceipts(all []*Receipt) error {
 			return err
 		}
 		if r.Index == 0 {
-			a.report.warn("receipt %s says that the command was refused and never logged, so the audit cannot check the command", r.Name)
+			a.report.fallShort("receipt %s says that the command was refused and never logged, so the audit cannot check it: audit without this receipt", r.Name)
 			continue
 		}
 		a.receipts.open = append(a.receipts.open, r)
@@ -150,9 +150,9 @@ func (s *pendingReceipts) checkAgainstEntry(a *auditor, at uint64, e *raftfsm.En
 	}
 }
 
-// warnUnpublished adds a warning for each receipt whose entry is not published yet.
-func (s *pendingReceipts) warnUnpublished(a *auditor) {
+// reportUnpublished leaves the audit unconfirmed for each receipt whose entry is not published yet.
+func (s *pendingReceipts) reportUnpublished(a *auditor) {
 	for _, r := range s.open {
-		a.report.warn("receipt %s is for index %d, but the published entries end at index %d: audit again later", r.Name, r.Index, a.index)
+		a.report.fallShort("receipt %s is for index %d, but the published entries end at index %d: audit again later", r.Name, r.Index, a.index)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gavel/internal/base/plural"
+	"gavel/internal/proof/bar"
 )
 
 // String formats the report as text.
@@ -61,13 +62,15 @@ func (r *Report) String() string {
 	}
 	list("warnings", r.Warnings)
 	switch {
-	case r.Clean() && r.Newer.Leaves > 0:
+	case r.Verdict() == bar.Unconfirmed:
+		list("NOT CONFIRMED, although the log breaks no rule", r.Unconfirmed)
+	case r.noViolation() && r.Newer.Leaves > 0:
 		waiting := "the open epoch"
 		if r.Unpublished > 0 {
 			waiting = epochs(r.Unpublished)
 		}
 		say("no violation found in the published entries; the entries of %s are not published yet, so audit again for the %s", waiting, plural.Of(r.Newer.Leaves, "newer leaf", "newer leaves"))
-	case r.Clean():
+	case r.noViolation():
 		say("no violation found")
 	default:
 		say("VIOLATIONS: %d", uint64(len(r.Deviations))+r.MoreDeviations)

@@ -2,10 +2,12 @@ package audit
 
 import (
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 
 	"gavel/internal/base/printable"
+	"gavel/internal/proof/bar"
 )
 
 // ErrUnusable says that the audit cannot run, for example because the log is missing or an input file is invalid.
@@ -74,6 +76,12 @@ type Report struct {
 	Stopped   string   `json:"stopped,omitempty"`
 	Warnings  []string `json:"warnings"`
 	NotProven []string `json:"not_proven"`
+	// Unconfirmed lists the reasons why the audit does not pass even without a violation, such as a receipt that could
+	// not be checked. Each reason names its cure.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
+
+	// unnamed is true if only the log itself says which farm it belongs to.
+	unnamed bool
 
 	// reveals counts the revealed results that were compared with their commitments. It covers only the builds that this
 	// run replayed, because an audit's saved state does not include this counter.
@@ -91,8 +99,34 @@ type Recovery struct {
 	Reason     string `json:"reason"`
 }
 
-// Clean reports whether the audit found no violation.
-func (r *Report) Clean() bool { return len(r.Deviations) == 0 }
+// Clean reports whether the audit has passed: Deviations and Unconfirmed are both empty.
+func (r *Report) Clean() bool { return r.Verdict() == bar.Verified }
+
+// Verdict returns the result of the audit. The report's JSON has it as "verdict".
+func (r *Report) Verdict() bar.Verdict {
+	switch {
+	case !r.noViolation():
+		return bar.Failed
+	case len(r.Unconfirmed) > 0:
+		return bar.Unconfirmed
+	}
+	return bar.Verified
+}
+
+// MarshalJSON returns the report's fields and its verdict.
+func (r *Report) MarshalJSON() ([]byte, error) {
+	type fields Report
+	return json.Marshal(struct {
+		Verdict bar.Verdict `json:"verdict"`
+		*fields
+	}{r.Verdict(), (*fields)(r)})
+}
+
+func (r *Report) noViolation() bool { return len(r.Deviations) == 0 }
+
+func (r *Report) fallShort(format string, args ...any) {
+	r.Unconfirmed = append(r.Unconfirmed, fmt.Sprintf(format, args...))
+}
 
 func (r *Report) deviate(leaf uint64, field, want, got string) {
 	r.add(Deviation{Leaf: &leaf, Field: field, Want: want, Got: got})

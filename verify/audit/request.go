@@ -36,6 +36,9 @@ type Request struct {
 
 	Cluster string // id of the trusted cluster, in hex
 	Genesis string // path of the trusted cluster's genesis file
+	// Known holds the ids of the farms that the user has named in other ways, such as by a login. An audit passes only
+	// the log of a farm that Cluster, Genesis or Known names.
+	Known []raftfsm.ID
 	// Recoveries are the ids of the farm's disaster recoveries that the user accepts.
 	Recoveries []raftfsm.ID
 	Since      []string
@@ -98,6 +101,7 @@ func (r *Request) options(ctx context.Context) (o Options, err error) {
 	if o.Cluster, err = r.cluster(); err != nil {
 		return o, err
 	}
+	o.Known = r.Known
 	o.Since, o.Observe, o.Recoveries = r.Notes, r.Observe, r.Recoveries
 	for _, path := range r.Since {
 		raw, err := readFile(path, tlog.MaxNoteBytes)
@@ -199,7 +203,7 @@ func (r *Request) statePath() string {
 	return filepath.Join(cache, "gavel", "audit", hex.EncodeToString(id[:16])+".state")
 }
 
-// Audit runs the audit.
+// Audit runs the audit. The report is not clean if the request does not name the log's farm.
 func (r *Request) Audit(ctx context.Context) (*Report, error) {
 	src, err := r.source()
 	if err != nil {
@@ -227,10 +231,13 @@ func (r *Request) Audit(ctx context.Context) (*Report, error) {
 	if err == nil && slices.ContainsFunc(report.Deviations, func(d Deviation) bool { return strings.HasPrefix(d.Field, earlierName) }) {
 		report.warn("this log does not continue the one that was audited before. %s has the earlier signed checkpoint: keep the file as proof. To audit this log by itself, give --fresh or move the file away", path)
 	}
+	if err == nil && report.unnamed {
+		report.fallShort("the log belongs to a farm that you have not named, and anybody can start a farm. Audit again with --cluster ID, and take the id from the farm's owner, who gets it from gavel cluster status")
+	}
 	return report, err
 }
 
-// Export audits the log and copies it into a directory.
+// Export audits the log and copies it into a directory. The request need not name the log's farm.
 func (r *Request) Export(ctx context.Context, dir string) (*Report, error) {
 	src, err := r.source()
 	if err != nil {

@@ -51,12 +51,12 @@ type resumingMemory struct {
 func runResuming(ctx context.Context, src tlog.Source, o Options) (*Report, error) {
 	m := &resumingMemory{to: o.Resume}
 	r, err := reportOf(run(ctx, src, o, m))
-	if !m.again || err == nil && r.Clean() || err != nil && !errors.Is(err, ErrUnusable) {
+	if !m.again || err == nil && r.noViolation() || err != nil && !errors.Is(err, ErrUnusable) {
 		return r, err
 	}
 	// The saved state may have caused the failure, so start again without it.
 	m.stoppable, m.state = false, nil
-	if r, err = reportOf(run(ctx, src, o, m)); err == nil && r.Clean() {
+	if r, err = reportOf(run(ctx, src, o, m)); err == nil && r.noViolation() {
 		r.warn("the audit failed when it resumed from the saved state, so the log was audited from its beginning")
 	}
 	return r, err
@@ -135,7 +135,7 @@ func (m *resumingMemory) compare(a *auditor) {
 // checkpoint.
 func (a *auditor) leavesAreDamaged() bool {
 	root, ok := a.rootAt(a.checkpoint.Size)
-	return !a.report.Clean() && (!ok || root != a.checkpoint.Root)
+	return !a.report.noViolation() && (!ok || root != a.checkpoint.Root)
 }
 
 // saveProgress saves the state every saveEvery, and when ctx ends. s is the segment just checked, or nil at the end of the replay. With
@@ -144,7 +144,7 @@ func (a *auditor) leavesAreDamaged() bool {
 func (m *resumingMemory) saveProgress(ctx context.Context, a *auditor, s *segment) error {
 	if s != nil {
 		p, ok := a.leaves.positionOf(s.end())
-		if m.stoppable = ok && s.last > 0 && !a.halted && a.report.Clean(); m.stoppable {
+		if m.stoppable = ok && s.last > 0 && !a.halted && a.report.noViolation(); m.stoppable {
 			m.boundary, m.position = s.end(), p
 		}
 	}
@@ -169,7 +169,7 @@ func (m *resumingMemory) save(a *auditor, ended bool) error {
 	switch {
 	case slices.ContainsFunc(a.report.Deviations, func(d Deviation) bool { return d.Leaf != nil && *d.Leaf < m.leaves }):
 		r = &resumeState{Cluster: a.cluster, Seen: m.stored}
-	case r == nil || !a.report.Clean():
+	case r == nil || !a.report.noViolation():
 		return nil
 	case m.seen != nil && !ended:
 		r.Seen = *m.seen
@@ -190,7 +190,7 @@ func (m *resumingMemory) save(a *auditor, ended bool) error {
 func (a *auditor) resumeStateAt(boundary uint64, p tlog.Position) *resumeState {
 	a.verifyBeaconSignatures(true)
 	seen := a.seenAhead(math.MaxUint64)
-	if _, err := seen.open(a.genesis); err != nil || !a.report.Clean() {
+	if _, err := seen.open(a.genesis); err != nil || !a.report.noViolation() {
 		return nil
 	}
 	r := &resumeState{

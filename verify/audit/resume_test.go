@@ -242,8 +242,9 @@ func TestTailThatIsNotPublished(t *testing.T) {
 // One changed byte in a copy once made the next audit say that the farm had rewritten its log.
 func TestADamagedCopyIsNoOtherLog(t *testing.T) {
 	dir := t.TempDir()
-	check(t, must(must(audittest.New(audittest.Options{Seed: 4})).Serve()).Write(dir))
-	request := Request{Dir: dir, State: filepath.Join(t.TempDir(), "state"), Out: io.Discard}
+	s := must(must(audittest.New(audittest.Options{Seed: 4})).Serve())
+	check(t, s.Write(dir))
+	request := Request{Dir: dir, Cluster: hexOf(s.Genesis.Digest()), State: filepath.Join(t.TempDir(), "state"), Out: io.Discard}
 	if r := must(request.Audit(t.Context())); !r.Clean() {
 		t.Fatal(r)
 	}

@@ -37,7 +37,7 @@ func (r *Report) commitments() string {
 		scope = " since the earlier audit"
 	}
 	switch {
-	case !r.Clean(), n == reveals{} && (r.Resumed == 0 || r.Builds == 0):
+	case !r.noViolation(), n == reveals{} && (r.Resumed == 0 || r.Builds == 0):
 		return ""
 	case n == reveals{}:
 		return "commitments: no new result to check; an earlier audit has checked the others"

@@ -19,8 +19,11 @@ import (
 // Options configures an audit: what it trusts, and what it compares the log with.
 type Options struct {
 	// Cluster is the id of the trusted cluster, which is the digest of its genesis. If it is nil,
-	// the audit takes the log's own genesis, with a warning.
+	// Run and Whole check the log against its own genesis, and the caller must compare Report.Cluster with an id that
+	// it trusts. [Request.Audit] makes that comparison.
 	Cluster *raftfsm.ID
+	// Known holds the ids of farms that the auditor trusts. The log may belong to any of them if Cluster is nil.
+	Known []raftfsm.ID
 	// Recoveries are the ids of the farm's recoveries that the auditor accepts.
 	Recoveries []raftfsm.ID
 	// Since holds signed checkpoints of the same log, seen earlier or received from others.
@@ -178,7 +181,8 @@ func (a *auditor) readGenesisAndCheckpoints(ctx context.Context) (ok bool, err e
 		a.report.deviateOutsideLeaves(evidence.GenesisPath, "a valid genesis, signed by the farm's admin", err.Error())
 		return false, nil
 	}
-	if a.o.Cluster == nil {
+	if a.o.Cluster == nil && !slices.Contains(a.o.Known, a.cluster) {
+		a.report.unnamed = true
 		a.report.warn("the genesis comes from the log itself, so it is unconfirmed: compare cluster %x… with an id that you trust, or give the trusted id with --cluster", a.cluster[:8])
 	}
 	a.ledger, a.clusterKeys = newLedger(g), [][]byte{g.ClusterKey}
@@ -423,7 +427,7 @@ func (a *auditor) finish(ctx context.Context) error {
 		a.report.deviateOutsideLeaves("sum of all accounts", "minted credits minus burned credits", why)
 	}
 	a.checkBooks()
-	a.receipts.warnUnpublished(a)
+	a.receipts.reportUnpublished(a)
 	a.report.Unpublished = uint64(len(a.withheld))
 	a.report.Withdrawn = a.withdrawn() - a.report.Newer.Withdrawn
 	a.report.Outvoted = a.outvoted()
@@ -440,7 +444,7 @@ func (a *auditor) finish(ctx context.Context) error {
 // nothingReplayed returns an error if the log has build results, no epoch was replayed, and no violation was found. A clean
 // report would be misleading in that case.
 func (a *auditor) nothingReplayed() error {
-	if a.report.Builds+a.report.Newer.Builds == 0 || a.report.Epochs > 0 || !a.report.Clean() {
+	if a.report.Builds+a.report.Newer.Builds == 0 || a.report.Epochs > 0 || !a.report.noViolation() {
 		return nil
 	}
 	of := "of the first epoch"

@@ -85,7 +85,7 @@ func (a *auditor) checkSums(ctx context.Context, all []string) error {
 		a.report.deviateOutsideLeaves(sumsName, "a list of the copy's files", err.Error())
 		return nil
 	}
-	clean := a.report.Clean() // after a violation, skip changed and missing files: other checks have reported them
+	clean := a.report.noViolation() // after a violation, skip changed and missing files: other checks have reported them
 	for _, path := range all {
 		want, ok := sums[path]
 		switch got, read := a.digests[path]; {

@@ -142,7 +142,7 @@ func TestDamageToTheNewestBuildIsFound(t *testing.T) {
 			check(t, os.WriteFile(filepath.Join(dir, c.path), c.content, 0o644))
 		}
 		for _, request := range []Request{{Dir: dir}, {Served: dir}} {
-			request.Fresh, request.Out = true, io.Discard
+			request.Cluster, request.Fresh, request.Out = hexOf(cut.Genesis.Digest()), true, io.Discard
 			r := must(request.Audit(t.Context()))
 			named := slices.ContainsFunc(r.Deviations, func(d Deviation) bool { return d.Field == c.path })
 			if r.Newer.Builds == 0 || c.path == "" && (!r.Clean() || r.Newer.Unread > 0) || c.path != "" && !named {

@@ -20,6 +20,7 @@ import (
 	"gavel/internal/testkit/part"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/verify/dossier"
 )
 
 // coordinatorOf is a party of a made-up world as api wants a signer.
@@ -52,8 +53,19 @@ func TestAuditCommand(t *testing.T) {
 		}
 		return out.String(), errs.String()
 	}
+	cluster := fmt.Sprintf("%x", w.Cluster)
+	for _, other := range []string{"", strings.Repeat("cd", 32)} {
+		t.Setenv(dossier.ClusterVariable, other)
+		if text, _ := gavel(3, "audit", "--dir", dir); !strings.Contains(text, "Audit again with --cluster ID") || strings.Contains(text, "no violation found") {
+			t.Errorf("with the variable %q, the report of an unnamed farm is:\n%s", other, text)
+		}
+	}
+	gavel(0, "audit", "export", "-o", filepath.Join(t.TempDir(), "unnamed"), "--dir", dir)
+	gavel(0, "audit", "--dir", dir, "--cluster", cluster)
+	t.Setenv(dossier.ClusterVariable, cluster)
 	text, _ := gavel(0, "audit", "--dir", dir)
-	for _, says := range []string{"no violation found", "not proven:", "SIMULATED", "compare cluster"} {
+	t.Setenv(dossier.ClusterVariable, "")
+	for _, says := range []string{"no violation found", "not proven:", "SIMULATED"} {
 		if !strings.Contains(text, says) {
 			t.Errorf("the report does not say %q:\n%s", says, text)
 		}
@@ -77,6 +89,8 @@ func TestAuditCommand(t *testing.T) {
 		t.Errorf("another cluster: %s", says)
 	}
 
+	t.Setenv(dossier.FarmVariable, farm)
+
 	// A receipt as a coordinator signs it, and as gavel submit keeps it.
 	var batch build.Batch
 	for i := len(w.Entries) - 1; len(batch.Commands) == 0; i-- {
@@ -94,6 +108,18 @@ func TestAuditCommand(t *testing.T) {
 		}
 		if text, _ := gavel(0, "audit", "--fresh", "--dir", dir, "--receipt", path); !strings.Contains(text, "receipts: 1") {
 			t.Error(text)
+		}
+		for _, unchecked := range []uint64{0, 1 << 40} { // never logged, and not published yet
+			other, err := api.NewReceipt(w.Cluster, coordinatorOf{w.Coordinators[0]}, wire.Encode(&batch.Commands[0]), unchecked, w.Applied[i].Outcomes[0])
+			if err == nil {
+				err = builds.KeepReceipt(path, other)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if text, _ := gavel(3, "audit", "--dir", dir, "--receipt", path, "--json"); !strings.Contains(text, `"verdict":"unconfirmed"`) || !strings.Contains(text, "receipt receipt.json") {
+				t.Errorf("a receipt for index %d: %s", unchecked, text)
+			}
 		}
 		receipt.Index--
 		if receipt.Signature, err = w.Coordinators[0].Sign([]byte("something else")); err != nil {

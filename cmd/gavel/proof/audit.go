@@ -26,6 +26,7 @@ import (
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/history"
 	"gavel/verify/audit"
+	"gavel/verify/dossier"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
@@ -42,9 +43,9 @@ the first entry, computes everything again by the farm's own rules, and names
 the entry and the field of each difference.
 
   gavel audit --farm farm                 # the log of a farm on this machine
-  gavel audit --url https://farm.example/log  # a log that is served
+  gavel audit --url https://farm.example/log --cluster ID  # a served log
   gavel audit export -o copy --farm farm  # copy all that an audit needs
-  gavel audit --dir copy                  # audit the copy, offline
+  gavel audit --dir copy --cluster ID     # audit the copy, offline
 
 It starts from what was requested and signed, and computes every command, bid,
 reveal, score, award, draw, verdict, stake, fee, transfer and balance. It checks
@@ -63,6 +64,10 @@ These flags compare the log with your own records:
   --since FILE          a checkpoint that you kept: it must be of the same log
   --receipt FILE        a receipt that you kept: its command must be in the log
 
+Anybody can start a farm, so a log of --url or --dir passes only if you have
+named its farm: by --cluster, --genesis, GAVEL_CLUSTER, a directory in
+GAVEL_FARM, a login or an exported key. A ./farm that runs here counts too.
+
 The log of a farm that was recovered is refused until you accept the recovery.
 
 An audit goes on where the last one of this log ended or was interrupted, and
@@ -72,12 +77,14 @@ Exit status:
   0  no difference in what was checked
   1  at least one difference
   2  there is nothing to audit, or the audit did not end
+  3  no difference, but the farm is not named, or a receipt was not checked
   4  there is no farm`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
 			if err := auditSource(ctx, &r, dir, key); err != nil {
 				return err
 			}
+			r.Known = namedFarms(ctx, &r)
 			t := cli.NewTerminal(c)
 			r.Out, r.Live = t.Err, t.Live
 			report, err := r.Audit(ctx)
@@ -101,7 +108,7 @@ func auditExportCommand() *cobra.Command {
 		Long: `Audits a log, and copies all that the audit reads into a new directory.
 
   gavel audit export -o copy --farm farm
-  gavel audit --dir copy  # checks the copy without a network
+  gavel audit --dir copy --cluster ID  # checks the copy without a network
 
 The copy has the genesis, leaves, tiles, checkpoint, entries, transcripts,
 manifests and summaries. If any byte of it changes, gavel audit --dir finds it.
@@ -111,6 +118,7 @@ Exit status:
   0  no difference
   1  at least one difference; the copy is made all the same, as evidence
   2  there is nothing to audit, or the directory is not empty
+  3  no difference, but a receipt was not checked; the copy is made
   4  there is no farm`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
@@ -120,6 +128,7 @@ Exit status:
 			if err := auditSource(ctx, &r, dir, key); err != nil {
 				return err
 			}
+			r.Known = namedFarms(ctx, &r)
 			t := cli.NewTerminal(c)
 			r.Out, r.Live = t.Err, t.Live
 			report, err := r.Export(ctx, out)
@@ -189,6 +198,17 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) (err e
 		r.Genesis = dir.Genesis()
 	}
 	return FindLog(ctx, dir, key, r)
+}
+
+// namedFarms returns the farms that the user has named outside the command line. It returns nil if r names its farm.
+func namedFarms(ctx context.Context, r *audit.Request) []dossier.ID {
+	if r.Cluster != "" || r.Genesis != "" {
+		return nil
+	}
+	var named dossier.Request
+	proving.ReadTrust(&named, "")
+	proving.TrustFarmHere(ctx, &named, "")
+	return slices.Concat(named.Known, named.Own)
 }
 
 // checkCopy returns a usage error if the directory of --dir exists but contains no log at all. The audit itself reports
@@ -363,8 +383,7 @@ func checkJournal(dir string) error {
 	return cli.Refused(fmt.Errorf("the log in %s lacks its newest leaves, as after a power cut: start its coordinator, which restores them from %s", dir, tlog.JournalPath(dir)))
 }
 
-// showAudit prints a report. The exit status is 1 if there are differences, and 2 if there is
-// no log to audit.
+// showAudit prints a report. The exit status is that of its verdict, or 2 if there is no log to audit.
 func showAudit(t *cli.Terminal, report *audit.Report, err error, asJSON bool) error {
 	switch {
 	case errors.Is(err, audit.ErrUnusable), errors.Is(err, audit.ErrTarget):
@@ -382,7 +401,7 @@ func showAudit(t *cli.Terminal, report *audit.Report, err error, asJSON bool) er
 		fmt.Fprint(t.Out, cli.Fit(report.String(), cli.Columns(t.Out)))
 	}
 	if !report.Clean() {
-		return &cli.Exit{Code: client.ExitFailed}
+		return &cli.Exit{Code: report.Verdict().Status()}
 	}
 	return nil
 }

@@ -107,7 +107,7 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	}
 	r := invoiceReport{Verdict: bar.Failed, Invoice: v.Invoice, Warnings: audited.Warnings}
 	switch r.Checked, err = check.Close(lines); {
-	case !audited.Clean():
+	case audited.Verdict() == bar.Failed: // holdToBar asks whether the farm is named
 		err = fmt.Errorf("the log does not pass its audit: %s", &audited.Deviations[0])
 	case err != nil:
 	case key != nil && !bytes.Equal(key, r.Key):

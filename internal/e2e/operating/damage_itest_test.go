@@ -293,7 +293,7 @@ func (s *stoppedFarm) try(t *testing.T, k fileKind, harm harms.Harm) {
 		if now, _ := os.ReadFile(path); k.same && !bytes.Equal(now, whole) {
 			return errors.New("it is healthy, but the file is not back")
 		}
-		if err := succeeds(t, "audit", "--dir", filepath.Join(dir, victim, "tlog")); err != nil {
+		if err := succeeds(t, "audit", "--dir", filepath.Join(dir, victim, "tlog"), "--genesis", filepath.Join(dir, "genesis.bin")); err != nil {
 			return err
 		}
 		if k.name == "month-state" {

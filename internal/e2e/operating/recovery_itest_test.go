@@ -189,7 +189,7 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 
 	ends(t, client.ExitDone, "audit", "export", "--farm", dir, "-o", at("after"))
 	failsWith(t, client.ExitUsage, howToAccept, "audit", "--dir", at("after"), "--fresh")
-	ends(t, client.ExitDone, "audit", "--dir", at("after"), "--fresh", "--recovery", r.ID)
+	ends(t, client.ExitDone, "audit", "--dir", at("after"), "--fresh", "--recovery", r.ID, "--cluster", report.Cluster)
 	failsWith(t, client.ExitFailed, "which lost the last", "audit", "--dir", at("after"), "--fresh", "--recovery", r.ID, "--since", kept)
 	verify := func(b *client.Report, out string, more ...string) []string { // the old directory knows no recovery
 		return append([]string{"verify", b.Summary, at(out + "/out/hello"), "--farm", f.Dir}, more...)

@@ -3,6 +3,7 @@
 package window
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/farmtest"
+	"gavel/verify/evidence"
 )
 
 // processorSeconds starts a count of the time of all the browser's processes, and returns what reads it.
@@ -38,12 +40,12 @@ func (b *tab) processorSeconds() func() float64 {
 // browser's processor time includes loading the page and compiling the checker. The ratio has no bound.
 func BenchmarkReplay(b *testing.B) {
 	browser := startBrowser(b)
-	address, _ := serveLog(b, audittest.Options{Builds: 1000, Seed: 1})
+	address, dir := serveLog(b, audittest.Options{Builds: 1000, Seed: 1})
 	var command time.Duration
 	var page float64
 	for b.Loop() {
 		tab := newTab(b, browser)
-		c := farmtest.Play(b.Context(), "audit", "--fresh", "--url", address)
+		c := farmtest.Play(b.Context(), "audit", "--fresh", "--url", address, "--genesis", filepath.Join(dir, evidence.GenesisPath))
 		c.Env = append(c.Environ(), "GOGC=") // as a user runs it; the Makefile sets it
 		want, err := c.Output()
 		succeed(b, err)
@@ -51,7 +53,8 @@ func BenchmarkReplay(b *testing.B) {
 
 		used := tab.processorSeconds()
 		tab.open(address + "/check#audit")
-		if got := tab.checked("genuine"); strings.TrimSpace(got) != strings.TrimSpace(string(want)) {
+		counts, _, _ := strings.Cut(string(want), "no violation found") // the page was given no id, and adds a warning
+		if got := tab.checked("genuine"); !strings.HasPrefix(strings.TrimSpace(got), counts) {
 			b.Fatalf("the page says\n%s\nbut gavel audit says\n%s", got, want)
 		}
 		page += used()

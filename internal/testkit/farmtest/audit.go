@@ -33,7 +33,7 @@ func CheckAudit(t *testing.T, f *Farm, builds uint64) {
 	if code, _, stderr := Call(t.Context(), "audit", "export", "-o", copied, "--farm", f.Dir); code != client.ExitDone {
 		t.Fatalf("audit export: %d %s", code, stderr)
 	}
-	if code, out, stderr := Call(t.Context(), "audit", "--dir", copied, "--fresh"); code != client.ExitDone || !strings.Contains(out, "no violation found") {
+	if code, out, stderr := Call(t.Context(), "audit", "--dir", copied, "--fresh", "--cluster", report.Cluster); code != client.ExitDone || !strings.Contains(out, "no violation found") {
 		t.Errorf("audit of the copy: %d %s%s", code, out, stderr)
 	}
 }

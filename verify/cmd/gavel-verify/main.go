@@ -189,7 +189,9 @@ func (h bundleReport) String() string {
 }
 
 func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, bar.Verdict, bool, error) {
-	r := audit.Request{Out: stderr, Live: live, Recoveries: recoveryids.Accepted()}
+	var named dossier.Request
+	named.ReadEnvironment()
+	r := audit.Request{Known: slices.Concat(named.Known, named.Own), Out: stderr, Live: live, Recoveries: recoveryids.Accepted()}
 	var since, receipts listFlag
 	f := flags("audit", "[flags] --dir DIR | --url URL", stderr)
 	f.StringVar(&r.Dir, "dir", "", "a copy of a log in `DIR`, in which every file must be accounted for")
@@ -223,8 +225,5 @@ func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (
 	if *asJSON && report.Resumed > 0 { // the JSON is the same as that of a whole audit
 		fmt.Fprintln(stderr, report.Part())
 	}
-	if !report.Clean() {
-		return report, bar.Failed, *asJSON, nil
-	}
-	return report, bar.Verified, *asJSON, nil
+	return report, report.Verdict(), *asJSON, nil
 }

@@ -3,14 +3,17 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"gavel/internal/proof/bar"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/part"
+	"gavel/verify/dossier"
 )
 
 // The program needs nothing of the farm's own: no network of coordinators, no
@@ -54,12 +57,17 @@ func TestAuditFromTheCommandLine(t *testing.T) {
 		}
 		return out.String(), errs.String()
 	}
+	if text, _ := call(bar.Unconfirmed.Status(), "audit", "--state", state, "--dir", dir); !strings.Contains(text, "Audit again with --cluster ID") {
+		t.Error(text)
+	}
+	t.Setenv(dossier.ClusterVariable, fmt.Sprintf("%x", s.Genesis.Digest()))
 	if text, _ := call(exitGood, "audit", "--state", state, "--dir", dir); !strings.Contains(text, "no violation found") {
 		t.Error(text)
 	}
 	if _, said := call(exitUnusable, "audit", "--dir", dir, "--cluster="); !strings.Contains(said, "--cluster has an empty value") {
 		t.Error(said)
 	}
+	t.Setenv(dossier.ClusterVariable, "")
 	copied := filepath.Join(t.TempDir(), "copy")
 	call(exitGood, "audit", "--export", copied, "--dir", dir)
 	if err := os.Remove(filepath.Join(copied, "epoch", "2")); err != nil {
