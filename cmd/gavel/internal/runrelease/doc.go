@@ -17,7 +17,6 @@
 //	release_farm.go       a release on a farm that was recovered, or to which the project has moved
 //	release_proof.go      the proof of a release is gathered and checked
 //	release_folder.go     the release's folder is signed and written
-//	release_links.go      whether a flat folder has the targets of the links that it leaves out
 //	release_images.go     whether a stranger can get the images of a release
 //	release_inputs.go     --with-inputs: packages and images go into the release's folder
 //	release_clock.go      whether a job's outputs depend on the clock
