@@ -18,9 +18,8 @@ import (
 
 // Options configures an audit: what it trusts, and what it compares the log with.
 type Options struct {
-	// Cluster is the id of the trusted cluster, which is the digest of its genesis. If it is nil,
-	// Run and Whole check the log against its own genesis, and the caller must compare Report.Cluster with an id that
-	// it trusts. [Request.Audit] makes that comparison.
+	// Cluster is the id of the trusted cluster, which is the digest of its genesis. If it is nil, Run takes the
+	// log's own genesis, and the caller must compare Report.Cluster with a trusted id, as [Request.Audit] does.
 	Cluster *raftfsm.ID
 	// Known holds the ids of farms that the auditor trusts. The log may belong to any of them if Cluster is nil.
 	Known []raftfsm.ID

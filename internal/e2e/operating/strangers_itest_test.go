@@ -29,7 +29,7 @@ import (
 // The jobs of a rule once went on logging in after the admin had dropped the rule's payer.
 func TestJobsOfADroppedPayerCannotLogIn(t *testing.T) {
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "3")
-	keys := f.Colleagues("acme", "stays", "leaves")
+	f.Colleagues("acme", "stays", "leaves")
 	issuer := issuertest.New(t)
 	gitHub := append(accept(f, issuer, "github", "--payer", "leaves"), issuer.Runner("push", "refs/heads/main")...)
 	gitLab := accept(f, issuer, "gitlab", "--payer", "leaves")
