@@ -236,7 +236,7 @@ func (w *team) failsOneTest(args []string) {
 
 	link, top := ann.linkIn(string(out)), "bazel test //team:sharded //team:failing failed .* Test //team:failing failed "
 	ann.at(link, top+".*wanted 42, got 41 .* Cache hits .* Tests Target Outcome Took //team:failing failed .* //team:sharded passed")
-	if text := ann.at(link+"/console", `--remote_header \[withheld.* 1 test passes and 1 fails`); !strings.Contains(string(out), secret) || strings.Contains(text, secret) {
+	if text := ann.at(link+"/console", `definition test:secret in file \S+ \[withheld.* 1 test passes and 1 fails`); !strings.Contains(string(out), secret) || strings.Contains(text, secret) {
 		w.t.Errorf("Bazel must print the header, and the page must not:\n%s\n%s", out, text)
 	}
 	ben.at(link, top+".*wanted 42, got 41 .* Console .* 1 test passes and 1 fails")
