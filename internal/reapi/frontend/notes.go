@@ -100,7 +100,10 @@ func (n *Notes) add(note *gavelv1.InvocationNote) {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if len(n.waiting) == 0 {
+	switch {
+	case note.Kind == gavelv1.InvocationNote_KIND_FAILED: // Bazel prints a link to its page, which the user may open at once
+		go n.Flush()
+	case len(n.waiting) == 0:
 		time.AfterFunc(buildevents.NotesPause, n.Flush)
 	}
 	if len(n.waiting) < maxWaitingNotes && n.console+len(note.Console) <= maxWaitingConsole {

@@ -157,3 +157,21 @@ func TestNotesAreBounded(t *testing.T) {
 		}
 	})
 }
+
+// Bazel printed the link to a failed action's page, and for half a second that page lacked the target.
+func TestTheNoteOfAFailedActionIsSentAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		calls := make(chan []*gavelv1.InvocationNote, 2)
+		n := NewNotes(func(_ context.Context, some *gavelv1.InvocationNotes) error { calls <- some.Notes; return nil })
+		for want, kind := range []gavelv1.InvocationNote_Kind{gavelv1.InvocationNote_KIND_BUILT, gavelv1.InvocationNote_KIND_FAILED} {
+			n.add(&gavelv1.InvocationNote{Invocation: "run", Kind: kind})
+			synctest.Wait()
+			if len(calls) != want {
+				t.Fatalf("after a note of the kind %v there are %d calls, want %d", kind, len(calls), want)
+			}
+		}
+		if sent := <-calls; len(sent) != 2 {
+			t.Errorf("the call has the notes %v, want both", sent)
+		}
+	})
+}
