@@ -45,7 +45,8 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 	if err != nil {
 		return nil, err
 	}
-	out := &Confirmed{Early: info.Early || answers.GetDirect(), Trial: f.isOneMachine(info)}
+	out := f.newConfirmed(info)
+	out.Early = out.Early || answers.GetDirect()
 	list, err := f.Given(ctx, &gavelv1.GivenRequest{WindowMillis: since.Milliseconds() + time.Since(begun).Milliseconds()})
 	if status.Code(err) == codes.Unimplemented {
 		return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the results that it hands out: upgrade its coordinators"))

@@ -70,7 +70,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 		return nil, refusal.Plain(err)
 	}
 	defer f.expediteValidators(ctx, build.Rules(info.Rules))()
-	out := &Confirmed{Early: info.Early, Trial: f.isOneMachine(info), Fallen: []Fallen{}}
+	out := f.newConfirmed(info)
 	record := new(gavelv1.InvocationRecord)
 	for _, id := range union(b.Invocations, nil) {
 		part, err := f.awaitInvocationRecord(ctx, id)

@@ -73,19 +73,14 @@ func (f *Farm) evidence() gate.Farm { return &remote.Farm{Client: f.Client, Pati
 func (f *Farm) checker() walk.Checker {
 	cluster := build.ID(f.Cluster())
 	o := check.Options{Cluster: &cluster, Trust: dossier.Trust{Recoveries: []build.ID{f.Rosters().RecoveryID(cluster)}}} // the user has accepted this recovery
-	o.Trust.AllowTrial = f.acceptsTrial()
+	o.Trust.AllowTrial = f.usersTrust().AcceptsTrial(cluster)
 	return func(p *lineage.Proof) (map[lineage.Step]lineage.Checked, error) { return check.Steps(p, o) }
 }
 
-// acceptsTrial reports whether each worker counts as a machine if this is a trial farm.
-func (f *Farm) acceptsTrial() bool {
-	var r dossier.Request
-	r.ReadEnvironment()
-	return f.owned || r.AllowTrial || slices.Contains(r.Own, f.Cluster())
-}
-
-func (f *Farm) isOneMachine(info *gavelv1.InfoResponse) bool {
-	return info.Simulated && !f.acceptsTrial()
+// newConfirmed returns a report that says only what the user's trust makes of this farm.
+func (f *Farm) newConfirmed(info *gavelv1.InfoResponse) *Confirmed {
+	trust := f.usersTrust()
+	return &Confirmed{Early: info.Early, Unnamed: !trust.Names(f.Cluster()), Trial: info.Simulated && !trust.AcceptsTrial(f.Cluster()), Fallen: []Fallen{}}
 }
 
 // judge checks the listed results with gate.Judge, and adds the findings to out.

@@ -13,6 +13,8 @@ import (
 type Confirmed struct {
 	// Early is true if the farm hands results to clients before it has verified those results.
 	Early bool `json:"early"`
+	// Unnamed is true if the farm was only found in ./farm, and does not run on this machine. A strict check then fails.
+	Unnamed bool `json:"unnamed,omitempty"`
 	// Trial is true if the farm counts as one machine, because it is a trial farm that the caller neither owns nor allows.
 	Trial bool `json:"trial,omitempty"`
 	// Builds is the number of builds that were checked. One build can have many actions.
@@ -192,9 +194,10 @@ type Unconfirmed struct {
 }
 
 // Failed reports whether any result was refuted. If strict is true, it also reports true if any result is not
-// confirmed, or if an input is not explained.
+// confirmed, if an input is not explained, or if the user has not named the farm.
 func (c *Confirmed) Failed(strict bool) bool {
-	return len(c.Fallen) > 0 || strict && len(c.NotRebuilt)+len(c.NotReproducible)+len(c.Uploads)+len(c.Unexplained) > 0
+	short := c.Unnamed || len(c.NotRebuilt)+len(c.NotReproducible)+len(c.Uploads)+len(c.Unexplained) > 0
+	return len(c.Fallen) > 0 || strict && short
 }
 
 // Verdict returns the result of the check, which is "verified" exactly if c.Holds(strict).
@@ -225,6 +228,7 @@ func (c *Confirmed) Holds(strict bool) bool {
 func (c *Confirmed) Add(o *Confirmed) {
 	c.Early, c.Builds, c.Unchecked = c.Early || o.Early, c.Builds+o.Builds, c.Unchecked+o.Unchecked
 	c.Hits, c.Answers, c.TestsOnce, c.Flaky = c.Hits+o.Hits, c.Answers+o.Answers, c.TestsOnce+o.TestsOnce, append(c.Flaky, o.Flaky...)
+	c.Unnamed = c.Unnamed || o.Unnamed
 	c.Trial = c.Trial || o.Trial
 	c.AlsoUnfollowed = union(c.AlsoUnfollowed, o.AlsoUnfollowed)
 	c.Uploads, c.Unfollowed = append(c.Uploads, o.Uploads...), cmp.Or(c.Unfollowed, o.Unfollowed)

@@ -44,7 +44,8 @@ type Farm struct {
 	logKey     string
 	lineLogKey *seal.PrivateKey
 	again      string // the command-line flags that Farm.Again returns
-	owned      bool   // the user has the farm's directory
+	chosen     bool   // see access.Place.Chosen
+	hasDir     bool   // the farm was given by its directory
 	atWorker   bool   // the user named a worker's directory instead of the farm's
 	self       identity
 	signer     api.Signer
@@ -114,7 +115,8 @@ func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error)
 		return nil, err
 	}
 	f.atWorker = at.WorkerKey != ""
-	f.owned = at.Dir != "" && at.Chosen()
+	f.chosen = at.Chosen()
+	f.hasDir = at.Dir != ""
 	if at.Dir != "" || at.Named {
 		f.again = " --farm " + shellquote.Join(at.String())
 	}

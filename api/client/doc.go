@@ -25,6 +25,7 @@
 //	connect   connect.go                  the Farm type; which farm and which key are used
 //	          connect_address.go          a farm is reached by its address, without its directory
 //	          connect_account.go          which account a key belongs to, and which builds are that account's
+//	          connect_trust.go            whether the user has named the farm, and owns it
 //	          connect_weblogin.go         a login link for a coordinator's web pages
 //	order     order.go                    an Order is checked, gets its terms and its pool, and is submitted
 //	          order_action.go             the action is completed, and its inputs are uploaded

@@ -183,6 +183,15 @@ func (r *Report) Err() error {
 	return errors.New(sentences("build "+ShortID(r.Build)+": "+r.Judge().Clause(), r.ReasonBesideLog()))
 }
 
+// FailedTests returns an error if the build has failed only by its reports of tests. No attestation covers these reports,
+// so only a check that asks the farm about the build can see that.
+func (r *Report) FailedTests() error {
+	if o := r.Judge(); o != OutcomeTestFailed && o != OutcomeUnreadReport {
+		return nil
+	}
+	return r.Err()
+}
+
 // SetOutcome sets the fields Outcome and Conclusion.
 func (r *Report) SetOutcome(o Outcome) {
 	r.Outcome = o

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gavel/api"
+	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/retry"
@@ -125,14 +126,16 @@ func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Rep
 		return nil, refusal.Because(fmt.Errorf("build %s has no summary yet: the log publishes the summary a moment after the build has settled", r.Build))
 	}
 	cluster := f.Cluster()
-	request := dossier.Request{Bundle: r.Summary, File: file, Cluster: hex.EncodeToString(cluster[:]), Recoveries: [][32]byte{f.Rosters().RecoveryID(cluster)}}
-	request.ReadEnvironment()
-	if f.owned {
-		request.Own = append(request.Own, cluster)
-	}
+	request := dossier.Request{Bundle: r.Summary, File: file, Recoveries: [][32]byte{f.Rosters().RecoveryID(cluster)}}
+	access.ReadTrust(&request, "")
+	f.Pin(&request)
 	var id build.ID
 	if raw, err := hex.DecodeString(r.Build); err == nil {
 		copy(id[:], raw)
 	}
-	return (&check.Request{Request: request, WithdrawnBy: r.WithdrawnBy}).CheckBundle(ctx, remote.Today(&remote.Farm{Client: f.Client}, id))
+	report, err := (&check.Request{Request: request, WithdrawnBy: r.WithdrawnBy}).CheckBundle(ctx, remote.Today(&remote.Farm{Client: f.Client}, id))
+	if err == nil && report.Genuine() && r.FailedTests() != nil {
+		report.Fail("%v", r.FailedTests())
+	}
+	return report, err
 }

@@ -117,11 +117,11 @@ func (q *inquiry) explainStrictFailure(err, row error, failed bool) (_ headline.
 	case q.summary == nil:
 		return headline.SignersWord, "the cluster's summary is missing, so nothing shows that the result was built again"
 	case errors.Is(err, assurance.ErrNotRebuilt):
-		return headline.NotRebuilt, err.Error() + ". To build it again, run gavel confirm FILE"
+		return headline.NotRebuilt, err.Error() + ". " + buildAgain(q.bar)
 	case errors.Is(err, assurance.ErrNarrowed):
-		return headline.Narrowed, err.Error() + ". When more machines can take the build, run gavel confirm FILE"
+		return headline.Narrowed, err.Error() + ". Wait until more machines can take the build. " + buildAgain(q.bar)
 	case errors.Is(err, assurance.ErrWarm):
-		return headline.Warm, err.Error() + ". To build the file cold, run gavel confirm FILE"
+		return headline.Warm, err.Error() + ". " + buildAgain(q.bar)
 	}
-	return headline.NotConfirmed, err.Error() + ". To build it again, run gavel confirm FILE"
+	return headline.NotConfirmed, err.Error() + ". " + buildAgain(q.bar)
 }

@@ -92,6 +92,11 @@ func (r *Report) holdToBar(t *Trust) {
 	case r.Simulated && r.Count.Shared > 0:
 		r.fallShort(headline.Trial, ErrTrial.Error())
 	case !lacks:
-		r.fallShort(headline.TooFew, fmt.Sprintf("%v. To build it again, run %s", r.ruling.TooFew, r.bar.ConfirmCommand()))
+		r.fallShort(headline.TooFew, fmt.Sprintf("%v. %s", r.ruling.TooFew, buildAgain(r.bar)))
 	}
+}
+
+// buildAgain is the advice for a weak build. Its attestations stay as they are, so the file needs those of the new build.
+func buildAgain(b bar.Bar) string {
+	return "To build it again, run " + b.ConfirmCommand() + ". Then check the file with gavel verify FILE, or with a new proof"
 }

@@ -447,7 +447,7 @@ func (q *inquiry) compareSummary(t *build.Transcript) {
 
 // listNotProven adds the general limits of the check to the report, such as that the file may still be harmful.
 func (q *inquiry) listNotProven() {
-	if q.trust.Genesis != nil && !q.trust.Pinned {
+	if q.trust.Genesis != nil && !q.trust.Names(q.trust.Genesis.Digest()) {
 		q.report.notProven("that the genesis belongs to the farm you mean: compare its cluster id %x with the id that you know", q.trust.Genesis.Digest())
 	}
 	if len(q.trust.Key) > 0 && q.trust.Genesis == nil {

@@ -236,7 +236,7 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 		"no status list":                        func(f *dossier.Files, _ *dossier.Trust) { f.Status = nil },
 		"statements are missing":                func(f *dossier.Files, _ *dossier.Trust) { f.Provenances = nil },
 		"group key":                             func(_ *dossier.Files, t *dossier.Trust) { t.GroupKeys = nil },
-		"genesis belongs to":                    func(_ *dossier.Files, t *dossier.Trust) { t.Pinned = false },
+		"genesis belongs to":                    func(_ *dossier.Files, t *dossier.Trust) { t.Pinned, t.Own = false, nil },
 		"no log entry":                          func(f *dossier.Files, _ *dossier.Trust) { f.Bundle = unlogged(t, l, l.agreed(t)) },
 		"genesis is missing, so the checkpoint": func(_ *dossier.Files, t *dossier.Trust) { t.Genesis, t.Key = nil, l.world.ClusterKey.PKIX },
 		"between 2027-01-15T0":                  func(_ *dossier.Files, t *dossier.Trust) { t.AsOf = time.Unix(signedUnix+9, 0) },

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"gavel/internal/base/hostport"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 )
@@ -29,13 +30,17 @@ func (r *Request) ReadEnvironment() {
 		r.Known = append(r.Known, id)
 	}
 	if dir := strings.TrimSpace(os.Getenv(FarmVariable)); dir != "" {
-		r.AddOwn(dir) // an address says nothing offline
+		r.AddOwn(dir)
 	}
 	r.AllowTrial = r.AllowTrial || strings.TrimSpace(os.Getenv(AllowTrialVariable)) == "1"
 }
 
-// AddOwn adds the farm in a directory to r.Own. It reports whether the directory has a farm.
+// AddOwn adds the farm in a directory to r.Own. It reports whether the directory has a farm. An address names no farm
+// offline, even if a directory has its name.
 func (r *Request) AddOwn(dir string) bool {
+	if hostport.List(dir) != nil {
+		return false
+	}
 	raw, err := readPart(filepath.Join(dir, farmGenesis), raftfsm.MaxGenesisBytes)
 	if err != nil {
 		return false

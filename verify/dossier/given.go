@@ -32,6 +32,8 @@ type Given struct {
 	FromFarm bool
 	// OnThisMachine says that the farm at the user's address runs on the user's machine, so that it is the user's own.
 	OnThisMachine bool
+	// AllowTrial counts each worker of any trial farm as a machine.
+	AllowTrial bool
 }
 
 // Bar returns what the user demands of the evidence.
@@ -39,7 +41,7 @@ func (g *Given) Bar() bar.Bar { return bar.Bar{Validators: g.Validators} }
 
 // Trust returns what the user trusts, for evidence that claims to be of a farm. It leaves out g.Cluster and g.Key.
 func (g *Given) Trust(claimed ID) Trust {
-	t := Trust{Recoveries: g.Recoveries}
+	t := Trust{Recoveries: g.Recoveries, AllowTrial: g.AllowTrial}
 	switch {
 	case g.FromFarm && g.OnThisMachine:
 		t.Own = []ID{claimed}

@@ -43,7 +43,7 @@ type Trust struct {
 
 // ErrFarmNotNamed is the reason why a strict check fails if [Trust.Names] is false.
 var ErrFarmNotNamed = errors.New("nothing that you named confirms which farm this is from, and anybody can start a farm. " +
-	"Add --cluster ID, with the id that the farm's admin has given you, or --farm DIR with your own farm's directory")
+	"Set " + ClusterVariable + " to the id that the farm's admin has given you, or " + FarmVariable + " to your own farm's directory")
 
 // Names reports whether the user has said that they trust the farm from which some evidence comes. cluster is that
 // farm's id, which the caller has compared with Genesis. Every strict check requires a named farm, because anybody can

@@ -7,6 +7,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/api/secure"
+	"gavel/verify/dossier"
 )
 
 // FoundHere reports whether gavel has taken ./farm, because neither --farm nor GAVEL_FARM names a farm.
@@ -28,4 +29,21 @@ func (p *Place) Chosen() bool {
 	}
 	file, err := p.Dir.Read()
 	return err == nil && !slices.ContainsFunc(file.Endpoints, func(address string) bool { return !secure.Loopback(address) })
+}
+
+// ReadTrust adds to a request the farms that the user has named: by the directory in --farm, by the environment, and by
+// a saved login. It leaves out ./farm, because that directory could have come with the file that is being checked.
+func ReadTrust(r *dossier.Request, farmFlag string) {
+	r.ReadEnvironment()
+	if farmFlag != "" {
+		r.AddOwn(farmFlag)
+	}
+	if id := ClusterOfVariable(); id != [32]byte{} {
+		r.Known = append(r.Known, id)
+	}
+	if l, _ := ReadLogin(); l != nil { // a damaged login names no farm
+		if id, err := ParseCluster(l.Cluster); err == nil {
+			r.Known = append(r.Known, id)
+		}
+	}
 }

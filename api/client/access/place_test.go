@@ -75,7 +75,7 @@ func TestAddressOrDirectory(t *testing.T) {
 	}
 	for text, want := range map[string][]string{
 		"a.example:7300": {"a.example:7300"}, "10.0.0.1:1,b:2": {"10.0.0.1:1", "b:2"},
-		"old:7300": nil, "farm": nil, "a.example": nil, "./a:7300": nil, "a:http": nil, ":7300": nil, "a:1,farm": nil,
+		"old:7300": {"old:7300"}, "./old:7300": nil, "farm": nil, "a.example": nil, "./a:7300": nil, "a:http": nil, ":7300": nil, "a:1,farm": nil,
 	} {
 		if got := farmdir.Addresses(text); !slices.Equal(got, want) {
 			t.Errorf("%s: %q, want %q", text, got, want)

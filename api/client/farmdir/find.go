@@ -1,12 +1,11 @@
 package farmdir
 
 import (
-	"net"
 	"os"
-	"strconv"
 	"strings"
 
 	"gavel/api/refusal"
+	"gavel/internal/base/hostport"
 )
 
 // FarmVariable is the environment variable that names a farm, as --farm does.
@@ -27,22 +26,8 @@ func Named(flag string) string {
 	return ""
 }
 
-// Addresses parses a comma-separated list of HOST:PORT. It returns nil if text is not such a list, or if text names an
-// existing file or directory.
-func Addresses(text string) (all []string) {
-	if _, err := os.Stat(text); err == nil {
-		return nil
-	}
-	for part := range strings.SplitSeq(text, ",") {
-		part = strings.TrimSpace(part)
-		host, port, err := net.SplitHostPort(part)
-		if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" || strings.Contains(host, "/") {
-			return nil
-		}
-		all = append(all, part)
-	}
-	return all
-}
+// Addresses parses a comma-separated list of HOST:PORT. It returns nil for any other text, which names a directory.
+func Addresses(text string) []string { return hostport.List(text) }
 
 // NoneNamed returns the error for a user who has not named any farm.
 func NoneNamed() error {

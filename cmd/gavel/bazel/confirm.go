@@ -19,11 +19,9 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/bar"
 	"gavel/internal/proof/gate"
-	"gavel/internal/proof/headline"
 )
 
 // confirmFlags are the flags of gavel confirm.
@@ -240,7 +238,6 @@ func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []st
 	}
 	at.Recoveries = f.recoveries
 	found := &client.Confirmed{Fallen: []client.Fallen{}, Nothing: true, Keyless: len(f.invocations) == 0}
-	named := proving.IsNamed(at)
 	seen := map[[32]byte]bool{} // accounts
 	for _, key := range f.keys(at) {
 		if err := confirmAs(ctx, at, key, ask, seen, found); err != nil {
@@ -255,16 +252,7 @@ func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []st
 		adviseOnFlags(term, found.Shipped)
 		return cli.Refused(err)
 	}
-	r := gateReport{Verdict: found.Verdict(f.bar.Counts()), FarmNamed: named, Confirmed: found}
-	if r.Verdict == bar.Verified && !named && f.bar.Counts() {
-		r.Verdict = bar.Unconfirmed
-		if !f.asJSON {
-			term.Print("not confirmed: the results are %s", headline.Unnamed)
-		}
-		term.Say("./farm does not run on this machine's loopback, and may have come with the workspace. If it is yours, add --farm farm")
-	} else if !f.asJSON {
-		f.show(term, found)
-	}
+	r := gateReport{found.Verdict(f.bar.Counts()), found}
 	if f.asJSON {
 		if found.Unfollowed != "" {
 			term.Say("warning: %s", unfollowed(found))
@@ -272,14 +260,15 @@ func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []st
 		if err := term.JSON(r); err != nil {
 			return err
 		}
+	} else {
+		f.show(term, found)
 	}
 	return exitWith(r.Verdict.Status())
 }
 
 // gateReport is the JSON output of the gate.
 type gateReport struct {
-	Verdict   bar.Verdict `json:"verdict"`
-	FarmNamed bool        `json:"farm_named"`
+	Verdict bar.Verdict `json:"verdict"`
 	*client.Confirmed
 }
 

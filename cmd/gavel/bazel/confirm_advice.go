@@ -20,6 +20,9 @@ import (
 // advise prints how to fix each kind of problem that the check found, and then how to build again.
 func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 	adviseOnFlags(term, found.Shipped)
+	if found.Unnamed && f.bar.Counts() {
+		term.Say("./farm does not run on this machine's loopback, and may have come with the workspace. If it is yours, set %s=farm", dossier.FarmVariable)
+	}
 	if len(found.Fallen)+len(found.NotRebuilt)+len(found.NotReproducible)+len(found.Uploads) == 0 {
 		return
 	}

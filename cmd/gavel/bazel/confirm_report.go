@@ -25,6 +25,8 @@ func (f *confirmFlags) show(term *cli.Terminal, found *client.Confirmed) {
 		term.Print("NOT confirmed: %s did not hold (%s)", words.Count(len(found.Fallen), "result"), checked)
 	case unconfirmed > 0:
 		term.Print("not confirmed: %s; none was refuted%s (%s)", words.Count(unconfirmed, "result"), f.lowered(), checked)
+	case found.Unnamed && f.bar.Counts():
+		term.Print("not confirmed: the results are %s (%s)", headline.Unnamed, checked)
 	case len(found.Unexplained) > 0 && f.bar.Counts():
 		term.Print("not confirmed: %s; no result was refuted (%s)", headline.Unexplained, checked)
 	case found.Nothing:

@@ -206,7 +206,7 @@ func namedFarms(ctx context.Context, r *audit.Request) []dossier.ID {
 		return nil
 	}
 	var named dossier.Request
-	proving.ReadTrust(&named, "")
+	access.ReadTrust(&named, "")
 	proving.TrustFarmHere(ctx, &named, "")
 	return slices.Concat(named.Known, named.Own)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"gavel/api/client/access"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/proving"
 	"gavel/internal/base/recoveryids"
@@ -17,18 +18,19 @@ import (
 
 // verifySettings are the flags of gavel verify.
 type verifySettings struct {
-	request dossier.Request
-	further sourceChecks
-	invoice invoiceSettings
-	proof   string // the only one of proofs, unless the check is of a release
-	proofs  []string
-	release string
-	online  bool
-	build   string      // the whole id that the bundle must name, or empty
-	today   check.Today // of that build, if the farm answers
-	refuted string      // the challenge that has withdrawn its result, if the farm names one
-	verbose bool
-	asJSON  bool
+	request     dossier.Request
+	further     sourceChecks
+	invoice     invoiceSettings
+	proof       string // the only one of proofs, unless the check is of a release
+	proofs      []string
+	release     string
+	online      bool
+	build       string      // the whole id that the bundle must name, or empty
+	today       check.Today // of that build, if the farm answers
+	refuted     string      // the challenge that has withdrawn its result, if the farm names one
+	failedTests error       // of that build, if the farm answers
+	verbose     bool
+	asJSON      bool
 }
 
 func VerifyCommand() *cobra.Command {
@@ -48,7 +50,9 @@ got the same results.
   gavel verify summary.sigstore.json out/app --cluster ID  # offline
 
 Every form demands a farm that you have named, steps that succeeded, two more
-machines for each step, and no unexplained input.
+machines for each step, and no unexplained input. A bundle without its graph.proof
+shows only the last step, and the first line says so. So does a build without
+outputs.
 
 With FILE alone, gavel finds the file by its digest and checks every step below
 it. It answers with the file; the count; its commit, packages and image; its
@@ -64,7 +68,8 @@ The count says how many machines vouch for the weakest step. The file is right i
 one of them is honest. Warm runs and revoked keys do not count, and workers on
 one computer count once. A trial farm is one machine, unless you have its
 directory, or your policy or GAVEL_ALLOW_TRIAL=1 allows it. --validators N demands
-N machines besides the builder. --strict=false passes any genuine file.
+N machines besides the builder. --strict=false passes any genuine file, but a
+release always needs two validators for each job.
 
 The first line begins with one of:
   verified:         the file meets all demands
@@ -155,7 +160,7 @@ Exit status, with the verdict of --json:
 				return err
 			}
 			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
-			proving.ReadTrust(&s.request, s.invoice.farm)
+			access.ReadTrust(&s.request, s.invoice.farm)
 			s.request.ReadOnce()
 			if s.release != "" || len(args) == 1 && (verifying.IsFolder(args[0]) || s.isDownload(c, args[0])) {
 				return s.verifyRelease(ctx, c, args)
@@ -238,6 +243,9 @@ func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundl
 	}
 	if s.build != "" && report.Build != s.build && (report.Genuine() || report.Build != "") {
 		report.Fail("the attestations are not of build %s: their summary names build %q", s.build, report.Build)
+	}
+	if s.failedTests != nil && report.Genuine() {
+		report.Fail("%v", s.failedTests)
 	}
 	before := len(report.Proven)
 	err = s.further.check(ctx, report)

@@ -34,6 +34,7 @@ func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id s
 	if n != nil {
 		defer n.Farm.Close()
 		s.today, s.refuted = n.Today(), n.Report.WithdrawnBy
+		s.failedTests = n.Report.FailedTests()
 		if s.further != (sourceChecks{}) { // --open and --source read a worker's attestation
 			if s.request.Bundle, err = n.Attestation(filepath.Dir(s.request.Bundle)); err != nil {
 				return err

@@ -35,7 +35,8 @@ func (f *sourceChecks) check(ctx context.Context, report *dossier.Report) error 
 	}
 	public, err := keys.ParsePKIX(report.Bundle.PKIX)
 	if err != nil {
-		return failed(report, err)
+		report.Fail("%v", err)
+		return nil
 	}
 	recipe, err := attest.ReadRecipe(report.BundleBytes, public)
 	if err != nil {
@@ -65,11 +66,13 @@ func (f *sourceChecks) checkOpen(report *dossier.Report, recipe *attest.Recipe) 
 		return cli.Usage("this attestation withholds nothing, so there is nothing to reveal: leave --open out")
 	}
 	if w.Commitment() != *recipe.Withheld {
-		return failed(report, fmt.Errorf("%w: %s belongs to another build", attest.ErrWithheld, f.open))
+		report.Fail("%v: %s belongs to another build", attest.ErrWithheld, f.open)
+		return nil
 	}
 	argv, env, err := reapi.ReadCommand(w.Command)
 	if err != nil {
-		return failed(report, err)
+		report.Fail("%v", err)
+		return nil
 	}
 	quoted := make([]string, len(argv))
 	for i, arg := range argv {
@@ -88,7 +91,8 @@ func (f *sourceChecks) checkSource(ctx context.Context, report *dossier.Report, 
 	}
 	_, commit, err := attest.ParseSource(recipe.Source)
 	if err != nil {
-		return failed(report, err)
+		report.Fail("%v", err)
+		return nil
 	}
 	var root *source.Root
 	if recipe.DependencyRoot == (attest.Digest{}) {
@@ -98,7 +102,8 @@ func (f *sourceChecks) checkSource(ctx context.Context, report *dossier.Report, 
 	}
 	switch {
 	case errors.Is(err, source.ErrOtherRoot), errors.Is(err, source.ErrTree):
-		return failed(report, err)
+		report.Fail("%v", err)
+		return nil
 	case err != nil:
 		return cli.Refused(err)
 	}
@@ -106,11 +111,5 @@ func (f *sourceChecks) checkSource(ctx context.Context, report *dossier.Report, 
 	if len(commit) == 2*sha1.Size {
 		report.NotProven = append(report.NotProven, "that no other files have the same commit id: the id is a SHA-1 hash, for which collisions can be made. A repository with SHA-256 ids does not have this problem")
 	}
-	return nil
-}
-
-// failed adds a failure to the report. It returns nil, because the check has come to a result.
-func failed(report *dossier.Report, why error) error {
-	report.Fail("%v", why)
 	return nil
 }

@@ -19,7 +19,7 @@ func main() {
 		log.Fatal(err)
 	}
 	proof := must(farm.Verify(ctx, report, "out/app"))
-	if !proof.Confirmed() {
+	if !proof.Verified() {
 		log.Fatal("out/app is not confirmed: ", proof.Failures)
 	}
 	log.Println("out/app is confirmed")

@@ -67,7 +67,7 @@ func TestAStatementIsComputedAgainFromACopyOfTheLog(t *testing.T) {
 	verify(client.ExitFailed, "whose key does not match", "--key", filepath.Join(f.Dir, "keys", "admin.pub"))
 	verify(client.ExitUsage, "--policy is for attestations", "--policy", "any")
 	verify(client.ExitDone, "verified: ")
-	if code, stdout, stderr := farmtest.Call(t.Context(), "verify", s.InvoiceFile, s.StatementFile, "--dir", log); code != client.ExitUnverified || !strings.Contains(stdout+stderr, "--cluster ID") {
+	if code, stdout, stderr := farmtest.Call(t.Context(), "verify", s.InvoiceFile, s.StatementFile, "--dir", log); code != client.ExitUnverified || !strings.Contains(stdout+stderr, "Set GAVEL_CLUSTER") {
 		t.Errorf("with the log's own genesis: exit status %d: %s%s", code, stdout, stderr)
 	}
 	lines, err := os.ReadFile(s.StatementFile)

@@ -4,6 +4,7 @@ package outcomes
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"gavel/api/client"
+	"gavel/api/client/farmdir"
 	"gavel/internal/proof/bar"
 	"gavel/internal/proof/headline"
 	"gavel/internal/testkit/farmtest"
@@ -28,6 +30,7 @@ type checkRow struct {
 	script   string   // runs after the output is written
 	stranger bool     // the reader has the farm's address and a key, but not its directory
 	allowed  bool     // the reader sets GAVEL_ALLOW_TRIAL
+	shipped  bool     // the reader names no farm, and ./farm has an address that is not on loopback
 	changed  bool     // the file is changed after its download
 	flags    []string // of each check
 	verdict  bar.Verdict
@@ -48,6 +51,7 @@ var checkRows = []checkRow{
 		verdict: bar.Verified, first: "verified, but you accept one machine"},
 	{name: "a stranger", stranger: true, verdict: bar.Unconfirmed, first: headline.Trial.Refusal()},
 	{name: "a stranger who allows it", stranger: true, allowed: true, verdict: bar.Verified, first: "verified, but " + headline.TrialAllowed},
+	{name: "a farm that came with the file", shipped: true, allowed: true, verdict: bar.Unconfirmed, first: headline.Unnamed.Refusal()},
 	{name: "a changed file", changed: true, verdict: bar.Failed, first: "NOT verified", gate: bar.Verified},
 	{name: "a failed command", script: "exit 1", verdict: bar.Failed, first: "NOT verified", gate: bar.Verified},
 }
@@ -69,6 +73,9 @@ func TestEachCheckThatAsksAFarmGivesTheVerdictOfTheRow(t *testing.T) {
 			if r.stranger {
 				t.Setenv("GAVEL_KEY", strings.TrimSpace(f.Cli(client.ExitDone, "keys", "export", key)))
 				t.Setenv(dossier.FarmVariable, f.File().Endpoints[0])
+			}
+			if r.shipped {
+				c.shipFarm(f)
 			}
 			t.Setenv(dossier.AllowTrialVariable, map[bool]string{true: "1"}[r.allowed])
 			c.askAll()
@@ -102,6 +109,20 @@ func (c *checking) build() {
 		content = "changed"
 	}
 	files.Write(c.T, ".", map[string]string{"app": content})
+}
+
+// shipFarm puts the farm's public files into ./farm, with a further address that is not on loopback.
+func (c *checking) shipFarm(f *farmtest.Farm) {
+	file := f.File()
+	file.Endpoints = append(file.Endpoints, "0.0.0.0:1")
+	described, err := json.Marshal(file)
+	genesis, unread := os.ReadFile(farmdir.Dir(f.Dir).Genesis())
+	if err := errors.Join(err, unread); err != nil {
+		c.Fatal(err)
+	}
+	here := farmdir.Dir("farm")
+	files.Write(c.T, ".", map[string]string{here.File(): string(described), here.Genesis(): string(genesis)})
+	c.Setenv(dossier.FarmVariable, "")
 }
 
 // askAll asks the checks that build nothing again.

@@ -328,7 +328,7 @@ func (s *scene) droppedFileIsLookedUp(t *testing.T) {
 	for _, other := range []*tab{newTab(t, s.browser), s.loggedIn(t, "--key", key)} {
 		other.open(s.url + "/check")
 		dropped(other, "a\x00b")
-		other.checked("unconfirmed", "Only the last step was checked")
+		other.checked("rejected", "Only the last step was checked")
 		if text := eval[string](other, "result.textContent"); strings.Contains(text, "build.sh") {
 			t.Errorf("a stranger sees the command:\n%s", text)
 		}

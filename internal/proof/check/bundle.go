@@ -62,10 +62,10 @@ func Given(g *dossier.Given) (*Bundle, error) {
 	return b, nil
 }
 
-// shouldCheckInputs reports whether to check the steps that made the build's inputs. It is true if the bundle is genuine
-// and its command succeeded.
+// shouldCheckInputs reports whether to check the steps that made the build's inputs. It is true if the bundle is genuine.
+// Only a reader who demands nothing of those steps gets none for a command that may have failed.
 func (b *Bundle) shouldCheckInputs() bool {
-	return b.Genuine() && b.Assurance != nil && !b.Assurance.Failed
+	return b.Genuine() && b.Assurance != nil && (!b.Assurance.Failed || b.needsSteps)
 }
 
 func (b *Bundle) file() (sum lineage.Sum) {

@@ -7,8 +7,10 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
+	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/failure"
+	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -81,15 +83,15 @@ func ofBundle(given *dossier.Given) (*Answer, error) {
 }
 
 // OfPublicRecord checks the record of a file's last step, which a farm gives to a reader who is not allowed to get the
-// full proof. The answer is never Genuine, because an earlier step may have failed or been forged.
+// full proof. The file never passes, because an earlier step may have failed or been forged.
 func OfPublicRecord(given *dossier.Given) (*Answer, error) {
 	given.FromFarm = true
 	a, err := ofBundle(given)
 	if err != nil || a.Nodes == nil {
 		return a, err
 	}
-	if a.Ending == Genuine {
-		a.Ending, a.Title = Unconfirmed, "Genuine, but its inputs are not checked"
+	if a.Verdict == bar.Verified {
+		a.Ending, a.Verdict, a.Title = Rejected, bar.Unconfirmed, "Not verified: "+headline.Unchecked.String()
 	}
 	a.Lines = slices.Insert(a.Lines, 1, "Only the last step was checked. To check all steps, log in with the key that built the file, or ask its owner for a proof.")
 	return a, nil

@@ -209,7 +209,7 @@ func (a *Answer) setShort(brief headline.Shortfall, sentence string) {
 	case headline.Unnamed:
 		a.say("Anybody can start a farm that signs anything. Enter the id of the cluster that you trust, and check again.")
 	case headline.Trial:
-		a.say("A trial farm counts as one machine. If you trust that computer, enter 0 as Validators, and check again.")
+		a.say("A trial farm counts as one machine. If you trust that computer, say so in the field Trial farms.")
 	default:
 		a.addReason([]string{sentence})
 	}

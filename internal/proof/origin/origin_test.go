@@ -135,7 +135,7 @@ func TestEndings(t *testing.T) {
 	ends(t, "the record of another build", another, Tampered, "not for build")
 
 	// The public record of the last step does not show that an input came from a failed command.
-	if a, err := OfPublicRecord(bundleOf(all, fromFailed, "from failed")); err != nil || a.Ending != Unconfirmed {
+	if a, err := OfPublicRecord(bundleOf(all, fromFailed, "from failed")); err != nil || a.Verdict != bar.Unconfirmed {
 		t.Errorf("the public record of a file from a failed step gives %+v, %v", a, err)
 	}
 
@@ -228,7 +228,6 @@ func TestEveryWayOfCheckingDemandsTheCount(t *testing.T) {
 			g.Cluster, g.Build = nil, &id
 			return Check(g)
 		}, 2, Unconfirmed},
-		"the public record": {bundle, OfPublicRecord, 2, Unconfirmed},
 	} {
 		for demand, want := range map[int]Ending{c.validators: c.passes, c.validators + 1: Rejected} {
 			g := c.given()

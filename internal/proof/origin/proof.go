@@ -84,7 +84,7 @@ func (a *Answer) rejectUntrustedProof(given *dossier.Given, p *lineage.Proof, o 
 // optionsOf returns the check options for the reader's trust settings and requirements. They include the status list if
 // the reader supplied one.
 func optionsOf(given *dossier.Given) (o check.Options, err error) {
-	o = check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries}, Bar: given.Bar()}
+	o = check.Options{Cluster: given.Cluster, Trust: dossier.Trust{Recoveries: given.Recoveries, AllowTrial: given.AllowTrial}, Bar: given.Bar()}
 	if given.Parts[dossier.FileStatus] != nil {
 		o.StatusLists = make([][]byte, 1)
 		if o.StatusLists[0], err = readPart(given, dossier.FileStatus, evidence.MaxStatusBytes); err == nil && len(o.StatusLists[0]) == 0 {

@@ -66,6 +66,7 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 	if given.Validators, err = origin.ParseValidators(job.Get("validators").String()); err != nil {
 		return nil, err
 	}
+	given.AllowTrial = job.Get("trial").Truthy()
 	given.OnThisMachine = job.Get("farm").Truthy() && origin.OnThisMachine(job.Get("farm").String())
 	switch job.Get("kind").String() {
 	case "audit":

@@ -123,10 +123,11 @@ func ofProgram(t *testing.T, p program, r reader, args ...string) *answer {
 
 // ofPage drops the working directory on the page Check, and words the title as a terminal's first line.
 func ofPage(t *testing.T, r reader, evidence string) *answer {
-	if r.Lax || r.Policy != "" || r.source != "" || os.Getenv(dossier.FarmVariable)+os.Getenv(dossier.AllowTrialVariable) != "" {
+	if r.Lax || r.Policy != "" || r.source != "" || os.Getenv(dossier.FarmVariable) != "" {
 		return nil
 	}
 	g := &dossier.Given{Parts: map[string]io.ReaderAt{}, Bundle: evidence, Key: r.Key, File: bytes.NewReader(must(os.ReadFile(r.File))), Validators: r.Validators}
+	g.AllowTrial = os.Getenv(dossier.AllowTrialVariable) != ""
 	for _, name := range must(filepath.Glob("*")) {
 		if content, err := os.ReadFile(name); err == nil {
 			g.Parts[name] = bytes.NewReader(content)

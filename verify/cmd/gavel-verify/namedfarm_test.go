@@ -44,11 +44,12 @@ func TestAStrictCheckNeedsANamedFarm(t *testing.T) {
 	})
 	dir := farmdir.Dir("farm") // it came with the file too
 	files.Write(t, ".", map[string]string{dir.Genesis(): string(all.Genesis), dir.File(): "{}"})
+	files.Write(t, ".", map[string]string{farmdir.Dir("127.0.0.1:1").Genesis(): string(all.Genesis)}) // and so did this
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"} {
 		t.Setenv(name, t.TempDir())
 	}
 
-	const unnamed = "anybody can start a farm. Add --cluster ID"
+	const unnamed = "anybody can start a farm. Set GAVEL_CLUSTER"
 	for _, c := range []struct {
 		flags, variable string
 		refusal         string // empty if the file passes

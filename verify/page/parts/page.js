@@ -98,7 +98,7 @@ function end(answer, what) {
 const refuse = why => end({ending: "unusable", title: "Nothing was checked", lines: [why]});
 
 // fields are the inputs on which every answer depends.
-const fields = {cluster: "the cluster's id", validators: "the number of validators", recovery: "the recovery's id"};
+const fields = {cluster: "the cluster's id", validators: "the number of validators", trial: "the choice about trial farms", recovery: "the recovery's id"};
 
 // start runs the job that describe returns, and ends the one before.
 function start(describe) {

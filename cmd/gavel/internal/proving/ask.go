@@ -34,7 +34,7 @@ func (q *Question) Ask(ctx context.Context, t *cli.Terminal) (*client.Farm, *Gat
 		return nil, nil, q.advise(err)
 	}
 	at.Recoveries = q.Recoveries
-	ReadTrust(&q.Request.Request, q.Farm)
+	access.ReadTrust(&q.Request.Request, q.Farm)
 	farm, g, err := q.askAs(ctx, t, at, q.Account)
 	local := q.localKey(at)
 	if err != nil || g.Proof != nil || local == "" {
@@ -68,7 +68,7 @@ func (q *Question) askAs(ctx context.Context, t *cli.Terminal, at *access.Place,
 		return nil, nil, q.advise(err)
 	}
 	t.Watch(farm)
-	pinConnected(&q.Request.Request, at, farm)
+	farm.Pin(&q.Request.Request)
 	g, err := Gather(ctx, farm, q.Request, q.Provenances)
 	if err != nil {
 		farm.Close()

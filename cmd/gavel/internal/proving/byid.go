@@ -117,7 +117,7 @@ func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key
 		return nil, cli.Refused(fmt.Errorf("the farm's log has no summary of build %s yet: try again in a moment", digits))
 	}
 	cluster := n.Farm.Cluster()
-	pinConnected(r, at, n.Farm)
+	n.Farm.Pin(r)
 	r.Recoveries = append(r.Recoveries, n.Farm.Rosters().RecoveryID(cluster)) // the connection takes only accepted ones
 	return n, nil
 }

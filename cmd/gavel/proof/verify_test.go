@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/money/statement"
+	"gavel/internal/proof/bar"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/verify/dossier"
@@ -49,6 +51,28 @@ func TestAWithdrawalCountsBeforeTheStatusListHasIt(t *testing.T) {
 		}
 		if len(b.Failures) != 1 || !strings.Contains(b.Failures[0], "withdrawn: challenge c4a1") || !b.Assurance.Withdrawn {
 			t.Errorf("as of %q: %s, with the failures %q", request.AsOf, b.Headline(), b.Failures)
+		}
+	}
+}
+
+// The invoice of any farm passed without --strict, and so did one that lacks lines of its month.
+func TestAnInvoiceIsHeldToTheBar(t *testing.T) {
+	for _, c := range []struct {
+		named, lax bool
+		later      int
+		verdict    bar.Verdict
+		first      string
+	}{
+		{named: true, verdict: bar.Verified, first: "verified"},
+		{verdict: bar.Unconfirmed, first: "NOT verified (from a farm that you have not named)"},
+		{named: true, later: 2, verdict: bar.Unconfirmed, first: "NOT verified (the month has more lines)"},
+		{lax: true, later: 2, verdict: bar.Verified, first: "genuine, but from a farm that you have not named, and you have turned --strict off"},
+	} {
+		s := verifySettings{request: dossier.Request{Lax: c.lax}}
+		r := invoiceReport{Checked: &statement.Checked{Later: c.later}}
+		s.holdToBar(&r, c.named)
+		if r.Verdict != c.verdict || r.headline != c.first || (r.Failure == "") != (c.verdict == bar.Verified) {
+			t.Errorf("%+v gives %s, %q and the failure %q", c, r.Verdict, r.headline, r.Failure)
 		}
 	}
 }
