@@ -67,7 +67,6 @@
 //	          download_lists.go           the paths and digests of its inputs and its result
 //	          download_sideoutputs.go     its stdout, stderr and other files that are not compared
 //	          download_unwritten.go       the list of the files that a download did not write
-//	          download_whole.go           a new or empty directory gets a whole download, or nothing
 //	compare   compare.go                  how the workers' results differ (gavel diff)
 //	          compare_firstdifference.go  the first differing file and byte, for a report
 //	          compare_manifests.go        the comparison for an account that may not read the files

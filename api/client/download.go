@@ -15,6 +15,7 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/base/newfolder"
 	"gavel/internal/base/shortid"
 	"gavel/internal/protocol/annex"
 	"gavel/internal/protocol/assured"
@@ -22,8 +23,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// CheckTarget returns an error unless the download directory dir is empty or does not exist yet.
+// CheckTarget returns an error unless the download directory dir is empty or does not exist yet. It first deletes the
+// partial files that a killed gavel has left there.
 func CheckTarget(dir string) error {
+	newfolder.Tidy(dir)
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -109,12 +112,15 @@ func (f *Farm) DownloadUnchecked(ctx context.Context, id [32]byte, to string) er
 		bytes += e.Digest.Size
 	}
 	progress := &upload.Transfer{To: &f.Observer, Verb: upload.Downloading, Dir: to}
-	err = fillEmpty(to, func(stage string) error {
+	err = newfolder.Write(to, func(stage string) error {
 		return tree.Download(ctx, store, entries, stage, tree.Options{Progress: progress.Show, Alone: true})
 	})
 	progress.End(err == nil)
 	if err = f.explainHiddenBlob(ctx, b, err); errors.Is(err, cas.ErrNotFound) {
 		return fmt.Errorf("outputs of build %s were removed from the farm's store because of the farm's --retain or --store-size limit. Submit the build again (%w)", shortid.Of(id), err)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%w. Nothing was written. Choose another directory with -o", err)
 	}
 	if err != nil {
 		return err

@@ -20,9 +20,7 @@ var ErrTarget = errors.New("cannot export to this directory")
 // those files. The directory must be empty or not exist. A log with violations is copied too, as proof of
 // the violations. If the audit or a write fails, dir is left as it was.
 func Export(ctx context.Context, src tlog.Source, dir string, o Options) (*Report, error) {
-	if err := newfolder.Tidy(dir); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrTarget, err)
-	}
+	newfolder.Tidy(dir)
 	switch entries, err := os.ReadDir(dir); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%w: %w", ErrTarget, err)

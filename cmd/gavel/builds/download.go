@@ -19,6 +19,7 @@ import (
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/cmd/gavel/internal/placing"
+	"gavel/internal/base/newfolder"
 )
 
 func DownloadCommand() *cobra.Command {
@@ -39,7 +40,8 @@ stays. gavel submit --download builds and fetches in one step.
 
 Every file is checked against its digest. Reports go to DIR/not-compared. The
 exit status is that of gavel submit, and at least 1 if there are no files or one
-stays. A failed or unverified build needs an empty DIR, and replaces nothing.
+stays. A build whose status is not 0 needs an empty DIR, and replaces nothing.
+A sampled or warm build has status 0, because its order asked for no more.
 
 --inputs writes all that gavel rebuild needs without the farm: the action, its
 command, the input files, the image and the attestations, in an OCI layout. It
@@ -58,6 +60,7 @@ file has their commands and environment, so only you can read it.`,
 		if err := unverified.check(); err != nil {
 			return err
 		}
+		newfolder.Tidy(to)
 		others, _ := os.ReadDir(to) // CheckTarget explains an error
 		if to != "" && len(others) == 0 {
 			if err := client.CheckTarget(to); err != nil {

@@ -1,16 +1,17 @@
 // Package newfolder writes a folder whole or not at all. It fills a hidden directory on the folder's file system, and
-// then renames it. It replaces no file, and the next call clears up after a process that was killed. It does not flush
+// then renames it. The next call deletes what a killed process has left, and never uses it. The package does not flush
 // the files to the disk.
 package newfolder
 
 import (
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"gavel/internal/base/hostos"
 )
@@ -20,21 +21,53 @@ const (
 	stagePrefix = ".gavel-incoming-"
 	// lockName is the file that the writing process holds locked. It also keeps the stage out of commits.
 	lockName = ".gitignore"
-	// partName is the folder while it is filled. It is renamed to wholeName before its entries move into an existing folder.
-	partName, wholeName = "part", "whole"
+	// partName is the folder while it is filled, and oldName is the folder that it replaces.
+	partName, oldName = "part", "old"
 )
 
+// lockPatience is how long a process may take to lock the stage that it has made.
+const lockPatience = time.Minute
+
 // Write calls fill with an empty directory, and then gives its content the place `folder`. If Write fails, it leaves
-// nothing behind. If a name is taken, the error wraps fs.ErrExist.
+// nothing behind. It replaces no file: if a name is taken, the error wraps fs.ErrExist.
 //
 // An existing folder stays the same directory, because it may be a mount point or a shell's working directory. The stage
-// then lies inside it, and the entries move up one by one.
-func Write(folder string, fill func(dir string) error) (err error) {
+// then lies inside it, and the entries move up one by one. A kill between two of these renames leaves some entries.
+func Write(folder string, fill func(dir string) error) error {
 	folder = filepath.Clean(folder)
 	home := NearestExisting(folder)
-	if err := Tidy(home); err != nil {
-		return err
+	return withStage(home, fill, func(part string) error {
+		if home == folder {
+			return moveEntries(part, folder)
+		}
+		if err := os.MkdirAll(filepath.Dir(folder), 0o777); err != nil {
+			return err
+		}
+		return os.Rename(part, folder)
+	})
+}
+
+// Replace is like Write, but it deletes an existing folder once the new one is whole. If it fails, the old folder stays.
+func Replace(folder string, fill func(dir string) error) error {
+	folder = filepath.Clean(folder)
+	if NearestExisting(folder) != folder {
+		return Write(folder, fill)
 	}
+	return withStage(filepath.Dir(folder), fill, func(part string) error {
+		old := filepath.Join(filepath.Dir(part), oldName)
+		if err := os.Rename(folder, old); err != nil {
+			return err
+		}
+		if err := os.Rename(part, folder); err != nil {
+			return errors.Join(err, os.Rename(old, folder))
+		}
+		return nil
+	})
+}
+
+// withStage makes a stage in home, calls fill and then move with its directory partName, and deletes the stage.
+func withStage(home string, fill, move func(part string) error) (err error) {
+	Tidy(home)
 	stage := filepath.Join(home, stagePrefix+rand.Text()[:10])
 	if err := os.Mkdir(stage, 0o777); err != nil {
 		return err
@@ -49,23 +82,14 @@ func Write(folder string, fill func(dir string) error) (err error) {
 	if _, err := lock.WriteString("*\n"); err != nil {
 		return err
 	}
-	part, whole := filepath.Join(stage, partName), filepath.Join(stage, wholeName)
+	part := filepath.Join(stage, partName)
 	if err := os.Mkdir(part, 0o777); err != nil {
 		return err
 	}
 	if err := fill(part); err != nil {
 		return err
 	}
-	if home != folder {
-		if err := os.MkdirAll(filepath.Dir(folder), 0o777); err != nil {
-			return err
-		}
-		return os.Rename(part, folder)
-	}
-	if err := os.Rename(part, whole); err != nil {
-		return err
-	}
-	return moveEntries(whole, folder)
+	return move(part)
 }
 
 // NearestExisting returns path if something is there, and otherwise the nearest of its parents that exists. Write puts its stage there.
@@ -78,29 +102,32 @@ func NearestExisting(path string) string {
 	return path
 }
 
-// Tidy clears up the stages that killed processes have left in dir. It removes a stage that was still being filled, and
-// finishes the move of a whole one. Call it before you check that a folder is empty.
-func Tidy(dir string) error {
+// Tidy deletes the stages that killed processes have left in dir. Call it before you check that a folder is empty. A
+// stage may also come from a commit, so Tidy follows no link in it.
+func Tidy(dir string) {
 	entries, _ := os.ReadDir(dir) // the caller's own use of dir reports why it cannot be read
 	for _, e := range entries {
 		stage := filepath.Join(dir, e.Name())
-		if !e.IsDir() || !strings.HasPrefix(e.Name(), stagePrefix) || !abandoned(stage) {
-			continue
-		}
-		err := moveEntries(filepath.Join(stage, wholeName), dir)
-		if err == nil || errors.Is(err, fs.ErrNotExist) {
-			err = os.RemoveAll(stage)
-		}
-		if err != nil {
-			return fmt.Errorf("an interrupted command has left %s: %w. Remove that directory", stage, err)
+		if e.IsDir() && strings.HasPrefix(e.Name(), stagePrefix) && abandoned(stage) {
+			_ = os.RemoveAll(stage) // a stage that stays, such as another user's, counts like any other file
 		}
 	}
-	return nil
 }
 
-// abandoned reports whether the process that made a stage has ended. It is false for the stage of another user.
+// abandoned reports whether no process uses a stage.
 func abandoned(stage string) bool {
-	lock, err := os.OpenFile(filepath.Join(stage, lockName), os.O_RDWR|os.O_CREATE, 0o666)
+	entries, err := os.ReadDir(stage)
+	if err != nil {
+		return false
+	}
+	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lockName }) { // its process may be about to lock it
+		info, err := os.Lstat(stage)
+		return err == nil && time.Since(info.ModTime()) > lockPatience
+	}
+	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == lockName && e.Type().IsRegular() }) {
+		return true
+	}
+	lock, err := os.OpenFile(filepath.Join(stage, lockName), os.O_RDWR, 0)
 	if err != nil {
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 func put(t *testing.T, dir string, paths ...string) {
@@ -68,22 +69,63 @@ func TestTidyClearsUpAfterAKill(t *testing.T) {
 	const stage = stagePrefix + "X/"
 	for want, left := range map[string][]string{
 		"":      {stage + lockName, stage + partName + "/a"},
-		"a b":   {stage + lockName, "a", stage + wholeName + "/b"},
 		"other": {stage + partName + "/a", "other"},
 	} {
 		top := t.TempDir()
 		put(t, top, left...)
-		if err := Tidy(top); err != nil {
-			t.Error(err)
-		}
+		Tidy(top)
 		has(t, top, want)
 	}
 }
 
+// A commit with a stage made gavel move the files of any directory into the folder that CI publishes.
+func TestTidyFollowsNoLink(t *testing.T) {
+	top, private := t.TempDir(), t.TempDir()
+	put(t, private, "key")
+	put(t, top, stagePrefix+"X/a")
+	for name, target := range map[string]string{
+		"X/whole": private, "X/" + partName: private, "X/" + lockName: filepath.Join(private, "made"), "Y": private,
+	} {
+		if err := os.Symlink(target, filepath.Join(top, stagePrefix+name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	Tidy(top)
+	has(t, top, stagePrefix+"Y")
+	has(t, private, "key")
+}
+
 func TestTidyLeavesARunningWriteAlone(t *testing.T) {
 	top := t.TempDir()
-	if err := Write(top, func(dir string) error { put(t, dir, "a"); return Tidy(top) }); err != nil {
+	if err := Write(top, func(dir string) error { put(t, dir, "a"); Tidy(top); return nil }); err != nil {
 		t.Error(err)
 	}
 	has(t, top, "a")
+}
+
+func TestTidyGivesAProcessTimeToLockItsStage(t *testing.T) {
+	const stage = stagePrefix + "X"
+	top := t.TempDir()
+	put(t, top, stage+"/"+lockName)
+	Tidy(top)
+	has(t, top, stage+" "+stage+"/"+lockName)
+	if err := os.Chtimes(filepath.Join(top, stage), time.Time{}, time.Now().Add(-2*lockPatience)); err != nil {
+		t.Fatal(err)
+	}
+	Tidy(top)
+	has(t, top, "")
+}
+
+func TestReplaceKeepsTheOldFolderUntilTheNewOneIsWhole(t *testing.T) {
+	top := t.TempDir()
+	for _, c := range []struct {
+		file string
+		err  error
+		want string
+	}{{"a", nil, "f f/a"}, {"b", syscall.ENOSPC, "f f/a"}, {"c", nil, "f f/c"}} {
+		if err := Replace(filepath.Join(top, "f"), func(dir string) error { put(t, dir, c.file); return c.err }); !errors.Is(err, c.err) {
+			t.Errorf("%s: %v", c.file, err)
+		}
+		has(t, top, c.want)
+	}
 }

@@ -61,9 +61,6 @@ func (rel *release) checkFolder() error {
 			}
 		}
 	}
-	if err := newfolder.Tidy(rel.folder); err != nil {
-		return cli.Refused(err)
-	}
 	return client.CheckTarget(rel.folder)
 }
 
