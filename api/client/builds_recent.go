@@ -67,7 +67,8 @@ func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 	return out, nil
 }
 
-// overviewOf returns the overview of a build. If the store cannot be read, the overview lacks the build's name and command.
+// overviewOf returns the overview of a build for a display. If the store cannot be read, the overview lacks the build's
+// name and command, and how a shift's actions ended.
 func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *overview.Overview {
 	facts := &overview.Facts{Build: b}
 	if store, err := f.blobs(); err == nil {

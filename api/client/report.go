@@ -329,9 +329,12 @@ func SHA256(sum []byte) digest.Digest {
 func (f *Farm) readResult(ctx context.Context, store *client.Client, b *gavelv1.Build, withOutputs bool) (r *Report, err error) {
 	r = NewReport(b)
 	var beside sync.WaitGroup // fetches the overview in parallel with the other calls
-	beside.Go(func() { r.Overview = f.overviewOf(ctx, b) })
+	var unread error
+	beside.Go(func() { r.Overview, unread = readOverview(ctx, store, b) })
 	if withOutputs && r.Delivered {
 		err = r.readOutputs(ctx, store, b)
+		beside.Wait()
+		err = cmp.Or(err, unread)
 	}
 	beside.Wait()
 	if err != nil {
@@ -341,6 +344,17 @@ func (f *Farm) readResult(ctx context.Context, store *client.Client, b *gavelv1.
 	r.Reason = sentences(r.testFailure(), r.Reason)
 	r.SetOutcome(r.Judge())
 	return r, nil
+}
+
+// readOverview returns the overview of a build. With an error it returns an incomplete one, which may hide a failed
+// action of a shift.
+func readOverview(ctx context.Context, from cas.Opener, b *gavelv1.Build) (*overview.Overview, error) {
+	facts, err := overview.Read(ctx, storedReader{from}, b)
+	o := facts.Whole()
+	if err == nil && facts.RowCount() > 0 && o.Outcome == overview.Ended {
+		err = fmt.Errorf("reading how the actions of build %s ended: %w", shortBuild(b), cas.ErrNotFound)
+	}
+	return o, err
 }
 
 // readOutputs adds what follows from the delivered result's lists of files.
@@ -356,7 +370,10 @@ func (r *Report) readOutputs(ctx context.Context, store *client.Client, b *gavel
 	r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regularFiles(delivered.Outputs)...), regularFiles(files), streams
 	r.hasFiles = slices.ContainsFunc(slices.Concat(delivered.Outputs, files), func(o build.Output) bool { return o.Type != build.OutputDir })
 	if len(b.Annex) > 0 {
-		r.Tests, r.MissingReports = readTests(ctx, store, files), undelivered(storedAction(ctx, store, b).NotCompared(), &build.Manifest{Outputs: files})
+		if r.Tests, err = readTests(ctx, store, files); err != nil {
+			return err
+		}
+		r.MissingReports = undelivered(storedAction(ctx, store, b).NotCompared(), &build.Manifest{Outputs: files})
 		r.TestWarning = r.testWarning()
 	}
 	r.MissingOutputs = missingOutputs(ctx, store, b, delivered)

@@ -74,7 +74,6 @@ var meanings = map[Outcome]meaning{
 	OutcomeNotVaried:    {ExitUnverified, ExitDone, ConclusionUnconfirmed, "no validator could vary the environment"},
 	OutcomeFlaky:        {ExitUnverified, ExitUnverified, ConclusionUnconfirmed, "the command failed on some machines"},
 	OutcomeMismatched:   {ExitUnverified, ExitUnverified, ConclusionUnconfirmed, "the result is not verified, and an output is not what --expect says"},
-	OutcomeContradicted: {ExitUnverified, ExitUnverified, ConclusionUnconfirmed, "more machines contradict the result than confirm it"},
 	OutcomeStopped:      {ExitUnverified, ExitUnverified, ConclusionUnconfirmed, "the pool stopped the command"},
 	OutcomeNoResult:     {ExitUnverified, ExitUnverified, ConclusionUnconfirmed, "the farm delivered no result"},
 	OutcomeUnfinished:   {ExitUnverified, ExitUnverified, ConclusionUnconfirmed, "there is no result yet"},
@@ -82,6 +81,7 @@ var meanings = map[Outcome]meaning{
 	OutcomeTestFailed:   {ExitFailed, ExitFailed, ConclusionFailed, "a report has a failed test"},
 	OutcomeUnreadReport: {ExitFailed, ExitFailed, ConclusionFailed, "a report of tests cannot be read"},
 	OutcomeDependent:    {ExitFailed, ExitFailed, ConclusionFailed, "the result depends on the environment"},
+	OutcomeContradicted: {ExitFailed, ExitFailed, ConclusionFailed, "more machines contradict the result than confirm it"},
 	OutcomeWithdrawn:    {ExitFailed, ExitFailed, ConclusionFailed, "the result was withdrawn later"},
 	OutcomeUnexpected:   {ExitUnexpected, ExitUnexpected, ConclusionFailed, "an output is not what --expect says"},
 }

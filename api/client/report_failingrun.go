@@ -171,7 +171,8 @@ func (s runSource) reportsOf(ctx context.Context, runs dissent.Runs) (*runReport
 		contents[d] = f.Content
 		files = append(files, build.Output{Path: f.Path, Type: build.OutputFile, Digest: d.Sum(), Size: uint64(d.Size)})
 	}
-	return &runReports{Reports: *reports, run: run, tests: readTests(ctx, contents, files)}, nil
+	tests, err := readTests(ctx, contents, files)
+	return &runReports{Reports: *reports, run: run, tests: tests}, err
 }
 
 // failedOnly returns the tests that failed in r and not in other. It returns none if other may have failed tests whose

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +33,7 @@ const xmlStartBytes = 64 << 10
 // verdict. They can fail the build's outcome, and never pass it.
 type Tests struct {
 	junit.Counts
-	// Unread has the path and the error of each report file that could not be read or parsed.
+	// Unread has the path and the error of each report file that is too large, or cannot be parsed.
 	Unread []string `json:"unread,omitempty"`
 }
 
@@ -91,8 +90,9 @@ func (r *Report) testWarning() string {
 
 func isXML(name string) bool { return strings.EqualFold(path.Ext(name), ".xml") }
 
-// readTests counts the tests in the files that end in .xml. It returns nil if none is a JUnit report.
-func readTests(ctx context.Context, from cas.Opener, files []build.Output) *Tests {
+// readTests counts the tests in the files that end in .xml. It returns nil if none is a JUnit report. An error
+// is the store's, and says nothing about the reports.
+func readTests(ctx context.Context, from cas.Opener, files []build.Output) (*Tests, error) {
 	type report struct {
 		build.Output
 		junit.Counts
@@ -113,47 +113,50 @@ func readTests(ctx context.Context, from cas.Opener, files []build.Output) *Test
 		all = append(all, r)
 	}
 	err := cas.Parallel(ctx, junitAtOnce, all, func(ctx context.Context, r *report) error {
-		d := cas.OfSum(r.Digest, int64(r.Size))
+		size := int64(r.Size)
 		if r.err != nil {
-			if isOtherXML(ctx, from, d) { // such as a large report of coverage
-				r.err = junit.ErrOther
-			}
-			return nil
+			size = min(size, xmlStartBytes)
 		}
-		var raw []byte
-		if raw, r.err = cas.ReadAll(ctx, from, d); r.err == nil {
-			r.Counts, r.err = junit.Read(raw)
+		raw, err := readStart(ctx, from, cas.OfSum(r.Digest, int64(r.Size)), size)
+		if err != nil {
+			return fmt.Errorf("fetching the report %s: %w", diff.QuoteWhole(r.Path), err)
+		}
+		if counts, err := junit.Read(raw); r.err == nil || errors.Is(err, junit.ErrOther) { // such as a large report of coverage
+			r.Counts, r.err = counts, err
 		}
 		return nil
 	})
+	if err != nil {
+		return nil, err
+	}
 	t, found := new(Tests), false
 	for _, r := range all {
 		if errors.Is(r.err, junit.ErrOther) {
 			continue
 		}
 		found = true
-		if r.err != nil || err != nil {
-			t.Unread = append(t.Unread, diff.QuoteWhole(r.Path)+": "+diff.Quote(cmp.Or(r.err, err).Error()))
+		if r.err != nil {
+			t.Unread = append(t.Unread, diff.QuoteWhole(r.Path)+": "+diff.Quote(r.err.Error()))
 		} else {
 			t.Add(r.Counts)
 		}
 	}
 	if !found {
-		return nil
+		return nil, nil
 	}
-	return t
+	return t, nil
 }
 
-// isOtherXML reports whether the start of a file shows that it is no JUnit report.
-func isOtherXML(ctx context.Context, from cas.Opener, d cas.Digest) bool {
+// readStart returns the first n bytes of a blob.
+func readStart(ctx context.Context, from cas.Opener, d cas.Digest, n int64) ([]byte, error) {
 	in, err := from.Open(ctx, d)
 	if err != nil {
-		return false
+		return nil, err
 	}
 	defer in.Close()
-	start, _ := io.ReadAll(io.LimitReader(in, xmlStartBytes)) // a shorter start shows less
-	_, err = junit.Read(start)
-	return errors.Is(err, junit.ErrOther)
+	start := make([]byte, n)
+	_, err = io.ReadFull(in, start)
+	return start, err
 }
 
 // CheckReports returns an error if o.Reports has too many paths, or a path that is outside o.Dir or overlaps an output.

@@ -1,11 +1,16 @@
 package client
 
 import (
+	"context"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
+	"gavel/api/action"
 	"gavel/api/client/internal/junit"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
@@ -111,9 +116,74 @@ func TestOnlyAJUnitReportBeyondTheLimitIsUnread(t *testing.T) {
 	for start, unread := range map[string]bool{"<testsuite>": true, "<coverage>": false} {
 		content := []byte(start + strings.Repeat(" ", junit.MaxBytes))
 		d := cas.Of(content)
-		got := readTests(t.Context(), reportContents{d: content}, []build.Output{{Path: "a.xml", Type: build.OutputFile, Digest: d.Sum(), Size: uint64(d.Size)}})
-		if (got != nil && len(got.Unread) == 1) != unread {
-			t.Errorf("%s: %+v", start, got)
+		got, err := readTests(t.Context(), reportContents{d: content}, []build.Output{{Path: "a.xml", Type: build.OutputFile, Digest: d.Sum(), Size: uint64(d.Size)}})
+		if err != nil || (got != nil && len(got.Unread) == 1) != unread {
+			t.Errorf("%s: %+v, %v", start, got, err)
 		}
+	}
+}
+
+// lossyStore is a store that answers for one blob with an error.
+type lossyStore struct {
+	reportContents
+	lost cas.Digest
+	err  error
+}
+
+func (s lossyStore) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
+	if d == s.lost {
+		return nil, s.err
+	}
+	return s.reportContents.Open(ctx, d)
+}
+
+// A lost connection was called an unreadable report, which failed the build.
+func TestAStoreErrorIsNoUnreadReport(t *testing.T) {
+	for _, size := range []int64{10, junit.MaxBytes + 1} {
+		d := cas.OfSum([32]byte{1}, size)
+		got, err := readTests(t.Context(), lossyStore{lost: d, err: syscall.ECONNRESET}, []build.Output{{Path: "a.xml", Type: build.OutputFile, Digest: d.Sum(), Size: uint64(size)}})
+		if got != nil || !errors.Is(err, syscall.ECONNRESET) {
+			t.Errorf("%d bytes: %+v, %v", size, got, err)
+		}
+	}
+}
+
+// A shift with a failed action passed if one read failed.
+func TestAShiftWhoseRowsCannotBeReadGivesAnError(t *testing.T) {
+	row := func(command string) *action.Action {
+		return &action.Action{Argv: []string{command}, Outputs: []string{"out"}, Root: "host", TimeoutMillis: 1000, InputRoot: cas.Of(nil)}
+	}
+	shift, files, err := action.NewShift([]*action.Action{row("true"), row("false")})
+	m, ends, joinErr := action.Joined([]*build.Manifest{{Status: build.StatusExited}, {Status: build.StatusExited, ExitCode: 1}})
+	if err := errors.Join(err, joinErr); err != nil {
+		t.Fatal(err)
+	}
+	manifest, store := cas.Of(m.Bytes()), reportContents(files)
+	store[manifest], store[cas.Of(ends)] = m.Bytes(), ends
+	b := &gavelv1.Build{
+		Id: samples.ID(1), State: "settled", Verdict: "unsampled", Status: "exited", Delivered: true, Rows: 2,
+		ActionDigest: new(shift.Digest.Sum())[:], ActionBytes: uint64(shift.Digest.Size), Manifest: new(manifest.Sum())[:], ManifestBytes: uint64(manifest.Size),
+	}
+	r := NewReport(b)
+	if r.Overview, err = readOverview(t.Context(), store, b); err != nil || r.Judge() != OutcomeFailed {
+		t.Errorf("with all blobs the outcome is %s: %v", r.Judge(), err)
+	}
+	for _, lost := range []cas.Digest{shift.Digest, manifest, cas.Of(ends)} {
+		for _, cause := range []error{syscall.ECONNRESET, cas.ErrNotFound} {
+			if _, err := readOverview(t.Context(), lossyStore{store, lost, cause}, b); !errors.Is(err, cause) {
+				t.Errorf("without %s: %v, want %v", lost, err, cause)
+			}
+		}
+	}
+}
+
+// What a killed download had left made its directory count as occupied.
+func TestCheckTargetDeletesWhatAKilledDownloadLeft(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(dir, ".gavel-incoming-X", "part", "half"), 0o777); err != nil {
+		t.Fatal(err)
+	}
+	if err := CheckTarget(dir); err != nil {
+		t.Error(err)
 	}
 }

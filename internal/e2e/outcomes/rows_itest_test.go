@@ -60,7 +60,6 @@ func rows() []row {
 
 		{"fails on a validator", random, runs(2, func(a *gavelv1.Attempt) { a.ExitCode = 1 }), client.OutcomeFlaky, 3, 3, "non-deterministic", unconfirmed, "non-deterministic", "failed on some machines", true},
 		{"random and unexpected", random, expectOther, client.OutcomeMismatched, 3, 3, "non-deterministic", unconfirmed, "non-deterministic", "--expect", true},
-		{"contradicted", honest, contradicted, client.OutcomeContradicted, 3, 3, "environment-dependent", unconfirmed, "environment-dependent", "contradict", false},
 		{"stopped", honest, stopped, client.OutcomeStopped, 3, 3, "agreed", unconfirmed, "stopped", "stopped the command", false},
 		{"never uploaded", honest, func(b *gavelv1.Build) { b.Delivered = false }, client.OutcomeNoResult, 3, 3, "agreed", unconfirmed, "unverified", "no result", false},
 
@@ -70,6 +69,7 @@ func rows() []row {
 		{"failed test", honest + `; echo "<testsuite><testcase name='sum'><failure/></testcase></testsuite>" >junit.xml`, nil, client.OutcomeTestFailed, 1, 1, "agreed", failed, "FAILED", "failed test", true},
 		{"broken report", honest + `; echo "<testsuite><testcase" >junit.xml`, nil, client.OutcomeUnreadReport, 1, 1, "agreed", failed, "FAILED", "cannot be read", true},
 		{"depends on the environment", honest, varied(build.FindDepends), client.OutcomeDependent, 1, 1, "agreed", failed, "FAILED", "depends on the environment", true},
+		{"contradicted", honest, contradicted, client.OutcomeContradicted, 1, 1, "environment-dependent", failed, "FAILED", "contradict", false},
 		{"withdrawn", honest, withdrawn, client.OutcomeWithdrawn, 1, 1, "agreed", failed, "withdrawn", "withdrawn later", true},
 		{"unexpected", honest, expectOther, client.OutcomeUnexpected, 5, 5, "agreed", failed, "FAILED", "--expect", true},
 	}

@@ -56,6 +56,7 @@ type element struct {
 	// excused counts the failures inside the element that fail no further test: those of other tries, and expected ones. A
 	// suite's attributes may count them.
 	excused int
+	retries bool            // a property shows that the suite is from gotestsum, which writes a case for each try of a test
 	failing map[testID]bool // the element's own test cases whose last try so far has failed
 }
 
@@ -73,7 +74,8 @@ var (
 // Read counts the test cases in a JUnit report. For a suite that lists no test cases, it uses the numbers in the
 // suite's attributes. It also takes a suite's failures from there if none of its cases has failed.
 //
-// Cases with one name in one suite are tries of one test. That test has not failed if a later try has passed.
+// In a suite of gotestsum, cases with one name are tries of one test. That test has not failed if a later try has passed.
+// Other tools, such as Mocha, give different tests one name.
 func Read(raw []byte) (Counts, error) {
 	if len(raw) > MaxBytes {
 		return Counts{}, fmt.Errorf("it has %d bytes, but gavel reads at most %d", len(raw), MaxBytes)
@@ -125,6 +127,10 @@ func (e *element) end(parent *element) {
 	case "skipped":
 		parent.skipped = true
 		parent.expected = parent.expected || expectedFailure.MatchString(e.attribute("type")+" "+e.attribute("message"))
+	case "property":
+		parent.retries = parent.retries || e.attribute("name") == "go.version"
+	case "properties":
+		parent.retries = parent.retries || e.retries
 	case "testcase":
 		parent.addCase(e)
 	case "testsuite", "testsuites":
@@ -161,7 +167,7 @@ func (e *element) addCase(c *element) {
 		if e.failing == nil {
 			e.failing = map[testID]bool{}
 		}
-		e.failing[id] = id.name != ""
+		e.failing[id] = e.retries && id.name != ""
 	case c.skipped || slices.Contains([]string{"notrun", "disabled", "skipped"}, status): // GoogleTest and CTest
 		e.Add(Counts{Total: 1, Skipped: 1})
 	case e.failing[id]:

@@ -52,6 +52,7 @@ func TestASuiteFailsOutsideItsCases(t *testing.T) {
 // A case with status="fail" and no child counted as passed, and a test that passed on its second try as failed.
 func TestOnlyATestWhoseLastTryFailsUnexpectedlyHasFailed(t *testing.T) {
 	const bad, good = `<testcase classname="p" name="a"><failure/></testcase>`, `<testcase classname="p" name="a"/>`
+	const gotestsum = `<properties><property name="go.version" value="go1.26"/></properties>`
 	suite := func(failures string, cases ...string) string {
 		return `<testsuite failures="` + failures + `">` + strings.Join(cases, "") + "</testsuite>"
 	}
@@ -61,14 +62,17 @@ func TestOnlyATestWhoseLastTryFailsUnexpectedlyHasFailed(t *testing.T) {
 	}{
 		"CTest's status":                  {suite("0", `<testcase name="a" status="fail"/><testcase name="b" status="run"/>`), 2, 1},
 		"other words":                     {suite("0", `<testcase name="a" status="FAILED"/><testcase name="b" status="error"/><testcase name="c" result="failed"/>`), 3, 3},
-		"gotestsum's third try passes":    {`<testsuites failures="2">` + suite("2", bad, bad, good) + "</testsuites>", 1, 0},
-		"gotestsum's build error":         {`<testsuites failures="1" errors="1">` + suite("1", bad, good) + "</testsuites>", 1, 1},
-		"every try fails":                 {suite("2", bad, bad), 1, 1},
-		"the last try fails":              {suite("2", bad, good, bad), 2, 1},
-		"the later try is skipped":        {suite("1", bad, `<testcase classname="p" name="a"><skipped/></testcase>`), 2, 1},
-		"another class passes":            {suite("1", bad, `<testcase classname="q" name="a"/>`), 2, 1},
-		"another suite passes":            {"<testsuites>" + suite("1", bad) + suite("0", good) + "</testsuites>", 2, 1},
-		"cases without names":             {suite("0", "<testcase><error/></testcase><testcase/>"), 2, 1},
+		"gotestsum's third try passes":    {`<testsuites failures="2">` + suite("2", gotestsum, bad, bad, good) + "</testsuites>", 1, 0},
+		"gotestsum's build error":         {`<testsuites failures="1" errors="1">` + suite("1", gotestsum, bad, good) + "</testsuites>", 1, 1},
+		"Mocha's tests with one title":    {suite("1", bad, good), 2, 1},
+		"Jest's tests with one title":     {suite("2", `<properties><property name="a"/></properties>`, bad, bad, good), 3, 2},
+		"pytest's last rerun fails":       {suite("1", good, bad), 2, 1},
+		"every try fails":                 {suite("2", gotestsum, bad, bad), 1, 1},
+		"the last try fails":              {suite("2", gotestsum, bad, good, bad), 2, 1},
+		"the later try is skipped":        {suite("1", gotestsum, bad, `<testcase classname="p" name="a"><skipped/></testcase>`), 2, 1},
+		"another class passes":            {suite("1", gotestsum, bad, `<testcase classname="q" name="a"/>`), 2, 1},
+		"another suite passes":            {"<testsuites>" + suite("1", gotestsum, bad) + suite("0", good) + "</testsuites>", 2, 1},
+		"cases without names":             {suite("0", gotestsum, "<testcase><error/></testcase><testcase/>"), 2, 1},
 		"Surefire's second try passes":    {suite("1", `<testcase name="a"><flakyFailure><stackTrace/></flakyFailure></testcase>`), 1, 0},
 		"Surefire's second try fails":     {suite("1", `<testcase name="a"><failure/><rerunFailure/></testcase>`), 1, 1},
 		"pytest's xfail":                  {suite("0", `<testcase name="a"><skipped type="pytest.xfail"/></testcase>`), 1, 0},

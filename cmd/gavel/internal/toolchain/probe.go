@@ -102,7 +102,7 @@ func checkReport(r *client.Report, t *Target) error {
 	id := client.ShortID(r.Build)
 	rebuilt := r.Verdict == build.Agreed.String() || r.Verdict == build.Judged.String()
 	switch {
-	case !rebuilt || r.ExitStatus(false) == client.ExitUnverified:
+	case !rebuilt || r.Contradicted || r.ExitStatus(false) == client.ExitUnverified:
 		return fmt.Errorf("other machines have not confirmed the compiler %s (build %s): %s", t.Where(), id, cmp.Or(r.Reason, r.Verdict))
 	case r.Failed():
 		return fmt.Errorf("the script that asks for the compiler has failed %s (build %s). It needs /bin/sh. %s", t.Where(), id, strings.Join(r.LogEnd, "\n"))
