@@ -39,9 +39,8 @@ stays. gavel submit --download builds and fetches in one step.
 ` + jobnames.Help + `
 
 Every file is checked against its digest. Reports go to DIR/not-compared. The
-exit status is that of gavel submit, and at least 1 if there are no files or one
-stays. A build whose status is not 0 needs an empty DIR, and replaces nothing.
-A sampled or warm build has status 0, because its order asked for no more.
+status is that of gavel submit, and at least 1 without files or if one stays.
+Only a build with status 0 replaces files, also one ordered sampled or warm.
 
 --inputs writes all that gavel rebuild needs without the farm: the action, its
 command, the input files, the image and the attestations, in an OCI layout. It

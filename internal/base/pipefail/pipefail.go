@@ -4,7 +4,10 @@
 package pipefail
 
 import (
+	"errors"
+	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,25 +21,32 @@ const launcher = `for gavel_sh in "$0" "bash +B -O xpg_echo -O inherit_errexit" 
 	`$gavel_sh -o pipefail -c : 2>/dev/null && exec $gavel_sh -o pipefail "$@"; done; ` +
 	`echo "error: the job has a pipeline, but no shell here has the option pipefail. Give the job an image with bash or BusyBox" >&2; exit 1`
 
-// unknown stands for a part of a word that only the running shell knows, such as a variable's value.
-const unknown = "_"
-
 var shells = []string{"sh", "ash", "bash", "dash", "ksh", "mksh", "zsh"}
 
-// Guard returns a command in which each shell that gets a pipeline with -c runs with pipefail. That holds for the
-// command's own shell, and for the shells that its script starts. Guard returns an equal command if there is no
-// pipeline, or if the command turns pipefail on by itself.
-func Guard(command []string) []string {
-	c, ok := findCall(command)
-	if !ok {
-		return command
-	}
+// starters are programs that give their standard input to the command in their arguments.
+var starters = []string{"busybox", "command", "env", "exec", "nice", "nohup", "stdbuf", "time", "timeout"}
+
+// errTooDeep says that a script needs the launcher, but is computed, so that Guard cannot write it anew.
+var errTooDeep = errors.New("its shell is started by eval, trap, a here-document, or a nested script with a variable or in backquotes. " +
+	"Start that shell as `bash -o pipefail`")
+
+// Guard returns a command in which each shell that gets a pipeline with -c or in a here-document runs with pipefail. That
+// holds for the command's own shell, and for the shells that scripts start, at any depth. Guard returns an equal command
+// if there is no pipeline, or if the command turns pipefail on by itself. It also does so with an error, which says why
+// a pipeline cannot be guarded.
+func Guard(command []string) ([]string, error) {
 	guarded := slices.Clone(command)
-	guarded[c.scriptAt] = guardInnerShells(command[c.scriptAt])
-	if c.losesFailures() {
-		guarded = slices.Insert(guarded, c.optionsAt, "-c", launcher, c.shell)
+	for _, c := range slices.Backward(findCalls(command)) {
+		script, err := c.guardScript()
+		if err != nil {
+			return command, err
+		}
+		guarded[c.scriptAt] = script
+		if c.losesFailures() {
+			guarded = slices.Insert(guarded, c.optionsAt, "-c", launcher, c.shell)
+		}
 	}
-	return guarded
+	return guarded, nil
 }
 
 // WithoutLauncher returns a command without the words that Guard has added to it. It does not change a script, and it
@@ -53,41 +63,75 @@ func WithoutLauncher(command []string) []string {
 type call struct {
 	shell     string // with its long options, which must stand before the short ones
 	optionsAt int    // the index of the first short option
-	scriptAt  int
+	scriptAt  int    // the index of the first word behind the options
+	letters   string // of the short options
+	pipefail  bool   // the options turn it on
 	script    string
-	pipefail  bool // the options turn it on
+	replaced  string // the text that xargs replaces in the shell's arguments, or ""
 }
 
-// findCall finds the first shell with a script. Other programs may start the shell, as env, timeout and xargs do.
-func findCall(words []string) (call, bool) {
+// findCalls finds the shells that get a script with -c. Other programs may start them, as env, find and xargs do.
+func findCalls(words []string) (calls []call) {
 	if len(words) == 0 || words[0] == "echo" || words[0] == "printf" {
-		return call{}, false
+		return nil
 	}
-	for at, word := range words {
-		if !slices.Contains(shells, path.Base(word)) || strings.Contains(word, "/") && !path.IsAbs(word) {
+	for at := 0; at < len(words); at++ {
+		if !isShell(words[at]) {
 			continue
 		}
-		if c, ok := readCall(words, at); ok {
-			return c, true
+		if c := readCall(words, at); strings.Contains(c.letters, "c") && c.scriptAt < len(words) {
+			c.script = words[c.scriptAt]
+			calls = append(calls, c)
+			at = c.scriptAt
 		}
 	}
-	return call{}, false
+	return calls
 }
 
-// readCall reads the options of the shell words[shellAt]. It returns false if that shell gets no script with -c.
-func readCall(words []string, shellAt int) (call, bool) {
+// findReader finds the shell that reads its script from the command's standard input.
+func findReader(words []string) (call, bool) {
+	at := slices.IndexFunc(words, isShell)
+	if at < 0 || at > 0 && !slices.Contains(starters, path.Base(words[0])) {
+		return call{}, false
+	}
+	c := readCall(words, at)
+	return c, !strings.Contains(c.letters, "c") && (c.scriptAt == len(words) || strings.Contains(c.letters, "s"))
+}
+
+func isShell(word string) bool {
+	return slices.Contains(shells, path.Base(word)) && (path.IsAbs(word) || !strings.Contains(word, "/"))
+}
+
+// readCall reads the options of the shell words[shellAt].
+func readCall(words []string, shellAt int) call {
 	at := shellAt + 1
 	for at < len(words) && len(words[at]) > len("--") && strings.HasPrefix(words[at], "--") {
 		at++
 	}
-	c := call{shell: strings.Join(words[shellAt:at], " "), optionsAt: at}
 	letters, pipefail, count := readOptions(words[at:])
-	c.scriptAt = at + count
-	if !strings.Contains(letters, "c") || c.scriptAt >= len(words) {
-		return call{}, false
+	return call{
+		shell: strings.Join(words[shellAt:at], " "), optionsAt: at, scriptAt: at + count,
+		letters: letters, pipefail: pipefail, replaced: replacedByXargs(words[:shellAt]),
 	}
-	c.script, c.pipefail = words[c.scriptAt], pipefail
-	return c, true
+}
+
+// replaceOption matches the options -I, -i and --replace of xargs, and the value that is attached to them.
+var replaceOption = regexp.MustCompile(`^(?:-[0oprtx]*[Ii]|--replace=)(.*)$`)
+
+// replacedByXargs returns the text that an xargs among the words replaces in its command, or "". It leaves out the
+// default, {}, which the launcher does not have.
+func replacedByXargs(words []string) (replaced string) {
+	first := slices.IndexFunc(words, func(word string) bool { return path.Base(word) == "xargs" })
+	for at := first; first >= 0 && at < len(words); at++ {
+		switch m := replaceOption.FindStringSubmatch(words[at]); {
+		case m == nil:
+		case m[1] != "":
+			replaced = m[1]
+		case strings.HasSuffix(words[at], "I") && at+1 < len(words):
+			replaced = words[at+1]
+		}
+	}
+	return replaced
 }
 
 // readOptions reads the short options of a shell or of set. It returns their letters, whether they turn pipefail on,
@@ -130,7 +174,7 @@ func hasBarePipeline(script string) bool {
 			if pair, ok := node.(*syntax.BinaryCmd); ok && (pair.Op == syntax.Pipe || pair.Op == syntax.PipeAll) {
 				return true
 			}
-			if words := wordsOf(node); len(words) > 0 && words[0] == "eval" && hasBarePipeline(strings.Join(words[1:], " ")) {
+			if text := evaluated(wordsOf(node)); text != "" && hasBarePipeline(text) {
 				return true
 			}
 		}
@@ -138,59 +182,95 @@ func hasBarePipeline(script string) bool {
 	return false
 }
 
+// evaluated returns the script that eval or trap runs in the same shell, or "" for another command.
+func evaluated(words []string) string {
+	if len(words) > 0 && (words[0] == "eval" || words[0] == "trap") {
+		return strings.Join(words[1:], " ")
+	}
+	return ""
+}
+
+// guardScript returns the call's script with its inner shells guarded. It fails if xargs would damage a launcher.
+func (c call) guardScript() (string, error) {
+	script, err := guardInnerShells(c.script)
+	if err == nil && c.replaced != "" && (script != c.script || c.losesFailures()) && strings.Contains(quotedLauncher(c.shell), c.replaced) {
+		err = fmt.Errorf("xargs would also replace %q in the words that turn pipefail on. Write `xargs -I{}`", c.replaced)
+	}
+	return script, err
+}
+
+// quotedLauncher returns the words that Guard adds to a shell's call, as a script has them.
+func quotedLauncher(shell string) string { return "-c " + quote(launcher) + " " + quote(shell) }
+
+// edit replaces a range of a script.
+type edit struct {
+	from, to syntax.Pos
+	text     string
+}
+
 // guardInnerShells adds the launcher to each call such as sh -c 'a | b' in a script. A shell does not inherit pipefail.
-func guardInnerShells(script string) string {
+func guardInnerShells(script string) (string, error) {
 	file, err := parse(script)
 	if err != nil {
-		return script
+		return script, nil // only the shell can tell whether the script is wrong
 	}
-	type insertion struct {
-		offset int
-		text   string
-	}
-	var all []insertion
+	var edits []edit
+	var backquoteEnd syntax.Pos
 	for node := range syntax.Preorder(file) {
-		if c, ok := findCall(wordsOf(node)); ok && c.losesFailures() {
-			offset := node.(*syntax.CallExpr).Args[c.optionsAt].Pos().Offset()
-			all = append(all, insertion{int(offset), "-c '" + launcher + "' '" + c.shell + "' "})
+		switch node := node.(type) {
+		case *syntax.CmdSubst:
+			if node.Backquotes && node.End().Offset() > backquoteEnd.Offset() {
+				backquoteEnd = node.End()
+			}
+		case *syntax.Stmt:
+			more, err := guardStatement(node, node.Pos().Offset() < backquoteEnd.Offset())
+			if err != nil {
+				return "", err
+			}
+			edits = append(edits, more...)
 		}
 	}
-	slices.SortFunc(all, func(a, b insertion) int { return b.offset - a.offset })
-	for _, i := range all {
-		script = script[:i.offset] + i.text + script[i.offset:]
+	slices.SortFunc(edits, func(a, b edit) int { return int(b.from.Offset()) - int(a.from.Offset()) })
+	for _, e := range edits {
+		script = script[:e.from.Offset()] + e.text + script[e.to.Offset():]
 	}
-	return script
+	return script, nil
 }
 
-func parse(script string) (*syntax.File, error) {
-	return syntax.NewParser(syntax.Variant(syntax.LangBash)).Parse(strings.NewReader(script), "")
-}
-
-// wordsOf returns the words of a simple command without their quotes, or nil for another node.
-func wordsOf(node syntax.Node) (words []string) {
-	if simple, ok := node.(*syntax.CallExpr); ok {
-		for _, word := range simple.Args {
-			words = append(words, unquote(word.Parts))
-		}
+// guardStatement returns the edits for the shells that one simple command starts. Backquotes change what a backslash
+// means, so no script is written anew between them.
+func guardStatement(statement *syntax.Stmt, inBackquotes bool) (edits []edit, err error) {
+	words := wordsOf(statement.Cmd)
+	if len(words) == 0 {
+		return nil, nil
 	}
-	return words
-}
-
-var unescape = strings.NewReplacer(`\"`, `"`, `\$`, `$`, `\\`, `\`, "\\`", "`")
-
-func unquote(parts []syntax.WordPart) string {
-	var text strings.Builder
-	for _, part := range parts {
-		switch part := part.(type) {
-		case *syntax.Lit:
-			text.WriteString(unescape.Replace(part.Value))
-		case *syntax.SglQuoted:
-			text.WriteString(part.Value)
-		case *syntax.DblQuoted:
-			text.WriteString(unquote(part.Parts))
+	args := statement.Cmd.(*syntax.CallExpr).Args
+	calls := findCalls(words)
+	for _, c := range calls {
+		script, err := c.guardScript()
+		switch word := args[c.scriptAt]; {
+		case err != nil:
+			return nil, err
+		case script == c.script:
+		case inBackquotes || !isConstant(word.Parts, false):
+			return nil, errTooDeep
 		default:
-			text.WriteString(unknown)
+			edits = append(edits, edit{word.Pos(), word.End(), quote(script)})
 		}
 	}
-	return text.String()
+	fixed := evaluated(words) // a script that cannot be written anew
+	if c, ok := findReader(words); ok {
+		fixed = hereText(statement.Redirs)
+		c.script = fixed
+		calls = append(calls, c)
+	}
+	if script, err := guardInnerShells(fixed); err != nil || script != fixed {
+		return nil, errTooDeep
+	}
+	for _, c := range calls {
+		if end := args[c.optionsAt-1].End(); c.losesFailures() {
+			edits = append(edits, edit{end, end, " " + quotedLauncher(c.shell)})
+		}
+	}
+	return edits, nil
 }

@@ -31,7 +31,8 @@ func (c *Checkout) readJobs() {
 
 func commitJobOf(j *jobfile.Job, project string) *commitJob {
 	out := &commitJob{name: j.Name, dir: strings.TrimPrefix(path.Join(project, j.Dir)+"/", "./"), inputs: j.Inputs}
-	out.commands = [][]string{j.GuardedCommand(), j.Command}
+	guarded, _ := j.GuardedCommand() // an older gavel has run such a job as typed
+	out.commands = [][]string{guarded, j.Command}
 	out.definedInDir = path.Clean(j.Dir) == "."
 	out.noGit = j.NoGit
 	out.limited = j.Inputs != nil || j.NoGit

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -126,9 +127,13 @@ func TestAFileOfTheCommitDoesNotPassAsADownload(t *testing.T) {
 func TestAJobWithAPipelinePassesWithAndWithoutItsGuard(t *testing.T) {
 	checkout, _ := checkoutWithJobs(replaceOnce(t, selectingJob, `"make"`, `"sh", "-c", "make | tee log"`), files{"src/a.c": "a"})
 	typed := []string{"sh", "-c", "make | tee log", "app"}
-	otherShell := pipefail.Guard(typed)
+	guarded, err := pipefail.Guard(typed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	otherShell := slices.Clone(guarded)
 	otherShell[3] = "./evil"
-	for i, argv := range [][]string{typed, pipefail.Guard(typed), otherShell} {
+	for i, argv := range [][]string{typed, guarded, otherShell} {
 		r := &lineage.Recipe{Argv: argv, Outputs: []string{"app"}, Env: []attest.EnvVar{{Name: "CC", Value: "gcc"}}}
 		if got := checkout.Outdated(r, []lineage.File{{Path: "src/a.c"}}); got != (i == 2) {
 			t.Errorf("with the command %q the step is outdated: %v", argv, got)

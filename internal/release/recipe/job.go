@@ -97,7 +97,9 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	}
 	command := j.Command
 	if c.Version >= jobfile.PipefailRecipe {
-		command = j.GuardedCommand()
+		if command, err = j.GuardedCommand(); err != nil {
+			return err
+		}
 	}
 	if j.Order, err = options.Order(j.files.dir, command); err != nil {
 		return err

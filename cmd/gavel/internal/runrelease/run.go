@@ -304,7 +304,11 @@ func (s *settings) task(j *jobfile.Job) (*task, error) {
 	if limits := limitsOf(j); limits != nil {
 		options["env"] = append(options["env"], lineage.LimitsVariable+"="+strings.Join(limits, ","))
 	}
-	order, err := options.Order(s.dir(j), j.GuardedCommand())
+	command, err := j.GuardedCommand()
+	if err != nil {
+		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, err))
+	}
+	order, err := options.Order(s.dir(j), command)
 	if refused, ok := errors.AsType[*refusal.OptionError](err); ok && s.overridden(refused.Option) {
 		return nil, err // a flag is wrong, and not the file
 	} else if ok {

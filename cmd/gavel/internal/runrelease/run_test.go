@@ -298,3 +298,10 @@ func TestALinkIsLostUnlessItsTargetIsReleased(t *testing.T) {
 		t.Errorf("the lost links are %q, want %q", lost, want)
 	}
 }
+
+func TestAPipelineThatCannotBeGuardedIsRefused(t *testing.T) {
+	_, _, err := planned(t, "[jobs.a]\ncommand = \"xargs -I@ sh -c 'f @ | g'\"\n", nil)
+	if cli.StatusOf(err) != client.ExitUsage || !strings.Contains(err.Error(), "xargs -I{}") {
+		t.Errorf("the error is %v", err)
+	}
+}
