@@ -56,6 +56,7 @@
 //	          report_jvm.go               advice for a JVM that ran out of memory
 //	          report_oneprocessor.go      advice for a slow command that had one processor
 //	          report_junit.go             test reports (--report), their counts, and builds that run only once
+//	          report_read.go              reads from the store what decides a build's outcome
 //	          report_expecteddigests.go   outputs are compared with published digests (--expect)
 //	          report_guessable.go         results that a validator could guess without building
 //	          report_variation.go         whether a result depends on the environment (--vary)

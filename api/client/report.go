@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -18,7 +17,6 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/client"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assured"
 	"gavel/internal/protocol/dissent"
@@ -322,64 +320,6 @@ func Seats(b *gavelv1.Build, round build.Round) []Seat {
 
 func SHA256(sum []byte) digest.Digest {
 	return digest.NewDigestFromBytes(digest.SHA256, sum)
-}
-
-// readResult creates the report of a build, as far as its outcome needs it. It writes nothing. If withOutputs is true,
-// it fetches the output list and the test reports.
-func (f *Farm) readResult(ctx context.Context, store *client.Client, b *gavelv1.Build, withOutputs bool) (r *Report, err error) {
-	r = NewReport(b)
-	var beside sync.WaitGroup // fetches the overview in parallel with the other calls
-	var unread error
-	beside.Go(func() { r.Overview, unread = readOverview(ctx, store, b) })
-	if withOutputs && r.Delivered {
-		err = r.readOutputs(ctx, store, b)
-		beside.Wait()
-		err = cmp.Or(err, unread)
-	}
-	beside.Wait()
-	if err != nil {
-		return nil, f.explainHiddenBlob(ctx, b, err)
-	}
-	r.Tell(b)
-	r.Reason = sentences(r.testFailure(), r.Reason)
-	r.SetOutcome(r.Judge())
-	return r, nil
-}
-
-// readOverview returns the overview of a build. With an error it returns an incomplete one, which may hide a failed
-// action of a shift.
-func readOverview(ctx context.Context, from cas.Opener, b *gavelv1.Build) (*overview.Overview, error) {
-	facts, err := overview.Read(ctx, storedReader{from}, b)
-	o := facts.Whole()
-	if err == nil && facts.RowCount() > 0 && o.Outcome == overview.Ended {
-		err = fmt.Errorf("reading how the actions of build %s ended: %w", shortBuild(b), cas.ErrNotFound)
-	}
-	return o, err
-}
-
-// readOutputs adds what follows from the delivered result's lists of files.
-func (r *Report) readOutputs(ctx context.Context, store *client.Client, b *gavelv1.Build) error {
-	delivered, err := readManifest(ctx, store, b.Manifest, b.ManifestBytes)
-	if err != nil {
-		return err
-	}
-	streams, files, err := readAnnex(ctx, store, b)
-	if err != nil {
-		return err
-	}
-	r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regularFiles(delivered.Outputs)...), regularFiles(files), streams
-	r.hasFiles = slices.ContainsFunc(slices.Concat(delivered.Outputs, files), func(o build.Output) bool { return o.Type != build.OutputDir })
-	if len(b.Annex) > 0 {
-		if r.Tests, err = readTests(ctx, store, files); err != nil {
-			return err
-		}
-		r.MissingReports = undelivered(storedAction(ctx, store, b).NotCompared(), &build.Manifest{Outputs: files})
-		r.TestWarning = r.testWarning()
-	}
-	r.MissingOutputs = missingOutputs(ctx, store, b, delivered)
-	r.Command = commandNotFound(ctx, store, b)
-	r.DeadLinks = DeadLinks(delivered)
-	return r.noteGuessable(ctx, store, delivered)
 }
 
 // Gather creates the report of a settled build. It fetches the output list, saves the attestations, and explains

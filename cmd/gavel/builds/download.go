@@ -40,7 +40,7 @@ stays. gavel submit --download builds and fetches in one step.
 
 Every file is checked against its digest. Reports go to DIR/not-compared. The
 status is that of gavel submit, and at least 1 without files or if one stays.
-Only a build with status 0 replaces files, also one ordered sampled or warm.
+Only a build with status 0 replaces files. A sampled or warm one has status 0.
 
 --inputs writes all that gavel rebuild needs without the farm: the action, its
 command, the input files, the image and the attestations, in an OCI layout. It

@@ -268,7 +268,8 @@ func guardStatement(statement *syntax.Stmt, inBackquotes bool) (edits []edit, er
 		return nil, errTooDeep
 	}
 	for _, c := range calls {
-		if end := args[c.optionsAt-1].End(); c.losesFailures() {
+		if c.losesFailures() {
+			end := args[c.optionsAt-1].End()
 			edits = append(edits, edit{end, end, " " + quotedLauncher(c.shell)})
 		}
 	}

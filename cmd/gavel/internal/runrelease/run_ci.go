@@ -40,7 +40,8 @@ func (r *run) prove(ctx context.Context, t *task) error {
 	}
 	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.report.Build))
 	err = t.farm.RefreshAttestations(ctx, [32]byte(id)) // the copy must not lack the earlier steps
-	if err == nil { // a cached build has been saved before
+	if err == nil {
+		// A cached build has been saved before.
 		err = newfolder.Replace(to, func(dir string) error { return os.CopyFS(dir, os.DirFS(t.farm.Dir.Attestations(t.report.Build))) })
 	}
 	if err != nil {
