@@ -56,13 +56,21 @@ const exitedWithZeroBut = "the command exited with status 0, but "
 
 // testFailure returns the reason why the reports fail a command that has succeeded, or "".
 func (r *Report) testFailure() string {
-	switch {
-	case r.Failed():
+	if r.Failed() {
 		return ""
-	case r.hasFailedTest():
-		return exitedWithZeroBut + "its report has " + words.Count(r.Tests.Failed, "failed test") + hiddenStatus
-	case r.hasUnreadReport():
-		return exitedWithZeroBut + "gavel cannot read " + words.Count(len(r.Tests.Unread), "report") + ", so a test may have failed: " + r.Tests.Unread[0] +
+	}
+	return r.Tests.failure()
+}
+
+// failure returns the reason why these reports fail a command with status 0, or "".
+func (t *Tests) failure() string {
+	switch {
+	case t == nil:
+		return ""
+	case t.Failed > 0:
+		return exitedWithZeroBut + "its report has " + words.Count(t.Failed, "failed test") + hiddenStatus
+	case len(t.Unread) > 0:
+		return exitedWithZeroBut + "gavel cannot read " + words.Count(len(t.Unread), "report") + ", so a test may have failed: " + t.Unread[0] +
 			". If that file is no JUnit report, leave it out of the reports, or give it another ending than .xml"
 	}
 	return ""

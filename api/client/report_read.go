@@ -3,13 +3,19 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/client"
+	"gavel/internal/base/shortid"
 	"gavel/internal/protocol/overview"
 	"gavel/raftfsm/build"
 )
@@ -34,6 +40,36 @@ func (f *Farm) readResult(ctx context.Context, store *client.Client, b *gavelv1.
 	r.Reason = sentences(r.testFailure(), r.Reason)
 	r.SetOutcome(r.Judge())
 	return r, nil
+}
+
+// TestFailure returns the reason why its JUnit reports fail a build whose command has succeeded. It returns "" if they
+// do not, or if the farm no longer keeps the build or its reports, or shows them only to another account.
+func (f *Farm) TestFailure(ctx context.Context, id [32]byte) (string, error) {
+	tests, err := f.testsOf(ctx, id)
+	if errors.Is(err, cas.ErrNotFound) || status.Code(err) == codes.NotFound || status.Code(err) == codes.PermissionDenied {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("reading the test reports of build %s: %w", shortid.Of(id), refusal.Plain(err))
+	}
+	return tests.failure(), nil
+}
+
+// testsOf counts the tests of a build. It returns nil if the build has no JUnit report.
+func (f *Farm) testsOf(ctx context.Context, id [32]byte) (*Tests, error) {
+	b, err := f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
+	if err != nil || len(b.Annex) == 0 {
+		return nil, err
+	}
+	store, err := f.blobs()
+	if err != nil {
+		return nil, err
+	}
+	_, files, err := readAnnex(ctx, store, b)
+	if err != nil {
+		return nil, err
+	}
+	return readTests(ctx, store, files)
 }
 
 // readOverview returns the overview of a build. With an error it returns an incomplete one, which may hide a failed

@@ -54,6 +54,8 @@ var checkRows = []checkRow{
 	{name: "a farm that came with the file", shipped: true, allowed: true, verdict: bar.Unconfirmed, first: headline.Unnamed.Refusal()},
 	{name: "a changed file", changed: true, verdict: bar.Failed, first: "NOT verified", gate: bar.Verified},
 	{name: "a failed command", script: "exit 1", verdict: bar.Failed, first: "NOT verified", gate: bar.Verified},
+	{name: "a failed test", submit: []string{"--report", "junit.xml"}, script: `echo "<testsuite><testcase name='sum'><failure/></testcase></testsuite>" >junit.xml`,
+		verdict: bar.Failed, first: "NOT verified", gate: bar.Verified},
 }
 
 // gavel verify, prove and confirm passed one machine's file, and a stranger's trial farm as three machines.

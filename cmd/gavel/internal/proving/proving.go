@@ -15,6 +15,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/shortid"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
@@ -32,7 +33,8 @@ type Gathered struct {
 }
 
 // Gather fetches the proof of the request's file and checks it. Only the request says which farm is trusted. If
-// provenances is true, the proof includes the workers' own provenance statements.
+// provenances is true, the proof includes the workers' own provenance statements. The check also fails by the JUnit reports
+// of the build that made the file, which no proof holds.
 func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances bool) (*Gathered, error) {
 	asked, err := r.Demands() // so a mistake in a flag shows before the walk
 	if err != nil {
@@ -71,6 +73,15 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	report, err := r.Check(ctx)
 	if err != nil {
 		return nil, Usage(err)
+	}
+	if report.Genuine() && last.Row == lineage.Alone { // Bazel judges the actions of a shift by their statuses
+		failure, err := farm.TestFailure(ctx, last.Build)
+		if err != nil {
+			return nil, err
+		}
+		if failure != "" {
+			report.Fail("build %s: %s", shortid.Of(last.Build), failure)
+		}
 	}
 	if refused != nil && report.Genuine() { // otherwise the report says why
 		farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(refused))
