@@ -104,7 +104,17 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 			return nil, err
 		}
 	}
-	return f, errors.Join(farmdir.WriteJSON(dir.Settings(), f.settings), founding.WriteConfigs(dir, f.settings), f.makeDirsPrivate())
+	return f, errors.Join(farmdir.WriteJSON(dir.Settings(), f.settings), founding.WriteConfigs(dir, f.settings), f.makeDirsPrivate(), f.hideFromGit())
+}
+
+// hideFromGit makes git ignore the farm's directory, which by default lies in a project. The directory holds keys, and the
+// workers' caches hold clones that git refuses to read. A .gitignore that is there stays.
+func (f *upFarm) hideFromGit() error {
+	name := filepath.Join(string(f.dir), ".gitignore")
+	if _, err := os.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return farmdir.WriteFile(name, []byte("*\n"), 0o644)
 }
 
 // makeDirsPrivate denies other users of the machine access to the keys, the blobs, the nodes' directories and the
