@@ -72,7 +72,7 @@ func (r *Report) CheckFiles() error {
 	if r.hasFiles {
 		return nil
 	}
-	return fmt.Errorf("build %s has no files: nothing was written. Submit it with --output PATH for each file that you need", ShortID(r.Build))
+	return fmt.Errorf("build %s has no files: nothing was written. Name each file that you need with --output PATH, or in the job's outputs", ShortID(r.Build))
 }
 
 // DownloadUnchecked is like Download, but it also writes the files of a failed, unconfirmed or withdrawn result, so

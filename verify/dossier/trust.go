@@ -60,7 +60,8 @@ func (t *Trust) AcceptsTrial(cluster ID) bool { return t.AllowTrial || t.Owns(cl
 
 // ErrTrial is the reason why a check fails for a trial farm that the user does not accept.
 var ErrTrial = errors.New("a trial farm counts as one machine, because one computer made all its runs. " +
-	"Build the file yourself with gavel rebuild. If you trust that computer, set " + AllowTrialVariable + "=1")
+	"Build the file yourself with gavel rebuild. If the farm is yours, set " + FarmVariable + " to its directory. " +
+	"If you trust that computer, set " + AllowTrialVariable + "=1")
 
 // NotNamed returns the reason why a strict check fails if [Trust.Names] is false. It matches [ErrFarmNotNamed].
 func (t *Trust) NotNamed() error {

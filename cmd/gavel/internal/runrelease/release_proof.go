@@ -243,7 +243,11 @@ func (r *run) showRelease() {
 		return
 	}
 	r.term.Print("Released %s, commit %.12s: %s, %s and %s in %s", x.Tag, x.Commit, words.Count(len(x.Files), "file"), verifying.ProofName, verifying.SumsName, x.Folder)
-	if !r.release.lacks(recovery) {
+	switch {
+	case r.release.lacks(recovery):
+	case r.release.report.Farm.Simulated:
+		r.term.Print("You can check it: %s. For others a trial farm is one machine, so they need gavel rebuild", x.verifyCommand())
+	default:
 		r.term.Print("Anybody who has that folder and a clone can check it: %s", x.verifyCommand())
 	}
 }
