@@ -143,7 +143,7 @@ func (s *scene) proofIsChecked(t *testing.T) {
 	b.press(`a[href^="/check#build="]`, "")
 	// A build without earlier steps has no graph, and the page cannot tell that from a missing one.
 	b.checked("unconfirmed", "Genuine, but "+headline.LastStepOnly, "build "+s.agreed, "of the log, under a checkpoint", "the summary agrees with the transcript",
-		"signed a provenance for it", "claimed by the signers:", "that the genesis belongs to the farm you mean")
+		"signed a provenance for it", "claimed by the signers:", "To be sure of the farm, enter its id")
 	size := eval[int](b, `performance.getEntriesByType("navigation")[0].encodedBodySize`)
 	t.Logf("the page was sent in %d bytes", size)
 	if size == 0 || size >= maxCheckerBytes {
