@@ -206,7 +206,10 @@ func (f *Farm) SubmitFiles(script string, files map[string]string, flags ...stri
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), FarmPatience)
 	f.T.Cleanup(cancel)
-	args := append([]string{"submit", "--farm", f.Dir, "--json", "--output", "out"}, flags...)
+	args := append([]string{"submit", "--json", "--output", "out"}, flags...)
+	if !slices.Contains(flags, "--farm") {
+		args = append(args, "--farm", f.Dir)
+	}
 	s := &Submission{T: f.T, Cmd: Play(ctx, append(args, project, "--", "sh", "build.sh")...), Stderr: &SyncBuffer{}, Taken: make(chan string, 1)}
 	s.Cmd.Stdout = &s.Stdout
 	s.Stderr.OnLine = func(line string) {
