@@ -23,6 +23,7 @@ func TestSourceAroundTheFarm(t *testing.T) {
 	if _, err := keys.Create(filepath.Join(project, "testdata.key"), keys.Ed25519); err != nil { // as a test's may be
 		t.Fatal(err)
 	}
+	files.Write(t, f.Dir, map[string]string{".gitignore": ""}) // so that git sees the farm, and a commit can have its files
 	files.GitIn(t, project, "init", "-q")
 	commit := func(names ...string) string {
 		files.GitIn(t, project, append([]string{"add"}, names...)...)
