@@ -70,7 +70,8 @@ files from earlier ids on a farm that gives early answers.
 writes the date. The gate lists it each time, and still checks its inputs. It
 never excuses a refuted result. A flaky test is reported. It passes if a verdict
 confirms the status that Bazel was told, if the builder and each validator got
-that status once, or if more machines got it than are assumed to collude.
+that status once, or if more machines got it than are assumed to collude. A pass
+also needs as many machines as any other result.
 
 With --invocation and without --graph, checks only the answers that Bazel got,
 the steps below them, and Bazel's own uploads. It fails for a generated input

@@ -71,9 +71,9 @@ func (j job) write(target, text string) (out *repb.Digest, forged bool) {
 }
 
 // gate runs gavel confirm, and wants this exit status.
-func gate(t *testing.T, f *farmtest.Farm, want int, invocation string) (found client.Confirmed) {
+func gate(t *testing.T, f *farmtest.Farm, want int, invocation string, flags ...string) (found client.Confirmed) {
 	t.Helper()
-	code, text, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--json", "--invocation", invocation)
+	code, text, stderr := farmtest.Call(t.Context(), append([]string{"confirm", "--farm", f.Dir, "--json", "--invocation", invocation}, flags...)...)
 	if err := json.Unmarshal([]byte(text), &found); err != nil || code != want {
 		t.Fatalf("the gate of %s ends with %d, want %d: %s%s", invocation, code, want, text, stderr)
 	}
@@ -114,11 +114,18 @@ func TestTheGateOfAnInvocationStaysGreen(t *testing.T) {
 		j.write("//:app", outputText(0, i))
 	}
 	f.Kill("coordinator-1") // it has not confirmed its last answers
-	found := gate(t, f, client.ExitDone, "ABC")
+	// By chance one machine never sees a pass that the two others get. The default bar refuses that pass, and nothing else.
+	byDefault := confirm(t, f, "--invocation", "abc")
+	if len(byDefault.Fallen)+len(byDefault.NotReproducible) > 0 || byDefault.Unfollowed != "" || slices.ContainsFunc(byDefault.NotRebuilt, func(x client.Unconfirmed) bool {
+		return x.Target != "//:coin_test" || x.Cause != client.CauseTooFew || !strings.Contains(x.Why, "it has 2 machines")
+	}) {
+		t.Errorf("without a flag the gate says %+v", byDefault)
+	}
+	found := gate(t, f, client.ExitDone, "ABC", "--validators", "1")
 	if len(found.Flaky) != 1 || found.Flaky[0].Target != "//:coin_test" || found.Answers != 1+16+steady {
 		t.Errorf("the gate says %+v", found)
 	}
-	if text := f.Cli(client.ExitDone, "confirm", "--invocation", "abc"); !strings.HasPrefix(text, "all results held") || !strings.Contains(text, "\nflaky: //:coin_test ") {
+	if text := f.Cli(client.ExitDone, "confirm", "--invocation", "abc", "--validators", "1"); !strings.HasPrefix(text, "all results held") || !strings.Contains(text, "\nflaky: //:coin_test ") {
 		t.Errorf("the gate prints %s", text)
 	}
 	for _, id := range []string{"proxied", "one", "two", "hit"} {
@@ -131,7 +138,7 @@ func TestTheGateOfAnInvocationStaysGreen(t *testing.T) {
 	}
 	f.Cli(client.ExitDone, "confirm", "--invocation", "hit", "--invocation", "idle") // Bazel had all results already
 	f.Cli(client.ExitUsage, "confirm", "--invocation", "idle")
-	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--invocation", "abc", "--invocation", "mistyped"); code != client.ExitUsage || !strings.Contains(stderr, `no record of the invocation "mistyped"`) {
+	if code, _, stderr := farmtest.Call(t.Context(), "confirm", "--farm", f.Dir, "--validators", "1", "--invocation", "abc", "--invocation", "mistyped"); code != client.ExitUsage || !strings.Contains(stderr, `no record of the invocation "mistyped"`) {
 		t.Errorf("for an unknown invocation the gate ends with %d: %s", code, stderr)
 	}
 }
