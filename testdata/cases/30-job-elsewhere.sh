@@ -20,7 +20,8 @@ mkdir -p home job/src; rm "$name"*; cd job; echo made >src/in
 b=$(awk 'NR==1{print $2}' report)
 [ "$("$G" logs "$b")" = said ] || say 1 "wrong: the log cannot be read"
 "$G" download "$b" -o got 2>/dev/null; [ "$(cat got/out)" = made ] || say 1 "wrong: the result is not there"
-"$G" verify "$(awk '/with the summary/{print $NF}' report)" got/out >/dev/null || say 1 "wrong: the attestations are not there"
+# The farm is a trial farm, and the job does not have its directory.
+GAVEL_ALLOW_TRIAL=1 "$G" verify "$(awk '/with the summary/{print $NF}' report)" got/out >/dev/null || say 1 "wrong: the attestations are not there"
 "$G" audit export -o copy >/dev/null 2>&1 || say 1 "wrong: the log cannot be audited"
 "$G" login "$GAVEL_FARM" 2>/dev/null || say 1 "wrong: the login failed"
 (unset GAVEL_FARM GAVEL_KEY; "$G" status "$b" >/dev/null) || say 1 "wrong: the login is not remembered"
