@@ -51,7 +51,7 @@ type Order struct {
 	Whole  bool         // upload all of Dir unchanged; set when gavel itself created Dir from published files
 	Action reapi.Action // command, outputs, environment, image and limits
 
-	// Git limits the upload to the files that git tracks or does not ignore, plus a small .git directory. Every clone of a commit
+	// Git limits the upload to the files that git tracks or does not ignore. Every clone of a commit
 	// then gives the same inputs, and SOURCE_DATE_EPOCH is the commit time. If Dir is not a git checkout, no file is ignored.
 	Git bool
 
@@ -121,7 +121,8 @@ type Placed struct {
 	Receipt *gavelv1.Receipt // the farm's signed receipt; nil if the order's Journal has named the build
 	Reused  bool             // the farm answered with an earlier build of this account, at no cost
 
-	digest [32]byte // of the order, for its Journal
+	digest     [32]byte // of the order, for its Journal
+	stayedHome []string // see upload.Inputs.StayedHome
 }
 
 // NewOrder returns an order to run command on the files in dir. outputs are the paths, relative to dir, that make up
@@ -283,7 +284,7 @@ func (f *Farm) submitDraft(ctx context.Context, d *draft) (_ *Placed, earlier *g
 	if err != nil {
 		return nil, nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))
 	}
-	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt, digest: d.digest()}
+	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt, digest: d.digest(), stayedHome: d.stayedHome}
 	f.keepWithheld(o, placed.ID)
 	if d.terms.Cached {
 		earlier, _ = f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // on an error, Reused is false

@@ -47,7 +47,8 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 	if in.Scope, err = o.scope(); err != nil {
 		return 0, err
 	}
-	totals, err := in.Upload(ctx, store, d.pool.Lane != build.LaneHouse.String())
+	totals, err := in.Upload(ctx, store)
+	d.stayedHome = in.StayedHome
 	if err != nil || brought == nil {
 		return totals.Bytes, err
 	}

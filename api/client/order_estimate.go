@@ -38,6 +38,7 @@ type draft struct {
 	rules      *build.Pool
 	terms      *build.Terms
 	imageBytes uint64
+	stayedHome []string // see upload.Inputs.StayedHome
 
 	earlier  []*gavelv1.Build // earlier builds of the same command, newest first
 	estimate sizing.Estimate

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"gavel/api"
+	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
@@ -72,6 +73,9 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			t.order.Cached = false
 		default:
 			if !r.Reused || !t.order.Cached || !t.order.NoCommit || r.testFailure() == "" {
+				if len(placed.stayedHome) > 0 && (r.Failed() || r.testFailure() != "") {
+					f.Tell("%s", upload.Missed(placed.stayedHome))
+				}
 				return r, nil
 			}
 			t.order.Cached = false // as Place does after a cached exit status other than 0; only the reports show this failure

@@ -42,10 +42,8 @@ func TestSourceAroundTheFarm(t *testing.T) {
 		t.Fatal(err)
 	}
 	code, said := submit(id)
-	for _, says := range []string{"not uploaded: farm (a farm's directory); mine (gavel's private keys", "can read these files, which look secret: testdata.key. They are in the commit"} {
-		if code != client.ExitDone || !strings.Contains(said, says) {
-			t.Errorf("exit status %d, want one that says %q: %s", code, says, said)
-		}
+	if says := "not uploaded: farm (a farm's directory); mine (gavel's private keys"; code != client.ExitDone || !strings.Contains(said, says) || strings.Contains(said, "testdata.key") {
+		t.Errorf("exit status %d, want one that says %q and sends the committed key: %s", code, says, said)
 	}
 
 	files.Write(t, project, map[string]string{"new": ""})

@@ -108,7 +108,7 @@ func openDebootstrap(ctx context.Context, r *reader, rest string) error {
 	if err := removeMachineSpecific(dir); err != nil {
 		return fmt.Errorf("cleaning the fresh root file system: %w", err)
 	}
-	return errors.Join(openDir(ctx, r, dir), rootfs.Remove(dir))
+	return errors.Join(packDir(ctx, r, dir, nil), rootfs.Remove(dir))
 }
 
 // make creates the root file system in dir. debootstrap cannot install every package, because it does not resolve

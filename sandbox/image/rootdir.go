@@ -26,6 +26,19 @@ var epoch = time.Unix(0, 0).UTC()
 
 // openDir makes an image from the directory of a root file system.
 func openDir(ctx context.Context, r *reader, dir string) error {
+	if info, err := os.Stat(dir); r.selectFiles == nil || err != nil || !info.IsDir() {
+		return packDir(ctx, r, dir, nil) // it reports what is wrong with dir
+	}
+	instead, done, err := r.selectFiles(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer done()
+	return packDir(ctx, r, dir, instead)
+}
+
+// packDir makes an image from a directory. instead is as in Options.Select.
+func packDir(ctx context.Context, r *reader, dir string, instead map[string]string) error {
 	fd, err := unix.Open(dir, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return &os.PathError{Op: "opening", Path: dir, Err: err}
@@ -34,7 +47,7 @@ func openDir(ctx context.Context, r *reader, dir string) error {
 	r.progress("packing " + dir)
 	left, open := 0, false
 	layer, err := r.writeTemp(func(w io.Writer) error {
-		p := &packer{ctx: ctx, out: tar.NewWriter(w), links: map[fileID]string{}, bytesLeft: r.left}
+		p := &packer{ctx: ctx, out: tar.NewWriter(w), links: map[fileID]string{}, bytesLeft: r.left, instead: instead}
 		if err := p.pack(fd); err != nil {
 			return err
 		}
@@ -71,6 +84,7 @@ type packer struct {
 	out       *tar.Writer
 	device    uint64 // of the root; file systems that are mounted below it are left out
 	links     map[fileID]string
+	instead   map[string]string // as in Options.Select
 	bytesLeft int64
 	leftOut   int
 	open      bool // other users may reach and read a file; a build runs as such a user
@@ -146,9 +160,20 @@ func namesIn(fd int) ([]string, error) {
 }
 
 func (p *packer) entry(dir int, base, name string) error {
+	other, replaced := p.instead[name]
+	if replaced && other == "" {
+		return nil
+	}
+	if replaced {
+		dir, base = unix.AT_FDCWD, other
+	}
 	var st unix.Stat_t
 	if err := unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
 		return fmt.Errorf("reading the metadata of %q: %w", name, err)
+	}
+	if replaced {
+		defer func(device uint64) { p.device = device }(p.device)
+		p.device = uint64(st.Dev)
 	}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFLNK:

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/needs"
 	"gavel/sandbox"
 	"gavel/sandbox/rootfs"
@@ -276,5 +277,29 @@ func TestADirectoryThatOthersCannotReadGetsAWarning(t *testing.T) {
 		if warned != c.warned {
 			t.Errorf("directory %o, file %o: warned is %v", c.dir, c.file, warned)
 		}
+	}
+}
+
+// The image of a directory with a selection equals the image of a directory that has only the selected files.
+func TestSelectLeavesOutAndReplaces(t *testing.T) {
+	dir, want, other := t.TempDir(), t.TempDir(), t.TempDir()
+	files.Write(t, dir, map[string]string{"app/main": "1", "app/.env": "secret", "app/.git/stash": "secret", "farm/key": "secret"})
+	files.Write(t, other, map[string]string{"git/HEAD": "small"})
+	files.Write(t, want, map[string]string{"app/main": "1", "app/.git/HEAD": "small"})
+	done := false
+	selected, err := Open(t.Context(), "dir:"+dir, Options{Select: func(context.Context, string) (map[string]string, func(), error) {
+		return map[string]string{"app/.env": "", "farm": "", "app/.git": other + "/git"}, func() { done = true }, nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer selected.Close()
+	plain, err := Open(t.Context(), "dir:"+want, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer plain.Close()
+	if selected.Image.Root() != plain.Image.Root() || !done {
+		t.Errorf("the image is %s, want %s; done was called: %v", selected.Image.Root(), plain.Image.Root(), done)
 	}
 }

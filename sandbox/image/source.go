@@ -35,6 +35,9 @@ type Options struct {
 	Progress func(string)
 	// Arch is the processor that the image must be for, as Go names it. If it is empty, this machine's is used.
 	Arch string
+	// Select, if set, is called before a directory that the source names is packed. Its map has the paths to leave out, with
+	// "", and the paths to replace, with a local directory. done is called after the packing.
+	Select func(ctx context.Context, dir string) (instead map[string]string, done func(), err error)
 }
 
 // Source is an image that was opened, with its files.
@@ -84,7 +87,7 @@ func openWith(ctx context.Context, source string, opts Options, open func(contex
 		return nil, fmt.Errorf("creating a directory for the image's temporary files: %w", err)
 	}
 	s := &Source{temp: temp}
-	r := &reader{source: s, progress: opts.Progress, left: sandbox.MaxImageBytes, wanted: opts.Arch}
+	r := &reader{source: s, progress: opts.Progress, left: sandbox.MaxImageBytes, wanted: opts.Arch, selectFiles: opts.Select}
 	if r.progress == nil {
 		r.progress = func(string) {}
 	}
@@ -119,6 +122,8 @@ type reader struct {
 	noted      [][]byte          // manifests and indexes that were read
 	notedBytes int
 	wanted     string // Options.Arch
+
+	selectFiles func(ctx context.Context, dir string) (map[string]string, func(), error) // Options.Select
 }
 
 func (r *reader) arch() string { return cmp.Or(r.wanted, runtime.GOARCH) }

@@ -12,6 +12,7 @@ import (
 
 	"gavel/api/refusal"
 	"gavel/cas/tree/secret"
+	"gavel/internal/base/format"
 	"gavel/internal/base/hostos"
 	"gavel/verify/diff"
 )
@@ -31,11 +32,10 @@ func IsFarm(dir string) bool {
 	if readObject(d.Settings(), &s) && s.Coordinators > 0 && len(s.GRPCPorts) > 0 {
 		return true
 	}
-	regular := func(name string) bool {
-		info, err := os.Lstat(filepath.Join(dir, name))
-		return err == nil && info.Mode().IsRegular()
+	if isRegular(dir, LockName) && isRegular(dir, NodesLockName) { // these exist before the farm has keys
+		return true
 	}
-	if regular(LockName) && regular(NodesLockName) { // these exist before the farm has keys
+	if isRegular(dir, format.Name) && isRegular(dir, filepath.Base(d.Genesis())) { // a machine of a real farm
 		return true
 	}
 	return slices.ContainsFunc([]string{KeyAdmin, KeyCluster, KeyRequester}, func(name string) bool { return SecretAt(d.Key(name)) == secret.Key }) || isNodeDir(dir)
@@ -43,10 +43,20 @@ func IsFarm(dir string) bool {
 
 // isNodeDir reports whether dir is the directory of a coordinator or a worker.
 func isNodeDir(dir string) bool {
+	regular := func(name string) bool { return isRegular(dir, name) }
+	// The beginning of a large journal does not show whose it is, and a worker that has not started has none.
+	if regular(format.Name) && slices.ContainsFunc([]string{"journal.db", "evidence.db", "worker.json"}, regular) {
+		return true
+	}
 	return slices.ContainsFunc([]string{"journal.db", "evidence.db", "beacon-share.pem", "beacon-dealing.pem"}, func(name string) bool {
 		kind := SecretAt(filepath.Join(dir, name))
 		return kind == secret.Journal || kind == secret.Share
 	})
+}
+
+func isRegular(dir, name string) bool {
+	info, err := os.Lstat(filepath.Join(dir, name))
+	return err == nil && info.Mode().IsRegular()
 }
 
 // readObject reads a small JSON file into a value, and reports whether it could.

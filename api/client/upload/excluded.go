@@ -13,14 +13,13 @@ import (
 	"gavel/verify/diff"
 )
 
-// reportExcluded tells the user which files were not uploaded. If `strangers` is true, other people's machines run the
-// build, and it also warns of uploaded files that look secret.
-func (s *selection) reportExcluded(say func(format string, args ...any), strangers bool) {
-	for _, list := range [][]string{s.farms, s.keys, s.keepable, s.proofs, s.exposed, s.special, s.links, s.copied} {
+// reportExcluded tells the user which files were not uploaded.
+func (s *selection) reportExcluded(say func(format string, args ...any)) {
+	for _, list := range [][]string{s.farms, s.keys, s.keepable, s.proofs, s.secrets, s.histories, s.special, s.links, s.copied} {
 		slices.Sort(list) // the scan finds them in any order
 	}
 	// Files of tests come last, because only the first paths are shown.
-	slices.SortStableFunc(s.exposed, func(a, b string) int { return testFileRank(a) - testFileRank(b) })
+	slices.SortStableFunc(s.secrets, func(a, b string) int { return testFileRank(a) - testFileRank(b) })
 	for _, doubt := range s.doubts[:min(len(s.doubts), words.ShownPaths)] {
 		say("%s", doubt)
 	}
@@ -33,22 +32,14 @@ func (s *selection) reportExcluded(say func(format string, args ...any), strange
 	if len(s.credentials) > 0 {
 		say("git's credentials in these files stay on this machine: %s", words.Paths(s.credentials))
 	}
-	if len(s.trimmed) > 0 {
-		slices.SortStableFunc(s.trimmed, func(a, b string) int { return sampleHookRank(a) - sampleHookRank(b) })
-		say("these files of git directories are changed or left out, because they may have credentials: %s. To upload one as it is, add a line such as this to %s: !/%s",
-			words.Paths(s.trimmed), IgnoreName, pathOr(s.trimmed[0], "PATH"))
-	}
 	if len(s.rewritten) > 0 {
 		say("git changed these files when it checked them out (mostly the ends of lines). The farm builds them as they are in the commit: %s", words.Paths(s.rewritten))
 	}
 	if len(s.copied) > 0 {
 		say("these links lead to files of this machine, and copies of the files are uploaded: %s", words.Paths(s.copied))
 	}
-	if len(s.keepable) > 0 {
-		say("if a test needs one of these keys, add this line to %s: !/%s", IgnoreName, pathOr(s.keepable[0], "PATH"))
-	}
-	if strangers && len(s.exposed) > 0 {
-		say("warning: strangers' machines build this, and can read these files, which look secret: %s. %s", words.Paths(s.exposed), s.advice())
+	if paths := s.sendable(); len(paths) > 0 {
+		say("%s", howToSend(paths))
 	}
 }
 
@@ -84,28 +75,6 @@ func (s *selection) reportGitFindings(say func(format string, args ...any), entr
 	}
 }
 
-// whyGitFails returns the reason why git will not find the repository's history in the uploaded checkout, or "". For a
-// subdirectory of a checkout, it gives a reason only if the command or a file calls git.
-func (s *selection) whyGitFails(command []string) string {
-	if s.checkout == nil || s.byGit || s.commit {
-		return ""
-	}
-	info, err := os.Stat(filepath.Join(s.dir, gitDirectory))
-	switch {
-	case err == nil && !info.IsDir():
-		return "the directory is a worktree or a submodule, whose history lies elsewhere"
-	case exists(s.dir, gitDirectory+"/objects/info/alternates"):
-		return "the clone borrows its objects from another one"
-	case err == nil:
-		return ""
-	case len(s.asksGit) > 0:
-		return fmt.Sprintf("the .git lies above the directory, and %s may need it", words.Paths(slices.Sorted(slices.Values(s.asksGit))))
-	case slices.Contains(strings.Fields(strings.NewReplacer("(", " ", "`", " ").Replace(strings.Join(command, " "))), "git"):
-		return "the .git lies above the directory"
-	}
-	return ""
-}
-
 func isEmptyDir(dir string) bool {
 	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
 		return false
@@ -114,22 +83,13 @@ func isEmptyDir(dir string) bool {
 	return err == nil && len(inside) == 0
 }
 
-// testFileRank returns 1 for a file that belongs to tests, and 0 for any other file. It sorts test files last in warnings,
+// testFileRank returns 1 for a file that belongs to tests, and 0 for any other file. It sorts test files last in messages,
 // because secrets in them are rarely real.
 func testFileRank(p string) int {
 	parts := strings.Split(strings.ToLower(p), "/")
 	if slices.ContainsFunc(parts[:len(parts)-1], func(d string) bool {
 		return slices.Contains([]string{"testdata", "test", "tests", "__tests__", "fixtures", "examples"}, d)
 	}) {
-		return 1
-	}
-	return 0
-}
-
-// sampleHookRank returns 1 for a sample git hook, and 0 for any other file. It sorts samples last in messages, because few
-// builds need them.
-func sampleHookRank(p string) int {
-	if strings.HasSuffix(p, ".sample") {
 		return 1
 	}
 	return 0
@@ -144,13 +104,6 @@ func pathOr(p, word string) string {
 	return p
 }
 
-func (s *selection) advice() string {
-	if s.commit {
-		return "They are in the commit, so they cannot be left out"
-	}
-	return "To leave such files out, name them in " + IgnoreName
-}
-
 // describeOmitted returns a list of the paths that were not uploaded, grouped by reason. It returns "" if there are none.
 func (s *selection) describeOmitted() string {
 	var kinds []string
@@ -159,6 +112,15 @@ func (s *selection) describeOmitted() string {
 	}
 	if len(s.keys) > 0 {
 		kinds = append(kinds, words.Paths(s.keys)+" (gavel's private keys and other secrets)")
+	}
+	if len(s.secrets) > 0 {
+		kinds = append(kinds, words.Paths(s.secrets)+" (secrets that git does not track)")
+	}
+	if len(s.histories) > 0 {
+		kinds = append(kinds, words.Paths(s.histories)+" (git repositories without a work tree)")
+	}
+	if len(s.unreadGit) > 0 {
+		kinds = append(kinds, words.Paths(s.unreadGit)+" (git cannot read this, so git describe fails in the build)")
 	}
 	if len(s.proofs) > 0 {
 		kinds = append(kinds, words.Paths(s.proofs)+" (proofs of earlier builds)")

@@ -12,10 +12,10 @@ import (
 
 // Tests often have more keys than a line names: the one file that is secret comes first.
 func TestSecretsBeforeFixtures(t *testing.T) {
-	s := &selection{exposed: []string{"test/a.pem", "testdata/b.pem", "lib/fixtures/c.pem", "tests/d.pem", "web/.env", "test"}}
+	s := &selection{secrets: []string{"test/a.pem", "testdata/b.pem", "lib/fixtures/c.pem", "tests/d.pem", "web/.env", "test"}}
 	var said bytes.Buffer
-	s.reportExcluded(files.SayTo(&said), true)
-	if want := "which look secret: test, web/.env, lib/fixtures/c.pem, test/a.pem and 2 more. "; !strings.Contains(said.String(), want) {
+	s.reportExcluded(files.SayTo(&said))
+	if want := "not uploaded: test, web/.env, lib/fixtures/c.pem, test/a.pem and 2 more ("; !strings.Contains(said.String(), want) {
 		t.Errorf("it says %q, want %q", said.String(), want)
 	}
 }
@@ -29,7 +29,7 @@ func TestProofsAreNoInputs(t *testing.T) {
 		t.Errorf("inputs are %q, want %q", got, want)
 	}
 	var said bytes.Buffer
-	s.reportExcluded(files.SayTo(&said), false)
+	s.reportExcluded(files.SayTo(&said))
 	if got, want := said.String(), "not uploaded: app.proof, renamed (proofs of earlier builds)\n"; got != want {
 		t.Errorf("it says %q, want %q", got, want)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"maps"
 	"path"
 	"path/filepath"
 	"slices"
@@ -28,8 +27,8 @@ func isPointer(head []byte) bool {
 }
 
 // openCheckout returns git's information about the directory, or nil if it is not a checkout. An error from git is
-// returned only if o.Git is set or the action has a source. Otherwise only messages depend on the information, so the
-// directory is treated as no checkout.
+// returned only if o.Git is set or the action has a source. Otherwise the directory is treated as no checkout, so
+// its .git and all known secrets stay at home.
 func (o *Inputs) openCheckout(ctx context.Context) (*checkout.Checkout, error) {
 	if o.Whole {
 		return nil, nil
@@ -84,36 +83,6 @@ func (s *selection) restoreLineEnds(entries []tree.Entry) error {
 		}
 	}
 	return nil
-}
-
-// addSmallGit adds a small .git directory for each repository. It is the same for every clone of a commit.
-func (s *selection) addSmallGit(ctx context.Context, entries []tree.Entry, epoch int64) ([]tree.Entry, error) {
-	sizes := map[string]int64{}
-	for _, e := range entries {
-		sizes[e.Path] = e.Digest.Size + int64(len(e.Target))
-	}
-	files, err := s.checkout.GitFiles(ctx, checkout.Upload{
-		Epoch: epoch,
-		Size:  func(p string) (int64, bool) { size, ok := sizes[p]; return size, ok },
-		Wants: func(p string) bool {
-			_, own := sizes[p] // a line of IgnoreName asked for the clone's
-			_, placed := sizes[path.Dir(p)]
-			at, err := s.level(path.Dir(p))
-			return !own && (placed || p == gitDirectory) && err == nil && !at.ours.Ignored(p, true)
-		},
-	})
-	if err != nil {
-		return nil, err
-	}
-	for _, p := range slices.Sorted(maps.Keys(files)) {
-		e := tree.Entry{Path: p}
-		if err := s.substitute(&e, files[p]); err != nil {
-			return nil, err
-		}
-		entries = append(entries, e)
-	}
-	slices.SortFunc(entries, func(a, b tree.Entry) int { return strings.Compare(a.Path, b.Path) })
-	return entries, nil
 }
 
 // describeVariable is the environment variable that holds the output of git describe. It serves builds whose image has

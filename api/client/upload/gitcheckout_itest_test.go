@@ -126,7 +126,7 @@ func TestWhatGitKnowsIsSaid(t *testing.T) {
 	}{
 		{says: append(warnings, "they are uploaded: state, svc/a.o, target/. --git"), has: ".git state target/a"},
 		{git: true, says: append(warnings, "git ignores them: state, svc/a.o, target/\n"), has: ".git"},
-		{dir: "svc", says: []string{"they are uploaded: a.o. --git"}},
+		{dir: "svc", says: []string{"they are uploaded: a.o. --git"}, has: ".git"},
 		{ignore: "state\ntarget/a", says: []string{"they are uploaded: svc/a.o. --git"}, has: ".git"},
 		{git: true, ignore: "!/target\n.git", says: []string{"git ignores them: state, svc/a.o\n"}, has: "target/a"},
 		{git: true, dir: "target", says: []string{"git tracks nothing in"}},
@@ -199,17 +199,18 @@ func TestUnreadableSubmodule(t *testing.T) {
 	}
 }
 
-// A build from a worktree was verified with the version "unknown", and nobody had said why.
-func TestAnUploadInWhichGitFailsIsSaid(t *testing.T) {
+// A build from a worktree was verified with the version "unknown".
+func TestGitDescribesEveryUploadOfACheckout(t *testing.T) {
 	top := t.TempDir()
-	script(t, top, "git init -q main; cd main; mkdir plain stamped; echo 1 >plain/a; echo 'V = $(shell git describe)' >stamped/Makefile; git add .; git commit -qm one; "+
-		"git worktree add -q ../linked; git clone -q --shared . ../shared")
-	for dir, want := range map[string]string{"main": "", "main/plain": "", "main/stamped": "Makefile may need it", "linked": "a worktree", "shared": "borrows its objects"} {
-		if _, _, said := rootOf(t, Inputs{Dir: top + "/" + dir}); !strings.Contains(said, want) || want == "" && strings.Contains(said, "git describe") {
-			t.Errorf("%s: it says %q, want %q", dir, said, want)
+	script(t, top, "git init -q main; cd main; mkdir part untracked; echo 1 >part/a; git add .; git commit -qm one; git tag v1; echo 1 >untracked/a; "+
+		"git worktree add -q ../linked; git clone -q --shared . ../shared; git clone -q -c core.autocrlf=true . ../crlf")
+	for _, dir := range []string{"main", "main/part", "linked", "shared", "crlf"} {
+		_, build, _ := rootOf(t, Inputs{Dir: top + "/" + dir})
+		if got := script(t, build, "git describe --tags --dirty"); got != "v1" {
+			t.Errorf("%s: git describe says %q", dir, got)
 		}
-		if _, _, said := rootOf(t, Inputs{Dir: top + "/" + dir, Git: true}); strings.Contains(said, "git describe") {
-			t.Errorf("%s with --git: it says %q", dir, said)
-		}
+	}
+	if _, build, _ := rootOf(t, Inputs{Dir: top + "/main/untracked"}); exists(build, ".git") {
+		t.Error("a folder of which git tracks nothing got the commit of the repository around it")
 	}
 }

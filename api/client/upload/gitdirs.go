@@ -15,7 +15,7 @@ var (
 	// gitHead matches the content of a git directory's HEAD.
 	gitHead = regexp.MustCompile(`^(?:ref:\s*refs/\S+|[0-9a-f]{40,64})\s*$`)
 	// gitData matches the files of a git directory that hold its history, its references and the state of its work tree.
-	// They are safe to upload, because git writes no URL into them.
+	// Git writes no URL into them.
 	gitData = regexp.MustCompile(`^(?:(?:ORIG_|MERGE_|CHERRY_PICK_|REVERT_|REBASE_)?HEAD|index|sharedindex\.\w+|packed-refs|shallow|commondir|gitdir|` +
 		`(?:objects|refs|reftable|lfs/objects|annex/objects)(?:/.*)?|info|info/(?:exclude|attributes|sparse-checkout|grafts)|modules)$`)
 )

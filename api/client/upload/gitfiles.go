@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"gavel/api/client/farmdir"
@@ -22,9 +21,9 @@ import (
 // maxGitConfigBytes limits the size of a git configuration file. A configuration with 10,000 branches has 1 MB.
 const maxGitConfigBytes = 16 << 20
 
-// gitFiles keeps git's credentials out of the inputs. From a git directory it uploads only allowlisted files, and from
-// that directory's configuration only allowlisted settings. It omits any other file that is a git configuration or
-// credential store with credentials, or that a configuration includes. It never modifies the user's files, and writes
+// gitFiles keeps git's credentials out of the inputs. The only git directories among them are those that a project
+// tracks, and those of an upload that must stay unchanged. It omits any file that is a git configuration or credential store
+// with credentials, or that a configuration includes. It never modifies the user's files, and writes
 // replacements to a temporary directory.
 type gitFiles struct {
 	*selection
@@ -53,9 +52,6 @@ func (s *selection) withoutGitCredentials(entries []tree.Entry, exact bool) ([]t
 	for _, e := range entries {
 		if e.Type != tree.Dir {
 			content, v := g.classify(e)
-			if v != asItIs {
-				s.exposed = slices.DeleteFunc(s.exposed, func(p string) bool { return p == e.Path })
-			}
 			if v == omitted {
 				continue
 			}
@@ -87,6 +83,12 @@ func (g *gitFiles) readConfigs(entries []tree.Entry) {
 		if dir == filepath.Dir(dir) {
 			break
 		}
+	}
+	for _, dir := range g.clones {
+		g.readConfig(filepath.Join(g.top, dir, gitDirectory, "config"), filepath.Join(g.top, dir))
+	}
+	for _, dir := range g.bare {
+		g.readConfig(filepath.Join(g.top, dir, "config"), filepath.Join(g.top, dir))
 	}
 	for _, e := range entries {
 		if e.Type == tree.Dir || !isConfig(g.inGitDir(e.Path)) && !g.gitLike[e.Path] && !gitconfig.Named(e.Path) {
@@ -197,8 +199,6 @@ func (g *gitFiles) classify(e tree.Entry) (content []byte, v disposition) {
 	p, inside := e.Path, g.inGitDir(e.Path)
 	named := g.included[p] || g.stores[p]
 	switch {
-	case path.Base(p) == gitDirectory:
-		return g.rewriteGitPointer(e)
 	case gitData.MatchString(inside) && path.Base(p) != "http-alternates" && !named:
 		return nil, asItIs
 	case inside == "" && (e.Type != tree.File || !named && !g.gitLike[p] && !gitconfig.Named(p)):
@@ -217,10 +217,6 @@ func (g *gitFiles) classify(e tree.Entry) (content []byte, v disposition) {
 		}
 		return nil, asItIs
 	}
-	fixture := inside != "" && !underDotGit(p) && found == gitconfig.None
-	if fixture && g.levels[path.Dir(p)].ours.Asked(p) && !bytes.Equal(local, unreadable) {
-		return nil, asItIs
-	}
 	needed, understood := g.configs[p]
 	switch {
 	case found != gitconfig.None:
@@ -233,30 +229,14 @@ func (g *gitFiles) classify(e tree.Entry) (content []byte, v disposition) {
 		g.unclear = append(g.unclear, p)
 	case inside == "":
 		g.unneeded = append(g.unneeded, p)
-	case fixture && !(isConfig(inside) && bytes.Equal(needed, local)):
-		g.trimmed = append(g.trimmed, p)
 	}
 	switch {
 	case isConfig(inside) && !understood:
 		g.unclear = append(g.unclear, p)
 	case isConfig(inside), path.Base(p) == ".gitmodules" && understood:
 		return needed, replaced
-	case inside == "FETCH_HEAD", strings.HasPrefix(inside, "logs/"):
-		return nil, replaced // makefiles name these files as prerequisites
 	}
 	return nil, omitted
-}
-
-// rewriteGitPointer handles a .git file, which names the git directory of a work tree. It makes an absolute path into the upload
-// relative, so that git finds the directory in the build.
-func (g *gitFiles) rewriteGitPointer(e tree.Entry) (content []byte, v disposition) {
-	target, ok := strings.CutPrefix(strings.TrimSpace(string(readSmall(filepath.Join(g.top, e.Path)))), "gitdir: ")
-	if p, inside := g.locate(target, ""); ok && inside && filepath.IsAbs(target) && !g.exact {
-		if relative, err := filepath.Rel(path.Dir(e.Path), p); err == nil {
-			return []byte("gitdir: " + filepath.ToSlash(relative) + "\n"), replaced
-		}
-	}
-	return nil, asItIs
 }
 
 // tracks reports whether the repository that contains the file p tracks it.
@@ -279,12 +259,17 @@ func (g *gitFiles) committed(p string, content []byte) bool {
 	return err == nil && bytes.Equal(lines(blob), lines(content))
 }
 
-// substitute arranges for e to be uploaded as a file with the given content. It writes the content to a temporary file.
-func (s *selection) substitute(e *tree.Entry, content []byte) (err error) {
+func (s *selection) makeTemporary() (err error) {
 	if s.temporary == "" {
-		if s.temporary, err = os.MkdirTemp("", "gavel-git-"); err != nil {
-			return err
-		}
+		s.temporary, err = os.MkdirTemp("", "gavel-git-")
+	}
+	return err
+}
+
+// substitute arranges for e to be uploaded as a file with the given content. It writes the content to a temporary file.
+func (s *selection) substitute(e *tree.Entry, content []byte) error {
+	if err := s.makeTemporary(); err != nil {
+		return err
 	}
 	f, err := os.CreateTemp(s.temporary, "")
 	if err != nil {

@@ -24,17 +24,17 @@ func script(t *testing.T, dir, text string) string {
 	return strings.TrimSpace(string(out))
 }
 
-// Git says the same in the build as here, for each kind of checkout.
+// With the history, git says the same in the build as here, for each kind of checkout.
 func TestGitDescribesTheUpload(t *testing.T) {
 	const origin = `git init -q $format origin; cd origin; echo 1 >in; printf '[alias]\nst = status\n' >.gitconfig
 		git init -q --bare --template= fixture; echo x >fixture/refs/x; echo x >fixture/objects/x; git -C fixture config tool.key mine
-		git add .; git commit -qm one; git tag -am v1 v1; git commit -qm two --allow-empty; git tag light; cd ..; `
+		echo '!.git' >.gavelignore; git add .; git commit -qm one; git tag -am v1 v1; git commit -qm two --allow-empty; git tag light; cd ..; `
 	for name, checkout := range map[string]string{
 		"clone":     "git clone -q origin src; git -C src fetch -q",
 		"changed":   "git clone -q origin src; echo 2 >src/in",
 		"sha256":    "git clone -q origin src",
 		"shallow":   "git clone -q --depth 2 file://$PWD/origin src",
-		"settings":  "git clone -q -c core.autocrlf=true -c core.abbrev=11 -c core.filemode=false -c include.path=../.gitconfig origin src; chmod +x src/in",
+		"settings":  "git clone -q -c core.autocrlf=true -c core.filemode=false -c include.path=../.gitconfig origin src; chmod +x src/in",
 		"sparse":    "git clone -q origin src; git -C src sparse-checkout set none",
 		"apart":     "git clone -q origin src; cd src; git init -q --separate-git-dir meta; echo meta >>meta/info/exclude",
 		"submodule": "git clone -q origin src; cd src; git submodule -q add ../origin a/lib; git commit -qm lib; git -C a/lib remote set-url origin " + secretURL,
@@ -46,7 +46,7 @@ func TestGitDescribesTheUpload(t *testing.T) {
 			}
 			script(t, top, format+origin+checkout)
 			script(t, top+"/src", "git remote set-url origin "+secretURL+"; git config http.extraheader S3CRET; git update-ref -m 'pull "+secretURL+"' refs/heads/x HEAD")
-			const ask = "git describe --dirty; git describe --tags --long; git status --porcelain; git log --oneline; git submodule status; git fsck"
+			const ask = "git describe --dirty; git describe --tags --long; git status --porcelain; git log --oneline; git branch; git rev-parse origin/HEAD; git diff --stat; git fsck"
 			want := script(t, top+"/src", ask)
 			build, _, err := uploaded(t, Inputs{Dir: top + "/src"})
 			if err != nil {

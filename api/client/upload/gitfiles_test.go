@@ -55,7 +55,7 @@ func uploaded(t *testing.T, o Inputs) (build, said string, err error) {
 	if o.Action == nil {
 		o.Action = &reapi.Action{}
 	}
-	if _, err := o.Upload(t.Context(), store, true); err != nil {
+	if _, err := o.Upload(t.Context(), store); err != nil {
 		return "", "", err
 	}
 	build = filepath.Join(t.TempDir(), "build")
@@ -78,7 +78,6 @@ const (
 	onMain    = "ref: refs/heads/main\n"
 	secretURL = "https://me:S3CRET@example.org/a.git"
 	remote    = "[remote \"origin\"]\n\turl = " + secretURL + "\n"
-	cleaned   = "[remote \"origin\"]\n\turl = https://example.org/a.git\n"
 	// unknown has a credential that no pattern recognises.
 	unknown = "[tool]\n\tsesame = S3CRET\n"
 )
@@ -88,27 +87,15 @@ func TestGitCredentialsAreNeverInputs(t *testing.T) {
 	above := t.TempDir()
 	dir := filepath.Join(above, "src")
 	files.Write(t, above, map[string]string{".git/config": "[include]\npath = ../src/for-above\n"})
-	kept := map[string]string{
-		"main.c": "source", "app.ini": "[http]\npassword = theirs\n", "config": "mine", ".git/HEAD": onMain, ".git/index": "DIRC",
-		".git/refs/heads/config": "id", ".git/objects/ab/cd": "object", ".git/modules/a/b/HEAD": onMain, ".git/modules/a/b/refs/x": "id",
-		".git/worktrees/w/HEAD": onMain, ".git/worktrees/w/commondir": "../..", "mirror/HEAD": onMain, "mirror/objects/x": "object",
-		"mirror/work/.git": "gitdir: ../worktrees/work\n", "mirror/work/main.c": "source",
-	}
+	kept := map[string]string{"main.c": "source", "app.ini": "[http]\npassword = theirs\n", "config": "mine"}
 	changed := map[string][2]string{
-		".git/config": {
-			remote + unknown + "[include]\npath = ../ci/first\n[includeIf \"gitdir:/x/\"]\npath = " + dir + "/second\n[credential]\nhelper = store --file=ci/store\n",
-			cleaned + "[core]\n\tabbrev = 12\n",
-		},
-		".git/config.worktree": {remote, cleaned}, ".git/modules/a/b/config": {remote, cleaned}, ".git/worktrees/w/config.worktree": {unknown, ""},
-		"mirror/config": {remote, cleaned}, "nested/.git/config": {unknown, ""}, ".git/FETCH_HEAD": {"id\t\t" + secretURL, ""},
-		".git/logs/HEAD": {"id id me\tclone: from " + secretURL, ""}, ".git/logs/refs/heads/main": {secretURL, ""},
 		".gitmodules": {"[submodule \"a\"]\nurl = https://S3CRET@example.org/a\n", "[submodule \"a\"]\n\turl = https://example.org/a\n"},
-		"apart/.git":  {"gitdir: " + dir + "/mirror\n", "gitdir: ../mirror\n"},
 	}
 	gone := map[string]string{
+		".git/config": remote + unknown + "[include]\npath = ../ci/first\n[includeIf \"gitdir:/x/\"]\npath = " + dir + "/second\n[credential]\nhelper = store --file=ci/store\n",
+		"mirror/HEAD": onMain, "mirror/objects/x": "S3CRET", "mirror/config": remote, "nested/.git/config": unknown, "apart/.git": "gitdir: /S3CRET\n",
 		"ci/first": unknown + "[core]\nabbrev = 12\n[include]\npath = third\n", "second": unknown, "ci/third": unknown + "[include]\npath = third\n",
-		"ci/store": "S3CRET", "for-above": unknown, "behind-link": unknown, ".git/config.lock": unknown, ".git/config~": unknown,
-		".git/hooks/pre-push": "S3CRET", ".git/remotes/origin": "URL: " + secretURL, ".git/objects/info/http-alternates": secretURL,
+		"ci/store": "S3CRET", "for-above": unknown, "behind-link": unknown, ".git/hooks/pre-push": "S3CRET",
 		"broken/.git/config": "[core\nS3CRET\n[include]\npath = ../more", "broken/more": unknown,
 		"home/.git-credentials": "https://S3CRET@example.org\n", "saved": remote,
 		"passwords": secretURL + "\n", "home/.gitconfig": "[github]\ntoken = S3CRET\n", "other/.gitconfig": "S3CRET?",
@@ -136,51 +123,19 @@ func TestGitCredentialsAreNeverInputs(t *testing.T) {
 			t.Errorf("the user's %s was changed: %q, %v", p, now, err)
 		}
 	}
-	for _, want := range []string{"stay on this machine: .git/FETCH_HEAD, .git/config,", "broken/.git/config, other/.gitconfig (gavel cannot read"} {
+	for _, want := range []string{"stay on this machine: .gitmodules, ", "other/.gitconfig (gavel cannot read", "mirror (git repositories without", "not uploaded: ", "(git cannot read this"} {
 		if !strings.Contains(said, want) || strings.Contains(said, "S3CRET") || strings.Contains(said, "warning") {
 			t.Errorf("it says %q, want %q", said, want)
 		}
 	}
 }
 
-// A repository for a project's tests is untracked in a source archive.
-func TestUntrackedGitFixtures(t *testing.T) {
-	const own = "[tool]\n\tkey = mine\n"
-	dir := t.TempDir()
-	files.Write(t, dir, map[string]string{
-		"r.git/HEAD": onMain, "r.git/refs/x": "id", "r.git/config": own, "r.git/hooks/a.sample": "x", "r.git/hooks/update": "exit 1\n",
-		"s.git/HEAD": onMain, "s.git/refs/x": "id", "s.git/config": remote, "s.git/hooks/update": "#!/bin/sh\ngit push " + secretURL + "\n",
-		".git/config": unknown, ".git/hooks/update": "S3CRET",
-	})
-	for _, c := range []struct{ ignore, config, hook, named string }{
-		{"", "", "", "r.git/config, r.git/hooks/update, r.git/hooks/a.sample. To upload one as it is, add a line such as this to .gavelignore: !/r.git/config\n"},
-		{"!/r.git/config\n!/r.git/hooks/update\n!/s.git/config\n!/s.git/hooks/update\n!/.git/config\n!/.git/hooks/update\n", own, "exit 1\n", "r.git/hooks/a.sample. To"},
-	} {
-		files.Write(t, dir, map[string]string{IgnoreName: c.ignore})
-		build, said, err := uploaded(t, Inputs{Dir: dir})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for p, want := range map[string]string{"r.git/config": c.config, "r.git/hooks/update": c.hook, "s.git/config": cleaned} {
-			if got, _ := os.ReadFile(filepath.Join(build, p)); string(got) != want {
-				t.Errorf("with %q the build's %s is %q, want %q", c.ignore, p, got, want)
-			}
-		}
-		if !strings.Contains(said, "may have credentials: "+c.named) {
-			t.Errorf("with %q it says %q, want %q", c.ignore, said, c.named)
-		}
-	}
-}
-
-// A directory that must be uploaded unchanged is refused, and so is an image, and a token in --source.
+// A directory that must be uploaded unchanged is refused, and so is a token in --source.
 func TestGitCredentialsAreRefusedWhereNothingMayChange(t *testing.T) {
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{"src/.git/config": remote})
 	if _, _, err := uploaded(t, Inputs{Dir: dir, Whole: true}); err == nil || !strings.Contains(err.Error(), "credentials for git in src/.git/config") {
 		t.Errorf("a whole directory: %v", err)
-	}
-	if err := RefusePrivate("dir:" + dir); err == nil || !strings.Contains(err.Error(), "credentials for git in src/.git/config") {
-		t.Errorf("an image: %v", err)
 	}
 	source := "git+https://" + strings.Repeat("S3CRET", 4) + "@example.org/a.git@" + strings.Repeat("ab", 20)
 	if _, _, err := uploaded(t, Inputs{Dir: dir, Action: &reapi.Action{Source: source}}); err == nil || !strings.Contains(err.Error(), "has a token") {

@@ -14,7 +14,7 @@ import (
 	"gavel/internal/base/checkout"
 )
 
-// isProjectKey reports whether a private key, of a kind that gavel also generates, is part of the project's sources, such
+// isProjectKey reports whether a private key, of a kind that gavel also generates, is not gavel's but the project's, such
 // as a test key. That is so if the commit contains the key, if its certificate is in the same directory, or if a "!"
 // line in .gavelignore names it. It is also so if git tracks the key and its directory has no key pair in gavel's
 // format.
@@ -39,6 +39,9 @@ func (s *selection) hasGavelKeyPair(p string) bool {
 // tracked reports whether git tracks the file p, or any file in the directory p.
 func (s *selection) tracked(p string) bool {
 	f, _ := s.checkout.Lookup(p)
+	if at := s.levels[path.Dir(p)]; at.nested != nil && !f.Tracked {
+		f, _ = at.nested.Lookup(below(at.nestedAt, p))
+	}
 	return f.Tracked
 }
 

@@ -36,10 +36,10 @@ func TestKeysOfTheProject(t *testing.T) {
 		says string
 	}{
 		{nil, []string{"other/asked.pem"}, left + "mine/alice, other/wild.pem, testdata/jwt.pem, testdata/new.pem (gavel's private keys and other secrets)\n" +
-			"if a test needs one of these keys, add this line to .gavelignore: !/other/wild.pem\n"},
+			"if a build needs such a file, and others may read it, add a line such as this to .gavelignore: !/other/wild.pem\n"},
 		{[]string{"mine/alice", "mine/alice.pub", "testdata/jwt.pem", "other/wild.pem"}, []string{"other/asked.pem", "other/wild.pem", "testdata/jwt.pem"},
 			left + "mine/alice, testdata/new.pem (gavel's private keys and other secrets)\n" +
-				"if a test needs one of these keys, add this line to .gavelignore: !/testdata/new.pem\n"},
+				"if a build needs such a file, and others may read it, add a line such as this to .gavelignore: !/testdata/new.pem\n"},
 	} {
 		want := map[string]int64{"other/.gavelignore": 0, "mine/x": 0, "mine/alice.pub": 0}
 		for _, p := range c.want {
@@ -52,13 +52,12 @@ func TestKeysOfTheProject(t *testing.T) {
 			if s.checkout, err = checkout.Open(t.Context(), dir); err != nil {
 				t.Fatal(err)
 			}
-			s.byGit = true // or the files of .git would be inputs
 		}
 		if got := selected(t, s); !reflect.DeepEqual(got, want) {
 			t.Errorf("git %v: inputs are %v, want %v", c.git, got, want)
 		}
 		var said bytes.Buffer
-		s.reportExcluded(files.SayTo(&said), false)
+		s.reportExcluded(files.SayTo(&said))
 		if said.String() != c.says {
 			t.Errorf("git %v: it says %q, want %q", c.git, said.String(), c.says)
 		}

@@ -1,7 +1,6 @@
 package upload
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -65,16 +64,19 @@ type selection struct {
 	credentials []string // files of git that are uploaded without their credentials, or not at all
 	unclear     []string // configurations of git that are left out, because they cannot be understood
 	unneeded    []string // other files that are left out, because they may have git's credentials
-	trimmed     []string // files of git directories outside .git that are changed or left out, although no credentials were found
+
+	clones    []string // work trees whose .git is replaced
+	bare      []string // untracked git directories with other names than .git
+	histories []string // those of them that are left out
+	unreadGit []string // each .git that is left out, because git cannot read it
 
 	mu       sync.Mutex // guards the fields below, while files are read
 	files    []age.File
 	targets  map[string]bool // files that makefiles say how to make
 	keys     []string        // files with gavel's secrets, which are left out
 	keepable []string        // those of them that may belong to a test; a line of IgnoreName keeps them
-	exposed  []string        // files with other secrets, which are uploaded
+	secrets  []string        // untracked files with other known secrets, which are left out
 	proofs   []string        // proofs of gavel, which are left out
-	asksGit  []string        // files that call git for a version
 	pointers []string        // files that stand for those of Git LFS
 	gitLike  map[string]bool // files that resemble a configuration of git, or its store of credentials
 	// certificates caches the certificates in each directory that contains a private key, so that each directory is read
@@ -94,6 +96,10 @@ type level struct {
 	ours, git *ignore.Rules
 	built     bool // git ignores the directory itself
 	asked     bool // a line of IgnoreName asks for the directory, or for one above it
+	inGitDir  bool // the directory is a git directory that the project tracks, or lies in one
+	// nested is the clone at nestedAt, if the directory lies in one that selection.checkout does not cover.
+	nested   *checkout.Checkout
+	nestedAt string
 }
 
 // options returns the options of a scan that takes only the selected files.
@@ -127,7 +133,9 @@ func (s *selection) leaveOut(p string, info fs.FileInfo) (bool, error) {
 	case info.IsDir() && farmdir.IsFarm(local), info.Mode()&fs.ModeSymlink != 0 && linksToFarm(local):
 		s.farms = append(s.farms, p)
 		return true, nil
-	case s.skipIfGitIgnored(p, info.IsDir(), at):
+	case path.Base(p) != gitDirectory && s.skipIfGitIgnored(p, info.IsDir(), at):
+		return true, nil
+	case !s.commit && (s.skipGitDir(p, info.IsDir()) || at.inGitDir && !info.IsDir() && !s.tracked(p)):
 		return true, nil
 	case isSpecialFile(info.Mode()):
 		s.special = append(s.special, p)
@@ -148,10 +156,9 @@ func linksToFarm(link string) bool {
 // leaveOutFile implements tree.Options.LeaveOutFile: it reports whether a file is skipped because of its content. For
 // the other files, it records the facts that later warnings and timestamps need.
 func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
-	kind := secret.Of(head)
-	private := kind != secret.None && !(kind == secret.Key && s.isProjectKey(p, head))
-	keepable := private && kind == secret.Key && !s.commit && !s.hasGavelKeyPair(p)
-	exposed := kind != secret.None || secret.Personal(p, head)
+	if s.skipSecret(p, head) {
+		return true
+	}
 	at := s.levels[path.Dir(p)] // the directory's level was read before its files
 	product := at.built || at.git.Ignored(p, false) || age.Product(p, head[:min(len(head), age.HeadBytes)])
 	if s.byGit && s.tracked(p) {
@@ -163,9 +170,6 @@ func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
 	if lineage.IsProof(head) && !s.tracked(p) && (s.commit || !s.isReincluded(p, at)) {
 		s.proofs = append(s.proofs, p)
 		return true
-	}
-	if bytes.Contains(head, []byte("git describe")) || bytes.Contains(head, []byte("git rev-parse")) {
-		s.asksGit = append(s.asksGit, p)
 	}
 	if isPointer(head) {
 		s.pointers = append(s.pointers, p)
@@ -182,18 +186,29 @@ func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
 		}
 		s.targets[t] = true
 	}
-	if private {
-		s.keys = append(s.keys, p)
-		if keepable {
-			s.keepable = append(s.keepable, p)
-		}
-		return true
-	}
-	if exposed {
-		s.exposed = append(s.exposed, p)
-	}
 	s.files = append(s.files, age.File{Path: p, Modified: info.ModTime(), Product: product})
 	return false
+}
+
+// skipSecret reports whether a file is left out because it has a secret, and records it.
+func (s *selection) skipSecret(p string, head []byte) bool {
+	kind := secret.Of(head)
+	private := kind != secret.None && !(kind == secret.Key && s.isProjectKey(p, head))
+	if !private && !s.staysHome(p, p, head) {
+		return false
+	}
+	keepable := private && kind == secret.Key && !s.commit && !s.hasGavelKeyPair(p)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if private {
+		s.keys = append(s.keys, p)
+	} else {
+		s.secrets = append(s.secrets, p)
+	}
+	if keepable {
+		s.keepable = append(s.keepable, p)
+	}
+	return true
 }
 
 // hasCertificate reports whether the directory of p contains a certificate for the private key in head.
@@ -244,6 +259,10 @@ func (s *selection) level(dir string) (level, error) {
 		l = above
 		l.built = l.built || l.git.Ignored(dir, true)
 		l.asked = s.isReincluded(dir, above)
+		l.inGitDir = l.inGitDir || isGitDir(filepath.Join(s.dir, dir))
+		if c := s.openNested(dir); c != nil {
+			l.nested, l.nestedAt = c, dir
+		}
 	}
 	if !s.commit {
 		ours, err := s.readGavelIgnore(dir)

@@ -83,7 +83,7 @@ func TestFarmsAreNeverInputs(t *testing.T) {
 			t.Errorf("%s: inputs are %v, want %q", d, got, want)
 		}
 		var said bytes.Buffer
-		s.reportExcluded(files.SayTo(&said), true)
+		s.reportExcluded(files.SayTo(&said))
 		if got, want := said.String(), "not uploaded: begun, current, farm, old/backup and 3 more (a farm's directory)\n"; got != want {
 			t.Errorf("it says %q, want %q", got, want)
 		}
@@ -114,9 +114,9 @@ func TestKeysAreNeverInputs(t *testing.T) {
 		t.Errorf("inputs are %v, want %v", got, want)
 	}
 	var said bytes.Buffer
-	s.reportExcluded(files.SayTo(&said), false)
+	s.reportExcluded(files.SayTo(&said))
 	if got, want := said.String(), `not uploaded: alice, "docs/\x1b[31mkey", notes.txt, w.json (gavel's private keys and other secrets)`+"\n"+
-		"if a test needs one of these keys, add this line to .gavelignore: !/PATH\n"; got != want {
+		"if a build needs such a file, and others may read it, add a line such as this to .gavelignore: !/PATH\n"; got != want {
 		t.Errorf("it says %q, want %q", got, want)
 	}
 }
@@ -148,11 +148,11 @@ func TestManyKeysAndOutputs(t *testing.T) {
 			output + "/x": "",
 		})
 		s.outputs[output] = true
-		want[name+".key"], want[name+".crt"], want[output+"/x"] = 0, 0, tree.MinOffsetSeconds
+		want[name+".crt"], want[output+"/x"] = 0, tree.MinOffsetSeconds
 	}
 	begun := time.Now()
-	if got := selected(t, s); !reflect.DeepEqual(got, want) {
-		t.Errorf("%d inputs, want %d: keys left out are %s", len(got), len(want), words.Paths(s.keys))
+	if got := selected(t, s); !reflect.DeepEqual(got, want) || len(s.keys) > 0 {
+		t.Errorf("%d inputs, want %d: taken for gavel's keys are %s", len(got), len(want), words.Paths(s.keys))
 	}
 	if took := time.Since(begun); took > part.Patience(time.Minute) {
 		t.Errorf("it took %v", took)
@@ -166,19 +166,14 @@ func TestIgnoreFile(t *testing.T) {
 		"sub/.gavelignore": "!b.log\nbuild/x", "main.c": "", ".env": "TOKEN=x\n", "web/.env": "TOKEN=x\n", "web/.gavelignore": ".env # mine\n",
 	})
 	s := &selection{dir: dir}
-	want := map[string]int64{".gavelignore": 0, "keep.log": 0, "sub/b.log": 0, "sub/.gavelignore": 0, "main.c": 0, ".env": 0, "web/.gavelignore": 0}
+	want := map[string]int64{".gavelignore": 0, "keep.log": 0, "sub/b.log": 0, "sub/.gavelignore": 0, "main.c": 0, "web/.gavelignore": 0}
 	if got := selected(t, s); !reflect.DeepEqual(got, want) {
 		t.Errorf("inputs are %v, want %v", got, want)
 	}
-	for strangers, want := range map[bool]string{
-		false: "not uploaded: 4 paths named in .gavelignore\n",
-		true:  "not uploaded: 4 paths named in .gavelignore\nwarning: strangers' machines build this, and can read these files, which look secret: .env. To leave such files out, name them in .gavelignore\n",
-	} {
-		var said bytes.Buffer
-		s.reportExcluded(files.SayTo(&said), strangers)
-		if said.String() != want {
-			t.Errorf("strangers %v: it says %q, want %q", strangers, said.String(), want)
-		}
+	var said bytes.Buffer
+	s.reportExcluded(files.SayTo(&said))
+	if want := "not uploaded: .env (secrets that git does not track); 4 paths named in .gavelignore\n"; !strings.HasPrefix(said.String(), want) {
+		t.Errorf("it says %q, want %q", said.String(), want)
 	}
 	// If .gavelignore cannot be read, the files that it names must not be uploaded.
 	for what, put := range map[string]func(path string) error{
@@ -208,7 +203,7 @@ func TestIgnoreFileUnderOtherNames(t *testing.T) {
 		t.Errorf("inputs are %v, want %v", got, want)
 	}
 	var said bytes.Buffer
-	s.reportExcluded(files.SayTo(&said), false)
+	s.reportExcluded(files.SayTo(&said))
 	for _, says := range []string{
 		".GavelIgnore was read as .gavelignore\n", "a/.gavelignore.txt was read as .gavelignore\n", "b/gavelignore.txt was not read, because .gavelignore is beside it\n",
 		"a/.gavelignore.txt, line 1: it is not in UTF-8, and was read as Windows-1252, gehéim: save the file as UTF-8\n", "not uploaded: 3 paths",

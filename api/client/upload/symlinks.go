@@ -32,7 +32,7 @@ func (s *selection) checkSymlink(p string) (out bool) {
 		s.replace(p, tree.Instead{Target: inside})
 		return false
 	}
-	if real, err := filepath.EvalSymlinks(local); err == nil && isSystemFile(real) {
+	if real, err := filepath.EvalSymlinks(local); err == nil && isSystemFile(real) && !isSecretFile(p, real) {
 		s.replace(p, tree.Instead{File: real})
 		s.copied = append(s.copied, p)
 		return false

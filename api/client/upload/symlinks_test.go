@@ -94,7 +94,7 @@ func TestWhatLiesAboutInACheckout(t *testing.T) {
 		}
 	}
 	var said bytes.Buffer
-	s.reportExcluded(files.SayTo(&said), false)
+	s.reportExcluded(files.SayTo(&said))
 	for _, says := range []string{"monitor.ipc, pipe (sockets, pipes or devices)", "dangling, home, secret, up (links that lead out of", "copies of the files are uploaded: .venv/bin/python, .venv/bin/sh"} {
 		if !strings.Contains(said.String(), says) {
 			t.Errorf("it does not say %q: %s", says, &said)

@@ -1,6 +1,7 @@
 // Package upload selects the files of a directory that become a build's inputs, and uploads them to the farm's store.
 //
-// It omits farm directories, gavel's private keys and proofs, git's credentials, and the paths that .gavelignore lists.
+// It omits farm directories, gavel's private keys and proofs, known secrets that git does not track, and the paths that
+// .gavelignore lists. It replaces each .git by one that has nothing private.
 // On request it also omits the files that git ignores. It sets the files' timestamps so that outdated build products
 // are rebuilt. It never submits a build; package client does that.
 package upload
@@ -43,6 +44,9 @@ type Inputs struct {
 	// Listed, unless nil, is called with the entries that are uploaded. It is not called if the action names a source
 	// commit.
 	Listed func([]tree.Entry)
+	// StayedHome is set by Upload. It lists the secrets and repositories that were left out, and that a line in .gavelignore
+	// would send.
+	StayedHome []string
 	Observer
 }
 
@@ -55,7 +59,7 @@ type Added struct {
 
 // Upload uploads the directory to the farm's store, and sets it as the action's input root. If the action names a
 // source commit, the input root is the whole checkout, and a subdirectory becomes the action's working directory.
-func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool) (totals tree.Totals, err error) {
+func (o *Inputs) Upload(ctx context.Context, store cas.Uploader) (totals tree.Totals, err error) {
 	if o.Action.Source != "" {
 		o = o.wholeCheckout(ctx)
 	}
@@ -79,8 +83,8 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 	if s.byGit && !s.commit {
 		err = s.restoreLineEnds(entries)
 	}
-	if err == nil && s.byGit && !s.commit && !s.scope.NoCommit {
-		entries, err = s.addSmallGit(ctx, entries, o.Action.InputEpoch())
+	if err == nil && !o.Whole && !s.commit {
+		entries, err = s.addGitDirs(ctx, entries, o.Action.InputEpoch())
 	}
 	if err == nil && !s.scope.NoCommit {
 		err = o.setCommitVariables(ctx, s.checkout)
@@ -92,20 +96,21 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader, strangers bool)
 		o.Listed(entries)
 	}
 	o.Moved("", "", tree.Progress{})
-	s.reportExcluded(o.Tell, strangers)
+	s.reportExcluded(o.Tell)
+	o.StayedHome = s.sendable()
 	if len(s.added) > 0 {
 		o.TellDetail("added to the inputs, because an --output is in it: %s", words.Paths(s.added))
 	}
 	s.reportGitFindings(o.Tell, entries)
-	if why := s.whyGitFails(o.Action.Argv); why != "" {
-		o.Tell("warning: git describe and other commands of git fail in the build, because %s. With --git the build gets a small .git of its own", why)
-	}
 	o.Action.InputRoot, totals, err = tree.UploadScanned(ctx, store, o.Dir, entries, tree.Options{Progress: progress.Show, Instead: s.instead})
 	return totals, err
 }
 
 // selectDirectory selects the inputs of an action that names no source commit.
 func (o *Inputs) selectDirectory(ctx context.Context, progress func(tree.Progress)) ([]tree.Entry, *selection, error) {
+	if !o.Whole && isGitDir(o.Dir) {
+		return nil, nil, refusal.Because(fmt.Errorf("%s is a git directory, which holds the stash, dropped commits and credentials. Nothing was submitted. Give a checkout instead", o.Dir))
+	}
 	c, err := o.openCheckout(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -121,6 +126,9 @@ func (o *Inputs) selectDirectory(ctx context.Context, progress func(tree.Progres
 	}
 	options.Progress = progress
 	entries, err := s.scanDir(ctx, options)
+	if err == nil && !o.Whole {
+		entries, err = s.withoutLinkedSecrets(entries)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -122,10 +122,15 @@ func (r *Rules) Ignored(path string, dir bool) bool {
 }
 
 // Asked reports whether the file at path is explicitly included by a "!" pattern without wildcards.
-func (r *Rules) Asked(path string) bool {
+func (r *Rules) Asked(path string) bool { return r.asked(path, false) }
+
+// AskedDir is like Asked, for a directory.
+func (r *Rules) AskedDir(path string) bool { return r.asked(path, true) }
+
+func (r *Rules) asked(path string, dir bool) bool {
 	for ; r != nil; r = r.above {
 		below, ok := strings.CutPrefix(path, r.dir)
-		if ok && slices.ContainsFunc(r.patterns, func(p pattern) bool { return p.again && p.glob.literal != "" && p.match(below, false) }) {
+		if ok && slices.ContainsFunc(r.patterns, func(p pattern) bool { return p.again && p.glob.literal != "" && p.match(below, dir) }) {
 			return true
 		}
 	}

@@ -15,17 +15,17 @@ type secretLocation struct {
 	secret *regexp.Regexp
 }
 
-// assigned matches a shell variable with a value; concealed one whose name suggests a secret.
+// filled matches any content; concealed matches a shell variable whose name suggests a secret.
 const (
-	assigned  = `(?m)^\s*(?:export\s+)?[A-Za-z_][\w.]*\s*=\s*["']?[^\s"'#]`
+	filled    = `\S`
 	concealed = `(?im)^\s*(?:export\s+)?\w*(?:pass|secret|token|key|cred|auth|dsn|database_url)\w*\s*=\s*["']?[^\s"'#$]`
 )
 
 // secretLocations lists the files with secrets that people most often have among their sources. References to the environment,
 // such as ${TOKEN}, are not secrets.
 var secretLocations = []secretLocation{
-	{[]string{".env", ".env.local", ".env.*.local", ".env.prod", ".env.production", ".env.staging"}, regexp.MustCompile(assigned)},
-	{[]string{".env.*", "*.env", ".envrc", ".env-*", ".env_*"}, regexp.MustCompile(concealed)},
+	{[]string{".env", ".env.*", ".env~", ".dev.vars"}, regexp.MustCompile(filled)},
+	{[]string{"*.env", ".envrc", ".envrc.*", ".env-*", ".env_*"}, regexp.MustCompile(concealed)},
 	{[]string{".npmrc", ".yarnrc"}, regexp.MustCompile(`(?m)(?:_authToken|_auth|_password)["']?\s*[= ]\s*["']?[^\s"'$]`)},
 	{[]string{".yarnrc.yml"}, regexp.MustCompile(`npmAuth(?:Token|Ident):\s*["']?[^\s"'$]`)},
 	{[]string{".netrc", "_netrc", ".authinfo"}, regexp.MustCompile(`(?i)\bpassword\s+\S`)},
@@ -41,7 +41,9 @@ var secretLocations = []secretLocation{
 	{[]string{"gh/hosts.yml", "glab-cli/config.yml"}, regexp.MustCompile(`token:\s*\S`)},
 	{[]string{".m2/settings.xml", "settings-security.xml"}, regexp.MustCompile(`<(?:password|master)>[^<$]`)},
 	{[]string{"gradle.properties"}, regexp.MustCompile(`(?im)^\s*[\w.]*(?:password|secret|token)[\w.]*\s*[=:]\s*[^\s$]`)},
-	{[]string{"*.json"}, regexp.MustCompile(`"private_key"\s*:\s*"-----BEGIN `)}, // a cloud's service account
+	{[]string{"*.json"}, regexp.MustCompile(`"private_key"\s*:\s*"-----BEGIN `)},                     // a cloud's service account
+	{[]string{"config/master.key", "config/credentials/*.key"}, regexp.MustCompile(`^[0-9a-f]{32}`)}, // Rails
+	{[]string{"*.tfstate", "*.tfstate.backup"}, regexp.MustCompile(`"terraform_version"`)},
 	{[]string{"*.p12", "*.pfx"}, regexp.MustCompile(`^\x30`)},
 }
 
@@ -56,16 +58,14 @@ var (
 
 // Personal reports whether a file contains a secret of a kind that people often have among their sources. That is a
 // private key, or a password or token in a file such as .env or .npmrc. It judges by the file's path and by `head`, the
-// file's first HeadBytes bytes. Certificates and examples are not secrets.
+// file's first HeadBytes bytes. Certificates, and examples such as .env.example, are not secrets.
 func Personal(name string, head []byte) bool {
 	head = bytes.TrimPrefix(head, []byte("\xef\xbb\xbf"))
 	lower := strings.ToLower(name)
 	parts := strings.Split(lower, "/")
-	if slices.ContainsFunc(parts[:len(parts)-1], func(p string) bool { return slices.Contains(packages, p) }) {
-		return false
-	}
 	base := parts[len(parts)-1]
-	if slices.ContainsFunc(strings.FieldsFunc(base, func(r rune) bool { return r == '.' || r == '-' || r == '_' }), func(p string) bool { return slices.Contains(examples, p) }) {
+	// A package may have keys for its tests. A file such as .env or .npmrc is the user's also there.
+	if !strings.HasPrefix(base, ".") && slices.ContainsFunc(parts[:len(parts)-1], func(p string) bool { return slices.Contains(packages, p) }) {
 		return false
 	}
 	if !bytes.Contains(head, []byte("PRIVATE KEY")) {
@@ -75,6 +75,9 @@ func Personal(name string, head []byte) bool {
 	}
 	if bytes.HasPrefix(head, []byte("PuTTY-User-Key-File-")) || bytes.Contains(head, []byte("\nAGE-SECRET-KEY-1")) || bytes.HasPrefix(head, []byte("AGE-SECRET-KEY-1")) {
 		return true
+	}
+	if slices.ContainsFunc(strings.FieldsFunc(base, func(r rune) bool { return r == '.' || r == '-' || r == '_' }), func(p string) bool { return slices.Contains(examples, p) }) {
+		return false
 	}
 	return slices.ContainsFunc(secretLocations, func(p secretLocation) bool {
 		return slices.ContainsFunc(p.names, func(n string) bool { return pathEndsWith(parts, n) }) && p.secret.Match(head)

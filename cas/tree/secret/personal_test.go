@@ -17,9 +17,10 @@ func TestPersonal(t *testing.T) {
 		name, content string
 		want          bool
 	}{
-		{".env", "PORT=3000\n", true}, {"web/.env.local", "export TOKEN='x'\n", true}, {".env", "# nothing yet\nTOKEN=\n", false},
+		{".env", "PORT=3000\n", true}, {"web/.env.local", "export TOKEN='x'\n", true}, {".env", "# TOKEN=old\n", true}, {".env", "\n", false},
 		{".env.example", "TOKEN=x\n", false}, {".env.sample", "TOKEN=x\n", false}, {"example.env", "TOKEN=x\n", false},
-		{".env.test", "PORT=1\n", false}, {".env.test", "DB_PASSWORD=x\n", true}, {"prod.env", "API_KEY=x\n", true}, {"environment", "API_KEY=x\n", false},
+		{"go.env", "PORT=1\n", false}, {".env.development", "STRIPE=x\n", true}, {"example.com.key", rsaKey, true}, {"vendor/app/.env", "A=x", true},
+		{"config/master.key", strings.Repeat("a1", 16), true}, {"terraform.tfstate", `{"terraform_version":"1"}`, true}, {".env.test", "DB_PASSWORD=x\n", true}, {"prod.env", "API_KEY=x\n", true}, {"environment", "API_KEY=x\n", false},
 		{"id_ed25519", sshKey, true}, {"id_rsa", rsaKey, true}, {"id_rsa.pub", "ssh-rsa AAAA me\n", false}, {"deploy", sshKey, true},
 		{"server.pem", certificate, false}, {"server.pem", certificate + rsaKey, true}, {"server.key", "Bag Attributes\n  x: y\n" + rsaKey, true}, {"keymap.key", "a=b\n", false},
 		{"tls_test.go", "const k = `\n" + rsaKey + "`", false}, {"node_modules/tls/test/a.key", rsaKey, false}, {"x.ppk", "PuTTY-User-Key-File-3: ssh-rsa\n", true},

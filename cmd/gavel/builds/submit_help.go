@@ -62,18 +62,19 @@ These files in DIR are not uploaded:
   - a farm's directory and gavel's private keys. A test's key can look like one:
     it is uploaded if git tracks it, or if .gavelignore has a line such as
     !/testdata/key.pem
-  - git's credentials. Of .git only the history, the index and the settings
-    that git describe needs are uploaded
+  - known secrets that git does not track: .env and .env.*, private keys, and
+    files such as .npmrc and .netrc if they have a token. A line such as !/.env
+    in .gavelignore sends one; a line with a wildcard or a directory does not
+  - git's history, stash, configuration and hooks. The build gets a small .git
+    for git describe and git status, also from a worktree or a subdirectory. The
+    line !/.git adds the history of the branches and tags
   - sockets, pipes, and links that lead out of DIR. If a link leads to a file of
     the system, as .venv/bin/python does, a copy of that file is uploaded
-If other files look secret and strangers will build, gavel warns you, but it
-uploads them.
 
-Files that git ignores are uploaded too, and gavel names them. With --git they
+Other files that git ignores are uploaded, and gavel names them. With --git they
 stay here, and so do untracked outputs. Every clone of a commit then gives the
-same inputs, and SOURCE_DATE_EPOCH is the commit's time. The build gets a small
-.git for git describe and git status, also from a worktree or a subdirectory.
-GAVEL_GIT_DESCRIBE has the answer of git describe.
+same inputs, SOURCE_DATE_EPOCH is the commit's time, and GAVEL_GIT_DESCRIBE has
+the answer of git describe.
 
 The packages that a project depends on come from its lock file: go.sum,
 package-lock.json, Cargo.lock or requirements.txt. This machine downloads them

@@ -50,8 +50,11 @@ SOURCE is one of:
                       the same, if gavel does not recognise what PATH is
 
 Everybody who may submit builds can read the farm's images, so put no secrets
-into them. A root directory that has a farm's directory or gavel's private keys
-in it is refused.
+into them. From a root directory gavel leaves out what gavel submit leaves out,
+and names it: a farm's directory, known secrets that git does not track, such as
+.env and private keys, and the private parts of each .git. A line such as
+!/etc/app/test.key in DIR/.gavelignore puts a file in. An archive and an image
+from a registry are added as they are.
 
 If you used NAME before, it now means the new image. Builds that name an image
 by its digest are not affected. The farm also keeps the digests of the image's
@@ -83,9 +86,6 @@ func addImage(ctx context.Context, call *connect.Call, arch string) error {
 	if err := ociimage.CheckName(name); err != nil {
 		return cli.Usage("%v", err)
 	}
-	if err := upload.RefusePrivate(source); err != nil {
-		return err
-	}
 	farm, err := call.Connect(ctx)
 	if err != nil {
 		return err
@@ -99,7 +99,8 @@ func addImage(ctx context.Context, call *connect.Call, arch string) error {
 	}
 	arch = cmp.Or(arch, poolsize.Processor(info, ""))
 	stop := term.During(ctx, "reading and packing the image")
-	src, err := image.Open(ctx, source, image.Options{Arch: arch, Progress: func(line string) { term.Say("%s", line) }})
+	told := upload.Observer{Say: term.Say}
+	src, err := image.Open(ctx, source, image.Options{Arch: arch, Select: told.SelectImage, Progress: func(line string) { term.Say("%s", line) }})
 	stop()
 	if err != nil {
 		return cli.Refused(fmt.Errorf("reading the image: %w. Nothing was added", err))

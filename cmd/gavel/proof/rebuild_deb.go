@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/client/upload"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/ociimage"
 	"gavel/raftfsm/build"
@@ -126,7 +127,7 @@ func (f *debFlags) root(ctx context.Context, term *cli.Terminal, apt *deb.Apt, p
 			return nil, err
 		}
 	}
-	src, err := image.Open(ctx, from, image.Options{Progress: func(line string) { term.Say("%s", line) }})
+	src, err := image.Open(ctx, from, image.Options{Select: (&upload.Observer{Say: term.Say}).SelectImage, Progress: func(line string) { term.Say("%s", line) }})
 	if err != nil {
 		return nil, cli.Refused(err)
 	}

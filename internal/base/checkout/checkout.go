@@ -13,6 +13,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -106,6 +107,12 @@ func (c *Checkout) Lookup(p string) (f File, ok bool) {
 		f, ok = c.files[c.key(p)]
 	}
 	return f, ok
+}
+
+// HasRepository reports whether git has read a repository at dir: that of the top, ".", or one below it. A nil Checkout
+// has none.
+func (c *Checkout) HasRepository(dir string) bool {
+	return c != nil && slices.ContainsFunc(c.repositories, func(r *repository) bool { return path.Clean(r.at) == dir })
 }
 
 func (c *Checkout) key(p string) string {

@@ -22,6 +22,11 @@ type Upload struct {
 	Epoch int64
 	// Wants reports whether a minimal .git directory should be generated at the path p for the build.
 	Wants func(p string) bool
+	// PackDir, unless empty, asks for the history that HEAD, the branches and the tags reach. Its pack is written into this
+	// empty directory, which becomes .git/objects/pack. Wants must then accept only one path.
+	PackDir string
+	// AsCheckedOut says that the files keep the line ends and modes that the user's settings gave them.
+	AsCheckedOut bool
 }
 
 // config is the template of the generated .git/config. It makes git compare files only by size and modification time,
@@ -36,7 +41,7 @@ const config = `[core]
 
 // GitFiles returns the files of a small .git for each repository, by path. It has HEAD with its
 // trees, the index, and the commits and tags that git describe needs. It has no file's content, no
-// branch, no remote, and no setting of the user.
+// branch, no remote, and no setting of the user. Upload.PackDir adds the history.
 func (c *Checkout) GitFiles(ctx context.Context, u Upload) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, r := range c.repositories {
@@ -56,26 +61,55 @@ type gitDir struct {
 	*repository
 	files map[string][]byte
 	refs  map[string]string // ids by name
+	// These are set only with a pack.
+	branch string // to which HEAD refers
+	sha256 bool   // also known without a commit
 }
 
 func (d *gitDir) put(name string, content []byte) { d.files[d.at+".git/"+name] = content }
 
 func (d *gitDir) write(ctx context.Context, u Upload) error {
-	for _, step := range []func(context.Context) error{d.putDescribedHistory, d.putTrees} {
-		if err := step(ctx); err != nil {
-			return err
-		}
+	var err error
+	if u.PackDir != "" {
+		err = d.putPack(ctx, u.PackDir)
+	} else {
+		err = d.putDescribedHistory(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if err := d.putTrees(ctx); err != nil {
+		return err
 	}
 	d.putHead()
+	if u.AsCheckedOut {
+		d.putCheckoutSettings()
+	}
 	return d.putIndex(ctx, u)
+}
+
+// putCheckoutSettings adds the settings without which git would take converted line ends and lost modes for changes.
+func (d *gitDir) putCheckoutSettings() {
+	name := d.at + ".git/config"
+	for _, s := range []struct {
+		key   string
+		usual bool
+	}{{"autocrlf", false}, {"filemode", true}, {"symlinks", true}} {
+		if d.setting("core."+s.key, s.usual) != s.usual {
+			d.files[name] = fmt.Appendf(d.files[name], "[core]\n\t%s = %t\n", s.key, !s.usual)
+		}
+	}
 }
 
 // putHead writes the references and the settings.
 func (d *gitDir) putHead() {
 	d.putRefs()
 	d.put("HEAD", []byte(d.commit+"\n"))
+	if d.branch != "" {
+		d.put("HEAD", []byte("ref: "+d.branch+"\n"))
+	}
 	d.put("refs/.keep", nil) // git wants the directory
-	if len(d.commit) == 2*sha1.Size {
+	if len(d.commit) != 2*sha256.Size && !d.sha256 {
 		d.put("config", fmt.Appendf(nil, config, 0, ""))
 	} else {
 		d.put("config", fmt.Appendf(nil, config, 1, "[extensions]\n\tobjectformat = sha256\n"))

@@ -20,11 +20,19 @@ type repository struct {
 	commit string
 	index  []indexed // sorted by path, relative to dir
 	config map[string]string
+	bare   bool // dir is a git directory
+}
+
+func (r *repository) command(ctx context.Context, args ...string) *exec.Cmd {
+	if r.bare {
+		args = append([]string{"--git-dir=."}, args...) // or git might go on to a repository above
+	}
+	return Git(ctx, r.dir, args...)
 }
 
 // git runs a command of Git, and returns its output.
 func (r *repository) git(ctx context.Context, input string, args ...string) (string, error) {
-	c := Git(ctx, r.dir, args...)
+	c := r.command(ctx, args...)
 	var says strings.Builder
 	c.Stdin, c.Stderr = strings.NewReader(input), &says
 	out, err := c.Output()

@@ -61,7 +61,7 @@ func submitFor(f *farmtest.Farm, key string, token tokens.Token, script string) 
 	if err := os.WriteFile(filepath.Join(order.Dir, "in"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	must((&upload.Inputs{Dir: order.Dir, Action: &order.Action}).Upload(ctx, store, true))(t)
+	must((&upload.Inputs{Dir: order.Dir, Action: &order.Action}).Upload(ctx, store))(t)
 	action, command, err := order.Action.Encode()
 	if err != nil {
 		t.Fatal(err)

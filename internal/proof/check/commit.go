@@ -98,8 +98,9 @@ func (g *graph) locateTrees(c *Checkout) (err error) {
 
 // refuseGit adds a failure for the files in a .git that do not match the clone.
 func (q *inquiry) refuseGit(files []*input) {
-	first, why := files[0], "The build's inputs include a full .git. Build again with gavel run or gavel submit --git: both upload a minimal .git instead"
-	small := slices.ContainsFunc(first.tree.inputs, func(in *input) bool { return strings.HasSuffix(in.path, ".git/refs/.keep") })
+	first, why := files[0], "The build's inputs include a full .git. Build again with gavel run or gavel submit --git, and without a line !/.git in .gavelignore: both then upload a minimal .git"
+	small := slices.ContainsFunc(first.tree.inputs, func(in *input) bool { return strings.HasSuffix(in.path, ".git/refs/.keep") }) &&
+		!slices.ContainsFunc(files, func(in *input) bool { return strings.Contains(in.path, ".git/objects/pack/") })
 	if head := slices.IndexFunc(files, func(in *input) bool { return path.Base(in.path) == "HEAD" }); small && head >= 0 {
 		first, why = files[head], "The build had another commit checked out"
 	} else if small {

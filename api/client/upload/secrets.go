@@ -1,0 +1,76 @@
+package upload
+
+import (
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"gavel/api/client/farmdir"
+	"gavel/api/words"
+	"gavel/cas/tree"
+	"gavel/cas/tree/secret"
+)
+
+// staysHome reports whether the file p is a known secret that must not be uploaded. name is p, or the path of a link to
+// p. A file goes if git tracks it, or if a "!" line without wildcards names the file itself. The files of a commit always
+// go.
+func (s *selection) staysHome(p, name string, head []byte) bool {
+	if s.commit || !secret.Personal(name, head) {
+		return false
+	}
+	return !s.tracked(p) && !s.levels[path.Dir(p)].ours.Asked(p)
+}
+
+// behindLink returns the file of the upload to which the link p leads, if the link's name shows that the file must stay
+// at home. An example is .env -> settings/mine.
+func (s *selection) behindLink(p string) (target string, ok bool) {
+	real, err := filepath.EvalSymlinks(filepath.Join(s.top, p))
+	if err == nil {
+		target, err = filepath.Rel(s.top, real)
+	}
+	if err != nil || !filepath.IsLocal(target) || s.levels[path.Dir(p)].ours.Asked(p) {
+		return "", false
+	}
+	target = filepath.ToSlash(target)
+	return target, s.staysHome(target, p, farmdir.Head(real))
+}
+
+// withoutLinkedSecrets removes the files that behindLink finds.
+func (s *selection) withoutLinkedSecrets(entries []tree.Entry) ([]tree.Entry, error) {
+	if err := s.findTop(); err != nil {
+		return nil, err
+	}
+	targets := map[string]bool{}
+	for _, e := range entries {
+		if e.Type == tree.Symlink {
+			if target, ok := s.behindLink(e.Path); ok {
+				targets[target] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(entries, func(e tree.Entry) bool {
+		if targets[e.Path] {
+			s.secrets = append(s.secrets, e.Path)
+		}
+		return targets[e.Path]
+	}), nil
+}
+
+// isSecretFile reports whether a file outside the upload is a known secret, by its own name or by the name of the link p.
+func isSecretFile(p, real string) bool {
+	head := farmdir.Head(real)
+	return secret.Of(head) != secret.None || secret.Personal(p, head) || secret.Personal(real, head) || underDotGit(real)
+}
+
+// sendable returns the paths that stayed at home, and that a line in .gavelignore would send.
+func (s *selection) sendable() []string { return slices.Concat(s.secrets, s.keepable, s.histories) }
+
+// Missed returns the message for a failed build that did not get the paths in Inputs.StayedHome.
+func Missed(paths []string) string {
+	return fmt.Sprintf("the failed build did not get %s; %s", words.Paths(paths), howToSend(paths))
+}
+
+func howToSend(paths []string) string {
+	return fmt.Sprintf("if a build needs such a file, and others may read it, add a line such as this to %s: !/%s", IgnoreName, pathOr(paths[0], "PATH"))
+}
