@@ -18,6 +18,7 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
 	"gavel/internal/base/retry"
+	"gavel/internal/money/sheet"
 )
 
 // These are the names of the entries of a bank folder. A payout order's file is created in outgoing, and a person moves
@@ -44,6 +45,9 @@ type Folder struct {
 func (f Folder) path(names ...string) string {
 	return filepath.Join(f.Dir, filepath.Join(names...))
 }
+
+// Misnamed returns the directory in which the treasurers of this bank record the payments that named no account.
+func (f Folder) Misnamed() string { return f.path(".misnamed") }
 
 func (f Folder) write(path string, content []byte) error {
 	if f.Write != nil {
@@ -218,12 +222,9 @@ func (f Folder) writeOrder(name string, order Payment) (at []string, _ error) {
 	} else if len(found) == 1 {
 		dir, destination = outgoing, found[0]
 	}
-	if strings.IndexAny(destination, "=+-@") == 0 { // a spreadsheet would compute it
-		destination = "'" + destination
-	}
 	var content bytes.Buffer
 	_ = csv.NewWriter(&content).WriteAll([][]string{ // a buffer never fails
-		{"reference", "account", "amount", "destination"}, {order.Reference, order.Account, order.Amount.String(), destination},
+		{"reference", "account", "amount", "destination"}, {order.Reference, sheet.Text(order.Account), order.Amount.String(), sheet.Text(destination)},
 	})
 	return []string{dir}, f.write(f.path(dir, name), content.Bytes())
 }

@@ -122,3 +122,18 @@ func FuzzPayments(f *testing.F) {
 		}
 	})
 }
+
+func TestPayoutFileKeepsTextAndCanBeReadBack(t *testing.T) {
+	f := folder(t, payees, "account,destination\n007,XX00 1234;=1+1\n")
+	order := Payment{Reference: "gv01", Account: "007", Amount: 12_500_000}
+	_, err := f.Pay(t.Context(), order)
+	check(t, err)
+	raw, err := os.ReadFile(f.path(outgoing, "gv01.csv"))
+	check(t, err)
+	if !strings.HasSuffix(string(raw), "\ngv01,'007,12.5,XX00 1234;'=1+1\n") {
+		t.Errorf("the payout's file is %q", raw)
+	}
+	if paid, err := ReadPayments(raw); err != nil || len(paid) != 1 || paid[0] != order {
+		t.Errorf("the file is read as %v: %v", paid, err)
+	}
+}

@@ -143,7 +143,8 @@ func (x row) payment() (p Payment, err error) {
 	if x.err != nil {
 		return p, x.err
 	}
-	p.Reference, p.Account = x.cells[0], x.cells[1]
+	p.Reference = x.cells[0]
+	p.Account = strings.TrimPrefix(x.cells[1], "'") // the mark of sheet.Text, in a line from a payout's file
 	if rounded.MatchString(p.Reference) {
 		return p, fmt.Errorf("a spreadsheet has rounded the reference to %s: format that column as text", p.Reference)
 	}

@@ -2,6 +2,7 @@ package statement
 
 import (
 	"bytes"
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/shortid"
+	"gavel/internal/money/sheet"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
@@ -106,7 +108,9 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 		wantLines = newColumns.ReplaceAll(wantLines, nil) // an earlier release has written the statement
 	}
 	if err := firstDifference("the statement", lines, wantLines); err != nil {
-		return nil, err
+		if wantLines = withoutInnerMarks(wantLines); firstDifference("the statement", lines, wantLines) != nil {
+			return nil, err
+		}
 	}
 	want.Issuer = c.signed.Issuer
 	statement, err := want.statement(wantLines)
@@ -122,6 +126,20 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 // newColumns matches the trailing columns of a CSV line that earlier releases did not write. None of these columns
 // contains a comma.
 var newColumns = regexp.MustCompile(fmt.Sprintf(`(?m)(,[^,\n]*){%d}$`, len(header)-releasedColumns))
+
+// withoutInnerMarks returns the lines of a statement as an earlier release wrote them.
+func withoutInnerMarks(lines []byte) []byte {
+	var out bytes.Buffer
+	r, w := csv.NewReader(bytes.NewReader(lines)), csv.NewWriter(&out)
+	for row, err := r.Read(); err == nil; row, err = r.Read() { // Books wrote the lines, so the only error is io.EOF
+		for i := range row {
+			row[i] = sheet.WithoutInnerMarks(row[i])
+		}
+		_ = w.Write(row) // a buffer never fails
+	}
+	w.Flush()
+	return out.Bytes()
+}
 
 // firstDifference compares the text `got` with the text `want`, which was recomputed from the farm's log. It returns an
 // error that shows the first line in which they differ, or nil. A missing line feed at the end is no difference.

@@ -5,9 +5,9 @@ import (
 	"encoding/csv"
 	"encoding/hex"
 	"fmt"
-	"regexp"
 	"time"
 
+	"gavel/internal/money/sheet"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -57,25 +57,13 @@ func (l *line) write(w *csv.Writer, s *raftfsm.State, at time.Time, team string)
 		id = hex.EncodeToString(l.build[:])
 	}
 	return w.Write(append([]string{
-		at.Format(time.RFC3339), escapeCell(s.Name(l.account)), escapeCell(team), l.kind, escapeCell(other), id, escapeCell(l.pool), escapeCell(l.reference),
+		at.Format(time.RFC3339), sheet.Text(s.Name(l.account)), sheet.Text(team), l.kind, sheet.Text(other), id, sheet.Text(l.pool), sheet.Text(l.reference),
 		Seconds(l.coreMillis), Seconds(l.rebuildMillis), l.amount.String(),
 	}, l.meter.columns(l.amount)...))
 }
 
 // Seconds writes milliseconds as seconds with three decimals.
 func Seconds(millis int64) string { return fmt.Sprintf("%d.%03d", millis/1000, millis%1000) }
-
-// converted matches text that a spreadsheet may interpret as a formula, a number, a date or a boolean: any text that
-// does not begin with a letter, and a few words.
-var converted = regexp.MustCompile(`(?i)^(?:\PL|(?:true|false)$|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\pL*\PL*\d)`)
-
-// escapeCell prefixes s with an apostrophe if a spreadsheet would otherwise not treat it as text.
-func escapeCell(s string) string {
-	if converted.MatchString(s) {
-		return "'" + s
-	}
-	return s
-}
 
 // owners maps a ledger account to the account that owns its credits. A build's escrow belongs to the requester until it
 // is paid out, and a CI job's budget belongs to its payer.

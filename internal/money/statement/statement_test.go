@@ -115,15 +115,32 @@ func TestCoreSecondsAreTimeTimesCores(t *testing.T) {
 	}
 }
 
-func TestNamesStayText(t *testing.T) {
-	for _, s := range []string{"=1+1", "+49", "-rf", "@here", "\tx", "007", "1e5", "2026-12-01", ".5", "TRUE", "march-1", "Dec26", "'quoted"} {
-		if got := escapeCell(s); got != "'"+s {
-			t.Errorf("%q is written as %q", s, got)
-		}
+// Earlier releases marked only the start of a reference, and their invoices must still verify.
+func TestStatementMarksFormulasAndAnUnmarkedOneStillVerifies(t *testing.T) {
+	w := must(world())
+	withDeposit := func(observe func(*raftfsm.State, *raftfsm.Applied)) {
+		replay(whole, func(s *raftfsm.State, a *raftfsm.Applied) {
+			if a.Index == w.Entries[len(w.Entries)-1].Index {
+				var m escrow.Booking
+				m.From, m.To, m.Amount, m.Purpose, m.Reference = w.Requesters[0].ID, w.Admin.ID, escrow.One, "transfer", "a;=1+1, -b"
+				a.Bookings = append(a.Bookings, m)
+			}
+			observe(s, a)
+		})
 	}
-	for _, s := range []string{"", "alice", "worker-1", "maria", "truest", "Åsa"} {
-		if got := escapeCell(s); got != s {
-			t.Errorf("%q is written as %q", s, got)
+	b := NewBooks(december, w.Requesters[0].ID)
+	withDeposit(b.Observe)
+	v, lines, err := b.Close()
+	const marked = `,"a;'=1+1, '-b",0.000,0.000,-1,`
+	if err != nil || !bytes.Contains(lines, []byte(marked)) {
+		t.Fatalf("the statement lacks %s: %v\n%s", marked, err, lines)
+	}
+	for cell, valid := range map[string]bool{`a;'=1+1, '-b`: true, `a;=1+1, -b`: true, `a;=1+2, -b`: false} {
+		written := bytes.Replace(lines, []byte(`a;'=1+1, '-b`), []byte(cell), 1)
+		c := must(NewCheck(must(Read(must(v.Sign(written, w.Admin.ID, w.Admin.Sign))))))
+		withDeposit(c.Observe)
+		if _, err := c.Close(written); (err == nil) != valid {
+			t.Errorf("a statement with the reference %s: %v", cell, err)
 		}
 	}
 }
