@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -160,8 +161,8 @@ func treasurerRunCommand() *cobra.Command {
 		Use:   "run (--folder DIR | --bank PROGRAM [-- ARGUMENT...])",
 		Short: "book a bank's deposits, and send the payouts to it",
 		Long: `Books the payments that the bank lists, and has the bank pay the payouts that are
-due. It runs until you stop it. It keeps no files, so it can be killed at any
-moment, and several can run at once with the same bank.
+due. It runs until you stop it. It can be killed at any moment, and several can
+run at once with the same bank.
 
   gavel treasurer run --folder bank --farm farm
   gavel treasurer run --bank ./mybank --farm farm -- --config mybank.conf
@@ -177,7 +178,10 @@ of your own is called in two ways, and prints lines of JSON:
 The status is paid, refused or unknown. The program must pay each reference at
 most once, and never one that it has refused. Every other answer counts as
 unknown, and the payout stays open. With --once the exit status is 1 if
-something needs a person.`,
+something needs a person.
+
+A payment that names no account is not booked, also if somebody opens that name
+later. Correct the name, or book the payment with gavel account deposit.`,
 	}, treasurerRole, "print each deposit and payout as a line of JSON", func(ctx context.Context, call *connect.Call) error {
 		program, err := r.bank(call.Args, call.Command.ArgsLenAtDash())
 		if err != nil {
@@ -185,7 +189,7 @@ something needs a person.`,
 		}
 		r.asJSON = call.JSON
 		return asTreasurer(ctx, call, func(f *client.Farm, _ *gavelv1.BooksResponse) error {
-			return r.loop(ctx, call.Term, &books.Treasurer{Farm: booksOf(f), Bank: program})
+			return r.loop(ctx, call.Term, &books.Treasurer{Farm: booksOf(f), Bank: program, Dir: r.misnamedDir(f)})
 		})
 	})
 	f := c.Flags()
@@ -223,10 +227,18 @@ func (r *treasurerRun) bank(args []string, dash int) (p bank.Program, err error)
 	return p, err
 }
 
+// misnamedDir returns the directory for books.Treasurer.Dir. A bank's folder has it, so that all its treasurers share it.
+func (r *treasurerRun) misnamedDir(f *client.Farm) string {
+	if r.folder != "" {
+		return bank.Folder{Dir: r.folder}.Misnamed()
+	}
+	return filepath.Join(string(access.Keep(f.Cluster())), "misnamed")
+}
+
 func (r *treasurerRun) loop(ctx context.Context, term *cli.Terminal, t *books.Treasurer) error {
 	for {
 		round, err := t.Round(ctx)
-		fatal := r.once || errors.Is(err, books.ErrNotTreasurer)
+		fatal := r.once || errors.Is(err, books.ErrNotTreasurer) || errors.Is(err, books.ErrNoMemory)
 		if err != nil && !fatal && ctx.Err() == nil {
 			round.Problems = append(round.Problems, fmt.Errorf("%w. The next round will try again", err))
 		}

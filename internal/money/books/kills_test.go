@@ -134,7 +134,7 @@ func (s *simulation) write(path string, content []byte) error {
 // round runs a round of one of two loops. A loop that is killed starts without any memory.
 func (s *simulation) round(i int) {
 	if s.loops[i] == nil {
-		s.loops[i] = &Treasurer{Farm: as{s.world, TreasurerName}, Bank: s.folder}
+		s.loops[i] = &Treasurer{Farm: as{s.world, TreasurerName}, Bank: s.folder, Dir: s.folder.Misnamed()}
 	}
 	if !process(func() {
 		if r, err := s.loops[i].Round(s.t.Context()); len(r.Problems) > 0 || err != nil && !errors.Is(err, api.ErrOutcomeUnknown) {

@@ -30,6 +30,8 @@ type Bank interface {
 type Treasurer struct {
 	Farm Farm
 	Bank Bank
+	// Dir is the directory that records the payments which named no account. It is created when it is needed.
+	Dir string
 
 	sent map[string]bool // payouts that the farm has told this loop itself are sent, by reference
 }
@@ -150,15 +152,22 @@ func (t *Treasurer) deposit(ctx context.Context, r *Round) error {
 	for part := range slices.Chunk(distinct(r, payments), maxReferences) {
 		fresh, err := t.unbooked(ctx, r, part)
 		if err == nil && len(fresh) > 0 && accounts == nil {
-			accounts, err = t.Farm.Accounts(ctx)
+			accounts, err = t.currentAccounts(ctx)
 		}
 		if err != nil {
 			return err
 		}
 		for _, p := range fresh {
 			id, known := accounts[p.Account]
-			if !known {
-				r.problem("payment %q is not booked: there is no account %q", p.Reference, p.Account)
+			misnamed, err := t.wasMisnamed(p)
+			if err == nil && !known && !misnamed {
+				err = t.recordMisnamed(p)
+			}
+			if err != nil {
+				return fmt.Errorf("%w: %w. Correct the name %q of payment %q, or repair that directory", ErrNoMemory, err, p.Account, p.Reference)
+			}
+			if misnamed || !known {
+				r.Problems = append(r.Problems, misnamedProblem(p))
 				continue
 			}
 			switch receipt, err := t.Farm.Do(ctx, build.TypeDeposit, &build.Deposit{Reference: p.Reference, Account: id, Amount: p.Amount}); {
@@ -172,6 +181,15 @@ func (t *Treasurer) deposit(ctx context.Context, r *Round) error {
 		}
 	}
 	return nil
+}
+
+// currentAccounts returns the ids of accounts by their names, including an account that was just opened at another
+// coordinator.
+func (t *Treasurer) currentAccounts(ctx context.Context) (map[string]build.ID, error) {
+	if _, err := t.Farm.Books(ctx, &gavelv1.BooksRequest{Current: true}); err != nil {
+		return nil, err
+	}
+	return t.Farm.Accounts(ctx)
 }
 
 // distinct removes duplicate payments. If the bank lists one reference with different contents, distinct drops all its

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -47,13 +49,46 @@ func wantProblems(t *testing.T, loop *Treasurer, causes ...string) {
 func TestUnclearPaymentsAreNamed(t *testing.T) {
 	w := newWorld(t)
 	b := &fakeBank{payments: []bank.Payment{payment("a", "alice", 1), payment("a", "alice", 1), payment("b", "alice", 2), payment("b", "bob", 2), payment("c", "nobody", 4)}}
-	loop := &Treasurer{Farm: as{w, TreasurerName}, Bank: b}
+	loop := &Treasurer{Farm: as{w, TreasurerName}, Bank: b, Dir: t.TempDir()}
 	wantProblems(t, loop, "correct one of them", `no account "nobody"`)
 	b.payments = []bank.Payment{payment("a", "alice", 8)}
 	before := w.index
 	wantProblems(t, loop, "was booked as 1 credits for alice")
 	if has := w.own("alice").Available; has != int64(escrow.One) || w.index != before {
 		t.Errorf("alice has %d, and a booked reference has cost %d entries", has, w.index-before)
+	}
+}
+
+// A payment for a mistyped name went to whoever opened that name later.
+func TestPaymentForAnUnknownNameSkipsItsLaterOwner(t *testing.T) {
+	w, dir := newWorld(t), filepath.Join(t.TempDir(), "misnamed")
+	b := &fakeBank{payments: []bank.Payment{payment("a", "alcie", 1), payment("b c", "dana", 2)}}
+	started := func() *Treasurer { return &Treasurer{Farm: as{w, TreasurerName}, Bank: b, Dir: dir} }
+	wantProblems(t, started(), `no account "alcie"`, `no account "dana"`)
+	for _, name := range []string{"alcie", "dana"} {
+		_, err := as{w, name}.Do(t.Context(), build.TypeOpen, &build.Open{Key: public(name), Name: name})
+		check(t, err)
+	}
+	wantProblems(t, started(), `no account "alcie"`, "gavel account deposit dana 2 --reference 'b c'")
+
+	b.payments[0].Account = "alice"
+	b.payments = append(b.payments, payment("d", "dana", 4))
+	_, err := as{w, TreasurerName}.Do(t.Context(), build.TypeDeposit, &build.Deposit{Reference: "b c", Account: idOf("dana"), Amount: 2 * escrow.One})
+	check(t, err)
+	wantProblems(t, started())
+	for name, want := range map[string]escrow.Credits{"alice": 1, "alcie": 0, "dana": 6} {
+		if has := escrow.Credits(w.own(name).Available); has != want*escrow.One {
+			t.Errorf("%s has %s credits, want %d", name, has, want)
+		}
+	}
+}
+
+func TestRoundStopsIfItCannotRecordAnUnknownName(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	check(t, os.WriteFile(file, nil, 0o600))
+	loop := &Treasurer{Farm: as{newWorld(t), TreasurerName}, Bank: &fakeBank{payments: []bank.Payment{payment("a", "alcie", 1)}}, Dir: file}
+	if _, err := loop.Round(t.Context()); !errors.Is(err, ErrNoMemory) {
+		t.Errorf("the round ends with %v", err)
 	}
 }
 

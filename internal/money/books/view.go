@@ -1,7 +1,7 @@
 // Package books implements both sides of a farm's transfers, deposits and payouts. It contains the coordinator's view
 // of them, the client's way of sending one so that a retry never moves money twice, and the treasurer's loop between
-// farm and bank. The farm state, not this package, decides whether credits move. The loop stores no files, so it can be
-// killed at any point.
+// farm and bank. The farm state, not this package, decides whether credits move. The loop stores only which payments
+// named no account, and can be killed at any point.
 package books
 
 import (

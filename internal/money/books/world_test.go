@@ -119,9 +119,11 @@ func (a as) Books(_ context.Context, in *gavelv1.BooksRequest) (out *gavelv1.Boo
 
 func (a as) Accounts(context.Context) (map[string]build.ID, error) {
 	ids := map[string]build.ID{}
-	for _, name := range users {
-		ids[name] = idOf(name)
-	}
+	a.fsm.Read(func(st *raftfsm.State) {
+		for _, account := range st.Accounts() {
+			ids[account.Name] = account.ID
+		}
+	})
 	return ids, nil
 }
 
