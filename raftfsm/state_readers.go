@@ -57,7 +57,7 @@ func (s *State) Name(id ID) string { return s.participants.name(id) }
 func (s *State) OperatorOf(account ID) string { return s.participants.operatorOf(account) }
 
 // Operators returns each operator's list of keys, sorted by operator. Callers must not change the lists.
-func (s *State) Operators() []*build.Admit { return s.participants.allOperators() }
+func (s *State) Operators() []*build.Admit { return s.withoutKeyHolds(s.participants.allOperators()) }
 
 // Worker returns a registered worker.
 func (s *State) Worker(id ID) (*build.Worker, bool) { return s.participants.worker(id) }

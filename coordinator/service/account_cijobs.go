@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -125,6 +126,9 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	case errors.Is(err, issuers.ErrUnreachable):
 		s.Log.Warn("a CI job's token cannot be checked", "error", err)
 		return nil, api.IssuerError(err)
+	case errors.Is(err, errPins):
+		s.Log.Warn("a CI job's token cannot be checked", "error", err)
+		return nil, status.Errorf(codes.Aborted, "%s cannot check the repository's id at the moment: try again", s.Name)
 	case err != nil:
 		return nil, status.Error(codes.PermissionDenied, err.Error())
 	case rule.System != build.GitHub: // the token's audience does not name the key, so check that the token was reserved for this key
@@ -144,20 +148,39 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	return job, nil
 }
 
-// matchRule verifies a token, and finds a rule that accepts it and whose payer is admitted.
+// matchRule verifies a token, and finds a rule that accepts it, whose payer is admitted, and that is pinned to no other
+// repository. It then pins the rules of the token's repository.
 func (s *Server) matchRule(ctx context.Context, rules []*build.CIRule, token string, key []byte) (*build.StartJob, *build.CIRule, *cirun.Run, error) {
-	job, rule, run, err := s.issuers.CheckRun(ctx, s.cluster, rules, token, key, s.now())
-	if err != nil || !s.shutsOut(rule.Payer) {
-		return job, rule, run, err
+	var firstRefusal error
+	for left := slices.Clone(rules); ; {
+		job, rule, run, err := s.issuers.CheckRun(ctx, s.cluster, left, token, key, s.now())
+		if err != nil {
+			return nil, nil, nil, cmp.Or(firstRefusal, err)
+		}
+		if err = s.checkPayer(rule); err == nil {
+			err = s.checkPin(ctx, rule, run)
+		}
+		if err == nil {
+			return job, rule, run, s.pinRules(ctx, rules, run)
+		}
+		if errors.Is(err, errPins) {
+			return nil, nil, nil, err
+		}
+		firstRefusal = cmp.Or(firstRefusal, err)
+		left = slices.DeleteFunc(left, func(r *build.CIRule) bool { return r == rule })
 	}
-	var refusal error
-	s.FSM.Read(func(st *raftfsm.State) { refusal = errors.New(payerNotAdmitted(st, rule.Payer)) })
-	others := slices.DeleteFunc(slices.Clone(rules), func(r *build.CIRule) bool { return s.shutsOut(r.Payer) })
-	job, rule, run, err = s.issuers.CheckRun(ctx, s.cluster, others, token, key, s.now())
-	if err != nil {
-		return nil, nil, nil, refusal
-	}
-	return job, rule, run, nil
+}
+
+// checkPayer refuses a rule whose payer the farm does not serve.
+func (s *Server) checkPayer(rule *build.CIRule) (err error) {
+	s.FSM.Read(func(st *raftfsm.State) {
+		if st.KeyHold() != nil {
+			err = errors.New(keysHeld)
+		} else if st.ShutsOut(rule.Payer) {
+			err = errors.New(payerNotAdmitted(st, rule.Payer))
+		}
+	})
+	return err
 }
 
 // NoteHit records that a CI job received a result from the action cache. It ignores other accounts and isolated jobs. row is

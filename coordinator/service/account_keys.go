@@ -63,7 +63,7 @@ func (s *Server) Self(ctx context.Context, in *gavelv1.SelfRequest) (*gavelv1.Se
 		s.FSM.Read(func(st *raftfsm.State) {
 			job, isJob := st.Job(account)
 			out.JobEnded = isJob && (job.Ended || s.now().UnixMilli() >= job.UntilWallMillis) // an idle farm ends it later
-			out.Admission, out.Name = st.Admission(account).String(), st.Name(account)
+			out.Admission, out.Name = ownAdmission(st, account), st.Name(account)
 			out.Machine = machineToJoin(st, account, in)
 		})
 		return out, nil
@@ -81,7 +81,7 @@ func (s *Server) Self(ctx context.Context, in *gavelv1.SelfRequest) (*gavelv1.Se
 	}
 	out := &gavelv1.SelfResponse{Account: idBytes(account)}
 	s.FSM.Read(func(st *raftfsm.State) {
-		out.Admission = st.Admission(account).String()
+		out.Admission = ownAdmission(st, account)
 		out.Machine = machineToJoin(st, account, in)
 		if a, known := st.Account(account); known {
 			out.Known, out.Name = true, a.Name

@@ -83,7 +83,9 @@ func (s *Server) awaitAdmission(ctx context.Context, account build.ID) error {
 
 func (s *Server) refuseStranger(account build.ID) (err error) {
 	s.FSM.Read(func(st *raftfsm.State) {
-		if st.ShutsOut(account) {
+		if st.Holds(account) {
+			err = status.Error(codes.PermissionDenied, keysHeld)
+		} else if st.ShutsOut(account) {
 			err = status.Error(codes.PermissionDenied, notAdmitted(st, account))
 		}
 	})
@@ -91,7 +93,7 @@ func (s *Server) refuseStranger(account build.ID) (err error) {
 }
 
 func (s *Server) shutsOut(account build.ID) (out bool) {
-	s.FSM.Read(func(st *raftfsm.State) { out = st.ShutsOut(account) })
+	s.FSM.Read(func(st *raftfsm.State) { out = st.ShutsOut(account) || st.Holds(account) })
 	return out
 }
 

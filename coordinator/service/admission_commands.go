@@ -22,7 +22,9 @@ import (
 func (s *Server) checkAdmission(ctx context.Context, m *build.Command) (out build.Outcome, propose bool, err error) {
 	judge := func() {
 		s.FSM.Read(func(st *raftfsm.State) {
-			if st.ShutsOut(m.Sender) {
+			if st.Holds(m.Sender) {
+				out, propose = refuseHeld(st, m), false
+			} else if st.ShutsOut(m.Sender) {
 				out, propose = s.checkStranger(ctx, st, m)
 			} else {
 				out = checkNamedAccounts(st, m)

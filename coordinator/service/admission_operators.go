@@ -48,6 +48,9 @@ func showAdmissions(st *raftfsm.State) *gavelv1.Admissions {
 	for _, operator := range st.Operators() {
 		out.Operators = append(out.Operators, wire.Encode(operator))
 	}
+	if hold := st.KeyHold(); hold != nil {
+		out.Operators = append(out.Operators, wire.Encode(hold))
+	}
 	return out
 }
 

@@ -60,9 +60,11 @@
 //	           limits.go                   the package's sizes and timeouts
 //	admission  admission.go                which calls a private farm serves to a key that it has not admitted
 //	           admission_commands.go       which commands such a key may send
+//	           admission_keyhold.go        after a restore, keys wait until the admin has confirmed them
 //	           admission_operators.go      the operators' lists of accounts, and who is on none
 //	account    account_keys.go             the account of a key; rotated and revoked keys
 //	           account_cijobs.go           how a CI job logs in with its OpenID token
+//	           account_cipins.go           a CI rule holds for one repository id
 //	           account_tokens.go           the list of tokens for the Remote Execution API, and that API's address
 //	           account_ledger.go           reading the farm's accounting records
 //	blob       blob_access.go              who may read and write a blob

@@ -71,6 +71,9 @@ func (s *Server) checkAndPropose(ctx context.Context, m *build.Command) (build.O
 		return out, 0, err
 	}
 	out, index, err := s.propose(ctx, m)
+	if err == nil && m.Type == build.TypeCIRule && out.Code == build.Done {
+		s.unpinRemoved(ctx, m, out.Subject)
+	}
 	if err == nil && m.Type == build.TypeSubmit && out.Code == build.Done {
 		// Another CI job's build may have entered the cache since the check.
 		if err := s.shareResult(ctx, m.Sender, out.Subject); err != nil {

@@ -25,6 +25,9 @@ func (s *Server) Work(in *gavelv1.WorkRequest, stream grpc.ServerStreamingServer
 		return err
 	}
 	defer leave()
+	if err := s.RefuseDuringKeyHold(); err != nil {
+		return err
+	}
 	end := s.connected.open(worker)
 	defer func() { end(ctx.Err() != nil) }()
 	s.connected.recordSandbox(worker, in.Sandbox)

@@ -29,7 +29,7 @@ type CIRule struct {
 	System       string // GitHub or GitLab
 	Issuer       string // URL
 	Repository   string
-	RepositoryID string   // the system's number of the repository; empty accepts any
+	RepositoryID string   // the system's number of the repository; if empty, coordinators pin that of the first job
 	Refs         []string // such as refs/heads/main; a * at the end stands for any rest
 	PullRequests bool     // whether jobs that may run a stranger's code are accepted, as isolated ones
 	Payer        ID

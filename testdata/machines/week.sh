@@ -191,6 +191,7 @@ stop sam.worker "${nodes[@]/#/host.}"
 on host gavel restore week.tar --farm restored --key farm/keys/admin --reason practice &>logs/restore
 recovery=$(grep -oP 'gavel cluster accept \K[0-9a-f]+' logs/restore)
 start host.restored DOCKER_HOST="unix://$WORK/host.sock" gavel up --farm restored
+await "the admin confirms the keys" on host gavel account admit --confirm --farm restored --key farm/keys/admin
 job() { on ci GAVEL_FARM="$WORK/restored" GAVEL_RECOVERY="$recovery" GAVEL_KEY="$WORK/ci-key" "$@"; }
 await "the restored farm answers" job gavel status
 for name in first disk-fills-later rotated-customer; do check $name; done

@@ -84,6 +84,9 @@ started. --pull-requests accepts all other jobs, on any branch, and isolates
 them: no other account gets their results from a cache. If several rules accept
 a job, the first by name counts.
 
+A rule holds for one repository, and refuses a later owner of its name. To renew
+the rule for a new repository of that name, remove it and add it again.
+
 A tag of GitLab must be protected, unless the rule has --unprotected-tags.
 Branches, and tags of GitHub, must be protected only with --protected.`,
 		Args: cli.Wants("NAME"),
@@ -91,7 +94,7 @@ Branches, and tags of GitHub, must be protected only with --protected.`,
 	f := c.Flags()
 	f.StringVar(&o.github, "github", "", "a `REPOSITORY` at GitHub, such as acme/app")
 	f.StringVar(&o.gitlab, "gitlab", "", "a `PROJECT` at GitLab, such as acme/tools/app")
-	f.StringVar(&o.rule.RepositoryID, "repository-id", "", "the repository's `NUMBER`; without it, whoever gets the repository's name later is accepted too")
+	f.StringVar(&o.rule.RepositoryID, "repository-id", "", "the repository's `NUMBER` (default: that of the first job that logs in)")
 	f.StringVar(&o.rule.Issuer, "issuer", "", "the `URL` of the tokens' issuer, for a server of your own (default: that of github.com or gitlab.com)")
 	f.StringArrayVar(&o.branches, "branch", nil, "a `BRANCH` whose jobs are accepted; a * at the end stands for any rest; repeat it for more")
 	f.StringArrayVar(&o.tags, "tag", nil, "a `TAG` whose jobs are accepted, written as for --branch")

@@ -25,6 +25,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/node/budget"
 	"gavel/internal/protocol/oldrules"
+	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
@@ -285,13 +286,27 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 // It reads the pool's number of workers once more at the end. Just after a restart that number is outdated: a worker
 // that was stopping before the restart takes no work until it has registered again.
 func (f *upFarm) awaitFarm(ctx context.Context, farm gavelv1.FarmClient) error {
-	if err := poll(ctx, func() bool { return f.isReady(ctx, farm) }); err != nil {
+	var held bool
+	if err := poll(ctx, func() bool {
+		held = keysHeld(ctx, farm)
+		return held && f.readPool(ctx, farm) || !held && f.isReady(ctx, farm)
+	}); err != nil {
 		return err
+	}
+	if held { // the workers wait too
+		f.say("the farm was restored, and only the admin's key works. Read the list of gavel account admit, and then let the other keys in: gavel account admit --confirm")
+		return nil
 	}
 	if err := f.awaitWorkers(ctx); err != nil {
 		return err
 	}
 	return poll(ctx, func() bool { return f.readPool(ctx, farm) })
+}
+
+// keysHeld reports whether the farm waits for its admin to confirm the keys after a restore.
+func keysHeld(ctx context.Context, farm gavelv1.FarmClient) bool {
+	self, err := farm.Self(ctx, &gavelv1.SelfRequest{})
+	return err == nil && self.Admission == raftfsm.AdmissionHeld
 }
 
 func poll(ctx context.Context, done func() bool) error {

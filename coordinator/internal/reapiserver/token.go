@@ -52,6 +52,9 @@ func (d *Service) tokenCaller(ctx context.Context) (_ *caller, present bool, err
 	if err != nil {
 		return nil, true, err
 	}
+	if err := d.Farm.RefuseDuringKeyHold(); err != nil { // the admin's own token may have been revoked too
+		return nil, true, err
+	}
 	if err := d.Farm.RequireAdmission(ctx, o.Owner); err != nil {
 		return nil, true, err
 	}
@@ -100,7 +103,7 @@ func (d *Service) client(ctx context.Context) (actioncache.Token, bool) {
 func (d *Service) tokenValid(id build.ID) (valid bool) {
 	d.Farm.FSM.Read(func(st *raftfsm.State) {
 		o, known := st.StandingOrder(id)
-		valid = known && !o.Ended(time.Now().UnixMilli()) && !st.ShutsOut(o.Owner)
+		valid = known && !o.Ended(time.Now().UnixMilli()) && !st.ShutsOut(o.Owner) && st.KeyHold() == nil
 	})
 	return valid
 }

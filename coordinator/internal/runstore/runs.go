@@ -1,5 +1,6 @@
-// Package runstore stores the verified token claims of CI jobs, and which results each job got from a cache. It does
-// not decide who may see them. Every coordinator can read the records that any coordinator has stored.
+// Package runstore stores the verified token claims of CI jobs, which results each job got from a cache, and the
+// repository id to which each CI rule is pinned. It does not decide who may see them. Every
+// coordinator can read the records that any coordinator has stored.
 package runstore
 
 import (

@@ -239,6 +239,7 @@ func (f *agingFarm) restore() {
 		f.install("cluster", "accept", r.ID, "--dir", w.dir)
 	}
 	f.coordinators, f.inUse = []*agingNode{f.start(n)}, slices.Clone(f.saved.inUse)
+	f.as(f.admin, "account", "admit", "--confirm")
 	var status struct{ Leader string }
 	noError(f.t, json.Unmarshal([]byte(f.as(f.admin, "cluster", "status", "--wait", "--json")), &status))
 	n.name = status.Leader

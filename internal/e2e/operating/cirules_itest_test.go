@@ -97,3 +97,35 @@ func termHolds(t *testing.T, term string, env map[string]string) bool {
 	}
 	return regexp.MustCompile(strings.Trim(right, "/")).MatchString(left) == (operator == "=~")
 }
+
+// A rule without --repository-id accepted whoever got the repository's name later.
+func TestCIRuleRefusesALaterOwnerOfItsName(t *testing.T) {
+	f, issuer := farmtest.New(t, "--coordinators", "3", "--workers", "1", "--private"), issuertest.New(t)
+	cluster := variables(accept(f, issuer, "gitlab"))["GAVEL_CLUSTER"]
+	f.Cli(client.ExitDone, "ci", "add", "rare", "--gitlab", "Acme/App", "--branch", "release", "--issuer", issuer.URL)
+	logIn := func(branch, id, refusal string) {
+		t.Helper()
+		code, said := logInJob(t, f, issuer, cluster, branch, id)
+		if (code == client.ExitDone) != (refusal == "") || !strings.Contains(said, refusal) {
+			t.Errorf("a job of repository %s on %s ends with %d, want the refusal %q: %s", id, branch, code, refusal, said)
+		}
+	}
+	logIn("other", "73", "allows the branch") // a refused job pins nothing
+	logIn("main", "74", "")
+	logIn("main", "75", "gavel ci remove gitlab")
+	logIn("release", "75", "gavel ci remove rare") // no job has used that rule yet
+	accept(f, issuer, "gitlab")                    // a repeated command renews nothing
+	f.Stop()
+	f.Start()
+	logIn("main", "75", "--repository-id 75")
+	logIn("release", "74", "")
+
+	f.Cli(client.ExitDone, "ci", "remove", "gitlab")
+	accept(f, issuer, "gitlab")
+	logIn("main", "75", "")
+	logIn("main", "74", "gavel ci remove gitlab")
+	logIn("release", "75", "gavel ci remove rare")
+
+	f.Cli(client.ExitDone, "ci", "add", "second", "--gitlab", "acme/app", "--branch", "release", "--issuer", issuer.URL, "--repository-id", "75")
+	logIn("release", "75", "") // the first rule by name refuses, and the next accepts
+}

@@ -179,6 +179,8 @@ func TestBackupUnderLoadRestoresAndAudits(t *testing.T) {
 		t.Errorf("the restore reports %+v", r)
 	}
 	g := farmtest.Existing(t, dir)
+	g.Cli(client.ExitDone, "account", "admit", "--confirm", "--key", admin)
+	g.Cli(client.ExitDone, "cluster", "status", "--wait")
 	next := logged(g, g.SubmitFiles(farmtest.Honest+"cp in/7 out", many).Report(client.ExitDone))
 	g.Balanced()
 	ends(t, client.ExitDone, "download", early.Build, "--farm", dir, "-o", at("early"))
@@ -363,6 +365,8 @@ func TestSurvivorBuildsAgain(t *testing.T) {
 	m.moveTo("five", file.Endpoints[0])
 	m.start("five", "coordinator")
 	m.accept(r.ID)
+	ends(t, client.ExitDone, "account", "admit", "--confirm", "--farm", m.at("user"), "--key", m.admin)
+	ends(t, client.ExitDone, "cluster", "status", "--wait", "--farm", m.at("user"), "--key", m.admin)
 	m.user().Submit(farmtest.Honest + "echo restored > out/n").Report(client.ExitDone)
 	ends(t, client.ExitDone, "download", early.Build, "--farm", f.Dir, "-o", m.at("early-again"))
 	auditedPast(t, f.Dir, r.ID)

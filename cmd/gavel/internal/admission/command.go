@@ -23,7 +23,7 @@ const MaxKeys = 512
 func AdmitCommand() *cobra.Command {
 	var flags admitFlags
 	c := connect.Subcommand(&cobra.Command{
-		Use:   "admit OPERATOR [--add | --drop] KEY.pub[=MACHINE]|ACCOUNT...",
+		Use:   "admit [OPERATOR [--add | --drop] KEY.pub[=MACHINE]|ACCOUNT...]",
 		Short: "let users and workers in, or drop them",
 		Long: `Changes which keys may act for an operator. An operator is a company or a group,
 and a new name makes a new one. Name a user by her account, or by her key's
@@ -49,9 +49,21 @@ build there for free. A worker never builds for its own operator, so keep users
 and workers under different operators. With --outside they may use only pools
 with prices. An operator stays what it was at its first admission.
 
+Without arguments it shows whom the farm lets in. After gavel restore, only the
+admin's key works until --confirm has confirmed that list.
+
 This command needs the admin's key, keys/admin in the farm's directory.`,
-		Args: cobra.MinimumNArgs(2),
 	}, connect.Admin, func(ctx context.Context, call *connect.Call) error {
+		switch bare := len(call.Args) == 0 && len(flags.sections) == 0 && !flags.outside; {
+		case bare && call.JSON:
+			return cli.Usage("the list has no JSON: gavel account --json, gavel keys token list --json and gavel ci list --json have its parts")
+		case bare:
+			return showAndConfirm(ctx, call, flags.confirm)
+		case flags.confirm:
+			return cli.Usage("--confirm takes no operator or key: change the list first, and then confirm it")
+		case len(call.Args) < 2:
+			return cli.Usage("give an operator and a key or an account, such as: gavel account admit staff --add alice")
+		}
 		wanted, err := flags.change(call.Args)
 		if err != nil {
 			return err
@@ -69,6 +81,7 @@ This command needs the admin's key, keys/admin in the farm's directory.`,
 // admitFlags are the flags of gavel account admit.
 type admitFlags struct {
 	outside  bool
+	confirm  bool
 	sections []admitSection // in the order of the command line
 }
 
@@ -90,6 +103,7 @@ func (f *admitFlags) add(c *cobra.Command) {
 	}
 	c.Flags().BoolFunc("add", "add the keys and accounts that follow, and keep all others", section(false))
 	c.Flags().BoolFunc("drop", "drop the keys and accounts that follow, and keep all others", section(true))
+	c.Flags().BoolVar(&f.confirm, "confirm", false, "after a restore, let in all keys, tokens and CI rules that the farm lists")
 	c.Flags().BoolVar(&f.outside, "outside", false, "the operator is an outsider: its keys may not use private pools")
 }
 

@@ -26,6 +26,7 @@ type snapshot struct {
 	accounts map[build.ID]*gavelv1.Account
 	workers  map[build.ID]*gavelv1.Worker // the registered workers that were not removed
 	owners   map[build.ID]build.ID        // the account of each key that an account has or had, if its key was ever changed
+	current  map[build.ID]build.ID        // the key of each such account
 	revoked  map[build.ID]bool
 	lists    map[string]*build.Admit // by operator
 	// admissions is nil if the coordinator runs an earlier release that does not report the key lists. They are then
@@ -54,7 +55,7 @@ func readSnapshot(ctx context.Context, f *client.Farm) (*snapshot, error) {
 func newSnapshot(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, changed []*gavelv1.KeyHistory) (*snapshot, error) {
 	r := &snapshot{
 		accounts: map[build.ID]*gavelv1.Account{}, workers: map[build.ID]*gavelv1.Worker{}, owners: map[build.ID]build.ID{},
-		revoked: map[build.ID]bool{}, lists: map[string]*build.Admit{}, admissions: accounts.Admissions,
+		current: map[build.ID]build.ID{}, revoked: map[build.ID]bool{}, lists: map[string]*build.Admit{}, admissions: accounts.Admissions,
 	}
 	for _, a := range accounts.Accounts {
 		if a.Role != escrow.Escrow.String() && a.Role != escrow.Treasury.String() {
@@ -69,6 +70,7 @@ func newSnapshot(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, 
 	for _, h := range changed {
 		account := idOf(h.Account)
 		r.owners[build.AccountID(h.Key)], r.revoked[account] = account, h.Revoked
+		r.current[account] = build.AccountID(h.Key)
 		for _, e := range h.Events {
 			r.owners[build.AccountID(e.OldKey)] = account
 		}

@@ -79,13 +79,15 @@ func (o *common) plan(ctx context.Context, s *survivor.Survivor) (*survivor.Plan
 		return nil, err
 	}
 	p, err := s.Plan(admin, o.reason)
-	if err != nil || o.log == "" {
-		return p, err
+	if err != nil {
+		return nil, err
 	}
-	if err := p.CompareWithLog(ctx, o.logOptions(named)); err != nil {
-		return nil, fmt.Errorf("%w. Give another export, or leave out --log", err)
+	if o.log != "" {
+		if err := p.CompareWithLog(ctx, o.logOptions(named)); err != nil {
+			return nil, fmt.Errorf("%w. Give another export, or leave out --log", err)
+		}
 	}
-	return p, nil
+	return p, p.HoldKeysIfUnsure(admin, time.Now())
 }
 
 // logOptions returns the options for commands that run in this working directory, with the given admin's key.
@@ -156,6 +158,10 @@ func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	}
 	term.Say("give the id to all workers, users and auditors: gavel cluster accept %s", r.ID)
 	term.Say("start the farm with: %s", o.dir.Start())
+	if r.KeysHeld {
+		term.Say("only the admin's key works at first, because this farm has not seen the newest log. gavel account admit shows the other keys")
+		term.Say("drop or revoke those that must stay out. Then let the rest in, with the admin's key: gavel account admit --confirm")
+	}
 	term.Say("then run gavel cluster status --check, which says if the transparency log waits for a lost blob")
 	term.Say("never start the former coordinators from their old directories")
 	if r.Bucket {

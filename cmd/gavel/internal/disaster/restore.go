@@ -46,10 +46,12 @@ gavel cluster recover. The farm keeps its id. It has one coordinator, with new
 keys, and others can join it. Builds that were running end at nobody's cost.
 Clients, workers and audits refuse it until they have the id that this prints.
 
-Users who were dropped after the backup are members again, and revoked keys and
-tokens work again. So the command lists whom the farm lets in. Give --log the
-newest copy from gavel audit export: the command audits it, and prints the
-commands that repeat the lost removals, changes of keys and withdrawals.
+The backup knows no later drop or revocation. So the command lists whom the farm
+lets in, and only the admin's key works until gavel account admit --confirm.
+
+Give --log the newest copy from gavel audit export: the command audits it, and
+prints the commands that repeat the lost removals, changes of keys and
+withdrawals. No key waits if that copy is complete and ends within the last hour.
 
 If a coordinator still has its disk, gavel cluster recover loses less.`,
 		Args: cli.Wants("FILE"),

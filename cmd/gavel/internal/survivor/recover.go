@@ -157,6 +157,7 @@ type Report struct {
 	Kept        time.Time `json:"kept_until"`
 	Stranded    []string  `json:"stranded"`  // builds that end at nobody's cost, in hex
 	Treasurer   bool      `json:"treasurer"` // transfers and payouts wait for gavel treasurer reconcile
+	KeysHeld    bool      `json:"keys_held"` // keys wait for gavel account admit --confirm
 	// Bucket is true if the blobs are in S3. The recovered farm removes none until the admin claims the prefix.
 	Bucket bool `json:"bucket,omitempty"`
 
@@ -171,7 +172,8 @@ type Plan struct {
 
 	survivor *Survivor
 	keptHash build.ID // of the state before the recovery
-	entry    []byte
+	wasHeld  bool     // that state has a hold of the keys
+	entry    build.Batch
 	rosters  build.Rosters
 }
 
@@ -181,9 +183,11 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 	var m build.Recover
 	var ceremony beacon.Ceremony
 	var live []*build.Build
+	var held bool
 	s.fsm.Read(func(st *raftfsm.State) {
 		m.Roster, ceremony = st.NextRecovery()
 		live = st.Live()
+		held = st.KeyHold() != nil
 	})
 	r, v := &m.Roster, m.Roster.Recovery
 	if given := build.AccountID(admin.PublicPKIX()); given != build.AccountID(v.AdminKey) {
@@ -201,15 +205,15 @@ func (s *Survivor) Plan(admin api.Signer, reason string) (*Plan, error) {
 		return nil, fmt.Errorf("signing the recovery: %w", err)
 	}
 	r.Endorsements = []build.Vouch{{Coordinator: build.AccountID(v.AdminKey), Signature: signature}}
-	p := &Plan{Recovery: id, survivor: s, keptHash: v.State, Report: Report{
+	p := &Plan{Recovery: id, survivor: s, keptHash: v.State, wasHeld: held, Report: Report{
 		ID: fmt.Sprintf("%x", id), Cluster: fmt.Sprintf("%x", s.Cluster()), Coordinator: s.self.Name, Former: []string{}, Stranded: []string{},
 		Entry: v.Entry, Builds: v.Builds, Kept: timeOf(v.KeptMillis), Bucket: inBucket(s.config.Store),
 	}}
 	for _, other := range s.Others() {
 		p.Former = append(p.Former, other.Name)
 	}
-	p.entry = wire.Encode(&build.Batch{Commands: []build.Command{{Version: build.Version, Type: build.TypeRecover, Payload: wire.Encode(&m)}}})
-	if out := s.fsm.Apply(s.index+2, p.entry)[0]; out.Code != build.Done {
+	p.entry.Commands = []build.Command{{Version: build.Version, Type: build.TypeRecover, Payload: wire.Encode(&m)}}
+	if out := s.fsm.Apply(s.index+2, wire.Encode(&p.entry))[0]; out.Code != build.Done {
 		return nil, errors.New(out.Detail)
 	}
 	s.fsm.Read(func(st *raftfsm.State) {
@@ -269,5 +273,5 @@ func (p *Plan) Write() error {
 	if err := members.WriteChain(s.config.Dir, p.rosters); err != nil {
 		return err
 	}
-	return s.log.GoOnAlone(s.peer(), s.index, s.term, p.entry)
+	return s.log.GoOnAlone(s.peer(), s.index, s.term, wire.Encode(&p.entry))
 }
