@@ -47,7 +47,7 @@ var logMethods = map[string]bool{
 // callers.
 func (s *Server) admitToMethod(ctx context.Context, account build.ID) error {
 	method, _ := grpc.Method(ctx)
-	if entryMethods[method] || logMethods[method] && s.PublicLog {
+	if entryMethods[method] || logMethods[method] && s.PublicLog && !s.holds(account) { // a held key would get its account's view
 		return nil
 	}
 	return s.RequireAdmission(ctx, account)

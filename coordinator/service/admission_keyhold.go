@@ -24,6 +24,11 @@ func (s *Server) RefuseDuringKeyHold() (err error) {
 	return err
 }
 
+func (s *Server) holds(account build.ID) (held bool) {
+	s.FSM.Read(func(st *raftfsm.State) { held = st.Holds(account) })
+	return held
+}
+
 // refuseHeld refuses the command of a held key. A worker gets a code with which it tries again, so it needs no restart.
 func refuseHeld(st *raftfsm.State, m *build.Command) build.Outcome {
 	if a, opened := st.Account(m.Sender); opened && a.Role == escrow.Worker {

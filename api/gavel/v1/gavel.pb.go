@@ -3759,7 +3759,7 @@ type SelfResponse struct {
 	Account   []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`                    // of a key without one the id that it would have
 	Known     bool                   `protobuf:"varint,2,opt,name=known,proto3" json:"known,omitempty"`                       // there is such an account
 	JobEnded  bool                   `protobuf:"varint,3,opt,name=job_ended,json=jobEnded,proto3" json:"job_ended,omitempty"` // the account is a CI job's, and can submit no more builds
-	Admission string                 `protobuf:"bytes,870,opt,name=admission,proto3" json:"admission,omitempty"`              // "member", "customer" or "stranger"; earlier releases leave it out
+	Admission string                 `protobuf:"bytes,870,opt,name=admission,proto3" json:"admission,omitempty"`              // "member", "customer", "stranger", or "held" after a restore; earlier releases leave it out
 	Name      string                 `protobuf:"bytes,871,opt,name=name,proto3" json:"name,omitempty"`                        // of the account; earlier releases leave it out
 	// The machine on which the request's operator lists the account. For a key without an account, it is the machine of
 	// a worker of that operator on the request's host. It is empty if there is none, and in earlier releases.

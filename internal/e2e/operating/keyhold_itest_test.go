@@ -85,6 +85,7 @@ func TestRestoredFarmHoldsKeysUntilTheAdminConfirms(t *testing.T) {
 		{"submit", "--output", "o", t.TempDir(), "--key", at("ben"), "--farm", g.Dir, "--", "touch", "o"},
 		{"keys", "token", "--key", at("ben"), "--farm", g.Dir},
 		{"image", "list", "--key", at("ann"), "--farm", g.Dir},
+		{"builds", "--key", at("ann"), "--farm", g.Dir},
 		{"login", "--web", "--key", at("ann"), "--farm", g.Dir},
 	} {
 		failsWith(t, client.ExitUsage, howToConfirm, args...)

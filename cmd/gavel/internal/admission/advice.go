@@ -50,6 +50,9 @@ func newcomerLines(self *gavelv1.SelfResponse, hasPrices bool, key build.ID, fil
 	if self.Admission == "" || self.Admission == raftfsm.AdmissionMember.String() {
 		return nil
 	}
+	if self.Admission == raftfsm.AdmissionHeld {
+		return []string{"the farm was restored, and your key does not work yet. Ask the farm's admin to run: gavel account admit --confirm"}
+	}
 	lacks := "is not admitted to this private farm yet"
 	if hasPrices {
 		lacks = "is not admitted to this farm's private pools, and needs no admission for its pools with prices"
