@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"gavel/internal/base/format"
+	"gavel/internal/base/nodedir"
 )
 
 // markedDirs lists the directories in which the node writes a marker with its data format version.
@@ -23,16 +24,21 @@ func (c *Config) checkFormat() error {
 	return format.Check(dirs...)
 }
 
-// markFormat writes the data format into the node's directories.
+// markFormat writes the data format into the node's directories, and hides them from git.
 func (n *node) markFormat() error {
 	c := &n.config
 	// A new store is private: it has every account's blobs, and its engine leaves modes to the umask. Mark reports a failure.
 	if store := filepath.Clean(c.StoreDir()); os.MkdirAll(filepath.Dir(store), 0o755) == nil {
 		_ = os.Mkdir(store, 0o700)
 	}
-	if err := format.Mark(c.markedDirs()...); err != nil || c.Farm == "" {
+	if err := format.Mark(c.markedDirs()...); err != nil {
 		return err
 	}
+	_ = nodedir.HideFromGit(c.Dir) // a node with a full disk must start, and the next start tries again
+	if c.Farm == "" {
+		return nil
+	}
+	_ = nodedir.HideFromGit(c.Farm)             // the directory may be read-only
 	if err := format.Mark(c.Farm); err != nil { // the node keeps only farm.json in c.Farm, and works without the mark
 		n.log.Warn("the farm's directory has no mark of its data format", "why", err)
 	}

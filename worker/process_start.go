@@ -21,6 +21,7 @@ import (
 	"gavel/cas/inputs"
 	"gavel/daemon"
 	"gavel/internal/base/format"
+	"gavel/internal/base/nodedir"
 	"gavel/internal/base/uptime"
 	"gavel/internal/protocol/joint"
 	"gavel/internal/protocol/profiles"
@@ -63,6 +64,11 @@ func RunIn(ctx context.Context, c Config, in Surroundings) (err error) {
 	if err := format.Check(format.Worker(c.Dir)...); err != nil {
 		return err
 	}
+	if in.Runner == nil {
+		if err := c.CheckPrivate(); err != nil {
+			return err
+		}
+	}
 	if err := os.MkdirAll(filepath.Join(c.Dir, "sandbox"), 0o755); err != nil {
 		return fmt.Errorf("creating the worker's directory: %w", err)
 	}
@@ -80,6 +86,7 @@ func RunIn(ctx context.Context, c Config, in Surroundings) (err error) {
 	if err := format.Mark(format.Worker(c.Dir)...); err != nil {
 		return err
 	}
+	_ = nodedir.HideFromGit(c.Dir) // a worker with a full disk must start, and the next start tries again
 	file, log, err := c.log().Open(c.Host.Reopen)
 	if err != nil {
 		return err
@@ -122,6 +129,12 @@ func RunIn(ctx context.Context, c Config, in Surroundings) (err error) {
 	}
 	log.Info("stopped")
 	return nil
+}
+
+// CheckPrivate returns an error if builds could read the worker's directory, its key, one of the other files, or
+// its owner's home.
+func (c *Config) CheckPrivate(others ...string) error {
+	return engine.CheckPrivate(c.withDefaults().Sandbox, format.Worker(c.Dir), append(others, c.KeyFile)...)
 }
 
 // open creates the parts of a worker. It starts the sandbox first, because the sandbox

@@ -13,26 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/hostgo"
+	"gavel/internal/base/nodedir"
 	"gavel/sandbox"
 )
-
-// hostDirs are the directories of the machine that HostRoot shows, besides /etc and GOROOT.
-// A directory that is a symlink on the machine (with a merged /usr) is a symlink inside,
-// too.
-var hostDirs = []string{"usr", "bin", "sbin", "lib", "lib32", "lib64", "libx32"}
-
-// etcKept are the entries of the machine's /etc that builds need and that contain no
-// personal data: the dynamic linker's, alternatives, certificates, and settings of
-// interpreters. They are patterns of filepath.Match.
-var etcKept = []string{
-	"alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "ssl", "pki", "ca-certificates", "ca-certificates.conf",
-	"protocols", "services", "perl", "python3*", "java-*", "fonts", "debian_version", "os-release", "mime.types", "magic",
-}
-
-// etcBound are public directories with hundreds of entries. They are mounted for each
-// command, because copying them when the runner starts would take a noticeable part of a
-// second.
-var etcBound = []string{"alternatives", "fonts", "ssl/certs"}
 
 // etcWritten are the files of /etc that are the same on every machine.
 var etcWritten = map[string]string{
@@ -53,7 +36,7 @@ const maxEtcBytes = 64 << 20
 // gets a copy of the machine's.
 const resolvConf = "resolv.conf"
 
-// writeEtc makes the filtered /etc in dir. The directories in etcBound stay empty, because
+// writeEtc makes the filtered /etc in dir. The directories in nodedir.EtcBound stay empty, because
 // they are mounted later.
 func writeEtc(dir, machineEtc string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil {
@@ -64,7 +47,7 @@ func writeEtc(dir, machineEtc string) error {
 		return err
 	}
 	for _, e := range entries {
-		keep := slices.ContainsFunc(etcKept, func(pattern string) bool {
+		keep := slices.ContainsFunc(nodedir.EtcKept, func(pattern string) bool {
 			ok, _ := filepath.Match(pattern, e.Name()) // the patterns are constants and well-formed
 			return ok
 		})
@@ -120,7 +103,7 @@ func copyPublic(machineEtc, dir, name string) error {
 		case info.IsDir() && info.Mode()&0o005 != 0o005:
 			return fs.SkipDir
 		case info.IsDir():
-			if err := os.Mkdir(to, 0o755); err != nil || !slices.Contains(etcBound, rel) {
+			if err := os.Mkdir(to, 0o755); err != nil || !slices.Contains(nodedir.EtcBound, rel) {
 				return err
 			}
 			return fs.SkipDir

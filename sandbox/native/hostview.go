@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"gavel/internal/base/nodedir"
 )
 
 // HostView describes which parts of the machine are visible to commands in HostRoot.
@@ -21,10 +23,10 @@ type HostView struct {
 // HostView returns the parts of the machine that are visible to commands in HostRoot.
 func (r *Runner) HostView() (HostView, error) {
 	v := HostView{Goroot: r.goroot.outside}
-	for _, d := range hostDirs {
+	for _, d := range nodedir.ToolDirs {
 		v.Trees = append(v.Trees, "/"+d)
 	}
-	for _, d := range etcBound {
+	for _, d := range nodedir.EtcBound {
 		v.Trees = append(v.Trees, "/etc/"+d)
 	}
 	if r.goroot.inside == shownGoroot {

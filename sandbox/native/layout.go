@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"gavel/internal/base/nodedir"
 	"gavel/sandbox"
 	"gavel/sandbox/clock"
 	"gavel/sandbox/native/box"
@@ -126,7 +127,7 @@ func tree(source, target string) box.Step {
 // hostRoot returns the steps that mount the machine's own programs and /etc.
 func (r *Runner) hostRoot(network bool) []box.Step {
 	var steps []box.Step
-	for _, d := range hostDirs {
+	for _, d := range nodedir.ToolDirs {
 		if target, err := os.Readlink("/" + d); err == nil {
 			steps = append(steps, box.Step{Op: box.Symlink, Source: target, Target: d})
 		} else if info, err := os.Stat("/" + d); err == nil && info.IsDir() {
@@ -134,7 +135,7 @@ func (r *Runner) hostRoot(network bool) []box.Step {
 		}
 	}
 	steps = append(steps, directory("etc"), tree(r.etcDir(), "etc"))
-	for _, d := range etcBound {
+	for _, d := range nodedir.EtcBound {
 		if info, err := os.Lstat(filepath.Join(r.etcDir(), d)); err == nil && info.IsDir() {
 			steps = append(steps, box.Step{Op: box.Bind, Source: "/etc/" + d, Target: "etc/" + d, Flags: readOnly})
 		}

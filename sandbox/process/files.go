@@ -2,7 +2,6 @@ package process
 
 import (
 	"path/filepath"
-	"strings"
 
 	"gavel/internal/base/hostgo"
 )
@@ -20,9 +19,9 @@ var tools = []string{
 // devices lists the device files that a command may read and write.
 var devices = []string{"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom"}
 
-// readable returns the host paths that commands may read: the existing matches of `tools`, with symlinks resolved, and
+// Readable returns the host paths that commands may read: the existing matches of `tools`, with symlinks resolved, and
 // GOROOT.
-func readable() (paths []string) {
+func Readable() (paths []string) {
 	for _, pattern := range tools {
 		found, _ := filepath.Glob(pattern) // the patterns are constants and well-formed
 		for _, path := range found {
@@ -35,14 +34,4 @@ func readable() (paths []string) {
 		paths = append(paths, root)
 	}
 	return paths
-}
-
-// treeWith returns the first directory in `trees` that is dir or contains dir, or "".
-func treeWith(trees []string, dir string) string {
-	for _, tree := range trees {
-		if strings.HasPrefix(dir+"/", tree+"/") {
-			return tree
-		}
-	}
-	return ""
 }

@@ -53,10 +53,7 @@ func New(scratch string) (*Runner, error) {
 		return nil, unavailable(err)
 	}
 	owner := sha256.Sum256([]byte(scratch))
-	r := &Runner{prefix: filepath.Join(temporary, fmt.Sprintf("gavel-build-%x-", owner[:6])), readable: readable(), landlock: version}
-	if tree := treeWith(r.readable, scratch); tree != "" {
-		return nil, unavailable(fmt.Errorf("builds may read all of %s, so they could read the keys stored next to the worker's directory %s. Choose a directory outside that tree", tree, scratch))
-	}
+	r := &Runner{prefix: filepath.Join(temporary, fmt.Sprintf("gavel-build-%x-", owner[:6])), readable: Readable(), landlock: version}
 	for _, dir := range r.directories() {
 		_ = rootfs.Remove(dir) // ignore errors: the directory may belong to another user
 	}

@@ -139,16 +139,6 @@ func TestWhatNeedsAFullSandboxIsRefusedByName(t *testing.T) {
 	}
 }
 
-func TestKeysAmongTheToolsAreRefused(t *testing.T) {
-	needs.Landlock(t)
-	if _, err := New("/usr/share"); !errors.Is(err, sandbox.ErrUnavailable) || !strings.Contains(err.Error(), "could read the keys") {
-		t.Errorf("a runner in /usr/share: %v", err)
-	}
-	if tree := treeWith(readable(), "/usr/src/app/farm"); tree != "" {
-		t.Errorf("a project in /usr/src can be read as a part of %s", tree)
-	}
-}
-
 func TestVariablesNameTheRealDirectories(t *testing.T) {
 	got := environment(sandbox.Spec{Env: []string{"HOME=/tmp", "TZ=GMT", "LIB=/build/lib"}}, "/build/tmp/1/build", "/build/tmp/1/tmp")
 	for _, want := range []string{"HOME=/build/tmp/1/tmp", "TMPDIR=/build/tmp/1/tmp", "TZ=GMT", "LIB=/build/tmp/1/build/lib"} {

@@ -16,6 +16,7 @@ import (
 	"gavel/cas/remote"
 	"gavel/coordinator"
 	"gavel/internal/base/format"
+	"gavel/internal/base/nodedir"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -140,13 +141,16 @@ func (m *Machine) makeKeys(signing, sealing string) error {
 	if err := m.refuseAny(m.ConfigFile(), m.Dir.Genesis(), m.Dir.File(), m.Dir.Key(farmdir.KeyCluster)); err != nil {
 		return err
 	}
+	if err := nodedir.Native().Check([]string{string(m.Dir)}); err != nil {
+		return refusal.Because(fmt.Errorf("nothing was done, because %w", err))
+	}
 	if err := errors.Join(os.MkdirAll(string(m.Dir), 0o755), os.MkdirAll(m.Dir.Keys(), 0o700)); err != nil {
 		return err
 	}
 	if err := coordinator.PrepareDir(m.Dir.Node(MachineNode)); err != nil {
 		return err
 	}
-	if err := format.Mark(string(m.Dir), m.Dir.Node(MachineNode)); err != nil {
+	if err := errors.Join(format.Mark(string(m.Dir), m.Dir.Node(MachineNode)), nodedir.HideFromGit(string(m.Dir))); err != nil {
 		return err
 	}
 	if !there(sealing) {

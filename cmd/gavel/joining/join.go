@@ -28,6 +28,7 @@ import (
 	"gavel/cmd/gavel/internal/leftout"
 	"gavel/cmd/gavel/internal/toolclass"
 	"gavel/internal/base/format"
+	"gavel/internal/base/nodedir"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/node/budget"
 	"gavel/internal/protocol/hostid"
@@ -140,6 +141,9 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	case joined && old.Cluster != cluster:
 		return cli.Refused(fmt.Errorf("%s belongs to a worker of another farm: nothing was done. Name another directory with --dir", n.dir))
 	}
+	if err := engine.CheckPrivate(cmp.Or(n.sandbox, old.Sandbox), []string{n.dir}, old.KeyFile); err != nil {
+		return cli.Refused(fmt.Errorf("nothing was sent, because %w", err))
+	}
 	keyFile := cmp.Or(old.KeyFile, filepath.Join(n.dir, keyName))
 	key, err := n.key(ctx, keyFile, joined)
 	if err != nil {
@@ -250,7 +254,7 @@ func (n *newcomer) key(ctx context.Context, path string, joined bool) (*keys.Sig
 	if err := os.MkdirAll(n.dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := format.Mark(n.dir); err != nil {
+	if err := errors.Join(format.Mark(n.dir), nodedir.HideFromGit(n.dir)); err != nil {
 		return nil, err
 	}
 	return keys.Create(path, keys.Ed25519)

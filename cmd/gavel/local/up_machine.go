@@ -152,6 +152,9 @@ func (m *machine) readFlags(c *cobra.Command, s *founding.Settings, flags *machi
 		return use, err
 	}
 	m.worker = joining.Supervised{Dir: m.dir.Node(workerName), Sandbox: m.record.Flags["sandbox"], BesideCoordinator: use.hasCoordinator}
+	if err := checkPrivate(m.dir, m.worker.Sandbox); err != nil {
+		return use, err
+	}
 	m.own = founding.Machine{
 		Dir: m.dir, Listen: cmp.Or(m.record.Flags["listen"], machineListen), Advertise: flags.advertise,
 		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey, Treasurer: s.Treasurer, WorkerTimeout: s.WorkerTimeout,

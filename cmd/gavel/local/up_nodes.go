@@ -22,6 +22,7 @@ import (
 	"gavel/cmd/gavel/joining"
 	"gavel/coordinator"
 	"gavel/internal/base/format"
+	"gavel/internal/base/nodedir"
 	"gavel/internal/base/retry"
 	"gavel/internal/node/budget"
 	"gavel/internal/protocol/oldrules"
@@ -91,6 +92,9 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 	if err := f.trySandbox(ctx, given("sandbox")); err != nil {
 		return nil, err
 	}
+	if err := checkPrivate(dir, f.settings.Sandbox); err != nil {
+		return nil, err
+	}
 	if err := format.Mark(string(dir)); err != nil { // each node marks its own directories
 		return nil, err
 	}
@@ -105,17 +109,7 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 			return nil, err
 		}
 	}
-	return f, errors.Join(farmdir.WriteJSON(dir.Settings(), f.settings), founding.WriteConfigs(dir, f.settings), f.makeDirsPrivate(), f.hideFromGit())
-}
-
-// hideFromGit makes git ignore the farm's directory, which by default lies in a project. The directory holds keys, and the
-// workers' caches hold clones that git refuses to read. A .gitignore that is there stays.
-func (f *upFarm) hideFromGit() error {
-	name := filepath.Join(string(f.dir), ".gitignore")
-	if _, err := os.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return farmdir.WriteFile(name, []byte("*\n"), 0o644)
+	return f, errors.Join(farmdir.WriteJSON(dir.Settings(), f.settings), founding.WriteConfigs(dir, f.settings), f.makeDirsPrivate(), nodedir.HideFromGit(string(dir)))
 }
 
 // makeDirsPrivate denies other users of the machine access to the keys, the blobs, the nodes' directories and the

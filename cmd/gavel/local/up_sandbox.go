@@ -3,8 +3,12 @@ package local
 import (
 	"context"
 	"errors"
+	"fmt"
+	"path/filepath"
 	"strings"
 
+	"gavel/api/client/farmdir"
+	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/doctor"
 	"gavel/internal/protocol/trial"
 	"gavel/verify/typed"
@@ -41,4 +45,13 @@ func (f *upFarm) trySandbox(ctx context.Context, chosen bool) error {
 
 func noSandbox(v *doctor.Verdict) error {
 	return errors.New("nothing was started, because " + strings.Join(v.Lines, "\nAnd "))
+}
+
+// checkPrivate refuses a farm's directory that the builds in that kind of sandbox could read.
+func checkPrivate(dir farmdir.Dir, kind string) error {
+	keys, _ := filepath.Glob(filepath.Join(dir.Keys(), "*")) // each may be a link
+	if err := engine.CheckPrivate(typed.Word(kind), []string{string(dir), dir.Keys(), dir.Store()}, keys...); err != nil {
+		return cli.Refused(fmt.Errorf("nothing was started, because %w", err))
+	}
+	return nil
 }

@@ -16,6 +16,8 @@ import (
 	"gavel/coordinator/retention"
 	"gavel/daemon"
 	"gavel/internal/node/budget"
+	"gavel/internal/protocol/trial"
+	"gavel/worker/engine"
 )
 
 // machineCommands returns the subcommands of gavel cluster that make this machine a coordinator.
@@ -111,6 +113,9 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 			if err := given.apply(c, &cfg.LogFormat, &cfg.LogLevel, &cfg.MetricsListen, &cfg.MetricsRemote); err != nil {
 				return err
 			}
+			if err := checkPrivate(&cfg, config); err != nil {
+				return cli.Refused(err)
+			}
 			return hostNode(ctx, tethered, func(ctx context.Context, h daemon.Host) error {
 				cfg.Host = h
 				return coordinator.RunIn(ctx, cfg, coordinator.Surroundings{OpenBucket: s3.Open})
@@ -129,4 +134,14 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 	given.add(c)
 	tetherFlag(c, &tethered)
 	return c
+}
+
+// checkPrivate returns an error if the builds of a worker on this machine could read a coordinator's files. file is its
+// configuration.
+func checkPrivate(c *coordinator.Config, file string) error {
+	kind := engine.Native
+	if g, err := coordinator.LoadGenesis(c.Genesis); err == nil && trial.Founded(g) { // RunIn reports an error
+		kind = trial.Sandbox
+	}
+	return engine.ViewOf(kind).Check([]string{c.Dir, c.StoreDir(), c.Farm}, file, c.Key, c.ClusterKey, c.NextClusterKey, c.SealKey, c.LocalKey, c.LocalLogKey, c.TLSKey)
 }

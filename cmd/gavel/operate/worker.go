@@ -103,6 +103,9 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 			if err := format.Check(format.Worker(cfg.Dir)...); err != nil { // before it says that it runs
 				return err
 			}
+			if err := cfg.CheckPrivate(config); err != nil {
+				return cli.Refused(err)
+			}
 			if !tethered && cfg.LogFile != daemon.Stderr {
 				cli.NewTerminal(c).Say("%s is running. Its log is in %s", cfg.Name, cmp.Or(cfg.LogFile, filepath.Join(cfg.Dir, "worker.log")))
 			}

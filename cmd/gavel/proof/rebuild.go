@@ -102,6 +102,9 @@ func (f *LocalFlags) Open(ctx context.Context) (_ *bench, err error) {
 		b.close = append(b.close, file.Close)
 		b.log = io.MultiWriter(file, b.Tail)
 	}
+	if err := engine.CheckPrivate(f.Sandbox, nil); err != nil {
+		return nil, cli.Refused(err)
+	}
 	owner := sha256.Sum256([]byte(b.dir)) // the next run with the same --work then finds the images
 	b.runner, err = engine.OpenRunner(ctx, engine.RunnerConfig{
 		Kind: f.Sandbox, Runtime: f.runtime, Dir: b.dir, ImageBytes: sandbox.MaxImageBytes, Owner: hex.EncodeToString(owner[:16]), DropImages: f.work == "",

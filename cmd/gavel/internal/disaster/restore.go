@@ -24,6 +24,7 @@ import (
 	"gavel/cmd/gavel/internal/survivor"
 	"gavel/coordinator"
 	"gavel/internal/base/format"
+	"gavel/internal/base/nodedir"
 	"gavel/internal/node/backup"
 )
 
@@ -152,7 +153,7 @@ func (r *restoration) restore(ctx context.Context, in source) (*survivor.Report,
 		return nil, cli.Refused(err)
 	}
 	for _, step := range []func() error{
-		func() error { return r.write(p) }, func() error { return format.Mark(string(r.dir)) },
+		func() error { return r.write(p) }, func() error { return format.Mark(string(r.dir)) }, func() error { return nodedir.HideFromGit(string(r.dir)) },
 		func() error { return os.Chmod(r.dir.Genesis(), 0o644) }, r.sync, ctx.Err, complete,
 	} {
 		if err := step(); err != nil {

@@ -1,0 +1,26 @@
+package engine
+
+import (
+	"gavel/internal/base/nodedir"
+	"gavel/internal/protocol/trial"
+	"gavel/sandbox/process"
+)
+
+// ViewOf returns the paths in which a node must keep no private file, if its farm uses that kind of sandbox. The sandboxes
+// docker and oci show nothing of the machine, but another worker on it may use the native one.
+func ViewOf(kind string) nodedir.View {
+	if kind == trial.Sandbox {
+		return nodedir.View{Whole: process.Readable()}
+	}
+	return nodedir.Native()
+}
+
+// CheckPrivate returns an error if builds could read one of a worker's directories or files, or its owner's home. An empty
+// kind means Native.
+func CheckPrivate(kind string, dirs []string, files ...string) error {
+	view := ViewOf(kind)
+	if err := view.Check(dirs, files...); err != nil || kind == Docker || kind == OCI {
+		return err
+	}
+	return view.CheckHome()
+}
