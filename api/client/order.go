@@ -121,8 +121,8 @@ type Placed struct {
 	Receipt *gavelv1.Receipt // the farm's signed receipt; nil if the order's Journal has named the build
 	Reused  bool             // the farm answered with an earlier build of this account, at no cost
 
-	digest     [32]byte // of the order, for its Journal
-	stayedHome []string // see upload.Inputs.StayedHome
+	digest [32]byte       // of the order, for its Journal
+	inputs *upload.Inputs // nil if the order has its own Upload
 }
 
 // NewOrder returns an order to run command on the files in dir. outputs are the paths, relative to dir, that make up
@@ -284,7 +284,7 @@ func (f *Farm) submitDraft(ctx context.Context, d *draft) (_ *Placed, earlier *g
 	if err != nil {
 		return nil, nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))
 	}
-	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt, digest: d.digest(), stayedHome: d.stayedHome}
+	placed := &Placed{ID: [32]byte(receipt.Subject), Pool: d.pool, Receipt: receipt, digest: d.digest(), inputs: d.inputs}
 	f.keepWithheld(o, placed.ID)
 	if d.terms.Cached {
 		earlier, _ = f.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: receipt.Subject}) // on an error, Reused is false

@@ -48,7 +48,7 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 		return 0, err
 	}
 	totals, err := in.Upload(ctx, store)
-	d.stayedHome = in.StayedHome
+	d.inputs = in
 	if err != nil || brought == nil {
 		return totals.Bytes, err
 	}

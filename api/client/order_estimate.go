@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
@@ -38,7 +39,7 @@ type draft struct {
 	rules      *build.Pool
 	terms      *build.Terms
 	imageBytes uint64
-	stayedHome []string // see upload.Inputs.StayedHome
+	inputs     *upload.Inputs // nil until the directory is uploaded
 
 	earlier  []*gavelv1.Build // earlier builds of the same command, newest first
 	estimate sizing.Estimate

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"gavel/api"
-	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/words"
@@ -73,13 +72,21 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 			t.order.Cached = false
 		default:
 			if !r.Reused || !t.order.Cached || !t.order.NoCommit || r.testFailure() == "" {
-				if len(placed.stayedHome) > 0 && (r.Failed() || r.testFailure() != "") {
-					f.Tell("%s", upload.Missed(placed.stayedHome))
-				}
+				f.tellMissed(placed, r)
 				return r, nil
 			}
 			t.order.Cached = false // as Place does after a cached exit status other than 0; only the reports show this failure
 		}
+	}
+}
+
+// tellMissed names the files that stayed at home, if the build has failed.
+func (f *Farm) tellMissed(placed *Placed, r *Report) {
+	if !r.Failed() && r.testFailure() == "" {
+		return
+	}
+	if missed := placed.inputs.Missed(); missed != "" {
+		f.Tell("%s", missed)
 	}
 }
 

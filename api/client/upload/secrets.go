@@ -66,8 +66,19 @@ func isSecretFile(p, real string) bool {
 // sendable returns the paths that stayed at home, and that a line in .gavelignore would send.
 func (s *selection) sendable() []string { return slices.Concat(s.secrets, s.keepable, s.histories) }
 
-// Missed returns the message for a failed build that did not get the paths in Inputs.StayedHome.
-func Missed(paths []string) string {
+// Missed returns the message for a build that has failed after Upload. It names the secrets and repositories that stayed
+// at home. It returns "" if there are none, or if o is nil.
+func (o *Inputs) Missed() string {
+	if o == nil {
+		return ""
+	}
+	// Ignored files are read only now, because there can be thousands.
+	paths := slices.Concat(slices.DeleteFunc(slices.Sorted(slices.Values(o.ignored)), func(p string) bool {
+		return !secret.Personal(p, farmdir.Head(filepath.Join(o.Dir, p)))
+	}), o.stayedHome)
+	if len(paths) == 0 {
+		return ""
+	}
 	return fmt.Sprintf("the failed build did not get %s; %s", words.Paths(paths), howToSend(paths))
 }
 

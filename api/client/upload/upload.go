@@ -44,10 +44,11 @@ type Inputs struct {
 	// Listed, unless nil, is called with the entries that are uploaded. It is not called if the action names a source
 	// commit.
 	Listed func([]tree.Entry)
-	// StayedHome is set by Upload. It lists the secrets and repositories that were left out, and that a line in .gavelignore
-	// would send.
-	StayedHome []string
 	Observer
+
+	// Upload sets these for Missed.
+	stayedHome []string // what was left out, and what a line in .gavelignore would send
+	ignored    []string // what was left out because git ignores it
 }
 
 // Added is a file from outside the uploaded directory that is added to a build's inputs.
@@ -97,7 +98,10 @@ func (o *Inputs) Upload(ctx context.Context, store cas.Uploader) (totals tree.To
 	}
 	o.Moved("", "", tree.Progress{})
 	s.reportExcluded(o.Tell)
-	o.StayedHome = s.sendable()
+	o.stayedHome = s.sendable()
+	if s.byGit {
+		o.ignored = s.ignored
+	}
 	if len(s.added) > 0 {
 		o.TellDetail("added to the inputs, because an --output is in it: %s", words.Paths(s.added))
 	}

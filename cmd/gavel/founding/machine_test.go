@@ -6,6 +6,7 @@ import (
 
 	"gavel/api/client/farmdir"
 	"gavel/coordinator"
+	"gavel/internal/testkit/files"
 )
 
 // With a lease of 5 s, the build of a machine that was lost just after a heartbeat ran elsewhere only
@@ -74,5 +75,18 @@ func TestAReachableCoordinatorServesNobodyWithoutAKey(t *testing.T) {
 	m := Machine{Dir: farmdir.Dir(t.TempDir()), Name: "first", Listen: "127.0.0.1:0", Keyless: new(true)}
 	if _, err := m.Found(t.Context(), false); err == nil || !strings.Contains(err.Error(), "needs --private") {
 		t.Errorf("--keyless in a farm with prices: %v", err)
+	}
+}
+
+// git add . in a project with a real farm's directory committed the farm's keys.
+func TestGitIgnoresARealFarmsDirectory(t *testing.T) {
+	project := t.TempDir()
+	files.GitIn(t, project, "init", "-q")
+	m := Machine{Dir: farmdir.Dir(project + "/farm"), Name: "first", Listen: "127.0.0.1:0"}
+	if _, err := m.Found(t.Context(), false); err != nil {
+		t.Fatal(err)
+	}
+	if got := files.GitIn(t, project, "status", "--porcelain"); got != "" || !farmdir.IsFarm(string(m.Dir)) {
+		t.Errorf("git offers %q, or an upload does not recognise the directory", got)
 	}
 }

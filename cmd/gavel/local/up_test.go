@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -17,7 +15,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/founding"
 	"gavel/internal/testkit/farmfiles"
-	"gavel/internal/testkit/files"
 )
 
 func TestParseMisbehave(t *testing.T) {
@@ -140,26 +137,5 @@ func TestTheFarmsDirectoryIsReachedWithoutAProxy(t *testing.T) {
 	var own, copied api.Options
 	if err := errors.Join(dir.Trust(&own), os.Remove(dir.Settings()), dir.Trust(&copied)); err != nil || !own.NoProxy || copied.NoProxy {
 		t.Errorf("NoProxy is %v with the nodes' settings, and %v without them: %v", own.NoProxy, copied.NoProxy, err)
-	}
-}
-
-// A second gavel run failed in a project with ./farm, because git found the clone in a worker's cache.
-func TestGitIgnoresTheFarmsDirectory(t *testing.T) {
-	t.Chdir(t.TempDir())
-	files.Write(t, ".", map[string]string{"farm/keys/admin.pem": "key", "own/.gitignore": "keys\n", "own/farm.json": "{}"})
-	for _, dir := range []farmdir.Dir{"farm", "own"} {
-		f := &upFarm{supervisor: supervisor{dir: dir}}
-		if err := f.hideFromGit(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if out, err := exec.Command("git", "init", "-q").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	if out, err := exec.Command("git", "status", "--porcelain").Output(); err != nil || string(out) != "?? own/\n" {
-		t.Errorf("git status gives %q, %v, want only the directory with its own .gitignore", out, err)
-	}
-	if kept, err := os.ReadFile(filepath.Join("own", ".gitignore")); err != nil || string(kept) != "keys\n" {
-		t.Errorf("the user's .gitignore has %q, %v", kept, err)
 	}
 }
