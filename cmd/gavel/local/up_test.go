@@ -73,6 +73,10 @@ type joiningFarm struct {
 	workers []*gavelv1.Worker
 }
 
+func (f *joiningFarm) Self(context.Context, *gavelv1.SelfRequest, ...grpc.CallOption) (*gavelv1.SelfResponse, error) {
+	return &gavelv1.SelfResponse{Admission: "member"}, nil
+}
+
 func (f *joiningFarm) join() {
 	if len(f.workers) < 3 {
 		f.workers = append(f.workers, &gavelv1.Worker{Pool: founding.PoolName})
