@@ -152,7 +152,7 @@ func (p *project) run() Left {
 		}
 		target.NoteUpload(inputs)
 	}
-	_, err := in.Upload(p.t.Context(), fullStore{}, false)
+	_, err := in.Upload(p.t.Context(), fullStore{})
 	must(p.t, err)
 	p.builds = append(p.builds, b)
 	p.work()
