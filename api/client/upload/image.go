@@ -63,7 +63,11 @@ func (s *selection) walkImage(ctx context.Context, instead map[string]string) er
 		return err
 	})
 	for _, p := range links {
-		if target, ok := s.behindLink(p); ok {
+		from := p
+		if to, err := os.Readlink(filepath.Join(s.top, p)); err == nil && filepath.IsAbs(to) {
+			from = to // it begins at the image's root
+		}
+		if target, ok := s.behindLink(p, from); ok {
 			if _, known := instead[target]; !known {
 				instead[target], s.secrets = "", append(s.secrets, target)
 			}

@@ -23,9 +23,9 @@ func (s *selection) staysHome(p, name string, head []byte) bool {
 }
 
 // behindLink returns the file of the upload to which the link p leads, if the link's name shows that the file must stay
-// at home. An example is .env -> settings/mine.
-func (s *selection) behindLink(p string) (target string, ok bool) {
-	real, err := filepath.EvalSymlinks(filepath.Join(s.top, p))
+// at home. An example is .env -> settings/mine. The link is followed from the path `from`.
+func (s *selection) behindLink(p, from string) (target string, ok bool) {
+	real, err := filepath.EvalSymlinks(filepath.Join(s.top, from))
 	if err == nil {
 		target, err = filepath.Rel(s.top, real)
 	}
@@ -44,7 +44,7 @@ func (s *selection) withoutLinkedSecrets(entries []tree.Entry) ([]tree.Entry, er
 	targets := map[string]bool{}
 	for _, e := range entries {
 		if e.Type == tree.Symlink {
-			if target, ok := s.behindLink(e.Path); ok {
+			if target, ok := s.behindLink(e.Path, e.Path); ok {
 				targets[target] = true
 			}
 		}

@@ -99,6 +99,22 @@ func TestUntrackedSecretsStayOutOfImages(t *testing.T) {
 	}
 }
 
+func TestAnAbsoluteLinkInAnImageMarksItsTargetAsSecret(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"etc/settings": "A=1"})
+	if err := os.Symlink("/etc/settings", dir+"/.env"); err != nil {
+		t.Fatal(err)
+	}
+	instead, done, err := new(Observer).SelectImage(t.Context(), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	done()
+	if _, out := instead["etc/settings"]; !out {
+		t.Errorf("only %q stay at home", instead)
+	}
+}
+
 // Everybody who may submit builds can read an image.
 func TestAFarmIsNoImage(t *testing.T) {
 	farm := NewFarmFiles(t, filepath.Join(t.TempDir(), "farm"))
