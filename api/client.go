@@ -40,9 +40,6 @@ type Options struct {
 	ReadGenesis func(genesis []byte) (cluster [32]byte, coordinators [][]byte, err error)
 	// Patience is how long a call is retried while no coordinator can serve it. 0 means DefaultPatience.
 	Patience time.Duration
-	// Secure makes the client refuse plain-text connections to other machines. Coordinators of earlier releases
-	// use plain text, so they are refused too. Setting ReadGenesis implies Secure.
-	Secure bool
 	// Dial opens a connection to HOST:PORT. If Dial is nil, the client uses TCP, through the proxy in HTTPS_PROXY unless
 	// NO_PROXY lists the host.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -119,7 +116,6 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 	}
 	c := &Client{turns: newTurns(), signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries, takesInputs: o.TakesInputs, sandbox: o.Sandbox}
 	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
-	c.conn.secure = o.Secure || o.ReadGenesis != nil
 	c.farm = gavelv1.NewFarmClient(c.conn)
 	c.conn.addEndpoints(addressesOf(o.Rosters))
 	if len(o.CoordinatorKeys) > 0 && o.ReadGenesis == nil {

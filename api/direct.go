@@ -18,6 +18,6 @@ func (c *Client) Only(address string) (conn grpc.ClientConnInterface, closeIt fu
 	f := newFailover([]string{address}, infoTimeout, c.conn.dialer, c.greet)
 	c.conn.mu.Lock()
 	defer c.conn.mu.Unlock()
-	f.secure, f.creds = c.conn.secure, c.conn.creds
+	f.creds = c.conn.creds
 	return f, f.close
 }

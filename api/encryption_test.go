@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -105,33 +104,14 @@ func TestRelayedGreeting(t *testing.T) {
 	}
 }
 
-// A coordinator of an earlier release speaks plain text. A client goes on with it, unless the farm is
-// known to speak TLS.
-func TestEarlierReleases(t *testing.T) {
+// Somebody on the way can answer a TLS handshake in plain text. The client does not go on without TLS.
+func TestClientRefusesPlainTextFromAnotherMachine(t *testing.T) {
 	farm := startFarm(t, 1)[0]
 	for knows, o := range trusting(farm.keys) {
-		for _, only := range slices.Compact([]bool{o.ReadGenesis != nil, true}) {
-			o.Secure, o.Patience = only, time.Minute
-			if only {
-				o.Patience = 5 * time.Second // the client tries until it ends
-			}
-			afar(&o, farm.address)
-			c, err := Dial(t.Context(), o)
-			if only {
-				if err == nil || !strings.Contains(err.Error(), "does not use TLS, which this farm requires") {
-					t.Errorf("a client that knows %s: %v", knows, err)
-				}
-				continue
-			}
-			if err != nil {
-				t.Fatalf("a client that knows %s: %v", knows, err)
-			}
-			if _, err := c.Do(t.Context(), build.TypeStake, payload); err != nil {
-				t.Error(err)
-			}
-			if err := c.Close(); err != nil {
-				t.Error(err)
-			}
+		o.Patience = 5 * time.Second // the client tries until it ends
+		afar(&o, serveFarm(t, farm, insecure.NewCredentials()))
+		if _, err := Dial(t.Context(), o); err == nil || !strings.Contains(err.Error(), "does not use TLS, which gavel requires") {
+			t.Errorf("a client that knows %s: %v", knows, err)
 		}
 	}
 }

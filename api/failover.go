@@ -32,20 +32,18 @@ type failover struct {
 	// greet checks a coordinator's identity. If the check fails, no call may go to that coordinator.
 	greet     func(context.Context, *link) error
 	keepalive keepalive.ClientParameters
-	secure    bool // coordinators on other machines must speak TLS
-	given     int  // the first `given` endpoints come from Options; the rest were discovered
+	given     int // the first `given` endpoints come from Options; the rest were discovered
 
 	mu        sync.Mutex // guards the fields below
 	racing    *race      // the running race (parallel connection attempts), or nil
 	endpoints []string
-	conns     []*link                     // indexed like endpoints; conns[i] is nil until a coordinator has answered at endpoints[i]
-	current   int                         // index of the endpoint that answered last
-	doubted   map[int]bool                // endpoints at which a call timed out
-	replaced  []*link                     // broken connections that stay open so that their calls can finish, oldest first
-	fallbacks map[string]*secure.Fallback // for each endpoint, the fallback to a connection without TLS
-	creds     *Credentials                // nil for anonymous callers and until the cluster is known
-	members   []build.Coordinator         // the only coordinators that may be called; nil (no membership change yet) allows all
-	greeting  time.Duration               // how long the last race winner with a new connection took to connect
+	conns     []*link             // indexed like endpoints; conns[i] is nil until a coordinator has answered at endpoints[i]
+	current   int                 // index of the endpoint that answered last
+	doubted   map[int]bool        // endpoints at which a call timed out
+	replaced  []*link             // broken connections that stay open so that their calls can finish, oldest first
+	creds     *Credentials        // nil for anonymous callers and until the cluster is known
+	members   []build.Coordinator // the only coordinators that may be called; nil (no membership change yet) allows all
+	greeting  time.Duration       // how long the last race winner with a new connection took to connect
 	closed    bool
 }
 
@@ -56,7 +54,6 @@ func newFailover(endpoints []string, patience time.Duration, dialer func(context
 		patience: patience, dialer: dialer, greet: greet, given: len(endpoints),
 		keepalive: keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout},
 		endpoints: endpoints, conns: make([]*link, len(endpoints)), doubted: make(map[int]bool),
-		fallbacks: make(map[string]*secure.Fallback),
 	}
 }
 
@@ -145,22 +142,9 @@ func (f *failover) credentials() []grpc.CallOption {
 	return []grpc.CallOption{grpc.PerRPCCredentials(f.creds)}
 }
 
-// fallback returns the endpoint's fallback to an unencrypted connection, which coordinators of earlier releases need.
-// It returns nil if TLS is required. The caller holds f.mu.
-func (f *failover) fallback(endpoint string) *secure.Fallback {
-	if f.secure {
-		return nil
-	}
-	if f.fallbacks[endpoint] == nil {
-		f.fallbacks[endpoint] = new(secure.Fallback)
-	}
-	return f.fallbacks[endpoint]
-}
-
 // dial creates a gRPC client for an endpoint, but does not connect yet. The caller holds f.mu.
 func (f *failover) dial(endpoint string) (*link, error) {
-	fallback := f.fallback(endpoint)
-	server := onlyOnce(secure.Dialing(endpoint, nil, fallback)) // greet checks the server's identity later
+	server := onlyOnce(secure.Dialing(endpoint, nil)) // greet checks the server's identity later
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(server),
 		grpc.WithKeepaliveParams(f.keepalive),
@@ -172,7 +156,7 @@ func (f *failover) dial(endpoint string) (*link, error) {
 		open = l.dialerFor(endpoint)
 	}
 	var err error
-	l.ClientConn, err = grpc.NewClient(endpoint, flow.Client(append(options, grpc.WithUserAgent(UserAgent), grpc.WithContextDialer(server.dial(fallback.Through(open))))...)...)
+	l.ClientConn, err = grpc.NewClient(endpoint, flow.Client(append(options, grpc.WithUserAgent(UserAgent), grpc.WithContextDialer(server.dial(open)))...)...)
 	return l, err
 }
 

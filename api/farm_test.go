@@ -165,7 +165,7 @@ func startFarm(t *testing.T, n int) []*fakeFarm {
 			t.Fatal(err)
 		}
 		f.address = l.Addr().String()
-		s := grpc.NewServer()
+		s := grpc.NewServer(grpc.Creds(encrypted(t, f.signer)))
 		gavelv1.RegisterFarmServer(s, f)
 		gavelv1.RegisterHistoryServer(s, fakeHistory{of: f})
 		go s.Serve(l)

@@ -47,6 +47,9 @@ type Config struct {
 	// LogURL is the address at which others reach LogListen. The default is http://
 	// followed by LogListen.
 	LogURL string `json:"log_url,omitempty"`
+	// PublicLog shows the entries of a private farm's log to all who reach the node. Without it only members read
+	// them. The log of a farm with an open pool with prices is always public.
+	PublicLog bool `json:"public_log,omitempty"`
 	// HistoryStore is a bucket for old bundles of the log: s3://BUCKET[/PREFIX]?endpoint=URL. HistoryAfter
 	// is the age at which a packed bundle moves to that bucket. It has the same format as Retain, and the
 	// default is "30d".
@@ -60,8 +63,8 @@ type Config struct {
 	// programs build in the private pool. Without LocalKey the node does not serve them.
 	LocalKey    string `json:"local_key,omitempty"`
 	LocalLogKey string `json:"local_log_key,omitempty"`
-	// Keyless says that LocalKey is wanted although other machines reach the node. A load balancer or tunnel on
-	// this machine then lets everybody build. Without Keyless, gavel cluster status warns about such a node.
+	// Keyless lets all users of this machine use LocalKey. A load balancer or tunnel on this machine then lets everybody
+	// build. Without Keyless only root and the node's own user may, and gavel cluster status warns if other machines reach the node.
 	Keyless bool `json:"keyless,omitempty"`
 	// LocalVerifyPPM is the chance, in millionths, that an action of a program that uses LocalKey
 	// is built again. 0 means always.
@@ -111,8 +114,7 @@ type Config struct {
 	// LogListen. The self-signed certificate, links, workers' invitations and gavel bazelrc then name these addresses.
 	// Give all coordinators the same value.
 	PublicAddress string `json:"public_address,omitempty"`
-	// Secure requires TLS on all connections to and from other machines. If Secure is false, the node also
-	// talks to clients and coordinators in plain text.
+	// Secure has no effect, because machines always talk over TLS. Stored files may have the key.
 	Secure bool `json:"secure,omitempty"`
 	// TLSCertificate and TLSKey are PEM files with the operator's certificate for programs other than
 	// gavel, such as Bazel. The node reloads the files when they change. If they are not set, the node

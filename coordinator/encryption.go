@@ -27,16 +27,11 @@ type encryption struct {
 	operator    *tlsfiles.Pair                  // nil if the operator has given no certificate
 	selfSigned  atomic.Pointer[tls.Certificate] // set by grpcMux if operator is nil
 	cluster     build.ID
-	keys        [][]byte // the public keys of the genesis members, in PKIX DER
-	only        bool     // allow plain text only within this machine
 	log         *slog.Logger
 }
 
 func newEncryption(c *Config, g *raftfsm.Genesis, signer api.Signer, log *slog.Logger) (*encryption, error) {
-	e := &encryption{cluster: g.Digest(), only: c.Secure, log: log}
-	for i := range g.Coordinators {
-		e.keys = append(e.keys, g.Coordinators[i].Key)
-	}
+	e := &encryption{cluster: g.Digest(), log: log}
 	var err error
 	if c.TLSCertificate != "" {
 		if e.operator, err = tlsfiles.Open(c.TLSCertificate, c.TLSKey, log); err != nil {
@@ -47,11 +42,10 @@ func newEncryption(c *Config, g *raftfsm.Genesis, signer api.Signer, log *slog.L
 	return e, err
 }
 
-// mux returns a multiplexer for incoming TLS and plain connections. `accept`, if not nil,
-// decides which TLS callers are admitted.
+// mux returns a multiplexer for the incoming connections of a protocol. `accept`, if not nil,
+// decides which callers are admitted.
 func (e *encryption) mux(p secure.Protocol, accept secure.Accept) *secure.Door {
 	d := secure.NewDoor(p, e.certificate, accept)
-	d.Secure = e.only
 	d.Refused = func(from net.Addr, why error) { e.log.Warn("refuses a connection", "from", from.String(), "why", why) }
 	return d
 }
@@ -103,22 +97,7 @@ func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
 	return d, err
 }
 
-// plainTextWarner returns a function that warns that a connection to a coordinator is not encrypted. If unencrypted
-// connections are forbidden, it returns nil.
-func (e *encryption) plainTextWarner(name, what string) func() {
-	if e.only {
-		return nil
-	}
-	return func() {
-		e.log.Warn("a coordinator speaks plain text, so what is sent to it can be read on the way: start the newest release on it", "coordinator", name, "for", what)
-	}
-}
-
 // toPeer returns the option for gRPC connections to a coordinator.
 func (e *encryption) toPeer(m members.Member) grpc.DialOption {
-	var fallback *secure.Fallback
-	if report := e.plainTextWarner(m.Name, "gRPC"); report != nil {
-		fallback = &secure.Fallback{Report: report}
-	}
-	return grpc.WithTransportCredentials(secure.Dialing(m.Address, secure.Only(e.cluster, m.ID), fallback))
+	return grpc.WithTransportCredentials(secure.Dialing(m.Address, secure.Only(e.cluster, m.ID)))
 }

@@ -45,7 +45,7 @@ func (c *cluster) call(with credentials.TransportCredentials) error {
 
 // fromAfar is the TLS of gavel's own programs on another machine. The address is not dialled.
 func (c *cluster) fromAfar() credentials.TransportCredentials {
-	return secure.Dialing("192.0.2.1:7300", secure.Only(c.genesis.Digest(), c.genesis.Coordinators[0].ID), nil)
+	return secure.Dialing("192.0.2.1:7300", secure.Only(c.genesis.Digest(), c.genesis.Coordinators[0].ID))
 }
 
 func TestBazelGetsTheOperatorsCertificate(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"gavel/api/secure"
 	"gavel/coordinator/internal/standing"
 	"gavel/coordinator/publish"
 	"gavel/internal/proof/monthstate"
@@ -98,10 +97,4 @@ func (c *Config) logURL() string {
 		return "http://" + c.LogListen
 	}
 	return c.LogURL
-}
-
-// publicLog reports whether everybody who reaches this node's gRPC port may also read its log. A log on a loopback address
-// is not public if the gRPC port listens on another address.
-func (c *Config) publicLog() bool {
-	return c.LogListen != "" && !(secure.Loopback(c.LogListen) && c.Reachable())
 }

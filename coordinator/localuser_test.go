@@ -61,6 +61,7 @@ func lacks(answer *repb.ExecuteResponse, d *repb.Digest) bool {
 func TestUsersOfTheMachineAreApart(t *testing.T) {
 	c := newCluster(t, 1)
 	c.in.UserOf = userByAddress
+	c.configs[0].Keyless = true
 	c.start(0)
 	c.ready(0)
 	ctx, address := t.Context(), c.configs[0].self().Address

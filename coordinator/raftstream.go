@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,15 +14,13 @@ import (
 	"gavel/coordinator/members"
 )
 
-// raftStream connects this node's Raft with the others over TCP. Connections between machines use TLS.
+// raftStream connects this node's Raft with the others over TLS.
 type raftStream struct {
 	net.Listener
 	address    net.Addr // the address at which the others reach this node
 	mux        *secure.Door
-	caller     secure.Caller
 	encryption *encryption
 	peers      *members.Set
-	warned     sync.Map // ids of the peers whose use of plain text was already logged
 }
 
 // advertised is an address in the form that other nodes dial. Its host name stays unresolved, because
@@ -43,11 +40,6 @@ func listenRaft(c *Config, e *encryption, peers *members.Set) (*raftStream, erro
 	}
 	s := &raftStream{address: advertised(self), encryption: e, peers: peers}
 	s.mux = e.mux(secure.Raft, s.accept)
-	// Raft in plain text proves no identity. Coordinators use it only for loopback addresses.
-	s.mux.OnlyTLS = c.Secure && !slices.ContainsFunc(c.Peers, func(p Peer) bool { return secure.Loopback(p.RaftAddress) })
-	s.caller = secure.Caller{Protocol: secure.Raft, Certificate: e.certificate, Open: func(ctx context.Context, address string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
-	}}
 	bind := firstOf(c.RaftListen, self)
 	if s.Listener, err = net.Listen("tcp", bind); err != nil {
 		return nil, fmt.Errorf("listening for raft on %s: %w; is another node running on this address?", bind, err)
@@ -76,21 +68,7 @@ func (s *raftStream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return s.caller.Connect(ctx, string(to), secure.Only(s.encryption.cluster, others[i].ID), s.plainTextWarner(others[i].Member))
-}
-
-// plainTextWarner returns a function that logs, once per peer, that the connection to the peer is not encrypted. It returns nil
-// if the peer must use TLS.
-func (s *raftStream) plainTextWarner(m members.Member) func() {
-	report := s.encryption.plainTextWarner(m.Name, "Raft")
-	if report == nil {
-		return nil
-	}
-	return func() {
-		if _, before := s.warned.LoadOrStore(m.ID, true); !before {
-			report()
-		}
-	}
+	return secure.DialRaft(ctx, string(to), s.encryption.certificate, secure.Only(s.encryption.cluster, others[i].ID))
 }
 
 // accept returns an error unless the TLS caller is a coordinator of this cluster that this node currently knows.

@@ -115,5 +115,5 @@ func (c *Config) loadLocalAccount() (*reapiserver.Local, error) {
 	host, _ := os.Hostname()                // a changed id or host name only means that users must upload their inputs again
 	// gavel up stores the key in FARM/keys/, so the farm's directory is two levels above the key file.
 	flags := " --farm " + shellquote.Join(filepath.Dir(filepath.Dir(c.LocalKey))) + " --key " + shellquote.Join(c.LocalKey)
-	return &reapiserver.Local{Key: commandKey{key}, LogKey: logKey, VerifyPPM: c.LocalVerifyPPM, TestsOnce: c.LocalTestsOnce, Machine: string(id) + host, Flags: flags}, nil
+	return &reapiserver.Local{Key: commandKey{key}, LogKey: logKey, Shared: c.Keyless, VerifyPPM: c.LocalVerifyPPM, TestsOnce: c.LocalTestsOnce, Machine: string(id) + host, Flags: flags}, nil
 }

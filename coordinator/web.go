@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 
 	"golang.org/x/net/netutil"
 
@@ -13,12 +14,13 @@ import (
 	"gavel/coordinator/internal/buildindex"
 	"gavel/coordinator/internal/signer"
 	"gavel/coordinator/window"
+	"gavel/verify/tlog"
 )
 
 type connectionKey struct{}
 
-// serveWeb serves the transparency log over HTTP and HTTPS, and also serves the farm's web pages once
-// openWindow has run.
+// serveWeb serves the transparency log and the farm's web pages over HTTP and HTTPS. Until openWindow has run, it serves
+// only the log's open files.
 func (n *node) serveWeb() error {
 	if n.config.LogListen == "" {
 		return nil
@@ -27,14 +29,16 @@ func (n *node) serveWeb() error {
 	if err != nil {
 		return fmt.Errorf("listening for HTTP requests for the log: %w; is another farm running on this port?", err)
 	}
-	logOnly := n.evidence.Files()
 	serve := func(out http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(r.Context()) // copy r to set r.TLS; net/http leaves it nil, because the mux handles TLS
 		r.TLS = secure.TLSState(r.Context().Value(connectionKey{}).(net.Conn))
-		if w := n.window.Load(); w != nil {
+		switch w := n.window.Load(); {
+		case w != nil:
 			w.ServeHTTP(out, r.WithContext(signer.With(r.Context(), n.provenance)))
-		} else {
-			logOnly.ServeHTTP(out, r)
+		case tlog.IsOpen(strings.TrimPrefix(r.URL.Path, "/")):
+			n.evidence.Files().ServeHTTP(out, r)
+		default: // only the farm's state says who may read the rest
+			http.Error(out, "this coordinator is starting", http.StatusServiceUnavailable)
 		}
 	}
 	web := &http.Server{
@@ -44,7 +48,6 @@ func (n *node) serveWeb() error {
 			return context.WithValue(ctx, connectionKey{}, c)
 		},
 	}
-	// The log is public and signed, so even a secure farm serves it in plain text too.
 	mux := secure.NewDoor(secure.HTTP, n.encryption.certificate, nil)
 	mux.Foreign = n.encryption.publicCertificate
 	go func() {

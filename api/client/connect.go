@@ -159,7 +159,7 @@ func connectToDir(ctx context.Context, at *access.Place, named string) (*Farm, e
 	if err != nil {
 		return nil, refusal.Because(fmt.Errorf("%w. Nothing was sent", err))
 	}
-	o := api.Options{Endpoints: file.Endpoints, Secure: file.Secure, Signer: key}
+	o := api.Options{Endpoints: file.Endpoints, Signer: key}
 	if err := dir.Trust(&o); err != nil {
 		return nil, err
 	}

@@ -10,44 +10,31 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// These errors say that a server did not answer a TLS handshake with TLS. errPlain is returned if TLS is required, and
-// errPlainNext if the next connection will use plain text.
-var (
-	errPlain     = errors.New("the server does not use TLS, which this farm requires between machines; check the address, and upgrade the server to the newest release")
-	errPlainNext = errors.New("the server uses plain text, as earlier releases do; the client will retry without TLS")
-)
+// errPlain says that a server did not answer a TLS handshake with TLS.
+var errPlain = errors.New("the server does not use TLS, which gavel requires between machines; check the address, and upgrade the server to the newest release")
 
 // client implements the transport credentials for gRPC connections to one server.
-type client struct {
-	config   *tls.Config
-	fallback *Fallback
-}
+type client struct{ config *tls.Config }
 
 // Dialing returns the credentials for gRPC connections to a HOST:PORT: plain text if it is a loopback
 // address, and TLS otherwise. If accept is nil, any coordinator of any cluster is accepted, and the caller
-// must check with IdentityOf who it is. If fallback is nil, the server must speak TLS.
-func Dialing(address string, accept Accept, fallback *Fallback) credentials.TransportCredentials {
+// must check with IdentityOf who it is.
+func Dialing(address string, accept Accept) credentials.TransportCredentials {
 	if Loopback(address) {
 		return insecure.NewCredentials()
 	}
-	return &client{clientConfig(GRPC, nil, accept), fallback}
+	return &client{clientConfig(GRPC, nil, accept)}
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
 func (c *client) ClientHandshake(ctx context.Context, _ string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	if c.fallback.takePlain() {
-		return insecure.NewCredentials().ClientHandshake(ctx, "", raw)
-	}
 	conn := tls.Client(raw, c.config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = raw.Close() // the handshake's error counts
-		if header := (tls.RecordHeaderError{}); !errors.As(err, &header) {
-			return nil, nil, err
+		if errors.As(err, new(tls.RecordHeaderError)) {
+			return nil, nil, errPlain
 		}
-		if raw, err = c.fallback.reopen(ctx); err != nil {
-			return nil, nil, err
-		}
-		return insecure.NewCredentials().ClientHandshake(ctx, "", raw)
+		return nil, nil, err
 	}
 	who, err := identify(conn.ConnectionState())
 	if err != nil {
@@ -68,7 +55,7 @@ func (*client) Info() credentials.ProtocolInfo {
 
 // Clone implements credentials.TransportCredentials.
 func (c *client) Clone() credentials.TransportCredentials {
-	return &client{c.config.Clone(), c.fallback}
+	return &client{c.config.Clone()}
 }
 
 // OverrideServerName implements credentials.TransportCredentials. It does nothing, because coordinators' certificates

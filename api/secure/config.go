@@ -17,7 +17,7 @@ func base(p Protocol) *tls.Config {
 }
 
 // clientConfig returns the TLS configuration for the side that connects. It presents certificate, unless nil, to a
-// server that asks for one. The configuration must send no server name and offer only TLS 1.3, because servers
+// server that asks for one. A gRPC client must send no server name and offer only TLS 1.3, because servers
 // recognise gavel's clients by that; see isForeignClient.
 func clientConfig(p Protocol, certificate *tls.Certificate, accept Accept) *tls.Config {
 	c := base(p)

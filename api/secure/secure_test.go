@@ -1,7 +1,6 @@
 package secure
 
 import (
-	"context"
 	"crypto/ed25519"
 	"crypto/tls"
 	"crypto/x509"
@@ -107,7 +106,7 @@ func TestCertificates(t *testing.T) {
 				_, _ = conn.Write([]byte("x")) // a client that refuses does not read it
 			}
 		}()
-		conn, info, err := Dialing("192.0.2.1:7300", accept, nil).ClientHandshake(t.Context(), "", near)
+		conn, info, err := Dialing("192.0.2.1:7300", accept).ClientHandshake(t.Context(), "", near)
 		if c.says != "" {
 			if !errors.Is(err, ErrStranger) || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("%s: %v", what, err)
@@ -142,38 +141,33 @@ func TestCopiedVoucher(t *testing.T) {
 	}
 }
 
-// Plain text is taken from this machine, and from others unless the farm is secure.
+// Plain text is taken for HTTP, for gRPC only from this machine, and never for Raft.
 func TestPlainText(t *testing.T) {
 	cert := certificate(t, cluster, newIdentity(1))
 	for _, c := range []struct {
-		remote string
-		secure bool
-		taken  bool
+		protocol Protocol
+		remote   string
+		taken    bool
 	}{
-		{"192.0.2.2", false, true}, {"192.0.2.2", true, false}, {"127.0.0.1", true, true}, {"::1", true, true}, {"192.0.2.1", true, true},
+		{HTTP, "192.0.2.2", true},
+		{GRPC, "192.0.2.2", false}, {GRPC, "127.0.0.1", true}, {GRPC, "::1", true}, {GRPC, "192.0.2.1", true},
+		{Raft, "192.0.2.2", false}, {Raft, "127.0.0.1", false}, {Raft, "192.0.2.1", false},
 	} {
 		near, far := net.Pipe()
 		go func() {
-			_, _ = near.Write([]byte("PRI * HTTP/2.0")) // fails if it is refused
+			_, _ = near.Write([]byte("plain")) // fails if it is refused
 			near.Close()
 		}()
 		reports := 0
-		d := NewDoor(GRPC, cert, nil)
-		d.Secure, d.Refused = c.secure, func(net.Addr, error) { reports++ }
-		conn, _, err := Serving(d).ServerHandshake(from{far, c.remote, "192.0.2.1"})
-		if !c.taken {
-			if !errors.Is(err, ErrPlainRefused) || !strings.Contains(err.Error(), c.remote) || reports != 1 {
-				t.Errorf("from %s, secure %t: %v, reported %d times", c.remote, c.secure, err, reports)
-			}
-			far.Close()
-			continue
+		d := NewDoor(c.protocol, cert, nil)
+		d.Refused = func(net.Addr, error) { reports++ }
+		got, err := io.ReadAll(d.Accepted(from{far, c.remote, "192.0.2.1"}))
+		far.Close()
+		if c.taken && (string(got) != "plain" || err != nil) {
+			t.Errorf("%s from %s: read %q, %v", c.protocol, c.remote, got, err)
 		}
-		if err != nil {
-			t.Errorf("from %s, secure %t: %v", c.remote, c.secure, err)
-			continue
-		}
-		if got, err := io.ReadAll(conn); string(got) != "PRI * HTTP/2.0" || err != nil {
-			t.Errorf("from %s, secure %t: read %q, %v", c.remote, c.secure, got, err)
+		if !c.taken && (!errors.Is(err, ErrPlainRefused) || !strings.Contains(err.Error(), c.remote) || reports != 1) {
+			t.Errorf("%s from %s: %v, reported %d times", c.protocol, c.remote, err, reports)
 		}
 	}
 }
@@ -190,23 +184,32 @@ func TestMutual(t *testing.T) {
 		"nobody":                 {nil, "didn't provide a certificate"},
 		"one of another genesis": {certificate(t, cluster, stranger), "not this coordinator's key in the roster"},
 	} {
-		near, far := afar(t)
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		door := NewDoor(Raft, certificate(t, cluster, one), both).Listener(l)
 		heard := make(chan error, 1)
 		go func() {
-			conn := NewDoor(Raft, certificate(t, cluster, one), both).Accepted(far)
+			conn, err := door.Accept()
+			if err != nil {
+				heard <- err
+				return
+			}
 			defer conn.Close()
 			got := make([]byte, 4)
-			_, err := io.ReadFull(conn, got)
+			_, err = io.ReadFull(conn, got)
 			if err == nil {
 				_, err = conn.Write(got)
 			}
 			heard <- err
 		}()
-		caller := Caller{Protocol: Raft, Certificate: c.shows, Open: func(context.Context, string) (net.Conn, error) { return near, nil }}
-		conn, err := caller.Connect(t.Context(), "192.0.2.1:7401", Only(cluster, one.id()), nil)
+		conn, err := DialRaft(t.Context(), l.Addr().String(), c.shows, Only(cluster, one.id()))
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
 		}
+		defer conn.Close()
 		_, _ = conn.Write([]byte("ping")) // may fail if the other side refuses
 		_, err = io.ReadFull(conn, make([]byte, 4))
 		why := <-heard

@@ -14,34 +14,30 @@ import (
 // begins with it.
 const recordHandshake = 0x16
 
-// ErrPlainRefused says that a connection in plain text came from another machine.
-var ErrPlainRefused = errors.New("plain text from another machine is refused, because this farm's setting \"secure\" is on; upgrade that machine to the newest release of gavel")
+// ErrPlainRefused says that a Door refused a connection in plain text.
+var ErrPlainRefused = errors.New("the caller does not use TLS; if it is gavel, upgrade it to the newest release")
 
-// Door accepts both TLS and plain-text connections of one protocol on one port. It tells them apart by their first
-// byte.
+// Door accepts the TLS connections of one protocol, and on the same port the plain-text connections that the protocol
+// allows. It tells them apart by their first byte.
 type Door struct {
-	// Secure makes the Door refuse plain text from other machines.
-	Secure bool
-	// OnlyTLS makes the Door refuse plain text from this machine too, because a local load balancer or tunnel may forward
-	// it from elsewhere.
-	OnlyTLS bool
 	// Refused, unless nil, is called with the reason why a connection was refused, at most once a minute.
 	Refused func(from net.Addr, why error)
 	// Foreign, unless nil, returns the certificate for programs other than gavel, such as Bazel. Such programs check host
 	// names and certificate authorities, so they refuse a coordinator's usual certificate.
 	Foreign func() *tls.Certificate
 
-	config *tls.Config
-	accept Accept
-	mu     sync.Mutex
-	last   time.Time // guarded by mu; when Refused was called
+	protocol Protocol
+	config   *tls.Config
+	accept   Accept
+	mu       sync.Mutex
+	last     time.Time // guarded by mu; when Refused was called
 }
 
 // NewDoor returns a Door that presents the given certificate. If accept is not nil, TLS clients must also present a
 // certificate that accept allows. A connection from Door.Accepted then fails as soon as accept stops allowing its
 // client.
 func NewDoor(p Protocol, certificate *tls.Certificate, accept Accept) *Door {
-	d := &Door{config: serverConfig(p, certificate, accept), accept: accept}
+	d := &Door{protocol: p, config: serverConfig(p, certificate, accept), accept: accept}
 	d.config.GetConfigForClient = d.configFor
 	return d
 }
@@ -57,12 +53,18 @@ func (d *Door) open(raw net.Conn) (_ net.Conn, encrypted bool, err error) {
 	if first[0] == recordHandshake {
 		return tls.Server(whole, d.config), true, nil
 	}
-	if d.OnlyTLS || d.Secure && !isSameMachine(raw) {
+	if !d.allowsPlainText(raw) {
 		err := fmt.Errorf("a connection from %s: %w", raw.RemoteAddr(), ErrPlainRefused)
 		d.report(raw.RemoteAddr(), err)
 		return nil, false, err
 	}
 	return whole, false, nil
+}
+
+// allowsPlainText reports whether the connection may go without TLS. Raft never may, because it has no other proof of
+// the caller. HTTP always may, because the log is signed, and the pages demand TLS for a login themselves.
+func (d *Door) allowsPlainText(c net.Conn) bool {
+	return d.protocol == HTTP || d.protocol == GRPC && isSameMachine(c)
 }
 
 func (d *Door) report(from net.Addr, why error) {

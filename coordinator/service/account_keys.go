@@ -103,12 +103,12 @@ func (s *Server) Keys(ctx context.Context, in *gavelv1.KeysRequest) (*gavelv1.Ke
 	if err != nil {
 		return nil, err
 	}
-	var former, private bool
+	private := !s.LogIsPublic()
+	var former bool
 	s.FSM.Read(func(st *raftfsm.State) {
 		if owner, current, known := st.KeyOwner(caller); known {
 			caller, former = owner, !current
 		}
-		private = !s.PublicLog && !st.ServesCustomers()
 	})
 	if !former {
 		if err := s.admitToMethod(ctx, caller); err != nil {

@@ -43,6 +43,13 @@ var logMethods = map[string]bool{
 	gavelv1.Lineage_Producers_FullMethodName: true,
 }
 
+// LogIsPublic reports whether everybody may read the entries of the transparency log. A private farm shows them only to
+// its members, until the admin publishes them.
+func (s *Server) LogIsPublic() (public bool) {
+	s.FSM.Read(func(st *raftfsm.State) { public = s.PublicLog || st.ServesCustomers() })
+	return public
+}
+
 // admitToMethod refuses a caller that a private farm has not admitted, unless the call's gRPC method is open to such
 // callers.
 func (s *Server) admitToMethod(ctx context.Context, account build.ID) error {

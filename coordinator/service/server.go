@@ -107,7 +107,7 @@ type Config struct {
 	Evidence  Evidence
 	States    *monthstate.Keeper // may be nil
 	LogURL    string             // where the log is published; empty if the log is not published
-	PublicLog bool               // whoever reaches this coordinator can read its log
+	PublicLog bool               // the admin has published the log; see LogIsPublic
 	Logs      *Logs
 	Stores    StoreHealth // nil if the stores are not monitored
 	Early     bool        // whether private pools give results before the verdict

@@ -97,6 +97,9 @@ func (w *Window) serveDossier(out http.ResponseWriter, v *visit) error {
 	// A saved page may read the public part. With "*", a browser gives no other site an answer for
 	// which it sent the reader's cookie.
 	out.Header().Set("Access-Control-Allow-Origin", "*")
+	if v.Reader.Name == "" && !w.Farm.LogIsPublic() {
+		return errPrivateLog
+	}
 	id, err := w.buildID(v)
 	if err != nil {
 		return err

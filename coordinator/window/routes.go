@@ -34,7 +34,7 @@ func Routes() []string {
 
 // routes registers all paths. A path needs no login if it is registered with handleAnybody, or directly on w.mux.
 func (w *Window) routes() {
-	w.mux.Handle("/", w.logOrNoPage())
+	w.mux.Handle("/", http.HandlerFunc(w.serveLog))
 	w.mux.Handle("GET /static/{file}", http.HandlerFunc(serveStatic))
 	w.handleAnybody("GET /login", w.askLogin)
 	w.handleAnybody("POST /login", w.logIn)

@@ -2,10 +2,7 @@ package window
 
 import (
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io/fs"
-	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
@@ -18,7 +15,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
-	"gavel/verify/tlog"
 )
 
 // shortID matches a short build id, the prefix that commands accept and pages show.
@@ -70,24 +66,4 @@ func (w *Window) completeID(v *visit, digits string) (err error) {
 		return movedError(to.String())
 	}
 	return status.Errorf(codes.InvalidArgument, "the ids of several builds begin with %s: give more digits", digits)
-}
-
-// logOrNoPage returns the handler that serves the transparency log's files. A browser that asks for a path that is not
-// in the log gets an error page with links.
-func (w *Window) logOrNoPage() http.HandlerFunc {
-	return func(out http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet && wantsHTML(r) && r.URL.RawQuery == "" && w.logLacks(r) {
-			out.Header().Set("Cache-Control", "no-store")
-			w.fail(out, &visit{Request: r, Reader: w.identify(r)}, status.Error(codes.NotFound, "there is no page or log file at this address"))
-			return
-		}
-		w.Files.ServeHTTP(out, r)
-	}
-}
-
-func (w *Window) logLacks(r *http.Request) bool {
-	_, err := tlog.ReadPublished(func(path string, limit int64) ([]byte, error) {
-		return w.Files.Read(r.Context(), path, limit)
-	}, strings.TrimPrefix(r.URL.Path, "/"))
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, tlog.ErrMalformed)
 }

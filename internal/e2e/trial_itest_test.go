@@ -5,17 +5,14 @@ package e2e
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
@@ -33,15 +30,7 @@ var withoutNamespaces = []string{"setpriv", "--bounding-set", "-sys_admin", "--i
 // capabilitiesAs asks a server for its capabilities, over a connection of another user of this machine.
 func capabilitiesAs(t *testing.T, uid int, address string) error {
 	t.Helper()
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(func(_ context.Context, to string) (net.Conn, error) {
-		runtime.LockOSThread() // a socket belongs to the file system user of the thread that makes it
-		defer runtime.UnlockOSThread()
-		defer unix.Setfsuid(0)
-		if err := unix.Setfsuid(uid); err != nil {
-			return nil, err
-		}
-		return net.Dial("tcp", to)
-	}))
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(farmtest.DialAs(uid)))
 	if err != nil {
 		t.Fatal(err)
 	}

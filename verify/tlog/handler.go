@@ -135,8 +135,10 @@ func (d *Dir) serve(w http.ResponseWriter, r *http.Request, path, content, cachi
 
 func setHeaders(header http.Header, content, caching string) {
 	header.Set("Content-Type", content)
-	header.Set("Cache-Control", caching)
+	if header.Get("Cache-Control") == "" { // a caller that has checked a login forbids caching
+		header.Set("Cache-Control", caching)
+	}
 	header.Set("X-Content-Type-Options", "nosniff")
-	// The log is public, so any web page may read it.
+	// Any web page may read what needs no login. With "*", a browser gives no other site an answer to a request with a cookie.
 	header.Set("Access-Control-Allow-Origin", "*")
 }

@@ -164,6 +164,15 @@ func isBeside(p string) bool {
 	return slices.Contains(companionNames, dir)
 }
 
+// IsOpen reports whether everybody may read the file at p, even if the log's entries are private. These files let a
+// witness compare checkpoints, and let the check of a release see the withdrawals.
+func IsOpen(p string) bool {
+	if t, err := parseTilePath(p); err == nil {
+		return t.level != entriesLevel
+	}
+	return slices.Contains([]string{CheckpointPath, "genesis", "trusted_root.json", "status.json"}, p)
+}
+
 // appendEntry adds an entry to an entry bundle: its length in two bytes, big-endian, then its
 // content.
 func appendEntry(bundle, entry []byte) []byte {

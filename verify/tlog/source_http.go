@@ -16,6 +16,8 @@ import (
 	"gavel/internal/base/webproxy"
 )
 
+var errPrivate = errors.New("the farm shows its log's entries only to its members. A member reads them with --farm in place of --url, and can hand out a copy from gavel audit export. The admin can publish them with --public-log")
+
 // HTTPSource reads a log from its URL, such as https://farm.example/log. If client is nil,
 // requests time out after a minute.
 func HTTPSource(base string, client *http.Client) Source {
@@ -62,6 +64,8 @@ func (h *httpSource) get(ctx context.Context, u string, limit int64) (content []
 	switch status := response.StatusCode; {
 	case status == http.StatusNotFound:
 		return nil, false, fmt.Errorf("reading %s: %w", u, fs.ErrNotExist)
+	case status == http.StatusUnauthorized:
+		return nil, false, fmt.Errorf("reading %s: %w", u, errPrivate)
 	case status != http.StatusOK:
 		return nil, status == http.StatusTooManyRequests || status >= http.StatusInternalServerError, fmt.Errorf("reading %s: the server answered %s", u, response.Status)
 	}

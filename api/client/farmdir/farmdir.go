@@ -74,8 +74,7 @@ const (
 type File struct {
 	// Endpoints are the gRPC addresses of the coordinators, as HOST:PORT.
 	Endpoints []string `json:"endpoints"`
-	// Secure says that the coordinators speak TLS with other machines, so a client must not accept
-	// plain text.
+	// Secure has no effect, because machines always talk over TLS. Stored files may have the key.
 	Secure bool `json:"secure,omitempty"`
 	// Nodes lists the processes that `gavel up` started when it last ran.
 	Nodes []Node `json:"nodes"`

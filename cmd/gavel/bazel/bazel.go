@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
 	"time"
 
@@ -39,7 +38,7 @@ type runFlags struct {
 
 // Command returns the command gavel bazel.
 func Command() *cobra.Command {
-	f := runFlags{proxyFlags: proxyFlags{orderFlags: orderFlags{verify: "100%", lasts: 12 * time.Hour}, renews: true, onlyMe: runtime.GOOS == "linux"}}
+	f := runFlags{proxyFlags: proxyFlags{orderFlags: orderFlags{verify: "100%", lasts: 12 * time.Hour}, renews: true, onlyMe: knowsCallers}}
 	c := &cobra.Command{
 		Use:   "bazel [flags] [STARTUP OPTIONS] COMMAND ...",
 		Short: "run Bazel on the farm, and check all that it has built",

@@ -17,7 +17,6 @@ import (
 	"gavel/api/client"
 	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
 	"gavel/internal/node/localuser"
@@ -40,6 +39,7 @@ type proxyFlags struct {
 	orderFlags
 	listen string
 	onlyMe bool
+	shared bool // --only-me=false was given
 	renews bool // --for was not given
 }
 
@@ -74,19 +74,21 @@ private pool allows that. Build the files that you publish with gavel bazel.
 Results that were verified are kept, and are taken again for the same action. An
 action whose results differ gives a result all the same: gavel flaky lists them.
 
-Whoever reaches the proxy builds with your key. On a machine that you share, add
---only-me: it then serves only you and root.
+The proxy serves only you and root. With --only-me=false, whoever reaches it
+builds with your key, such as Bazel in a container with another user id. Only
+Linux tells who calls: elsewhere the proxy serves all users of the machine.
 
 On the machine of a private farm Bazel needs no proxy. Give it the address that
 gavel up prints.`,
 		Args: cli.Wants(),
 	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		f.renews = !c.Flags().Changed("for")
+		f.shared = c.Flags().Changed("only-me") && !f.onlyMe
 		return proxy(ctx, call, &f)
 	})
 	flags := c.Flags()
-	flags.StringVar(&f.listen, "listen", proxyAddress, "`HOST:PORT` for Bazel; whoever reaches it builds with your key")
-	flags.BoolVar(&f.onlyMe, "only-me", false, "refuse the other users of this machine, who could otherwise build with your key")
+	flags.StringVar(&f.listen, "listen", proxyAddress, "`HOST:PORT` for Bazel")
+	flags.BoolVar(&f.onlyMe, "only-me", knowsCallers, "serve only you and root; with --only-me=false, whoever reaches the proxy builds with your key")
 	f.add(c, 12*time.Hour, "default: no limit")
 	flags.Lookup("for").Usage = "how long the order is valid; with this flag the proxy then ends, and without it renews the order"
 	return c
@@ -125,6 +127,9 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 	if err != nil {
 		return err
 	}
+	if err := f.checkAddress(); err != nil {
+		return err
+	}
 	farm, err := call.Connect(ctx)
 	if err != nil {
 		return err
@@ -134,7 +139,7 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 		return err
 	}
 	if !f.onlyMe && trial.Farm(info) {
-		call.Term.Say("the farm has the weaker sandbox, so this proxy serves only you, as with --only-me")
+		call.Term.Say("the farm has the weaker sandbox, so this proxy serves only you")
 		f.onlyMe = true
 	}
 	listener, err := net.Listen("tcp", f.listen)
@@ -230,13 +235,6 @@ func (f *proxyFlags) announce(term *cli.Terminal, address, pages string, until t
 		term.Say("Bazel prints a link to each run if you add --bes_backend=grpc://%s --bes_results_url=%s/bazel/", address, pages)
 	}
 	term.Print("ready %s", address)
-}
-
-// warnIfOpen prints a warning if other machines can use a proxy that listens at address.
-func (f *proxyFlags) warnIfOpen(term *cli.Terminal, address string) {
-	if !secure.Loopback(address) && !f.onlyMe {
-		term.Say("whoever reaches %s builds with your key, and can read what it has built", address)
-	}
 }
 
 // server starts an in-process pipeline that submits Bazel's actions with the settings in order, and returns its front

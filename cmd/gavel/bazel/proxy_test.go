@@ -30,6 +30,21 @@ func TestAProxyWarnsIfOtherMachinesCanUseIt(t *testing.T) {
 	}
 }
 
+// A system that cannot tell users apart has no --only-me, so only the address keeps other machines out.
+func TestAProxyServesOtherMachinesOnlyOnRequest(t *testing.T) {
+	for _, c := range []struct {
+		flags   proxyFlags
+		refused bool
+	}{
+		{proxyFlags{listen: proxyAddress}, false}, {proxyFlags{listen: "0.0.0.0:8980"}, true}, {proxyFlags{listen: ":8980"}, true},
+		{proxyFlags{listen: "0.0.0.0:8980", shared: true}, false}, {proxyFlags{listen: "0.0.0.0:8980", onlyMe: true}, false},
+	} {
+		if err := c.flags.checkAddress(); (err != nil) != c.refused {
+			t.Errorf("%+v: %v", c.flags, err)
+		}
+	}
+}
+
 // keyFarm answers the questions of a keyWatch.
 type keyFarm struct {
 	gavelv1.FarmClient

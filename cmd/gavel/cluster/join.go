@@ -203,7 +203,7 @@ func (n *newcomer) writeStartFiles(ctx context.Context, f *client.Farm, info *ga
 		chain.Take(welcome.Rosters),
 		n.saveClusterKeys(welcome.ClusterKeys),
 		farmdir.WriteFile(public, keys.PEM(info.ClusterPublicKey), 0o644),
-		farmdir.WriteJSON(n.Dir.File(), &farmdir.File{Endpoints: n.invited.Addresses, Secure: true, ClusterKey: public}),
+		farmdir.WriteJSON(n.Dir.File(), &farmdir.File{Endpoints: n.invited.Addresses, ClusterKey: public}),
 	); err != nil {
 		return err
 	}

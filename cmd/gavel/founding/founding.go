@@ -74,7 +74,7 @@ func CreateFarm(dir farmdir.Dir, s *Settings) error {
 	if err != nil {
 		return err
 	}
-	s.Secure, s.Keyless = true, cmp.Or(s.Keyless, keylessOnLoopback)
+	s.Keyless = cmp.Or(s.Keyless, keylessOnLoopback)
 	if err := foundFarm(dir, s, g); err != nil {
 		return fmt.Errorf("creating the farm's genesis: %w", err)
 	}
@@ -225,9 +225,9 @@ func WriteConfigs(dir farmdir.Dir, s *Settings) error {
 			Name: p.Name, Dir: d.Node(p.Name), Genesis: d.Genesis(), Key: d.Key(p.Name), SealKey: d.Key(sealName(p.Name)),
 			ClusterKey: d.Key(farmdir.KeyCluster), NextClusterKey: next, LogListen: Address(s.Host, s.LogPorts[i]),
 			LocalKey: local, LocalLogKey: localLog, LocalVerifyPPM: s.VerifyPPM, LocalTestsOnce: s.TestsOnce, LocalEarly: s.Early, LocalDirect: s.Direct,
-			Store: store, Mirror: apart, Retain: s.Retain, RetainProofs: s.RetainProofs, Secure: s.Secure, Peers: peers, LogFile: filepath.Join(d.Node(p.Name), "log"),
+			Store: store, Mirror: apart, Retain: s.Retain, RetainProofs: s.RetainProofs, Peers: peers, LogFile: filepath.Join(d.Node(p.Name), "log"),
 			LogFormat: s.LogFormat, LogLevel: s.LogLevel, MetricsListen: s.metricsOf(i), MetricsRemote: s.MetricsRemote,
-			TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey, Keyless: s.Keyless == keylessAlways,
+			TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey, PublicLog: s.PublicLog, Keyless: s.Keyless == keylessAlways,
 		}
 		s.Budget.configure(&c)
 		if s.Everywhere() {
@@ -284,10 +284,10 @@ func WorkerConfig(d farmdir.Dir, s *Settings, i int) worker.Config {
 
 // WriteFarmFile writes farm.json: where the farm is, and which keys its users have.
 func WriteFarmFile(dir farmdir.Dir, s *Settings, nodes []farmdir.Node) error {
-	return writeFarmFile(dir, s.Endpoints(), s.Secure, nodes)
+	return writeFarmFile(dir, s.Endpoints(), nodes)
 }
 
-func writeFarmFile(dir farmdir.Dir, endpoints []string, secure bool, nodes []farmdir.Node) error {
+func writeFarmFile(dir farmdir.Dir, endpoints []string, nodes []farmdir.Node) error {
 	abs, err := filepath.Abs(string(dir))
 	if err != nil {
 		return fmt.Errorf("finding %s: %w", dir, err)
@@ -298,7 +298,7 @@ func writeFarmFile(dir farmdir.Dir, endpoints []string, secure bool, nodes []far
 		return err
 	}
 	return farmdir.WriteJSON(d.File(), &farmdir.File{
-		Endpoints: endpoints, Secure: secure, Nodes: nodes, ClusterKey: d.Key(farmdir.KeyCluster) + keys.PublicSuffix,
+		Endpoints: endpoints, Nodes: nodes, ClusterKey: d.Key(farmdir.KeyCluster) + keys.PublicSuffix,
 		Requester: farmdir.Requester{Name: RequesterName, Account: hex.EncodeToString(requester.ID[:]), Key: d.Key(farmdir.KeyRequester), LogKey: d.Key(farmdir.KeyRequesterLog)},
 	})
 }

@@ -33,6 +33,7 @@ type Machine struct {
 	Advertise string
 
 	TLSCertificate, TLSKey, Treasurer, WorkerTimeout string // as in Settings
+	PublicLog                                        bool   // as in Settings
 	Early, Direct                                    bool   // as in Settings; only Found reads them
 	Retain, RetainProofs                             string // as in Settings
 	// Keyless is the value of --keyless, or nil if that flag was not given. Only Found reads it.
@@ -84,8 +85,8 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 	}
 	c := &coordinator.Config{
 		Name: m.Name, Dir: MachineNode, Genesis: d.Genesis(), Key: d.Key(MachineNode), SealKey: d.Key(sealName(MachineNode)), ClusterKey: d.Key(farmdir.KeyCluster),
-		Store: store, Mirror: true, Secure: true, Prepared: true, Farm: ".", LogListen: Address(s.Host, s.LogPorts[0]),
-		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey,
+		Store: store, Mirror: true, Prepared: true, Farm: ".", LogListen: Address(s.Host, s.LogPorts[0]),
+		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey, PublicLog: m.PublicLog,
 		Peers: []coordinator.Peer{{Name: m.Name, Address: Address(host, s.GRPCPorts[0]), RaftAddress: Address(host, s.RaftPorts[0])}},
 	}
 	m.Budget.configure(c)
@@ -216,10 +217,10 @@ func (m *Machine) Found(ctx context.Context, private bool) (id build.ID, err err
 func (m *Machine) WriteFarmFile(c *coordinator.Config) error {
 	endpoints := []string{c.Addresses().API}
 	if there(m.Dir.Key(farmdir.KeyRequester)) {
-		return writeFarmFile(m.Dir, endpoints, c.Secure, nil)
+		return writeFarmFile(m.Dir, endpoints, nil)
 	}
 	public, err := filepath.Abs(m.Dir.Key(farmdir.KeyCluster) + keys.PublicSuffix)
-	return cmp.Or(err, farmdir.WriteJSON(m.Dir.File(), &farmdir.File{Endpoints: endpoints, Secure: c.Secure, ClusterKey: public}))
+	return cmp.Or(err, farmdir.WriteJSON(m.Dir.File(), &farmdir.File{Endpoints: endpoints, ClusterKey: public}))
 }
 
 func (m *Machine) writeGenesis(ctx context.Context, private bool) (id build.ID, err error) {

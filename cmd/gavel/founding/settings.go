@@ -74,10 +74,12 @@ type Settings struct {
 	Early bool `json:"early,omitempty"`
 	// Direct gives clients of the Remote Execution API the results of short actions straight from an idle worker. It includes Early.
 	Direct bool `json:"direct,omitempty"`
-	// Keyless says when programs on this machine may build without a key, which only a private farm allows. It is "always",
-	// "never" or "loopback". The last allows it only while no other machine can reach the farm. A farm from an earlier
-	// release has no value, and allows it.
+	// Keyless says who on this machine may build without a key, which only a private farm allows. "always" means all
+	// users, and "never" nobody. "loopback" means root and the farm's owner, while no other machine can reach the farm. No value
+	// means root and the owner at any address.
 	Keyless string `json:"keyless,omitempty"`
+	// PublicLog shows the entries of a private farm's transparency log to all who reach the farm.
+	PublicLog bool `json:"public_log,omitempty"`
 	// LogFormat and LogLevel are those of all nodes.
 	LogFormat string `json:"log_format,omitempty"`
 	LogLevel  string `json:"log_level,omitempty"`
@@ -86,7 +88,7 @@ type Settings struct {
 	// machines can reach.
 	MetricsListen string `json:"metrics_listen,omitempty"`
 	MetricsRemote bool   `json:"metrics_remote,omitempty"`
-	// Secure requires TLS of other machines. Without it, the coordinators also accept unencrypted connections.
+	// Secure has no effect, because machines always talk over TLS. Stored files may have the key.
 	Secure bool `json:"secure,omitempty"`
 	// TLSCertificate and TLSKey are the files of the operator's certificate for Bazel on other machines.
 	TLSCertificate string `json:"tls_certificate,omitempty"`
@@ -106,6 +108,9 @@ type Settings struct {
 	Misbehave map[int]string        `json:"misbehave,omitempty"`
 	Stake     map[int]worker.Amount `json:"stake,omitempty"`
 }
+
+// PublicLogUsage describes --public-log.
+const PublicLogUsage = "show the entries of a private farm's transparency log to all who reach it, and not only to its members"
 
 // maxUpWorkers limits how many processes one machine must run.
 const maxUpWorkers = 64
@@ -287,6 +292,9 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	}
 	if given("direct") {
 		s.Direct = want.Direct
+	}
+	if given("public-log") {
+		s.PublicLog = want.PublicLog
 	}
 	if given("log-format") {
 		s.LogFormat = want.LogFormat

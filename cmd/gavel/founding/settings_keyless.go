@@ -8,7 +8,7 @@ import (
 )
 
 // KeylessUsage describes --keyless.
-const KeylessUsage = "with --private: let this machine's programs build without a key although other machines reach the farm; a load balancer or tunnel here then lets everybody build"
+const KeylessUsage = "with --private: let all users of this machine build without a key, also if other machines reach the farm; a load balancer or tunnel here then lets everybody build"
 
 // The values of Settings.Keyless.
 const (

@@ -115,9 +115,13 @@ says which it is. It looks again at each start.
                     before the coordinators have agreed on it. The farm builds
                     it afterwards. This helps where actions wait for one
                     another. It stays for later starts, until --direct=false
-  --keyless         a private farm on a loopback address lets Bazel build
-                    without a key. On other addresses it needs this flag. It
-                    stays for later starts. --keyless=false always demands a key
+  --keyless         a private farm on a loopback address lets your Bazel build
+                    without a key. With this flag all users of this machine may,
+                    at any address. It stays for later starts. --keyless=false
+                    always demands a key
+  --public-log      a private farm shows its log's entries only to its members.
+                    With this flag it shows them to all who reach it. It stays
+                    for later starts, until --public-log=false
   --metrics-listen  where Prometheus and others watch the nodes: /metrics,
                     /healthz, /readyz and /debug/pprof/. Coordinator i has port
                     + i - 1, and worker i the port + coordinators + i - 1. You
@@ -188,6 +192,7 @@ says which it is. It looks again at each start.
 	f.BoolVar(&s.Early, "early", false, "with --private: give Bazel each result before others have built it again")
 	f.BoolVar(&s.Direct, "direct", false, "with --private: give Bazel results before their verdicts; this is --early, and idle workers also run short actions at once")
 	f.BoolVar(&keyless, "keyless", false, founding.KeylessUsage)
+	f.BoolVar(&s.PublicLog, "public-log", false, founding.PublicLogUsage)
 	f.BoolVar(&s.Mirror, "mirror", false, "in a new farm: give each coordinator its own copy of large files too, in place of hard links")
 	f.StringVar(&s.Listen, "listen", "127.0.0.1:7300", "serve at `HOST:PORT`, such as 0.0.0.0:7300; this is the first coordinator's address, and 0.0.0.0 stands for all addresses of this machine. With --machines or --join the default is "+machineListen)
 	f.StringVar(&s.TLSCertificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel on other machines")

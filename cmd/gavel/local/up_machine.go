@@ -158,7 +158,7 @@ func (m *machine) readFlags(c *cobra.Command, s *founding.Settings, flags *machi
 	m.own = founding.Machine{
 		Dir: m.dir, Listen: cmp.Or(m.record.Flags["listen"], machineListen), Advertise: flags.advertise,
 		TLSCertificate: s.TLSCertificate, TLSKey: s.TLSKey, Treasurer: s.Treasurer, WorkerTimeout: s.WorkerTimeout,
-		Early: s.Early, Direct: s.Direct, Retain: s.Retain, RetainProofs: s.RetainProofs, Budget: s.Budget,
+		PublicLog: s.PublicLog, Early: s.Early, Direct: s.Direct, Retain: s.Retain, RetainProofs: s.RetainProofs, Budget: s.Budget,
 	}
 	if keyless, given := m.record.Flags["keyless"]; given {
 		m.own.Keyless = new(keyless == "true")

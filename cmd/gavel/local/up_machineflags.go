@@ -66,7 +66,7 @@ var (
 	// foundingFlags describe the whole farm, so only its first machine takes them.
 	foundingFlags = []string{"machines", "coordinators", "private", "treasurer", "worker-timeout", "early", "direct", "keyless"}
 	// setupFlags go into a coordinator's configuration when that is written.
-	setupFlags = []string{"listen", "advertise", "tls-certificate", "tls-key", "store-lease", "store-size", "retain", "retain-proofs", "retain-logs"}
+	setupFlags = []string{"listen", "advertise", "public-log", "tls-certificate", "tls-key", "store-lease", "store-size", "retain", "retain-proofs", "retain-logs"}
 	// nodeFlags count for one start, and override the nodes' configurations.
 	nodeFlags = []string{"log-format", "log-level", "metrics-listen", "metrics-remote"}
 )

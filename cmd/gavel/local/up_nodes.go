@@ -260,7 +260,7 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o := api.Options{Endpoints: f.endpoints(), Secure: f.settings.Secure, Signer: client.Signer{Signer: key}}
+	o := api.Options{Endpoints: f.endpoints(), Signer: client.Signer{Signer: key}}
 	if err := f.dir.Trust(&o); err != nil {
 		return err
 	}

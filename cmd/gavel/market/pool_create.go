@@ -84,7 +84,8 @@ In a rate pool, workers that ask for more than --validator-rate get no work. The
 workers of gavel up ask 0.010 to 0.018 credits for a core-second there.
 
 Every lane but house has prices. A pool with prices opens a private farm to
-customers: everybody who reaches its port can then open an account and use it.
+customers: everybody who reaches its port can then open an account and use it,
+and read the whole log.
 
 Fees and the time for bids are the farm's unless you set them.`,
 		Args: cli.Wants("NAME"),

@@ -12,6 +12,7 @@ import (
 	"gavel/cas/remote/s3"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/coordinator/retention"
 	"gavel/daemon"
@@ -29,7 +30,7 @@ func CoordinatorCommand() *cobra.Command {
 	var config, store, size, public string
 	var retain, retainProofs, retainLogs string
 	var certificate, certificateKey string
-	var tethered bool
+	var tethered, publicLog bool
 	var given daemonFlags
 	c := &cobra.Command{
 		Use:   "coordinator --config FILE",
@@ -102,6 +103,9 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 			if c.Flags().Changed("public-address") {
 				cfg.PublicAddress = public // RunIn checks it
 			}
+			if c.Flags().Changed("public-log") {
+				cfg.PublicLog = publicLog
+			}
 			if (certificate == "") != (certificateKey == "") {
 				return cli.Usage("--tls-certificate and --tls-key must be used together")
 			}
@@ -129,6 +133,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 	c.Flags().StringVar(&retainProofs, "retain-proofs", "", "the `TIME` for which the farm keeps what the proofs of files need")
 	c.Flags().StringVar(&retainLogs, "retain-logs", "", "the `TIME` for which the farm keeps what builds printed")
 	c.Flags().StringVar(&public, "public-address", "", "the `HOST:PORT[,URL]` of a load balancer in front of all coordinators, and of their pages")
+	c.Flags().BoolVar(&publicLog, "public-log", false, founding.PublicLogUsage)
 	c.Flags().StringVar(&certificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel and browsers")
 	c.Flags().StringVar(&certificateKey, "tls-key", "", "the PEM `FILE` with the key of --tls-certificate")
 	given.add(c)

@@ -19,7 +19,7 @@ import (
 
 // errNoKey is the error for a caller without credentials. It explains how to use the Remote Execution API from another
 // machine.
-var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Send a token from gavel keys token, or run gavel proxy and connect to the proxy instead. Only programs on a private farm's own machine may call without a key, if the farm listens on a loopback address or has --keyless")
+var errNoKey = status.Error(codes.Unauthenticated, "this call has no key. Send a token from gavel keys token, or run gavel proxy and connect to the proxy instead. A private farm on a loopback address needs no key from the user who started it. With --keyless it needs none from any user of its machine")
 
 // source says with which account and settings a caller builds. Its id names a standing order, which is an account's
 // permission for the coordinators to submit builds. The function `load` returns the settings, and is called when the

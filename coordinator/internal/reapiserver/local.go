@@ -35,10 +35,11 @@ const (
 )
 
 // Local is the account of this machine's programs that have no key, such as Bazel. They build in the first private
-// pool, and each user sees only their own part of the account.
+// pool.
 type Local struct {
 	Key       api.Signer
 	LogKey    *seal.PrivateKey
+	Shared    bool   // all users of the machine are served, each with their own part of the account; otherwise only its owner and root
 	VerifyPPM uint32 // the chance that others build an action again; 0 is always
 	TestsOnce bool   // nobody runs a test again
 	Machine   string // tells this machine from others that have the same key
@@ -75,6 +76,9 @@ func (d *Service) localCaller(ctx context.Context) (*caller, error) {
 	uid, err := localuser.Caller(ctx)
 	if err != nil {
 		return nil, status.Errorf(codes.Unauthenticated, "this call has no key, and the farm cannot find out which user is calling: %v. Run gavel proxy and connect to the proxy instead", err)
+	}
+	if !d.Local.Shared && !localuser.Owner(uid) {
+		return nil, errNoKey
 	}
 	account, err := cutoff.RequireKey(ctx, build.AccountID(d.Local.Key.PublicPKIX()), d.Farm.AccountOf)
 	if err != nil {

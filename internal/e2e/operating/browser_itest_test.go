@@ -69,7 +69,7 @@ func (c *callers) fetch(method, address string, header http.Header) (*http.Respo
 func (c *callers) visit(identity, route string) answer {
 	method, path, _ := strings.Cut(route, " ")
 	if route == "/" {
-		method, path = http.MethodGet, "/checkpoint"
+		method, path = http.MethodGet, "/tile/entries/000.p/1"
 	}
 	address := c.pages + strings.NewReplacer(
 		"{$}", "", "{id}", c.report.Build, "{row}", "0", "{worker}", c.report.Winner, "{name}", c.report.Pool, "{file}", "all.css",

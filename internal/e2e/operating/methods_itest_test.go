@@ -106,8 +106,10 @@ var pages = []string{
 var openOnAPrivateFarm = []string{
 	"Health", "Capabilities", "Farm.Info", "Farm.Self", "Farm.Work", "History.Rosters",
 	"GET /static/{file}", "GET /check", "GET /check/header", "GET /login", "POST /logout",
+}
 
-	// The public log, and what it shows too.
+// openWithTheLog are the further rows of that sort once the admin has published the log.
+var openWithTheLog = []string{
 	"/", "GET /build/{id}/dossier", "Farm.Accounts", "Farm.GetBuild", "Farm.Keys", "Farm.ListBuilds", "Farm.Pools", "Farm.WatchBuild",
 	"Farm.Workers", "History.Published", "Lineage.Evidence", "Lineage.Producers",
 }
@@ -116,9 +118,10 @@ var openOnAPrivateFarm = []string{
 type kind string
 
 const (
-	priced  kind = "a farm with prices"
-	private kind = "a private farm"
-	both    kind = "a farm with both" // a private farm that has added a pool with prices
+	priced    kind = "a farm with prices"
+	private   kind = "a private farm"
+	published kind = "a private farm with a public log"
+	both      kind = "a farm with both" // a private farm that has added a pool with prices
 )
 
 // wanted returns whom a row must serve on a kind of farm. known is false if nobody has written that down.
@@ -138,7 +141,11 @@ func wanted(on kind, name string) (who []string, known bool) {
 		text = "worker builder"
 	}
 	who = strings.Fields(text)
-	if on == private && !slices.Contains(openOnAPrivateFarm, name) && !slices.Contains(openOnAPrivateFarm, service) {
+	open := slices.Contains(openOnAPrivateFarm, name) || slices.Contains(openOnAPrivateFarm, service) || on == published && slices.Contains(openWithTheLog, name)
+	if (on == private || on == published) && !open {
+		if text == everybody { // the log's files, which then need a login
+			who = strings.Fields(readers)
+		}
 		who = without(who, shutOut)
 	}
 	return who, known
@@ -220,6 +227,10 @@ func TestEveryMethodRefusesWhomItShould(t *testing.T) {
 		t.Run("with prices", func(t *testing.T) {
 			t.Parallel()
 			onPriced = newCallers(t, "--workers", "6").table(priced)
+		})
+		t.Run("private, with a public log", func(t *testing.T) {
+			t.Parallel()
+			newCallers(t, "--private", "--public-log", "--workers", "3").table(published)
 		})
 		t.Run("private, then with both", func(t *testing.T) {
 			t.Parallel()

@@ -3,12 +3,9 @@
 package shifts
 
 import (
-	"context"
 	"fmt"
-	"net"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"cloud.google.com/go/longrunning/autogen/longrunningpb"
@@ -27,15 +24,7 @@ import (
 )
 
 // asUser gives a client's sockets to another user, as if that user had made them. It takes root.
-func asUser(uid int) grpc.DialOption {
-	d := net.Dialer{Control: func(_, _ string, c syscall.RawConn) (err error) {
-		if failed := c.Control(func(fd uintptr) { err = syscall.Fchown(int(fd), uid, -1) }); failed != nil {
-			return failed
-		}
-		return err
-	}}
-	return grpc.WithContextDialer(func(ctx context.Context, to string) (net.Conn, error) { return d.DialContext(ctx, "tcp", to) })
-}
+func asUser(uid int) grpc.DialOption { return grpc.WithContextDialer(farmtest.DialAs(uid)) }
 
 // reads returns the start of a resource of ByteStream, or "" if the client is told that there is none.
 func (r *remote) reads(t *testing.T, resource string) string {
@@ -57,7 +46,7 @@ func blob(d *repb.Digest) string { return fmt.Sprintf("blobs/%s/%d", d.Hash, d.S
 func TestUsersOfOneMachine(t *testing.T) {
 	for name, flags := range map[string][]string{"verified": nil, "direct": {"--direct"}, "unsampled": {"--verify", "0.0001%"}} {
 		t.Run(name, func(t *testing.T) {
-			f := farmtest.New(t, append([]string{"--private", "--workers", "4", "--coordinators", "1"}, flags...)...)
+			f := farmtest.New(t, append([]string{"--private", "--keyless", "--workers", "4", "--coordinators", "1"}, flags...)...)
 			ctx, address, key := t.Context(), f.File().Endpoints[0], filepath.Join(f.Dir, "keys", "local")
 			first, second := dial(t, address, asUser(4711)), dial(t, address, asUser(4712))
 			const script = "sleep 0.6; echo said; printf secret >out" // too long for a shift
@@ -108,7 +97,7 @@ func TestUsersOfOneMachine(t *testing.T) {
 
 // Shifts, direct answers and names by BLAKE3 give a result to its user alone.
 func TestUsersInShifts(t *testing.T) {
-	f := farmtest.New(t, "--private", "--direct", "--workers", "4", "--coordinators", "1")
+	f := farmtest.New(t, "--private", "--keyless", "--direct", "--workers", "4", "--coordinators", "1")
 	address := f.File().Endpoints[0]
 	first, second := dial(t, address, asUser(4711)), dial(t, address, asUser(4712))
 	apart := func(resource, want string) {
@@ -123,7 +112,7 @@ func TestUsersInShifts(t *testing.T) {
 	apart("blobs/blake3/"+names.Of([]byte("image blake3\n")).String(), "image blake3\n")
 	f.Cli(client.ExitDone, "confirm", "--key", filepath.Join(f.Dir, "keys", "local"))
 
-	f = farmtest.New(t, "--private", "--workers", "4", "--coordinators", "1")
+	f = farmtest.New(t, "--private", "--keyless", "--workers", "4", "--coordinators", "1")
 	address = f.File().Endpoints[0]
 	first, second = dial(t, address, asUser(4711)), dial(t, address, asUser(4712))
 	const actions = 30
@@ -141,7 +130,7 @@ func TestUsersInShifts(t *testing.T) {
 		apart(blob(cas.Of([]byte(text)).Proto()), text)
 	}
 
-	conn, err := grpc.NewClient(f.Proxy("--only-me"), asUser(4711), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(f.Proxy(), asUser(4711), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +138,7 @@ func TestUsersInShifts(t *testing.T) {
 	if _, err := repb.NewCapabilitiesClient(conn).GetCapabilities(t.Context(), &repb.GetCapabilitiesRequest{}); status.Code(err) != codes.PermissionDenied {
 		t.Errorf("another user calls a proxy: %v", err)
 	}
-	shared := f.Proxy()
+	shared := f.Proxy("--only-me=false")
 	dial(t, shared, asUser(4711)).script(t, "printf shared >out")
 	for uid, want := range map[int]int{4711: 1, 4712: 0} {
 		conn, err := grpc.NewClient(shared, asUser(uid), grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"slices"
@@ -20,24 +21,45 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-var errNoSocket = errors.New("no program on this machine has the other end of the connection open")
+var (
+	errNoSocket = errors.New("no program on this machine has the other end of the connection open")
+	errNotTCP   = errors.New("the connection is not TCP")
+)
 
 // Of returns the id of the user who made the socket at the other end of a connection.
 func Of(c net.Conn) (uid uint32, err error) {
 	tcp, ok := c.(*net.TCPConn)
 	if !ok {
-		return 0, errors.New("the connection is not TCP")
+		return 0, errNotTCP
 	}
-	theirs, ours := unmappedAddr(tcp.RemoteAddr()), unmappedAddr(tcp.LocalAddr())
-	uid, err = askKernel(theirs, ours)
-	if err != nil { // a systemd unit may forbid netlink, and a kernel may lack the module tcp_diag
-		uid, err = readTables(theirs, ours)
-	}
-	if err != nil {
+	if uid, err = socketUser(unmappedAddr(tcp.RemoteAddr()), unmappedAddr(tcp.LocalAddr())); err != nil {
 		return 0, err
 	}
 	// After a reset, another user's socket may have taken the same port.
 	if err := connected(tcp); err != nil {
+		return 0, err
+	}
+	return uid, nil
+}
+
+// OfRequest returns the id of the user who gets the answer to an HTTP request. It is no guard for a request that changes
+// something: after a reset, another user's socket may have taken the sender's port.
+func OfRequest(r *http.Request) (uid uint32, err error) {
+	theirs, err := netip.ParseAddrPort(r.RemoteAddr)
+	ours, isTCP := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if err != nil || !isTCP {
+		return 0, errNotTCP
+	}
+	return socketUser(unmappedAddr(net.TCPAddrFromAddrPort(theirs)), unmappedAddr(ours))
+}
+
+// socketUser returns the user of the TCP socket with the local address `at` and the remote address `to`.
+func socketUser(at, to netip.AddrPort) (uint32, error) {
+	uid, err := askKernel(at, to)
+	if err != nil { // a systemd unit may forbid netlink, and a kernel may lack the module tcp_diag
+		uid, err = readTables(at, to)
+	}
+	if err != nil {
 		return 0, err
 	}
 	return uid, checkMapped(uid, os.ReadFile)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+
+	"gavel/internal/node/localuser"
 )
 
 // These are the limits and the media type of the HTTP server for metrics.
@@ -29,7 +31,7 @@ type SharedFault struct{ Err error }
 func (s SharedFault) Error() string { return s.Err.Error() }
 
 // Serve runs an HTTP server until stop is called. /metrics returns the metrics, /healthz the result of alive, and
-// /readyz the result of ready. /debug/pprof/ serves profiles, but only to programs on this machine. alive may block for
+// /readyz the result of ready. /debug/pprof/ serves profiles, but only to root and the node's own user. alive may block for
 // long if the node hangs. The caller must have checked the address with daemon.Watch.Validate.
 func Serve(address string, metrics io.WriterTo, alive, ready func() error) (stop func() error, err error) {
 	listener, err := net.Listen("tcp", address)
@@ -70,7 +72,7 @@ func handler(metrics io.WriterTo, alive, ready func() error) http.Handler {
 	for path, profile := range map[string]http.HandlerFunc{
 		"/debug/pprof/": pprof.Index, "/debug/pprof/cmdline": pprof.Cmdline, "/debug/pprof/profile": pprof.Profile, "/debug/pprof/symbol": pprof.Symbol, "/debug/pprof/trace": pprof.Trace,
 	} {
-		mux.Handle(path, loopbackOnly(profile))
+		mux.Handle(path, ownerOnly(profile))
 	}
 	return mux
 }
@@ -86,12 +88,12 @@ func healthHandler(check func() error) http.Handler {
 	})
 }
 
-// loopbackOnly wraps h so that it refuses callers from other machines. It guards the profiles, which cost the node time.
-func loopbackOnly(h http.Handler) http.Handler {
+// ownerOnly wraps h so that it serves only root and the node's own user. It guards the profiles, which show the node's
+// command line and cost it time.
+func ownerOnly(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(to http.ResponseWriter, r *http.Request) {
-		host, _, _ := net.SplitHostPort(r.RemoteAddr)
-		if ip := net.ParseIP(host); ip == nil || !ip.IsLoopback() {
-			http.Error(to, "only programs on the node's own machine may read profiles", http.StatusForbidden)
+		if uid, err := localuser.OfRequest(r); err != nil || !localuser.Owner(uid) {
+			http.Error(to, "only root and the node's own user may read profiles, on the node's machine", http.StatusForbidden)
 			return
 		}
 		h.ServeHTTP(to, r)

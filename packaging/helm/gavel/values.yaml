@@ -6,6 +6,8 @@ imagePullSecrets: []
 
 # A farm of your own machines, without bids and prices. It counts only when the farm is founded.
 private: true
+# With true a private farm shows its log's entries to all who reach it, and not only to its members.
+publicLog: false
 
 # With true the chart founds no farm. Its first coordinator waits for gavel restore.
 restore: false

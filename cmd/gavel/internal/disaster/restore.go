@@ -203,12 +203,13 @@ func (r *restoration) configureMachine(h *backup.Head) (path string, complete fu
 			*k.ref = farmdir.Dir("").Key(k.name)
 		}
 	}
+	c.PublicLog = was.PublicLog
 	c.Keyless = was.Keyless
 	if c.Reachable() && !was.Reachable() && !was.Keyless { // a restore must not open the farm
 		c.LocalKey, c.LocalLogKey = "", ""
 	}
 	c.LocalVerifyPPM, c.LocalTestsOnce, c.LocalEarly, c.LocalDirect = was.LocalVerifyPPM, was.LocalTestsOnce, was.LocalEarly, was.LocalDirect
-	c.Retain, c.RetainProofs, c.Secure, c.LogFormat, c.LogLevel = was.Retain, was.RetainProofs, was.Secure, was.LogFormat, was.LogLevel
+	c.Retain, c.RetainProofs, c.LogFormat, c.LogLevel = was.Retain, was.RetainProofs, was.LogFormat, was.LogLevel
 	c.HistoryStore, c.HistoryAfter = was.HistoryStore, was.HistoryAfter // the backup lacks the bundles that have moved
 	c.StoreSize, c.StoreLease, c.RetainLogs = was.StoreSize, was.StoreLease, was.RetainLogs
 	path = m.ConfigFile() + ".new"

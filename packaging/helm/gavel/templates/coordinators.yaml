@@ -82,6 +82,9 @@ spec:
             {{- end }}
             {{- end }}
             - {{ get .Values "publicAddress" | default (include "gavel.address" .) | printf "--public-address=%s" | quote }}
+            {{- if .Values.publicLog }}
+            - --public-log
+            {{- end }}
             {{- if $certificate }}
             - --tls-certificate=/tls/tls.crt
             - --tls-key=/tls/tls.key
