@@ -2,7 +2,7 @@
 # upgrade.sh GAVEL OLD: a farm of the release OLD is upgraded one node after the other, while a CI job
 # on another machine has builds made. Then it switches to the newest rules during builds, and must lose none.
 # If the rules of OLD take no new builds, the job pauses from the first new coordinator until the switch.
-# If OLD is from before TLS, the capture that finds nothing in life.sh must find everything here.
+# If OLD is from before TLS, the capture that finds nothing in life.sh must find everything here, and all programs are replaced at once.
 # Exit status 0 says that all went right.
 . "$(dirname "$0")/lib.sh"
 mv "$WORK/bin/gavel" "$WORK/bin/new"
@@ -42,6 +42,18 @@ want=$(jq -r 'if .secure then "nothing" else "command blob token" end' "$WORK/ho
 [[ $readable == "$want" ]] || fail "this can be read between the machines: $readable; want: $want"
 say "this can be read between the machines: $readable"
 stop host
+if [[ $readable != nothing ]]; then
+	on ci mv bin/new bin/gavel
+	start host.new new up --dir /srv/farm
+	await "the upgraded farm is ready" grep -q '^ready' "$WORK/logs/host.new"
+	on host new cluster rules newest --farm farm &>"$WORK/logs/rules"
+	readable=$(capture build switched)
+	[[ $readable == nothing ]] || fail "this can be read between the machines after the upgrade: $readable"
+	for name in first switched; do check "$name"; done
+	say "the farm without TLS has opened, has its old build, and nothing can be read between the machines"
+	audit 1
+	exit
+fi
 for n in "${nodes[@]}"; do run gavel "$n"; done
 await "the coordinators answer" answer
 

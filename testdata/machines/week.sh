@@ -142,12 +142,16 @@ load upgrade 1 1000
 mv bin/new bin/gavel
 stop sam.worker
 run_sam
-for n in "${nodes[@]}"; do
+for n in worker-{1..6}; do
 	one_more
 	stop "host.$n"
 	run gavel "$n"
-	await "the coordinators answer" answer
 done
+one_more
+# Coordinators at loopback addresses restart together.
+stop host.coordinator-{1..3}
+for n in coordinator-{1..3}; do run gavel "$n"; done
+await "the coordinators answer" answer
 admin cluster rules newest --json | jq -e '.rules == .newest' >/dev/null
 one_more
 end_load

@@ -42,19 +42,24 @@ func TestAnUpgradeRefusesNobodyWhoCouldBuild(t *testing.T) {
 	c.everybodyWorks("before the upgrade", c.old)
 
 	for _, name := range []string{"worker-1", "worker-2", "listed"} {
-		c.upgrade(name)
+		c.upgradeWorker(name)
 		c.everyWorkerBuilds("after " + name)
 	}
-	// The joined coordinator is the last, so it calls the others while only they ask who is a member.
-	for _, name := range []string{"coordinator-1", "coordinator-2", "joined"} {
-		c.upgrade(name)
+	// Coordinators at loopback addresses restart together, because the release's Raft has no TLS there.
+	coordinators := []string{"coordinator-1", "coordinator-2", "joined"}
+	for _, name := range coordinators {
+		c.stop(name)
 	}
+	for _, name := range coordinators {
+		c.start(name, today)
+	}
+	c.awaitCoordinators()
 	c.must(today, nil, "cluster", "rules", "newest", "--farm", c.Dir) // the release's rules take no new builds
 	c.everybodyWorks("after the coordinators", c.old)
 
 	// The farm's rules have never let a worker register that is on no list. So the admin lists it before its restart.
 	c.must(today, nil, "account", "admit", "acme", "--add", "dropped", "--farm", c.Dir)
-	c.upgrade("dropped")
+	c.upgradeWorker("dropped")
 	c.everybodyWorks("with today's clients", today)
 
 	c.must(today, nil, "account", "open", "dora", "--key", c.key("dora"), "--farm", c.Dir)
@@ -227,15 +232,10 @@ func (c *company) stop(name string) {
 	n.process = nil
 }
 
-// upgrade restarts a node with today's program, and waits until it is back.
-func (c *company) upgrade(name string) {
+// upgradeWorker restarts a worker with today's program, and waits until it is back.
+func (c *company) upgradeWorker(name string) {
 	c.T.Log("upgrading", name)
 	c.stop(name)
-	if c.nodes[name].role == "coordinator" {
-		c.start(name, today)
-		c.awaitCoordinators()
-		return
-	}
 	farmtest.Eventually(c.T, func() bool { return c.workerState(name) != "idle" }, "the farm misses %s", name)
 	c.start(name, today)
 	c.awaitWorker(name)
