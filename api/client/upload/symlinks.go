@@ -32,7 +32,7 @@ func (s *selection) checkSymlink(p string) (out bool) {
 		s.replace(p, tree.Instead{Target: inside})
 		return false
 	}
-	if real, err := filepath.EvalSymlinks(local); err == nil && isSystemFile(real) && !isSecretFile(p, real) {
+	if real, err := filepath.EvalSymlinks(filepath.Join(s.top, p)); err == nil && isSystemFile(real) && !isSecretFile(p, real) {
 		s.replace(p, tree.Instead{File: real})
 		s.copied = append(s.copied, p)
 		return false
@@ -87,10 +87,10 @@ func (s *selection) replace(p string, in tree.Instead) {
 	s.instead[p] = in
 }
 
-// isSystemFile reports whether real, a path without symlinks, is a world-readable file of the operating system. It is
-// always false on other systems than Linux, whose files are useless to a build.
+// isSystemFile reports whether real, an absolute path without symlinks, is a world-readable file of the operating system.
+// It is always false on other systems than Linux, whose files are useless to a build.
 func isSystemFile(real string) bool {
-	if runtime.GOOS != "linux" {
+	if runtime.GOOS != "linux" || !path.IsAbs(real) {
 		return false
 	}
 	for dir := path.Dir(real); dir != "/"; dir = path.Dir(dir) {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -99,5 +100,22 @@ func TestWhatLiesAboutInACheckout(t *testing.T) {
 		if !strings.Contains(said.String(), says) {
 			t.Errorf("it does not say %q: %s", says, &said)
 		}
+	}
+}
+
+// gavel submit . never ended if a relative link led to a file outside the directory.
+func TestARelativeLinkOutOfARelativeDirectoryIsLeftOut(t *testing.T) {
+	above := t.TempDir()
+	files.Write(t, above, map[string]string{"secret": "s", "project/main.c": "c"})
+	t.Chdir(filepath.Join(above, "project"))
+	for link, target := range map[string]string{"secret": "../secret", "sh": strings.Repeat("../", 32) + "bin/sh"} {
+		if err := os.Symlink(target, link); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := &selection{dir: "."}
+	selected(t, s)
+	if !slices.Equal(s.links, []string{"secret"}) || !slices.Equal(s.copied, []string{"sh"}) {
+		t.Errorf("the links %q are left out, and %q are copied", s.links, s.copied)
 	}
 }
