@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"gavel/api/client/farmdir"
@@ -63,17 +64,40 @@ func (s *selection) walkImage(ctx context.Context, instead map[string]string) er
 		return err
 	})
 	for _, p := range links {
-		from := p
-		if to, err := os.Readlink(filepath.Join(s.top, p)); err == nil && filepath.IsAbs(to) {
-			from = to // it begins at the image's root
-		}
-		if target, ok := s.behindLink(p, from); ok {
+		for _, target := range s.behindLink(p, s.followInImage) {
 			if _, known := instead[target]; !known {
 				instead[target], s.secrets = "", append(s.secrets, target)
 			}
 		}
 	}
 	return err
+}
+
+// maxLinkHops is how many links Linux follows in one path.
+const maxLinkHops = 40
+
+// followInImage is like followLinks, but s.top is the root for absolute links and for "..".
+func (s *selection) followInImage(p string) (target string, ok bool) {
+	target = "/"
+	names := strings.Split(p, "/")
+	for hops := 0; len(names) > 0 && hops <= maxLinkHops; {
+		next := path.Join(target, names[0])
+		names = names[1:]
+		link, err := os.Readlink(filepath.Join(s.top, next))
+		if errors.Is(err, syscall.EINVAL) { // it is no link
+			target = next
+			continue
+		}
+		if err != nil {
+			return "", false
+		}
+		if path.IsAbs(link) {
+			target = "/"
+		}
+		names = append(strings.Split(link, "/"), names...)
+		hops++
+	}
+	return path.Join(".", target), len(names) == 0
 }
 
 func (s *selection) leaveOutOfImage(p string, e fs.DirEntry) (bool, error) {

@@ -22,18 +22,27 @@ func (s *selection) staysHome(p, name string, head []byte) bool {
 	return !s.tracked(p) && !s.levels[path.Dir(p)].ours.Asked(p)
 }
 
-// behindLink returns the file of the upload to which the link p leads, if the link's name shows that the file must stay
-// at home. An example is .env -> settings/mine. The link is followed from the path `from`.
-func (s *selection) behindLink(p, from string) (target string, ok bool) {
-	real, err := filepath.EvalSymlinks(filepath.Join(s.top, from))
+// behindLink returns the files of the upload that must stay at home, because the link p gives them a secret's name.
+// Examples are .env -> settings/mine, and .docker -> settings with a config.json. follow returns the path of the upload to
+// which a path leads.
+func (s *selection) behindLink(p string, follow func(p string) (string, bool)) (targets []string) {
+	for _, inside := range append([]string{"."}, secret.Inside(path.Base(p))...) {
+		name := path.Join(p, inside)
+		target, ok := follow(name)
+		if ok && !s.levels[path.Dir(p)].ours.Asked(name) && s.staysHome(target, name, farmdir.Head(filepath.Join(s.top, target))) {
+			targets = append(targets, target)
+		}
+	}
+	return targets
+}
+
+// followLinks returns the path to which p leads. ok is false if that path is missing or lies outside the upload.
+func (s *selection) followLinks(p string) (target string, ok bool) {
+	real, err := filepath.EvalSymlinks(filepath.Join(s.top, p))
 	if err == nil {
 		target, err = filepath.Rel(s.top, real)
 	}
-	if err != nil || !filepath.IsLocal(target) || s.levels[path.Dir(p)].ours.Asked(p) {
-		return "", false
-	}
-	target = filepath.ToSlash(target)
-	return target, s.staysHome(target, p, farmdir.Head(real))
+	return filepath.ToSlash(target), err == nil && filepath.IsLocal(target)
 }
 
 // withoutLinkedSecrets removes the files that behindLink finds.
@@ -44,7 +53,7 @@ func (s *selection) withoutLinkedSecrets(entries []tree.Entry) ([]tree.Entry, er
 	targets := map[string]bool{}
 	for _, e := range entries {
 		if e.Type == tree.Symlink {
-			if target, ok := s.behindLink(e.Path, e.Path); ok {
+			for _, target := range s.behindLink(e.Path, s.followLinks) {
 				targets[target] = true
 			}
 		}

@@ -4,8 +4,10 @@ package upload
 
 import (
 	"bytes"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -99,19 +101,41 @@ func TestUntrackedSecretsStayOutOfImages(t *testing.T) {
 	}
 }
 
+func symlinks(t *testing.T, dir string, targets map[string]string) {
+	t.Helper()
+	for link, target := range targets {
+		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestAnAbsoluteLinkInAnImageMarksItsTargetAsSecret(t *testing.T) {
 	dir := t.TempDir()
-	files.Write(t, dir, map[string]string{"etc/settings": "A=1"})
-	if err := os.Symlink("/etc/settings", dir+"/.env"); err != nil {
-		t.Fatal(err)
-	}
+	files.Write(t, dir, map[string]string{"etc/a": "A=1", "etc/b": "A=1", "etc/c": "A=1", "etc/d": "A=1", "etc/config.json": `{"auth":"x"}`, "etc/open": "A=1"})
+	symlinks(t, dir, map[string]string{
+		".env": "/etc/a", ".env.chain": "current", "current": "/etc/b", ".env.through": "settings/c", "settings": "/etc", ".env.above": "../../etc/d",
+		".docker": "/etc", ".env.loop": "/.env.loop", ".env.dead": "/etc/none", ".env.root": "/", "open": "/etc/open",
+	})
 	instead, done, err := new(Observer).SelectImage(t.Context(), dir)
 	if err != nil {
 		t.Fatal(err)
 	}
 	done()
-	if _, out := instead["etc/settings"]; !out {
-		t.Errorf("only %q stay at home", instead)
+	if got := slices.Sorted(maps.Keys(instead)); !slices.Equal(got, []string{IgnoreName, "etc/a", "etc/b", "etc/c", "etc/config.json", "etc/d"}) {
+		t.Errorf("%q stay at home", got)
+	}
+}
+
+func TestALinkToADirectoryMarksTheSecretsInIt(t *testing.T) {
+	for ignore, sent := range map[string]bool{"": false, "!/.docker/config.json": true, "!/settings/config.json": true} {
+		dir := t.TempDir()
+		files.Write(t, dir, map[string]string{"settings/config.json": `{"auth":"x"}`, "settings/other.json": `{"auth":"x"}`, IgnoreName: ignore})
+		symlinks(t, dir, map[string]string{".docker": "settings"})
+		build, said, err := uploaded(t, Inputs{Dir: dir})
+		if err != nil || exists(build, "settings/config.json") != sent || !exists(build, "settings/other.json") {
+			t.Errorf("with %q, want the secret sent: %v. It says %q (%v)", ignore, sent, said, err)
+		}
 	}
 }
 

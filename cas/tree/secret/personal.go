@@ -24,7 +24,7 @@ const (
 // secretLocations lists the files with secrets that people most often have among their sources. References to the environment,
 // such as ${TOKEN}, are not secrets.
 var secretLocations = []secretLocation{
-	{[]string{".env", ".env.*", ".env~", ".dev.vars"}, regexp.MustCompile(filled)},
+	{[]string{".env", ".env.*", ".dev.vars"}, regexp.MustCompile(filled)},
 	{[]string{"*.env", ".envrc", ".envrc.*", ".env-*", ".env_*"}, regexp.MustCompile(concealed)},
 	{[]string{".npmrc", ".yarnrc"}, regexp.MustCompile(`(?m)(?:_authToken|_auth|_password)["']?\s*[= ]\s*["']?[^\s"'$]`)},
 	{[]string{".yarnrc.yml"}, regexp.MustCompile(`npmAuth(?:Token|Ident):\s*["']?[^\s"'$]`)},
@@ -43,12 +43,23 @@ var secretLocations = []secretLocation{
 	{[]string{"gradle.properties"}, regexp.MustCompile(`(?im)^\s*[\w.]*(?:password|secret|token)[\w.]*\s*[=:]\s*[^\s$]`)},
 	{[]string{"*.json"}, regexp.MustCompile(`"private_key"\s*:\s*"-----BEGIN `)},                     // a cloud's service account
 	{[]string{"config/master.key", "config/credentials/*.key"}, regexp.MustCompile(`^[0-9a-f]{32}`)}, // Rails
-	{[]string{"*.tfstate", "*.tfstate.backup"}, regexp.MustCompile(`"terraform_version"`)},
+	{[]string{"*.tfstate"}, regexp.MustCompile(`"terraform_version"`)},
 	{[]string{"*.p12", "*.pfx"}, regexp.MustCompile(`^\x30`)},
 }
 
 // examples are parts of names that mark files without real values.
 var examples = []string{"example", "sample", "template", "tmpl", "tpl", "dist", "default", "defaults", "schema"}
+
+// backups are the endings that editors and people give to the copy of a file.
+var backups = []string{"~", ".bak", ".backup", ".old", ".orig", ".save"}
+
+// original returns the name of the file that base is a copy of, or base itself. Emacs saves NAME as #NAME#.
+func original(base string) string {
+	for _, ending := range backups {
+		base = strings.TrimSuffix(base, ending)
+	}
+	return strings.Trim(base, "#")
+}
 
 var (
 	keyBlock = regexp.MustCompile(`(?m)^-----BEGIN (?:[A-Z0-9 ]+ )?PRIVATE KEY(?: BLOCK)?-----`)
@@ -63,7 +74,8 @@ func Personal(name string, head []byte) bool {
 	head = bytes.TrimPrefix(head, []byte("\xef\xbb\xbf"))
 	lower := strings.ToLower(name)
 	parts := strings.Split(lower, "/")
-	base := parts[len(parts)-1]
+	base := original(parts[len(parts)-1])
+	parts[len(parts)-1] = base
 	// A package may have keys for its tests. A file such as .env or .npmrc is the user's also there.
 	if !strings.HasPrefix(base, ".") && slices.ContainsFunc(parts[:len(parts)-1], func(p string) bool { return slices.Contains(packages, p) }) {
 		return false
@@ -82,6 +94,18 @@ func Personal(name string, head []byte) bool {
 	return slices.ContainsFunc(secretLocations, func(p secretLocation) bool {
 		return slices.ContainsFunc(p.names, func(n string) bool { return pathEndsWith(parts, n) }) && p.secret.Match(head)
 	})
+}
+
+// Inside returns the paths at which programs keep secrets in a directory with this name, such as config.json in .docker.
+func Inside(dir string) (paths []string) {
+	for _, location := range secretLocations {
+		for _, name := range location.names {
+			if first, rest, ok := strings.Cut(name, "/"); ok && strings.EqualFold(first, dir) {
+				paths = append(paths, rest)
+			}
+		}
+	}
+	return paths
 }
 
 // pathEndsWith reports whether the last components of a path match pattern.

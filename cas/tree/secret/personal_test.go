@@ -32,6 +32,8 @@ func TestPersonal(t *testing.T) {
 		{".git-credentials", "https://a:b@example.org\n", true}, {".git/config", "[remote \"origin\"]\n\turl = https://a:b@example.org/x\n", true}, {".git/config", "url = git@example.org:x\n", false}, {".git/config", "url = https://a@example.org:8443/x\n", false},
 		{".pypirc", "[pypi]\npassword = pypi-x\n", true}, {".docker/config.json", `{"auths":{"x":{"auth":"eA=="}}}`, true}, {".docker/config.json", `{"auths":{}}`, false},
 		{"account.json", `{"type":"service_account","private_key":"-----BEGIN PRIVATE KEY-----\nx"}`, true}, {"package.json", `{"private":true}`, false},
+		{".env~", "A=x", true}, {"#.env#", "A=x", true}, {".npmrc.bak", "_authToken=x", true}, {"prod.env.old", "TOKEN=x", true}, {"a.tfstate.backup", `{"terraform_version":"1"}`, true},
+		{".env.example~", "TOKEN=x", false}, {"main.c.orig", "TOKEN=x", false}, {"~", "TOKEN=x", false},
 		{".env", "\ufeffTOKEN=x", true}, {"gradle.properties", "signing.password=x\n", true}, {"gradle.properties", "org.gradle.jvmargs=-Xmx2g\n", false},
 	} {
 		if got := Personal(c.name, []byte(c.content)); got != c.want {
