@@ -102,7 +102,7 @@ func (j *jobs) Reserved(ctx context.Context, in *gavelv1.ReservedRequest) (*gave
 // checkReserved checks that the farm state has a token reservation, and returns the message that this
 // node signs to confirm the reservation.
 func (s *Server) checkReserved(ctx context.Context, use *build.TokenUse) (msg []byte, err error) {
-	if err := s.followLeader(ctx); err != nil { // a stranger may have made the reservation, and can ask again and again
+	if err := s.FollowLeader(ctx); err != nil { // a stranger may have made the reservation, and can ask again and again
 		return nil, err
 	}
 	var reserved bool

@@ -82,7 +82,7 @@ func (s *Server) awaitAdmission(ctx context.Context, account build.ID) error {
 		return err
 	}
 	defer leave()
-	if err := s.followLeader(ctx); err != nil {
+	if err := s.FollowLeader(ctx); err != nil {
 		return err
 	}
 	return s.refuseStranger(account)

@@ -36,7 +36,7 @@ func (s *Server) checkAdmission(ctx context.Context, m *build.Command) (out buil
 	if out.Code == build.Done {
 		return out, propose, nil
 	}
-	if err := s.followLeader(ctx); err != nil { // the admin may just have admitted the account at another coordinator
+	if err := s.FollowLeader(ctx); err != nil { // the admin may just have admitted the account at another coordinator
 		return out, false, err
 	}
 	judge()

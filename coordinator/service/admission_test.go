@@ -209,7 +209,7 @@ func TestLimitOnStrangersSparesOthersAndEnds(t *testing.T) {
 // A stranger once made her token expire while the coordinator waited for an unknown build, and so got an entry for each call.
 func TestExpiredTokenAddsNoEntry(t *testing.T) {
 	f := newPrivateFarm(t)
-	check(t, f.server.followLeader(t.Context()))
+	check(t, f.server.FollowLeader(t.Context()))
 	eve := f.dial("eve")
 	token, err := api.NewCredentials(eve.Cluster(), api.AudienceFarm, eve.signer).GetRequestMetadata(t.Context())
 	check(t, err)

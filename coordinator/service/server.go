@@ -145,7 +145,7 @@ type Server struct {
 	now       func() time.Time
 
 	newcomers    newcomers
-	caughtUpTerm atomic.Uint64 // the last Raft term in which followLeader has proposed an entry
+	caughtUpTerm atomic.Uint64 // the last Raft term in which FollowLeader has proposed an entry
 }
 
 // New returns a coordinator's Server with the given configuration.

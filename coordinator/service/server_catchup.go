@@ -12,11 +12,11 @@ import (
 )
 
 // CatchUp waits until this coordinator has applied all entries committed before the call. It normally proposes an empty
-// Raft entry for that. For a caller that is not admitted it uses followLeader instead, because such a caller could fill
+// Raft entry for that. For a caller that is not admitted it uses FollowLeader instead, because such a caller could fill
 // the log with empty entries.
 func (s *Server) CatchUp(ctx context.Context) error {
 	if s.calledByStranger(ctx) {
-		return s.followLeader(ctx)
+		return s.FollowLeader(ctx)
 	}
 	_, _, err := s.propose(ctx, nil)
 	return err
@@ -35,11 +35,11 @@ func (s *Server) calledByStranger(ctx context.Context) bool {
 	return err != nil || s.shutsOut(account)
 }
 
-// followLeader waits until this coordinator has applied every entry whose outcome has been reported to a client. It
+// FollowLeader waits until this coordinator has applied every entry whose outcome has been reported to a client. It
 // normally only asks the leader for its applied index. It proposes an empty entry instead if the leader does not
 // answer. It also does so on the first call in each term, because a new leader may not have applied all older entries
 // yet.
-func (s *Server) followLeader(ctx context.Context) error {
+func (s *Server) FollowLeader(ctx context.Context) error {
 	raft := s.Consensus.Status()
 	if raft.Term == s.caughtUpTerm.Load() && (raft.State == "leader" || s.awaitIndexOf(ctx, raft.Leader.Name) == nil) {
 		return nil

@@ -23,6 +23,8 @@ type question struct {
 	// stranger is true if the farm is private and has not admitted the caller. The caller then sees only the facts in the
 	// transparency log, even for its own steps.
 	stranger bool
+	// followLeader waits until this coordinator has applied all Raft entries that were committed before the call.
+	followLeader func(context.Context) error
 
 	rules  map[owner]string // caches the results of ruleOf
 	owners map[owner]accessLevel
@@ -36,6 +38,7 @@ type question struct {
 
 func (s *Server) ask(ctx context.Context, caller build.ID) *question {
 	q := &question{Server: s, ctx: ctx, caller: caller, owners: map[owner]accessLevel{}, steps: map[lineage.Step]accessLevel{}, rules: map[owner]string{}}
+	q.followLeader = s.Farm.CatchUp
 	s.Farm.FSM.Read(func(st *raftfsm.State) {
 		job, _ := st.Job(caller)
 		q.self, q.mate = owner{Account: caller, Job: job.Run, Isolated: job.Isolated}, st.Teammate(caller, "")

@@ -136,7 +136,7 @@ func (s *Server) wake() { retry.Wake(s.wanted) }
 
 // awaitApplied waits until this coordinator has applied all Raft entries that were committed before the call.
 func (q *question) awaitApplied() error {
-	if err := q.Farm.CatchUp(q.ctx); err != nil {
+	if err := q.followLeader(q.ctx); err != nil {
 		return status.Errorf(codes.Unavailable, "%s could not catch up with the farm, so it may lack the newest builds: %s", q.Farm.Name, status.Convert(err).Message())
 	}
 	return nil

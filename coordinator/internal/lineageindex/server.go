@@ -133,6 +133,8 @@ func merged[In, Out any, P message[Out]](ctx context.Context, p *inProcess, in I
 	defer p.mu.Unlock()
 	all, q := P(new(Out)), p.s.ask(ctx, caller)
 	q.silent = p.silent
+	// One request makes a query for each level of a graph. With a Raft entry for each, it would wait for the limit on barriers.
+	q.followLeader = p.s.Farm.FollowLeader
 	err = answer(q, in, func(part P) error {
 		proto.Merge(all, part)
 		return nil
