@@ -58,7 +58,8 @@ func (c *chains) file(r *remote, a answered) string {
 }
 
 // wrap submits builds, each of which puts the file before it into brackets. It returns the last file and its build.
-func (c *chains) wrap(file string, times int) (string, *client.Report) {
+// Each build reads that file as `name`. The step before it has made it as "out".
+func (c *chains) wrap(file, name string, times int) (string, *client.Report) {
 	c.Helper()
 	var report *client.Report
 	for range times {
@@ -66,7 +67,8 @@ func (c *chains) wrap(file string, times int) (string, *client.Report) {
 		if err != nil {
 			c.Fatal(err)
 		}
-		report = c.f.SubmitFiles(`{ printf '["'; od -An -tx1 in | tr -d ' \n'; printf '"]'; } >out`, map[string]string{"in": string(content)}, "--key", c.key).Report(client.ExitDone)
+		script := `{ printf '["'; od -An -tx1 ` + name + ` | tr -d ' \n'; printf '"]'; } >next; mv next out`
+		report = c.f.SubmitFiles(script, map[string]string{name: string(content)}, "--key", c.key).Report(client.ExitDone)
 		to := c.TempDir()
 		c.f.Cli(client.ExitDone, "download", report.Build, "--key", c.key, "-o", to)
 		file = filepath.Join(to, "out")
@@ -138,7 +140,7 @@ func TestForgeriesBelowAFile(t *testing.T) {
 
 // honest follows a file, which is JSON, through a build of gavel submit to a row of a shift.
 func (c *chains) honest(input string, row, neighbour answered) {
-	file, report := c.wrap(input, 1)
+	file, report := c.wrap(input, "out", 1)
 	proof := filepath.Join(c.TempDir(), "proof")
 	c.says(client.ExitUnverified, c.online("verify", file), "NOT verified (not built again): "+file, "steps: 2,", row.build()[:12], "gavel confirm")
 	c.says(client.ExitDone, c.online("verify", file, "--strict=false"), "genuine, but not built again")
@@ -167,9 +169,9 @@ func (c *chains) honest(input string, row, neighbour answered) {
 	c.says(client.ExitDone, c.online("verify", file, "-v"), "verified, but its sources are not compared: "+file, "printf "+row.name+" ")
 }
 
-// refuted builds three steps on an early answer that did not hold.
+// refuted builds three steps on an early answer that did not hold. Each step renames its input, which hides no forgery.
 func (c *chains) refuted(input string, a answered) {
-	file, report := c.wrap(input, 3)
+	file, report := c.wrap(input, "renamed", 3)
 	proof, named := filepath.Join(c.TempDir(), "proof"), []string{"NOT verified", "came only from step " + a.build()[:12], `"worker-1"`}
 	c.says(client.ExitFailed, c.online("verify", file), named...)
 	c.says(client.ExitFailed, c.online("verify", report.Build, "--key", c.key), named...)
@@ -213,7 +215,7 @@ func (c *chains) gather(file, proof string) (signed bool) {
 // contradicted builds on a forgery that nobody built again, until gavel confirm does. An earlier proof passes until
 // the challenge that gavel confirm names.
 func (c *chains) contradicted(input string, a answered) {
-	file, _ := c.wrap(input, 1)
+	file, _ := c.wrap(input, "out", 1)
 	proof := filepath.Join(c.TempDir(), "proof")
 	c.says(client.ExitDone, c.online("prove", file, "-o", proof, "--validators", "0"), "you accept one machine")
 	c.says(client.ExitFailed, c.online("confirm", file), "NOT confirmed", client.ShortID(a.build()), "agree on another result: out has sha256:",
@@ -226,7 +228,8 @@ func (c *chains) contradicted(input string, a answered) {
 
 // withdrawn writes a proof, and then a challenge withdraws one of its steps.
 func (c *chains) withdrawn(input string, a answered) {
-	file, report := c.wrap(input, 1)
+	ofRenamed, _ := c.wrap(input, "renamed", 2)
+	file, report := c.wrap(input, "out", 1)
 	proof := filepath.Join(c.TempDir(), "proof")
 	c.says(client.ExitDone, c.online("prove", file, "-o", proof, "--validators", "0"))
 	c.says(client.ExitFailed, c.online("challenge", filepath.Join(c.evidence(a.build()), "summary.sigstore.json"), "--key", c.key), "withdrawn")
@@ -239,6 +242,7 @@ func (c *chains) withdrawn(input string, a answered) {
 	}, "a fresh status list fails the file")
 	c.says(client.ExitFailed, fresh, a.build()[:12], "withdrawn")
 	c.says(client.ExitFailed, c.online("verify", file), a.build()[:12], "withdrawn")
+	c.says(client.ExitFailed, c.online("verify", ofRenamed), a.build()[:12], "withdrawn")
 
 	// The build's id and the library know it too, although no saved graph does.
 	if err := os.Remove(filepath.Join(filepath.Dir(report.Summary), lineage.GraphFile)); err != nil {

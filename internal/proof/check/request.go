@@ -25,10 +25,6 @@ type Request struct {
 	// Proof is the path of a proof file. Gathered is a proof fetched from a farm; if it is set, Proof is ignored.
 	Proof    string
 	Gathered *lineage.Proof
-	// Build, unless zero, is the build that must contain the proof's last step. It applies only when the proof is fetched from a farm.
-	Build [32]byte
-	// Earlier lists builds that are known to have made the inputs. It too applies only when the proof is fetched from a farm.
-	Earlier [][32]byte
 	// WithdrawnBy names the challenge that withdrew the bundle's result, if the farm reports one. Only CheckBundle uses it.
 	WithdrawnBy string
 	// Source is the path of a clone. Checkout, if set, is used instead.

@@ -2,6 +2,7 @@ package lineage
 
 import (
 	"context"
+	"errors"
 
 	"gavel/internal/assurance"
 )
@@ -35,11 +36,14 @@ func (p Producer) Output() Output {
 // MaxBeside is the maximum number of `beside` steps in one call of Farm.Producers.
 const MaxBeside = 32
 
+// ErrExpired means that a farm no longer has the evidence of a step.
+var ErrExpired = errors.New("the farm no longer has the step's evidence")
+
 // Farm answers questions about settled builds, as far as the caller may see them.
 type Farm interface {
 	// Producers returns the steps that made these files. For each file, the caller's own steps come first, ordered from the
 	// best verified to the worst. The list may be shortened, but never omits a step that the argument `beside` names.
 	Producers(ctx context.Context, files []Sum, beside ...Step) ([]Producer, error)
-	// Evidence returns a proof's Genesis, Status, Builds and Blobs for these steps.
+	// Evidence returns a proof's Genesis, Status, Builds and Blobs for these steps. An error may match ErrExpired.
 	Evidence(ctx context.Context, of []Producer) (*Proof, error)
 }

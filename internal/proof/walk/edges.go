@@ -11,7 +11,7 @@ import (
 
 // Equal bytes do not show that one step read the output of another, and a proof publishes the commands of its steps.
 // So a proof follows one account: the one that had the last step. The walk still looks below the steps of that
-// account's colleagues, because somebody may have copied a refuted file from them.
+// account's colleagues and other projects, because somebody may have copied a refuted file from them.
 
 func (w *walker) named() bool { return w.Build != build.ID{} }
 
@@ -49,13 +49,13 @@ func (w *walker) recordLastSteps(wanted []*file) {
 	}
 }
 
-// related reports whether the step p belongs to the account whose builds the proof follows. It does if that account
-// ordered p's action or received its result.
+// related reports whether the step p can have put f at its path, and belongs to the account whose builds the proof
+// follows. It belongs to that account if the account ordered p's action or received its result.
 //
 // If f is below bazel-out/, p may belong to any account that made the file being proven. The reason is that gavel
 // confirm repeats a colleague's last step under the caller's account, while the earlier steps remain the colleague's.
 func (w *walker) related(f *file, p lineage.Producer) bool {
-	return !p.Others && (!w.others || f.generated) || p.Beside && (w.others || f.generated)
+	return w.madeThere(f, p) && (!p.Others && (!w.others || f.generated) || p.Beside && (w.others || f.generated))
 }
 
 // priority returns the sort key for the producer p of file f. The producer with the lowest key is tried first.
@@ -69,7 +69,7 @@ func (w *walker) priority(f *file, p lineage.Producer) int {
 // includesMaker reports whether the proof must contain the step that made the input f. It must if the step belongs to
 // the account whose builds the proof follows, or if the step or an earlier one is flawed.
 func (w *walker) includesMaker(f *file) bool {
-	return f.maker != nil && (w.related(f, f.maker.Producer) || w.flaw(f) != nil)
+	return f.maker != nil && (w.related(f, f.by(f.maker)) || w.flaw(f) != nil)
 }
 
 // flaw searches the settled file f and its transitive inputs for a file that a refuted step made. If there is none, it
@@ -78,7 +78,7 @@ func (w *walker) flaw(f *file) *file {
 	if f.maker == nil || f.judged {
 		return f.flaw
 	}
-	below, related := w.worstFlaw(f.maker.inputs), w.related(f, f.maker.Producer)
+	below, related := w.worstFlaw(f.maker.inputs), w.related(f, f.by(f.maker))
 	f.judged = true
 	switch {
 	case below != nil && (related || below.maker.Refuted):

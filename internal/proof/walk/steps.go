@@ -17,37 +17,78 @@ import (
 
 // tryNextProducers takes the next untried producer of each file, and fetches the evidence for all of them in one call.
 func (w *walker) tryNextProducers(ctx context.Context, level []*file) error {
-	var fresh []*step
+	if err := w.skipStrangers(ctx, level); err != nil {
+		return err
+	}
+	var next []*step
 	for _, f := range level {
 		p := f.untried[0]
 		if rank(p) == rankPending {
 			return fmt.Errorf("the step that made %s %w", f.path, ErrPending)
 		}
-		s := w.steps[keyOf(p)]
-		if s == nil {
-			s = &step{Producer: p}
-			w.steps[keyOf(p)], fresh = s, append(fresh, s)
-		} else if len(s.offers) == 0 { // a Survey knew only its name
+		s := w.step(p)
+		if len(s.offers) == 0 { // a Survey knew only its name
 			s.Producer = p
+			s.placeBelow(f, p.Path)
 		}
 		f.untried, f.tried, s.offers = f.untried[1:], append(f.tried, s), append(s.offers, f)
+		f.madeAt[s] = p.Path
+		next = append(next, s)
 	}
 	if len(w.steps) > lineage.MaxSteps {
 		return fmt.Errorf("the file depends on more than %d steps, which is too many for a proof", lineage.MaxSteps)
 	}
-	if err := w.fetchEvidence(ctx, fresh); err != nil {
+	if err := w.follow(ctx, next); err != nil {
 		return err
 	}
-	for _, f := range level {
-		if s := f.tried[len(f.tried)-1]; s.unsettled == 0 {
-			f.settle(s)
+	for i, f := range level {
+		if next[i].unsettled == 0 {
+			f.settle(next[i])
 		}
 	}
 	return nil
 }
 
-// fetchEvidence fetches the evidence of the steps from the farm, and reads their inputs.
+// step returns the one node of a step.
+func (w *walker) step(p lineage.Producer) *step {
+	if w.steps[keyOf(p)] == nil {
+		w.steps[keyOf(p)] = &step{Producer: p}
+	}
+	return w.steps[keyOf(p)]
+}
+
+// follow fetches the evidence of the steps, and makes each wait for its inputs. The inputs of a refuted step do not matter.
+func (w *walker) follow(ctx context.Context, steps []*step) error {
+	if err := w.fetchEvidence(ctx, steps); err != nil {
+		return err
+	}
+	for _, s := range steps {
+		if err := ctx.Err(); err != nil { // a level may have thousands of steps, each with a million inputs
+			return err
+		}
+		if s.followed || s.Refuted || s.repeats {
+			continue
+		}
+		s.followed = true
+		if err := w.awaitInputs(s); err != nil {
+			return s.unreadable(err)
+		}
+	}
+	return nil
+}
+
+func (s *step) unreadable(err error) error {
+	return fmt.Errorf("reading the step that made %s, in build %s: %w", cmp.Or(s.Path, "a result"), shortid.Of(s.Build), err)
+}
+
+// fetchEvidence fetches from the farm the evidence of those steps that lack it.
 func (w *walker) fetchEvidence(ctx context.Context, steps []*step) error {
+	seen := map[*step]bool{}
+	steps = slices.DeleteFunc(slices.Clone(steps), func(s *step) bool {
+		again := seen[s]
+		seen[s] = true
+		return again || len(s.evidence.Actions) > 0
+	})
 	if len(steps) == 0 {
 		return nil
 	}
@@ -72,19 +113,15 @@ func (w *walker) fetchEvidence(ctx context.Context, steps []*step) error {
 		builds[b.ID] = b
 	}
 	for _, s := range steps {
-		if err := ctx.Err(); err != nil { // a level may have thousands of steps, each with a million inputs
-			return err
-		}
 		if err := w.readStep(s, builds[s.Build]); err != nil {
-			return fmt.Errorf("reading the step that made %s, in build %s: %w", cmp.Or(s.Path, "a result"), shortid.Of(s.Build), err)
+			return s.unreadable(err)
 		}
 	}
 	return nil
 }
 
-// readStep fills in s and its inputs from the evidence of its build. The inputs of a refuted step are not read, because
-// they do not matter.
-func (w *walker) readStep(s *step, b lineage.Build) error {
+// readStep fills in s from the evidence of its build.
+func (w *walker) readStep(s *step, b lineage.Build) (err error) {
 	at := slices.IndexFunc(b.Actions, func(a lineage.Action) bool { return a.Row == s.Row && s.Refuted && manifestHasFile(a.Refuted, s.File) })
 	if at < 0 && (!s.Refuted || s.Assurance.Withdrawn) { // a withdrawn result is the one that was delivered
 		at = slices.IndexFunc(b.Actions, func(a lineage.Action) bool { return a.Row == s.Row && len(a.Refuted) == 0 })
@@ -94,21 +131,29 @@ func (w *walker) readStep(s *step, b lineage.Build) error {
 	}
 	s.evidence = b
 	s.evidence.Actions = b.Actions[at : at+1]
-	if s.Refuted {
-		return nil
+	if s.Refuted && (!w.guesses() || len(b.Actions[at].Refuted) > 0) {
+		return nil // the action of a withdrawn step is read only to tell its project
 	}
-	recipe, err := w.blobs.Recipe(b.Actions[at].Digest)
-	if err != nil {
+	if s.recipe, err = w.blobs.Recipe(b.Actions[at].Digest); err != nil {
 		return err
 	}
+	return w.readOrigin(s)
+}
+
+// awaitInputs makes a step depend on the steps that made its inputs.
+func (w *walker) awaitInputs(s *step) error {
+	recipe := s.recipe
 	inputs, err := w.blobs.Inputs(recipe.InputRoot)
 	if err != nil {
 		return err
 	}
-	s.recipe = recipe
-	seen, workspace := map[lineage.Sum]bool{}, recipe.Workspace()
+	seen, workspace := map[*file]bool{}, recipe.Workspace()
+	sources := map[lineage.Sum]bool{} // that Bazel may have linked below bazel-out/
 	for i := range inputs {
 		inputs[i].Path = lineage.Usual(workspace, inputs[i].Path)
+		if w.guesses() && !lineage.Generated(inputs[i].Path) {
+			sources[inputs[i].SHA256] = true
+		}
 	}
 	if w.Outdated != nil && recipe.TakesWholes(s.Row) && w.Outdated(recipe, inputs) {
 		s.await(w.file(recipe.InputRoot.SHA256, "the inputs"), seen) // no step has made that, so it is a stray
@@ -121,12 +166,18 @@ func (w *walker) readStep(s *step, b lineage.Build) error {
 		w.awaitWhole(s, whole, seen)
 	}
 	for _, in := range inputs {
-		if !w.followsDigest(recipe, in) {
+		if !w.followsDigest(recipe, in) || lineage.Generated(in.Path) && sources[in.SHA256] {
 			w.awaitCopier(s, in, seen)
 			continue
 		}
-		f := w.file(in.SHA256, in.Path)
-		w.noteHead(f, recipe, in)
+		name := in.Path
+		if w.guesses() {
+			name, _ = lineage.SourcePath(recipe.Beside, in.Path)
+		}
+		if w.guesses() && isRunfile(name) {
+			w.awaitCopier(s, in, seen) // the farm tells only one path at which a step made a digest
+		}
+		f := w.input(s, in.SHA256, name)
 		f.generated = f.generated || lineage.Generated(in.Path)
 		f.source = f.source || !lineage.Generated(in.Path)
 		if w.surveying {
@@ -137,23 +188,12 @@ func (w *walker) readStep(s *step, b lineage.Build) error {
 	return nil
 }
 
-// noteHead lets a walk without a commit prefer the steps that had the same commit as the last step. Otherwise a job of
-// another project that has made the same output would stand in for the job that really ran.
-func (w *walker) noteHead(f *file, of *lineage.Recipe, in lineage.File) {
-	name, _ := lineage.SourcePath(of.Beside, in.Path)
-	if name != ".git/HEAD" || w.Committed != nil || w.surveying {
-		return
-	}
-	w.head = cmp.Or(w.head, in.SHA256)
-	f.otherHead = in.SHA256 != w.head
-}
-
 // await adds f to the step's inputs, unless seen shows that it is one already.
-func (s *step) await(f *file, seen map[lineage.Sum]bool) {
-	if seen[f.sum] {
+func (s *step) await(f *file, seen map[*file]bool) {
+	if seen[f] {
 		return
 	}
-	seen[f.sum], s.inputs = true, append(s.inputs, f)
+	seen[f], s.inputs = true, append(s.inputs, f)
 	if !f.settled {
 		s.unsettled, f.readers = s.unsettled+1, append(f.readers, s)
 	}

@@ -101,7 +101,7 @@ func (v *Survey) Add(ctx context.Context, steps []lineage.Step) error {
 			fresh = append(fresh, v.w.steps[key])
 		}
 	}
-	if err := v.w.fetchEvidence(ctx, fresh); err != nil {
+	if err := v.w.follow(ctx, fresh); err != nil {
 		return err
 	}
 	return v.checkEvidence(fresh)

@@ -39,8 +39,9 @@ type Options struct {
 	// Outdated, unless nil, reports whether a job of the commit would get other files than a step had. Another producer is
 	// then preferred, as for a source that the commit lacks.
 	Outdated func(*lineage.Recipe, []lineage.File) bool
-	// Prefer lists builds that are known to have made the inputs. They come first among equally sound producers.
-	Prefer []build.ID
+	// Name is the wanted file's base name, and Head the commit of the clone in which it lies. Either may be empty. A walk
+	// without Committed uses them to choose among the steps that made the same bytes.
+	Name, Head string
 	// Provenances includes the workers' own statements in the proof. They are needed only for a policy that lists builders.
 	Provenances bool
 	// Build, unless zero, is the build that must contain the proof's last step. If it is zero, the walk chooses among all
@@ -56,7 +57,8 @@ type file struct {
 	number  int    // files nearer to the top have lower ones
 	untried []lineage.Producer
 	tried   []*step
-	readers []*step // that wait until it is settled
+	madeAt  map[*step]string // the path among the outputs of each tried step
+	readers []*step          // that wait until it is settled
 	settled bool
 	stray   bool  // it lies among the sources, and neither the commit nor a step has it
 	maker   *step // of a settled file; nil for a leaf
@@ -64,7 +66,11 @@ type file struct {
 	wholePaths []string        // for a whole output, the paths at which steps read it
 	places     map[string]bool // the names that Survey.Unexplained gives it if no step made it
 
-	otherHead bool  // it is a .git/HEAD that names another commit than walker.head
+	// reader is the first step that has the file as an input. It is set only if the file's path decides which steps can have
+	// made it. strangers then says of each judged producer whether it ran on other sources than the reader.
+	reader    *step
+	strangers map[stepKey]bool
+
 	wanted    bool  // it is no input, so any step may have made it
 	generated bool  // a step reads it below bazel-out/
 	source    bool  // a step reads it elsewhere
@@ -76,10 +82,15 @@ type file struct {
 type step struct {
 	lineage.Producer
 	evidence  lineage.Build   // with only this step's action
-	recipe    *lineage.Recipe // nil for a refuted step
+	recipe    *lineage.Recipe // nil for a refuted step whose result was not delivered
 	inputs    []*file         // but for files that are leaves by their kind
 	unsettled int             // inputs
 	offers    []*file         // for which it was tried
+	followed  bool            // inputs is set
+
+	origin
+	reader  *step // through whose input the walk has reached it; see file.reader
+	repeats bool  // it is an earlier run of a job above it, so its inputs are not followed
 }
 
 type walker struct {
@@ -93,15 +104,13 @@ type walker struct {
 	// lists the candidates for that last step.
 	others  bool
 	beside  []lineage.Step
-	files   map[lineage.Sum]*file
+	files   map[fileKey]*file
 	open    []*file // not all settled, by number
 	unasked []*file
 	steps   map[stepKey]*step
 	blobs   lineage.Blobs
-	// head is the digest of .git/HEAD among the inputs of the first step that has one. It names the commit of a job.
-	head   lineage.Sum
-	shapes lineage.Shapes
-	proof  lineage.Proof
+	shapes  lineage.Shapes
+	proof   lineage.Proof
 	// The field `surveying` is true if the walker works for a Survey. Only then does the field `unchecked` list the blobs
 	// that were fetched since evidence was last checked.
 	surveying bool
@@ -109,6 +118,12 @@ type walker struct {
 	// validators is the number of validators that a Survey requires for each step.
 	validators int
 	runfiles   judge.Runfiles // of a Survey; may be nil
+}
+
+// fileKey identifies a file. The path is empty unless it decides which steps can have made the file.
+type fileKey struct {
+	sum  lineage.Sum
+	path string
 }
 
 // stepKey identifies a step. For a refuted result it also includes a file's digest, because one step can have several
@@ -154,7 +169,7 @@ func Outputs(ctx context.Context, farm lineage.Farm, sums []lineage.Sum, o Optio
 }
 
 func newWalker(farm lineage.Farm, o Options) *walker {
-	w := &walker{Options: o, farm: farm, files: map[lineage.Sum]*file{}, steps: map[stepKey]*step{}, blobs: lineage.Blobs{}}
+	w := &walker{Options: o, farm: farm, files: map[fileKey]*file{}, steps: map[stepKey]*step{}, blobs: lineage.Blobs{}}
 	w.shapes.Read = func(dir lineage.Sum) (*lineage.Directory, error) {
 		return w.blobs.Directory(lineage.Digest{SHA256: dir})
 	}
@@ -178,15 +193,17 @@ func (w *walker) walk(ctx context.Context, wanted []lineage.Sum) (last []*step, 
 		return nil, fmt.Errorf("%w (build %s)", ErrForeign, shortid.Of(found[0].Build))
 	}
 	level := w.assignProducers(found)
-	w.recordLastSteps(level)
-	for _, id := range w.Prefer[:min(len(w.Prefer), lineage.MaxBeside-len(w.beside))] { // the farm lists only some of a file's other producers
-		w.beside = append(w.beside, lineage.Step{Build: id, Row: lineage.Alone})
+	if w.guesses() && !w.named() && len(level) == 1 {
+		if err := w.preferNearby(ctx, level[0]); err != nil {
+			return nil, err
+		}
 	}
+	w.recordLastSteps(level)
 	if err := w.descend(ctx, level); err != nil {
 		return nil, err
 	}
 	for _, sum := range wanted {
-		switch f := w.files[sum]; {
+		switch f := w.files[fileKey{sum: sum}]; {
 		case len(f.tried) == 0:
 		case w.named(), f.maker == nil, !w.includesMaker(f) && slices.Contains(f.tried[0].inputs, f):
 			last = append(last, f.tried[0]) // it may only have copied the file, and the proof shows that
@@ -218,18 +235,36 @@ func (w *walker) usable(p lineage.Producer) bool {
 	return p.Own && p.Assurance.Verdict == assurance.Pending || p.Readable && (p.Own || w.anybody)
 }
 
-func (w *walker) file(sum lineage.Sum, path string) *file {
-	f := w.files[sum]
+// file returns the node of a file that any step may have made, at whatever path.
+func (w *walker) file(sum lineage.Sum, path string) *file { return w.node(fileKey{sum: sum}, path) }
+
+// input returns the node of a step's input.
+func (w *walker) input(reader *step, sum lineage.Sum, path string) *file {
+	if !w.guesses() || lineage.Generated(path) && !isRunfile(path) {
+		return w.file(sum, path)
+	}
+	f := w.node(fileKey{sum, path}, path)
+	f.reader = cmp.Or(f.reader, reader)
+	return f
+}
+
+func (w *walker) node(key fileKey, path string) *file {
+	f := w.files[key]
 	if f == nil {
-		f = &file{sum: sum, path: path, number: len(w.files)}
-		w.files[sum], w.open, w.unasked = f, append(w.open, f), append(w.unasked, f)
+		f = &file{sum: key.sum, path: path, number: len(w.files)}
+		w.files[key], w.open, w.unasked = f, append(w.open, f), append(w.unasked, f)
 	}
 	return f
 }
 
+// sums returns the digests of the files, each once.
 func sums(files []*file) (out []lineage.Sum) {
+	seen := map[lineage.Sum]bool{}
 	for _, f := range files {
-		out = append(out, f.sum)
+		if !seen[f.sum] {
+			seen[f.sum] = true
+			out = append(out, f.sum)
+		}
 	}
 	return out
 }
@@ -250,21 +285,23 @@ func (w *walker) queryProducers(ctx context.Context) ([]*file, error) {
 // producer becomes a leaf. The exception is a stray file (a source that the commit lacks), which stays unsettled so
 // that other producers of the dependent files are tried first.
 func (w *walker) assignProducers(found []lineage.Producer) (made []*file) {
+	bySum := map[lineage.Sum][]lineage.Producer{}
 	for _, p := range found {
-		if f := w.files[p.File]; f != nil && len(f.tried) == 0 && !f.settled && f.fits(p.Path) && w.usable(p) && (rank(p) != rankFaulty || !w.lenient) {
-			f.untried = append(f.untried, p)
+		if w.usable(p) && (rank(p) != rankFaulty || !w.lenient) {
+			bySum[p.File] = append(bySum[p.File], p)
 		}
 	}
 	for _, f := range w.unasked {
+		f.untried = slices.DeleteFunc(slices.Clone(bySum[f.sum]), func(p lineage.Producer) bool { return !f.fits(p.Path) })
 		if len(f.untried) == 0 {
-			if f.stray = f.otherHead || w.Committed != nil && !f.isWhole() && !mayComeFromBazel(f.path); !f.stray {
+			if f.stray = w.Committed != nil && !f.isWhole() && !mayComeFromBazel(f.path); !f.stray {
 				f.settle(nil)
 			}
 			continue
 		}
-		slices.SortStableFunc(f.untried, func(a, b lineage.Producer) int {
-			return cmp.Or(w.priority(f, a)-w.priority(f, b), slices.Index(w.Prefer, b.Build)-slices.Index(w.Prefer, a.Build))
-		})
+		f.madeAt = map[*step]string{}
+		f.strangers = map[stepKey]bool{}
+		w.sortProducers(f)
 		made = append(made, f)
 	}
 	w.unasked = nil
@@ -298,6 +335,13 @@ func rank(p lineage.Producer) int {
 	return rankSound
 }
 
+// by returns a tried step as the producer of f. The step's own Producer is that of the first file for which it was tried.
+func (f *file) by(s *step) lineage.Producer {
+	p := s.Producer
+	p.Path = f.madeAt[s]
+	return p
+}
+
 // settle records that the origin of f is known: the step `maker` made it. If f was the last input of unknown origin for
 // some step, that step's outputs are settled in turn.
 func (f *file) settle(maker *step) {
@@ -325,7 +369,7 @@ func (w *walker) gather(last []*step) *lineage.Proof {
 			continue
 		}
 		seen[s], steps = true, append(steps, s)
-		if s.Refuted && s.Others && !s.Beside { // it fails the file without its command
+		if s.Refuted && (s.Others && !s.Beside || !slices.ContainsFunc(s.offers, func(f *file) bool { return w.madeThere(f, f.by(s)) })) { // it fails the file without its command
 			s.evidence.Provenances = nil
 		} else {
 			shown[s.evidence.Actions[0].Digest] = true

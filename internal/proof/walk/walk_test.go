@@ -21,7 +21,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// run is a step of the fake farm. A file is one letter, and "_" is the empty file.
+// run is a step of the fake farm. A file is one letter, which is also its path, and "_" is the empty file.
 type run struct {
 	from, to                           string
 	strength                           int
@@ -57,7 +57,7 @@ func (f *farm) Producers(_ context.Context, files []lineage.Sum, beside ...linea
 					is.Verdict = assurance.Pending
 				}
 				out = append(out, lineage.Producer{
-					Step: stepOf(i), File: sumOf(file), Assurance: is, Refuted: r.refuted || r.withdrawn, Own: !r.foreign, Readable: !r.secret,
+					Step: stepOf(i), File: sumOf(file), Path: string(file), Assurance: is, Refuted: r.refuted || r.withdrawn, Own: !r.foreign, Readable: !r.secret,
 					Others: r.colleague, Beside: near[r.colleague],
 				})
 			}
@@ -78,15 +78,15 @@ func (f *farm) Evidence(_ context.Context, of []lineage.Producer) (*lineage.Proo
 	for _, asked := range of {
 		i := 2*int(asked.Build[0]) + asked.Row
 		dir, result := &tree.Directory{}, &build.Manifest{Status: build.StatusExited}
-		for n, file := range f.runs[i].from {
-			name, err := tree.NewComponent(fmt.Sprintf("%02d", n))
+		for _, file := range slices.Sorted(slices.Values([]rune(f.runs[i].from))) {
+			name, err := tree.NewComponent(string(file))
 			if err != nil {
 				return nil, err
 			}
 			dir.Files = append(dir.Files, tree.FileNode{Name: name, Digest: cas.Of([]byte(strings.Trim(string(file), "_")))})
 		}
-		for n, file := range f.runs[i].to {
-			result.Outputs = append(result.Outputs, build.Output{Path: fmt.Sprintf("%02d", n), Type: build.OutputFile, Digest: sumOf(file), Size: 1})
+		for _, file := range slices.Sorted(slices.Values([]rune(f.runs[i].to))) {
+			result.Outputs = append(result.Outputs, build.Output{Path: string(file), Type: build.OutputFile, Digest: sumOf(file), Size: 1})
 		}
 		root, err := dir.Encode()
 		a := &action.Action{Argv: []string{fmt.Sprintf("command %d.", i)}, Root: "host", TimeoutMillis: 1, InputRoot: cas.Of(root)}

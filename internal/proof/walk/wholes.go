@@ -66,7 +66,7 @@ func (w *walker) visitDirectories(dir lineage.Sum, prefix string, depth int, vis
 }
 
 // awaitWhole makes a step depend on whichever step has made the whole, if any has.
-func (w *walker) awaitWhole(s *step, whole lineage.Whole, seen map[lineage.Sum]bool) {
+func (w *walker) awaitWhole(s *step, whole lineage.Whole, seen map[*file]bool) {
 	for _, name := range whole.Names() {
 		w.awaitName(s, name, whole.Path, seen)
 	}
@@ -74,15 +74,15 @@ func (w *walker) awaitWhole(s *step, whole lineage.Whole, seen map[lineage.Sum]b
 
 // awaitCopier is for an input that the commit has. Below bazel-out/ that is Bazel's link to a source, unless a step has
 // made it at that path. A liar can send a source as its output.
-func (w *walker) awaitCopier(s *step, in lineage.File, seen map[lineage.Sum]bool) {
+func (w *walker) awaitCopier(s *step, in lineage.File, seen map[*file]bool) {
 	if lineage.Generated(in.Path) && !in.Anonymous() {
 		output := lineage.Output{Path: in.AsWhole().Path, Sum: in.SHA256}
 		w.awaitName(s, output.Name(), output.Path, seen)
 	}
 }
 
-func (w *walker) awaitName(s *step, name lineage.Sum, path string, seen map[lineage.Sum]bool) {
-	f := w.file(name, path)
+func (w *walker) awaitName(s *step, name lineage.Sum, path string, seen map[*file]bool) {
+	f := w.input(s, name, path)
 	if !slices.Contains(f.wholePaths, path) {
 		f.wholePaths = append(f.wholePaths, path)
 	}
@@ -101,10 +101,10 @@ func (f *file) fits(output string) bool {
 // passerOf returns a step that had the whole f as its input and as its output, or nil. A job does that if it generates
 // committed files again. Only the commit says whether another job needs it, and the proof's reader may have the commit.
 func (w *walker) passerOf(f *file) *step {
-	if !f.isWhole() || f.maker != nil || len(f.tried) == 0 {
+	if !f.isWhole() || len(f.tried) == 0 {
 		return nil
 	}
-	if s := f.tried[0]; rank(s.Producer) == rankSound && w.related(f, s.Producer) && slices.Contains(s.inputs, f) {
+	if s := f.tried[0]; rank(s.Producer) == rankSound && w.related(f, f.by(s)) && slices.Contains(s.inputs, f) {
 		return s
 	}
 	return nil

@@ -142,7 +142,9 @@ func (f *Farm) Evidence(ctx context.Context, of []lineage.Producer) (*lineage.Pr
 	proof, places, has := &lineage.Proof{}, map[build.ID]int{}, map[string]bool{}
 	for part := range slices.Chunk(of, MaxAsked) {
 		answer, err := f.Client.StepEvidence(ctx, f.request(part))
-		if err != nil {
+		if status.Code(err) == codes.FailedPrecondition {
+			return nil, expired{err}
+		} else if err != nil {
 			return nil, Explained(err)
 		}
 		proof.Genesis, proof.Status = answer.Genesis, answer.Status
@@ -165,6 +167,14 @@ func (f *Farm) Evidence(ctx context.Context, of []lineage.Producer) (*lineage.Pr
 	}
 	return proof, nil
 }
+
+// expired is a farm's answer that it no longer has a step's evidence. It matches lineage.ErrExpired.
+type expired struct{ error }
+
+func (expired) Is(target error) bool { return target == lineage.ErrExpired }
+
+// GRPCStatus keeps the farm's code and message.
+func (e expired) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
 func (f *Farm) request(of []lineage.Producer) *gavelv1.EvidenceRequest {
 	f.mu.Lock()

@@ -169,18 +169,18 @@ func (s *scene) askAllForms() {
 }
 
 // holdForm demands the one right answer: a pass with the first step's count if that step meets the demands, and otherwise a refusal.
-// A form with a gap must behave as the gap says, so that the list of limits stays true.
+// A form with a gap must pass with a caveat, so that the list of limits stays true.
 func (s *scene) holdForm(f form, d demands, r reply) {
-	gap := s.gaps[f]
+	gap := slices.Contains(s.gaps, f)
 	passes := d.met
 	machines := 1 + weakValidators
-	if gap != 0 {
-		passes = gap != refusesAlways
+	if gap {
+		passes = true
 		machines = 1 + strongValidators
 	}
 	var wrong string
 	switch {
-	case r.passes != passes && gap != 0:
+	case r.passes != passes && gap:
 		wrong = "does not behave as the lie's gaps say: correct them, and docs/SECURITY.md"
 	case r.passes && !passes:
 		wrong = "passes a file whose first step misses the demands"
@@ -188,7 +188,7 @@ func (s *scene) holdForm(f form, d demands, r reply) {
 		wrong = "refuses a file whose steps meet the demands"
 	case (r.passes || s.isBrief()) && machinesIn(r) != machines:
 		wrong = fmt.Sprintf("counts %d machines, want %d", machinesIn(r), machines)
-	case gap == passesWithCaveat && !saysWhatItLacks(r):
+	case gap && !saysWhatItLacks(r):
 		wrong = "does not say what it has not seen"
 	default:
 		return

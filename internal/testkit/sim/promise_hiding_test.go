@@ -49,31 +49,14 @@ type hiding struct {
 	long bool
 	// thorough says that even a short run asks all forms.
 	thorough bool
-	// gaps has the forms that do not see the first step. docs/SECURITY.md must list each such limit.
-	gaps map[form]gap
+	// gaps has the forms that do not see the first step, and pass with a caveat. docs/SECURITY.md must list each such limit.
+	gaps []form
 	// removable says that a proof passes with --source although its author has removed the first step. That is a limit too.
 	removable bool
 }
 
-// gap is what a form does if it does not see the first step.
-type gap int
-
-const (
-	passesWithCaveat gap = iota + 1
-	refusesAlways
-)
-
 // withoutCommit is the limit of the forms that cannot compare sources. The forged input may be a source.
-var withoutCommit = map[form]gap{
-	formFile: passesWithCaveat, formProof: passesWithCaveat, formBundle: passesWithCaveat, formBundleOfRun: passesWithCaveat,
-	formBuild: passesWithCaveat, formPageOfProof: passesWithCaveat, formPageOfBundle: passesWithCaveat,
-}
-
-// likeBazelsLink is the limit for an output of Bazel that equals a source. Only a check with the commit or the graph asks which step made it.
-var likeBazelsLink = map[form]gap{
-	formBundle: passesWithCaveat, formPageOfBundle: passesWithCaveat,
-	formFile: refusesAlways, formProof: refusesAlways, formBuild: refusesAlways, formPageOfProof: refusesAlways,
-}
+var withoutCommit = []form{formFile, formProof, formBundle, formBundleOfRun, formBuild, formPageOfProof, formPageOfBundle}
 
 func sending(content string) func(*scene) string { return func(*scene) string { return content } }
 
@@ -102,7 +85,7 @@ var hidings = []hiding{
 	honestBazel,
 	{name: "an empty file", bazel: true, output: "list", sends: sending("")},
 	{name: "an empty runfile", bazel: true, output: "list", runfile: true, sends: sending(""), long: true},
-	{name: "a copy of an input", row: judge.Source, bazel: true, output: "list", sends: copyOfInput, gaps: likeBazelsLink, removable: true},
+	{name: "a copy of an input", row: judge.Source, bazel: true, output: "list", sends: copyOfInput, removable: true},
 	{name: "a file of arguments", row: judge.Tool, bazel: true, output: "list.params", sends: sending("--forged"), removable: true},
 	{name: "Bazel's mark", row: judge.RunfilesMark, bazel: true, output: ".runfile", runfile: true, sends: sending(""), removable: true, long: true},
 	{name: "Python's mark", row: judge.RunfilesMark, bazel: true, output: "__init__.py", runfile: true, sends: sending(""), removable: true},

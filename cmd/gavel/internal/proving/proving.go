@@ -1,4 +1,4 @@
-// Package proving gets the proof of a file from a farm, for verify, prove, confirm, run and the demo. It does not
+// Package proving gets the proof of a file from a farm, for verify, prove, confirm and the demo. It does not
 // trust the farm's answers: it checks each proof that it reports on exactly as it would check a proof from a file.
 package proving
 
@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/checkout"
 	"gavel/internal/base/shortid"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
@@ -41,7 +43,7 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 		return nil, Usage(err)
 	}
 	sum := asked.Artifact
-	o := walk.Options{Provenances: provenances, Build: r.Build, Prefer: r.Earlier}
+	o := walk.Options{Provenances: provenances}
 	if r.Source != "" {
 		if r.Checkout, err = check.OpenCheckout(ctx, r.Source); err != nil {
 			return nil, cli.Refused(err)
@@ -49,6 +51,9 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 		o.Committed = r.Checkout.Has
 		o.Needs = r.Checkout.Needs
 		o.Outdated = r.Checkout.Outdated
+	} else {
+		o.Name = filepath.Base(r.File)
+		o.Head = checkout.ReadHead(ctx, filepath.Dir(r.File)).Commit
 	}
 	p, last, err := walk.File(ctx, lineageOf(farm), sum, o)
 	switch {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"html"
+	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/client/upload"
+	"gavel/api/refusal"
 	"gavel/api/secure"
 	"gavel/api/words"
 	"gavel/cas/tree"
@@ -25,26 +27,30 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/newfolder"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
+	"gavel/internal/protocol/fetch"
+	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
-	"gavel/verify/dossier"
 )
 
 // prove saves a task's attestations as attestations/JOB, and the proof of each file that it made as PATH.proof.
+// Only the builds of this run can be steps. Every other input is a source, whoever else has made its bytes.
 func (r *run) prove(ctx context.Context, t *task) error {
 	if t.report.Unsaved {
 		return fmt.Errorf("the attestations of %s are not saved, because you may not write to their directory", t.Name)
 	}
-	id, err := hex.DecodeString(t.report.Build)
+	builds, err := t.builds()
 	if err != nil {
 		return err
 	}
-	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.report.Build))
-	err = t.farm.RefreshAttestations(ctx, [32]byte(id)) // the copy must not lack the earlier steps
-	if err == nil {
-		// A cached build has been saved before.
-		err = newfolder.Replace(to, func(dir string) error { return os.CopyFS(dir, os.DirFS(t.farm.Dir.Attestations(t.report.Build))) })
+	var steps *lineage.Proof
+	if len(t.outputs) > 0 {
+		if steps, err = walk.Known(ctx, &remote.Farm{Client: t.farm.Client}, builds); err != nil {
+			return fmt.Errorf("gathering the steps of %s: %w", t.Name, refusal.Plain(err))
+		}
 	}
-	if err != nil {
+	if err := r.saveAttestations(ctx, t, builds[0], steps); err != nil {
 		return fmt.Errorf("saving the attestations of %s: %w", t.Name, err)
 	}
 	proved, left := provedFiles(t.outputs, t.Outputs())
@@ -52,40 +58,79 @@ func (r *run) prove(ctx context.Context, t *task) error {
 		r.term.Say("%s: its directories have %s, and more than %d get no proofs. gavel release writes one proof for all", t.Name, words.Count(left, "file"), maxProofsInDirs)
 	}
 	for _, m := range proved {
-		g, err := proving.Gather(ctx, t.farm, check.Request{Request: dossier.Request{File: m.Local}, Build: [32]byte(id), Earlier: t.earlierBuilds()}, false)
-		if err == nil && g.Proof == nil {
-			err = errors.New(g.Report.Failures[0])
-		}
-		to := filepath.Join(r.proofs, filepath.FromSlash(t.Dir), filepath.FromSlash(m.Path)+".proof")
-		if err == nil {
-			err = os.MkdirAll(filepath.Dir(to), 0o777)
-		}
-		if err == nil {
-			_, err = proving.Write(to, g.Proof, durable.Ordinary)
-		}
-		if err != nil {
+		if err := r.saveProof(ctx, t, builds[0], steps, m); err != nil {
 			return fmt.Errorf("saving the proof of %s: %w", m.Path, err)
 		}
 	}
 	return nil
 }
 
-// earlierBuilds returns the builds of the tasks that t needs, also indirectly. Other builds of those jobs may have made
-// the same outputs from the files of another commit.
-func (t *task) earlierBuilds() (ids []build.ID) {
+// saveAttestations copies the attestations of a task's build into the folder of proofs. Their graph is replaced by
+// `steps`, which is nil for a task without outputs.
+func (r *run) saveAttestations(ctx context.Context, t *task, id build.ID, steps *lineage.Proof) error {
+	if t.report.Summary == "" { // the log did not have the build yet
+		if err := t.farm.RefreshAttestations(ctx, id); err != nil {
+			return err
+		}
+	}
+	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.report.Build))
+	return newfolder.Replace(to, func(dir string) error { // a cached build has been saved before
+		if err := os.CopyFS(dir, os.DirFS(t.farm.Dir.Attestations(t.report.Build))); err != nil {
+			return err
+		}
+		graph := filepath.Join(dir, lineage.GraphFile)
+		if steps != nil && len(steps.Builds) > 1 {
+			_, err := proving.Write(graph, steps, durable.Ordinary)
+			return err
+		}
+		if err := os.Remove(graph); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	})
+}
+
+// saveProof writes the proof of the file m, which the build `id` has made.
+func (r *run) saveProof(ctx context.Context, t *task, id build.ID, steps *lineage.Proof, m upload.Made) error {
+	p := check.Narrow(steps, m.Digest.Sum())
+	for i := range p.Builds { // only the graph needs them
+		p.Builds[i].Provenances = nil
+	}
+	var err error
+	p.Provenance, err = fetch.Provenance(ctx, t.farm.Client, p.File, lineage.Step{Build: id, Row: lineage.Alone}, "")
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		t.farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(err))
+	}
+	to := filepath.Join(r.proofs, filepath.FromSlash(t.Dir), filepath.FromSlash(m.Path)+".proof")
+	if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
+		return err
+	}
+	_, err = proving.Write(to, p, durable.Ordinary)
+	return err
+}
+
+// builds returns the build of t, and then the builds whose outputs it got, also indirectly.
+func (t *task) builds() (ids []build.ID, _ error) {
 	seen := map[*task]bool{}
-	for queue := slices.Clone(t.needs); len(queue) > 0; queue = queue[1:] {
-		need := queue[0]
-		if seen[need] {
+	for queue := []*task{t}; len(queue) > 0; queue = queue[1:] {
+		next := queue[0]
+		if seen[next] || next != t && len(next.outputs) == 0 {
 			continue
 		}
-		seen[need] = true
-		queue = append(queue, need.needs...)
-		if id, _ := hex.DecodeString(need.report.Build); len(id) == len(build.ID{}) {
+		seen[next] = true
+		queue = append(queue, next.needs...)
+		id, err := hex.DecodeString(next.report.Build)
+		if err != nil || len(id) != len(build.ID{}) {
+			return nil, fmt.Errorf("the build of %s has the invalid id %q", next.Name, next.report.Build)
+		}
+		if !slices.Contains(ids, build.ID(id)) { // equal jobs in two directories may share a cached build
 			ids = append(ids, build.ID(id))
 		}
 	}
-	return ids
+	return ids, nil
 }
 
 // maxProofsInDirs limits how many files inside a job's output directories get a proof each. If there are more, none of

@@ -220,9 +220,10 @@ func (r *run) failedTasks() (all []*task) {
 // finish writes the results into the project, or into the release's folder. It then prints the failures and the closing
 // summary.
 func (r *run) finish(ctx context.Context) error {
-	problems := []error{r.unproved}
+	var problems []error
 	result := Result{NotRun: r.notRun()}
 	for _, t := range r.tasks {
+		problems = append(problems, t.unproved)
 		if r.release == nil {
 			problems = append(problems, t.writeResults(r.term, r.farm))
 		}

@@ -57,7 +57,8 @@ type task struct {
 	report           *client.Report
 	build            *gavelv1.Build // names the action; nil if the farm did not answer
 	err              error
-	code             int // its exit status
+	unproved         error // why proofs are missing
+	code             int   // its exit status
 	took             time.Duration
 	outputs, reports []upload.Made      // relative to its Dir
 	unwritten        []client.Unwritten // set when the results are placed
@@ -66,22 +67,21 @@ type task struct {
 // run is the state of one invocation of gavel run or gavel release.
 type run struct {
 	*settings
-	term     *cli.Terminal
-	farm     *client.Farm
-	session  *joblogin.Session // nil for a release, whose proof names one account
-	unproved error             // why proofs are missing
-	stage    string            // the directory with the downloaded results
-	tasks    []*task
-	release  *release             // nil for gavel run
-	brief    bool                 // a terminal gets the jobs' output and an ending
-	id       string               // of the run as an invocation
-	noted    string               // id, once the farm knows the run
-	top      string               // the project's directory; empty if the run keeps no notes
-	last     *runnotes.LastBuilds // nil if the run keeps no notes
-	notes    *runnotes.Notes      // nil if the run keeps none
-	unnoted  atomic.Bool          // the user knows that a note could not be written
-	began    time.Time
-	said     sync.Map // the notes that were shown; jobs of one directory have the same
+	term    *cli.Terminal
+	farm    *client.Farm
+	session *joblogin.Session // nil for a release, whose proof names one account
+	stage   string            // the directory with the downloaded results
+	tasks   []*task
+	release *release             // nil for gavel run
+	brief   bool                 // a terminal gets the jobs' output and an ending
+	id      string               // of the run as an invocation
+	noted   string               // id, once the farm knows the run
+	top     string               // the project's directory; empty if the run keeps no notes
+	last    *runnotes.LastBuilds // nil if the run keeps no notes
+	notes   *runnotes.Notes      // nil if the run keeps none
+	unnoted atomic.Bool          // the user knows that a note could not be written
+	began   time.Time
+	said    sync.Map // the notes that were shown; jobs of one directory have the same
 }
 
 // schedule runs all tasks whose needs succeed. A failure stops only the tasks that need the failed one.
@@ -120,9 +120,6 @@ func (r *run) schedule(ctx context.Context) {
 		}
 		t.state = t.outcome()
 		r.show(t)
-		if r.proofs != "" && t.state == passed && ctx.Err() == nil { // now, because the account of an earlier login is closed soon
-			r.unproved = errors.Join(r.unproved, r.prove(ctx, t))
-		}
 	}
 }
 
@@ -194,6 +191,9 @@ func (r *run) runTask(ctx context.Context, t *task, dir string) {
 		t.err = t.download(ctx, dir)
 	}
 	t.took = time.Since(began)
+	if r.proofs != "" && t.outcome() == passed && ctx.Err() == nil { // now, because the account of an earlier login is closed soon
+		t.unproved = r.prove(ctx, t)
+	}
 	if t.err != nil {
 		t.code = cli.StatusOf(t.err)
 		if ctx.Err() != nil {
