@@ -128,11 +128,12 @@ func (w *Window) fillAction(_ *visit, p *buildPage) error {
 	if p.Action == nil {
 		return nil
 	}
+	a := overview.Shown(p.Action)
 	var env []string
-	for _, e := range p.Action.Env {
+	for _, e := range a.Env {
 		env = append(env, e.Name+"="+shellquote.Join(e.Value))
 	}
-	p.Command, p.Environment = shorten(shellquote.Join(p.Action.Argv...)), shorten(strings.Join(env, "\n"))
+	p.Command, p.Environment = shorten(shellquote.Join(a.Argv...)), shorten(strings.Join(env, "\n"))
 	return nil
 }
 

@@ -47,7 +47,8 @@ command, the input files, the image and the attestations, in an OCI layout. It
 skips files that DIR has already. The farm keeps inputs as long as its --retain
 says. Give the --key with which you submitted the build. If other builds made
 the inputs, graph.proof gets their steps, for gavel verify BUNDLE FILE. That
-file has their commands and environment, so only you can read it.`,
+file has their commands and environment, unless they are withheld, so only you
+can read it.`,
 		Args: cli.Wants(jobnames.Argument),
 	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
 		if to == "" && inputs == "" {

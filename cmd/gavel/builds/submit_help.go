@@ -140,7 +140,8 @@ have them. If git writes CRLF for LF (eol=crlf), the commit's own text is
 built.
 
 With --withhold the attestations do not show the command and its environment,
-only a salted commitment to them. The machines that build see them all the same.
+only a salted commitment to them. Proofs have only their digest. The machines
+that build see them all the same.
 The file withheld.json, beside the attestations, shows them to whom you give it
 (gavel verify --open).
 

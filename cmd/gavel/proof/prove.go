@@ -45,8 +45,9 @@ with the farm's evidence for each. Ship that file with FILE.
 With --source the proof names the commit that this clone has checked out.
 
 The proof includes the commands and the environment of the file's own steps,
-also withheld ones, and the names and digests of their inputs. Of other actions
-in the same shifts it has only digests and the paths of outputs.
+and the names and digests of their inputs. Of a command that was submitted with
+--withhold it has only the digest. Of other actions in the same shifts it has
+only digests and the paths of outputs.
 
 gavel checks the proof and prints what gavel verify would, with the same --strict
 and --validators. If the check fails, it writes nothing.
@@ -130,7 +131,7 @@ func (s *proveSettings) write(t *cli.Terminal, g *proving.Gathered) error {
 		return cli.Refused(err)
 	}
 	t.Say("wrote %s, %s", s.to, words.Size(size))
-	t.Say("warning: the proof includes the commands and the environment of the file's own steps. Look for secrets in them before you publish it")
+	t.Say("warning: the proof includes the commands and the environment of the file's own steps, unless they are withheld. Look for secrets in them before you publish it")
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/api/action"
 	"gavel/cas"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -32,6 +33,13 @@ func TestTrigramsRuleOutOtherNames(t *testing.T) {
 		if filter.mayHave(word) || len(filter) > 16 {
 			t.Errorf("a filter of %d bytes may have %q", len(filter), word)
 		}
+	}
+}
+
+func TestASearchFindsTheOutputsOfAWithheldCommandButNotItsWords(t *testing.T) {
+	text := textOf(&action.Action{Argv: []string{"echo", "hush"}, Outputs: []string{"app"}, Salt: &[32]byte{1}})
+	if strings.Contains(text, "hush") || !strings.Contains(text, "app") {
+		t.Errorf("a search looks in %q", text)
 	}
 }
 

@@ -5,11 +5,12 @@ import (
 	"strings"
 
 	"gavel/api/action"
+	"gavel/internal/protocol/overview"
 )
 
 // textOf returns the text in which a search looks for names.
 func textOf(a *action.Action) string {
-	return strings.ToLower(strings.Join(a.Argv, " ") + " " + strings.Join(a.Outputs, " ") + " " + strings.Join(a.Reports, " "))
+	return strings.ToLower(strings.Join(overview.Shown(a).Argv, " ") + " " + strings.Join(a.Outputs, " ") + " " + strings.Join(a.Reports, " "))
 }
 
 // trigrams is a Bloom filter of all three-byte sequences in some texts. Its length is a power of two. An empty filter

@@ -4,16 +4,19 @@ package operating
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"gavel/api/client"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
+	"gavel/verify/dossier"
 )
 
 func readProof(t *testing.T, path string) *lineage.Proof {
@@ -135,4 +138,36 @@ func TestAProofDoesNotGrowWithTheCommitsOfAGeneratedFile(t *testing.T) {
 			failsWith(t, client.ExitDone, "verified", "verify", app, "--proof", proof, "--source", dir, "--farm", f.Dir)
 		}
 	}
+}
+
+// Proofs and graphs had the commands that were submitted with --withhold.
+func TestAWithheldCommandIsOnlyADigestInProofs(t *testing.T) {
+	t.Parallel()
+	f := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private")
+	dir, published := projectWith(t, map[string]string{"text": "one\n"}), t.TempDir()
+	submit := func(output string, words ...string) (build string) {
+		var r client.Report
+		printed, _ := ends(t, client.ExitDone, append([]string{"submit", dir, "--farm", f.Dir, "--git", "--json", "--validators", "1", "--output", output}, words...)...)
+		if err := json.Unmarshal([]byte(printed), &r); err != nil {
+			t.Fatal(err)
+		}
+		f.Cli(client.ExitDone, "download", r.Build, "-o", dir)
+		return r.Build
+	}
+	submit("lib", "--withhold", "--env", "TOKEN=hush-value", "--", "sh", "-c", "cat text text >lib # hush-word")
+	last := submit("app", "--", "sh", "-c", "cat lib lib >app")
+	f.Cli(client.ExitDone, "download", last, "--inputs", filepath.Join(published, "bundle"))
+	bundle := filepath.Join(published, "bundle", client.AttestationsDir, dossier.FileSummary)
+	failsWith(t, client.ExitDone, "graph.proof has 2 steps", "verify", bundle, filepath.Join(dir, "app"), "--validators", "1", "-v", "--farm", f.Dir)
+
+	f.Cli(client.ExitDone, "confirm", filepath.Join(dir, "app")) // its owner can still build the step again
+	for _, name := range []string{"lib", "app"} {
+		file, proof := filepath.Join(dir, name), filepath.Join(published, name+".proof")
+		printed := f.Cli(client.ExitDone, "prove", file, "-v", "-o", proof, "--provenance", filepath.Join(published, name+".json"))
+		if strings.Contains(printed, "hush-") {
+			t.Errorf("gavel prove prints the withheld command:\n%s", printed)
+		}
+		failsWith(t, client.ExitDone, "(withheld, sha256:", "verify", file, "--proof", proof, "--source", dir, "-v", "--farm", f.Dir)
+	}
+	refuseText(t, published, "hush-")
 }

@@ -15,6 +15,7 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/verify/attest"
 	"gavel/verify/dossier"
 	"gavel/verify/policy"
 )
@@ -227,12 +228,18 @@ func (q *inquiry) readInputs() {
 	}
 	for _, s := range q.graph.steps {
 		switch {
-		case s.Row == lineage.Alone && s.recipe != nil && s.recipe.IsShift():
+		case s.Row == lineage.Alone && s.recipe != nil && s.isShift():
 			q.report.Fail("step %s: its build is a shift (a batch of actions), so the step must name one of its rows", s.name())
 		case s.broken != nil && s.fault == "": // the inputs of a faulty step are not followed
 			q.report.Fail("step %s: %v", s.name(), s.broken)
 		}
 	}
+}
+
+// isShift reports whether a step ran a shift. Without the command, the name of the first output tells.
+func (s *step) isShift() bool {
+	r := s.recipe
+	return r.IsShift() || r.LacksCommand() && slices.Contains(r.Outputs, attest.EndsSubject)
 }
 
 func (q *inquiry) refuseUnneeded() {

@@ -227,6 +227,9 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 		return cmp.Or(g.work.chargeFailedParse(), err)
 	}
 	r := s.recipe
+	if r.LacksCommand() {
+		r.TakeOutputs(s.result)
+	}
 	if err := g.use(s.action.Digest, r.Command.SHA256); err != nil {
 		return err
 	}

@@ -106,6 +106,8 @@ type Step struct {
 	Environment  []string `json:"environment"`         // NAME=VALUE
 	Directory    string   `json:"directory,omitempty"` // the command's working directory
 	Outputs      []string `json:"outputs"`             // the output paths that the action declares
+	// Withheld is the SHA-256 of a command that the requester withholds. Arguments and Environment are then empty.
+	Withheld string `json:"withheld,omitempty"`
 	// Account names the account that ordered the step and so chose its command. Only the farm vouches for that name. AccountID
 	// is derived from the account's key.
 	Account       string `json:"account"`
@@ -229,6 +231,14 @@ func (s *step) name() string {
 	return s.called
 }
 
+// withheld returns the digest of the step's command if the proof has only that, and otherwise "".
+func (s *step) withheld() string {
+	if !s.recipe.LacksCommand() {
+		return ""
+	}
+	return hex.EncodeToString(s.recipe.Command.SHA256[:])
+}
+
 func (r *Report) describeSteps(steps []*step, last *step) {
 	images, packages := map[string]bool{}, map[dossier.Dependency]bool{}
 	for _, s := range steps {
@@ -238,7 +248,7 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 		}
 		r.Steps = append(r.Steps, Step{
 			Step: s.Step, Action: s.action.Digest, Assurance: s.assurance, Result: s.result, Recipe: s.recipe,
-			ID: s.id(), ActionSHA256: hex.EncodeToString(s.action.Digest[:]), Arguments: s.recipe.Argv, Outputs: s.recipe.Outputs,
+			ID: s.id(), ActionSHA256: hex.EncodeToString(s.action.Digest[:]), Arguments: append([]string{}, s.recipe.Argv...), Outputs: s.recipe.Outputs, Withheld: s.withheld(),
 			Worker: s.worker, Confirmations: s.assurance.Confirmations, NoInputs: !s.needs[0].hasFiles, name: s.name(),
 			Count: s.assurance.Count, Machines: s.evidence.Machines(), Dissenters: s.dissenters,
 			Environment: environment, Directory: s.recipe.WorkDir, Account: s.account.Name, AccountID: hex.EncodeToString(s.account.ID[:]),
@@ -305,6 +315,7 @@ func (q *inquiry) listNotProven() {
 	say(r.byRecipe(), "that your clone and its tag really come from the project: clone from an address that you trust")
 	say(q.answered, "that the workflow is trustworthy: its CI job chose the commands, and wrote or fetched the build tool's inputs")
 	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can itself write any bytes to the output")
+	say(slices.ContainsFunc(r.Steps, func(s Step) bool { return s.Withheld != "" }), "which command a withheld step ran: the proof has only its digest")
 	say(len(r.LeftOut) > 0, "that the build needed none of the commit's files that were left out")
 	say(len(r.Git) > 0, "that your clone's tags really come from the project: a build can take its version from them")
 	say(len(r.GitLacks) > 0, "that git describe gave the same version in the build as in your clone: the build's .git lacks your clone's tags "+joinFirstFew(r.GitLacks, ", "))

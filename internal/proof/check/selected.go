@@ -91,6 +91,9 @@ func (c *Checkout) unlikeJob(j *commitJob, g given, lacking []string) string {
 	if whole && (g.pins(j) || !j.limited && !marked) {
 		return ""
 	}
+	if g.recipe.LacksCommand() {
+		return "has an output of " + job + ", but its command is withheld, so it cannot be compared with that job's"
+	}
 	if !j.ran(g.recipe) || !j.ranNoMore(g.recipe) {
 		return "has an output of " + job + ", but that job has another command or other outputs"
 	}

@@ -181,7 +181,13 @@ func (r *Report) accounts() string {
 
 func (s *Step) account() string { return fmt.Sprintf("%s (%.12s)", quoted(s.Account), s.AccountID) }
 
+// withheldCommand stands in a report for the command with this digest.
+func withheldCommand(digest string) string { return "(withheld, sha256:" + digest + ")" }
+
 func (s *Step) command() string {
+	if s.Withheld != "" {
+		return withheldCommand(s.Withheld)
+	}
 	var words []string
 	if s.Directory != "" {
 		words = append(words, "cd", quoteArgument(s.Directory), "&&")

@@ -141,6 +141,9 @@ func (t *tracer) node(s *step, made identity) Node {
 	n.Output = shown(s.result.Outputs[max(at, 0)].Path) // an input that stands in for a whole output has no identity
 	if s.recipe != nil {
 		n.Command = CommandLine(s.recipe.Argv)
+		if digest := s.withheld(); digest != "" {
+			n.Command = withheldCommand(digest)
+		}
 	}
 	if len(s.action.Refuted) > 0 {
 		n.Fault = FaultRefuted

@@ -42,7 +42,7 @@ func (b Blobs) get(d Digest) ([]byte, error) {
 	return raw, nil
 }
 
-// Recipe reads an action and its command.
+// Recipe reads an action and its command. Only a withheld command may be missing, and never that of a shift.
 func (b Blobs) Recipe(action Sum) (*Recipe, error) {
 	raw, err := b.get(Digest{SHA256: action})
 	if err != nil {
@@ -52,7 +52,11 @@ func (b Blobs) Recipe(action Sum) (*Recipe, error) {
 	if err != nil {
 		return nil, err
 	}
-	if raw, err = b.get(r.Command); err != nil {
+	raw, err = b.get(r.Command)
+	if err != nil && r.Withheld && !r.hasRows {
+		return r, nil
+	}
+	if err != nil {
 		return nil, err
 	}
 	return r, r.readCommand(raw)

@@ -52,9 +52,10 @@ func IsRelease(start []byte) bool {
 	return bytes.HasPrefix(start, []byte(magic)) && len(start) > len(magic) && start[len(magic)] >= releaseVersion
 }
 
-// Encode returns p in the proof file format. It sorts the records and removes duplicates, without modifying p.
+// Encode returns p in the proof file format. It sorts the records and removes duplicates, without modifying p. The file
+// lacks the commands that are withheld.
 func Encode(p *Proof) ([]byte, error) {
-	sorted := p.sorted()
+	sorted := p.Public().sorted()
 	if err := sorted.validate(); err != nil {
 		return nil, fmt.Errorf("writing a proof: %w", err)
 	}

@@ -26,7 +26,8 @@ type Proof struct {
 	// Provenance is the cluster's SLSA provenance of File as a bundle, or empty.
 	Provenance []byte
 	Builds     []Build
-	// Blobs are the encoded actions, commands and directories of all steps that are not refuted.
+	// Blobs are the encoded actions, commands and directories of all steps that are not refuted. A file lacks the
+	// commands that are withheld.
 	//
 	// A step may be one of many actions in a build. If the workers of that build revealed no digest for each action, Blobs
 	// also has the enclosing build's action, command, input root and list of actions.

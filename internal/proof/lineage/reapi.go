@@ -31,6 +31,7 @@ type Recipe struct {
 	Reports       []string
 	OutputsAtRoot bool // outputs are relative to the input root, not to WorkDir
 	Test          bool // only the exit status is compared
+	Withheld      bool // the requester keeps the command and its variables out of all that is published
 	hasRows       bool // the platform says so, and workers that know no shifts refuse that
 
 	// The fields of this group come from the action's command. ParseAction leaves them empty.
@@ -127,12 +128,14 @@ func digestOf(hash []byte, size int64) (d Digest, err error) {
 // ParseAction reads an Action of the farm. Blobs.Recipe adds its command.
 func ParseAction(raw []byte) (*Recipe, error) {
 	r := new(Recipe)
-	err := scanFields(raw, 1<<1|1<<2|1<<10, func(f field) (err error) {
+	err := scanFields(raw, 1<<1|1<<2|1<<9|1<<10, func(f field) (err error) {
 		switch f.Number {
 		case 1:
 			r.Command, err = parseDigest(f.data)
 		case 2:
 			r.InputRoot, err = parseDigest(f.data)
+		case 9:
+			r.Withheld = strings.HasPrefix(string(f.data), withheldSalt)
 		case 10:
 			err = r.readPlatform(f.data)
 		}

@@ -152,12 +152,24 @@ func (f *Facts) unexpected() string {
 	return ""
 }
 
+// Shown returns an action as lists and pages show it. The word "withheld" replaces a withheld command and its variables.
+func Shown(a *action.Action) *action.Action {
+	if a.Salt == nil {
+		return a
+	}
+	shown := *a
+	shown.Argv = []string{"withheld"}
+	shown.Env = nil
+	return &shown
+}
+
 // describe sets the name, command, project and commit from an action. The name is the action's first output, or else
 // its program.
 func (o *Overview) describe(a *action.Action) {
 	if a == nil || len(a.Argv) == 0 {
 		return
 	}
+	a = Shown(a)
 	o.Name, o.Command = a.Argv[0], a.Argv
 	if len(a.Outputs) > 0 {
 		o.Name = a.Outputs[0]

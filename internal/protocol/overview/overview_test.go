@@ -140,6 +140,19 @@ func TestAShiftFailsWithOneAction(t *testing.T) {
 	}
 }
 
+func TestAnOverviewHidesAWithheldCommand(t *testing.T) {
+	a := script("hush")
+	a.Outputs = nil
+	a.Env = []attest.EnvVar{{Name: "TEST_TARGET", Value: "hush"}}
+	a.Salt = &[32]byte{1}
+	if o := (&Facts{Build: agreed(), Action: a}).Whole(); o.Line() != "withheld" || o.Title() != "withheld" || o.Name != "withheld" {
+		t.Errorf("the command is %q, the title %q and the name %q", o.Line(), o.Title(), o.Name)
+	}
+	if len(a.Env) != 1 {
+		t.Error("the overview has changed the action")
+	}
+}
+
 func TestNames(t *testing.T) {
 	const objs, logs = "bazel-out/k8/bin/_objs/a/", "bazel-out/k8/testlogs/a_test"
 	for want, got := range map[string]string{

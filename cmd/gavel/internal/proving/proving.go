@@ -28,7 +28,7 @@ import (
 
 // Gathered is a proof fetched from the farm, with the report of its check.
 type Gathered struct {
-	Proof   *lineage.Proof // nil if the farm has none; the report then says why
+	Proof   *lineage.Proof // nil if the farm has none; the report then says why. It has withheld commands until it is encoded
 	Last    lineage.Step   // that made the file
 	Report  *check.Report
 	pending bool // it has none yet
@@ -74,7 +74,8 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	var refused error
 	p.Provenance, refused = fetch.Provenance(ctx, farm.Client, sum, last.Step, p.Commit)
 	r.Recoveries = append(slices.Clip(r.Recoveries), farm.Rosters().RecoveryID(farm.Cluster())) // the connection takes only accepted ones
-	r.Gathered = check.Narrow(p, sum)
+	p = check.Narrow(p, sum)
+	r.Gathered = p.Public()
 	report, err := r.Check(ctx)
 	if err != nil {
 		return nil, Usage(err)
@@ -91,7 +92,7 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	if refused != nil && report.Genuine() { // otherwise the report says why
 		farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(refused))
 	}
-	return &Gathered{Proof: r.Gathered, Last: last.Step, Report: report}, nil
+	return &Gathered{Proof: p, Last: last.Step, Report: report}, nil
 }
 
 func lineageOf(farm *client.Farm) lineage.Farm {
