@@ -59,7 +59,7 @@ var fileKinds = []fileKind{
 	{name: "store-owner", pattern: victimStore + `owner\.json`, own: true},
 	{name: "certificate", pattern: victim + `self-signed\.(crt|key)`},
 	{name: "share", pattern: victim + `beacon-share\.pem`},
-	{name: "no-content", pattern: victim + `(log|output|needs-known|uptime|\.reserve)|` + victimStore + `(engine/LOCK|images/lock|sweep\.lock|\.reserve)`},
+	{name: "no-content", pattern: victim + `(log|output|needs-known|uptime|\.reserve|\.gitignore)|` + victimStore + `(engine/LOCK|images/lock|sweep\.lock|\.reserve)`},
 	{name: "retention", pattern: victim + `retention`},
 	{name: "month-state", pattern: victim + `states/\d{4}-\d\d`},
 	{name: "standing", pattern: victim + `standing\.json`, rare: true},

@@ -66,6 +66,7 @@ func TestOperatorElsewhere(t *testing.T) {
 
 	out("keys", "new", own)
 	says(t, client.ExitDone, "is open", []string{address, admin}, "account", "open", "alice", "--key", own)
+	out("account", "admit", "staff", "--add", "alice", "--farm", first)
 	says(t, client.ExitUsage, "gavel keys revoke w", []string{address, admin}, "worker", "remove", "w", "--key", own)
 	says(t, client.ExitDone, "gavelkey1_", []string{address, admin}, "keys", "export", own)
 
