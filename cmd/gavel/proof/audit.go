@@ -43,7 +43,7 @@ the first entry, computes everything again by the farm's own rules, and names
 the entry and the field of each difference.
 
   gavel audit --farm farm                 # the log of a farm on this machine
-  gavel audit --url https://farm.example/log --cluster ID  # a served log
+  gavel audit --url https://farm.example/log --cluster ID  # a public log
   gavel audit export -o copy --farm farm  # copy all that an audit needs
   gavel audit --dir copy --cluster ID     # audit the copy, offline
 

@@ -1,6 +1,6 @@
 # The commands of the first page of gavel --help, on a small private farm. story_test.go explains the commands.
 export GAVEL_FARM=~/farm
-gavel up --private --coordinators 1 --workers 3
+gavel up --private --public-log --coordinators 1 --workers 3
 cluster=$(gavel cluster status --json | jq -r .cluster)
 instead ID "$cluster"
 
