@@ -45,10 +45,11 @@ func (o *Observer) SelectImage(ctx context.Context, dir string) (instead map[str
 // walkImage adds the paths that stay at home to `instead`.
 func (s *selection) walkImage(ctx context.Context, instead map[string]string) error {
 	var links []string
-	err := fs.WalkDir(os.DirFS(s.top), ".", func(p string, e fs.DirEntry, err error) error {
-		if err != nil || p == "." || ctx.Err() != nil {
+	err := filepath.WalkDir(s.top, func(local string, e fs.DirEntry, err error) error {
+		if err != nil || local == s.top || ctx.Err() != nil {
 			return errors.Join(err, ctx.Err())
 		}
+		p := strings.TrimPrefix(local[len(s.top):], "/")
 		out, err := s.leaveOutOfImage(p, e)
 		switch {
 		case out && e.IsDir():

@@ -162,3 +162,17 @@ func TestALinkCopiesNoSecret(t *testing.T) {
 		}
 	}
 }
+
+// The selection once walked an image with os.DirFS, which refuses a directory whose name is not UTF-8.
+func TestAnImageMayHaveADirectoryWithALatin1Name(t *testing.T) {
+	dir := t.TempDir()
+	files.Write(t, dir, map[string]string{"caf\xe9/.env": "A=1", "caf\xe9/menu": "tea"})
+	instead, done, err := new(Observer).SelectImage(t.Context(), dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	done()
+	if got := slices.Sorted(maps.Keys(instead)); !slices.Equal(got, []string{IgnoreName, "caf\xe9/.env"}) {
+		t.Errorf("%q stay at home", got)
+	}
+}
