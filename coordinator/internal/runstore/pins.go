@@ -8,6 +8,7 @@ import (
 
 	"gavel/cas"
 	"gavel/raftfsm/build"
+	"gavel/verify/attest"
 )
 
 // Pins binds each CI rule without a repository id to the id of its first job. Each fact about a pin is a small blob,
@@ -22,8 +23,11 @@ type pin struct {
 	life int
 }
 
+// fact returns the blob of one fact. The store also keeps the file of a shift's exit statuses, whose bytes a worker chooses.
+// So a fact is padded to a size that such a file cannot have.
 func (p pin) fact(text string) []byte {
-	return fmt.Appendf(nil, "gavel ci-pin %x %d %s\n", p.rule, p.life, text)
+	line := fmt.Appendf(nil, "gavel ci-pin %x %d %s\n", p.rule, p.life, text)
+	return append(line, make([]byte, attest.MaxEndsBytes)...)
 }
 
 func (p pin) pinned() []byte                      { return p.fact("pinned") }
