@@ -15,10 +15,11 @@ type secretLocation struct {
 	secret *regexp.Regexp
 }
 
-// filled matches any content; concealed matches a shell variable whose name suggests a secret.
+// filled matches any content; concealed matches a shell variable whose name suggests a secret, or a URL with a
+// password.
 const (
 	filled    = `\S`
-	concealed = `(?im)^\s*(?:export\s+)?\w*(?:pass|secret|token|key|cred|auth|dsn|database_url)\w*\s*=\s*["']?[^\s"'#$]`
+	concealed = `(?im)^\s*(?:export\s+)?\w*(?:pass|secret|token|key|cred|auth|dsn|database_url)\w*\s*=\s*["']?[^\s"'#$]|://[^/\s@:]*:[^/\s@$][^/\s@]*@`
 )
 
 // secretLocations lists the files with secrets that people most often have among their sources. References to the environment,
@@ -41,13 +42,18 @@ var secretLocations = []secretLocation{
 	{[]string{"gh/hosts.yml", "glab-cli/config.yml"}, regexp.MustCompile(`token:\s*\S`)},
 	{[]string{".m2/settings.xml", "settings-security.xml"}, regexp.MustCompile(`<(?:password|master)>[^<$]`)},
 	{[]string{"gradle.properties"}, regexp.MustCompile(`(?im)^\s*[\w.]*(?:password|secret|token)[\w.]*\s*[=:]\s*[^\s$]`)},
-	{[]string{"*.json"}, regexp.MustCompile(`"private_key"\s*:\s*"-----BEGIN `)},                     // a cloud's service account
 	{[]string{"config/master.key", "config/credentials/*.key"}, regexp.MustCompile(`^[0-9a-f]{32}`)}, // Rails
+}
+
+// generatedSecrets lists files that a program writes, and whose name the user or the program chooses. So a name such as
+// dist.p12 or default.tfstate marks no example.
+var generatedSecrets = []secretLocation{
+	{[]string{"*.json"}, regexp.MustCompile(`"private_key"\s*:\s*"-----BEGIN `)}, // a cloud's service account
 	{[]string{"*.tfstate"}, regexp.MustCompile(`"terraform_version"`)},
 	{[]string{"*.p12", "*.pfx"}, regexp.MustCompile(`^\x30`)},
 }
 
-// examples are parts of names that mark files without real values.
+// examples are parts of names that mark a file of secretLocations as one without real values.
 var examples = []string{"example", "sample", "template", "tmpl", "tpl", "dist", "default", "defaults", "schema"}
 
 // backups are the endings that editors and people give to the copy of a file.
@@ -88,12 +94,15 @@ func Personal(name string, head []byte) bool {
 	if bytes.HasPrefix(head, []byte("PuTTY-User-Key-File-")) || bytes.Contains(head, []byte("\nAGE-SECRET-KEY-1")) || bytes.HasPrefix(head, []byte("AGE-SECRET-KEY-1")) {
 		return true
 	}
-	if slices.ContainsFunc(strings.FieldsFunc(base, func(r rune) bool { return r == '.' || r == '-' || r == '_' }), func(p string) bool { return slices.Contains(examples, p) }) {
-		return false
+	matches := func(l secretLocation) bool {
+		return slices.ContainsFunc(l.names, func(n string) bool { return pathEndsWith(parts, n) }) && l.secret.Match(head)
 	}
-	return slices.ContainsFunc(secretLocations, func(p secretLocation) bool {
-		return slices.ContainsFunc(p.names, func(n string) bool { return pathEndsWith(parts, n) }) && p.secret.Match(head)
-	})
+	return slices.ContainsFunc(generatedSecrets, matches) || !isExample(base) && slices.ContainsFunc(secretLocations, matches)
+}
+
+func isExample(base string) bool {
+	words := strings.FieldsFunc(base, func(r rune) bool { return r == '.' || r == '-' || r == '_' })
+	return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(examples, w) })
 }
 
 // Inside returns the paths at which programs keep secrets in a directory with this name, such as config.json in .docker.

@@ -2,6 +2,7 @@ package secret
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -33,6 +34,8 @@ func TestPersonal(t *testing.T) {
 		{".pypirc", "[pypi]\npassword = pypi-x\n", true}, {".docker/config.json", `{"auths":{"x":{"auth":"eA=="}}}`, true}, {".docker/config.json", `{"auths":{}}`, false},
 		{"account.json", `{"type":"service_account","private_key":"-----BEGIN PRIVATE KEY-----\nx"}`, true}, {"package.json", `{"private":true}`, false},
 		{".env~", "A=x", true}, {"#.env#", "A=x", true}, {".npmrc.bak", "_authToken=x", true}, {"prod.env.old", "TOKEN=x", true}, {"a.tfstate.backup", `{"terraform_version":"1"}`, true},
+		{"dist.p12", "\x30\x82", true}, {"default.tfstate", `{"terraform_version":"1"}`, true}, {"sample-shop-4f2a.json", `{"private_key":"-----BEGIN PRIVATE KEY-----\nx"}`, true},
+		{"prod.env", "REDIS_URL=redis://:x@cache\n", true}, {".envrc", "export DB=postgres://app:${PW}@db\n", false}, {"prod.env", "SITE=https://example.org:8443/a@b\n", false},
 		{".env.example~", "TOKEN=x", false}, {"main.c.orig", "TOKEN=x", false}, {"~", "TOKEN=x", false},
 		{".env", "\ufeffTOKEN=x", true}, {"gradle.properties", "signing.password=x\n", true}, {"gradle.properties", "org.gradle.jvmargs=-Xmx2g\n", false},
 	} {
@@ -43,7 +46,7 @@ func TestPersonal(t *testing.T) {
 }
 
 func TestPlaces(t *testing.T) {
-	for _, p := range secretLocations {
+	for _, p := range slices.Concat(secretLocations, generatedSecrets) {
 		for _, n := range p.names {
 			if _, err := path.Match(n, "x"); err != nil || n != strings.ToLower(n) {
 				t.Errorf("%q: %v", n, err)
