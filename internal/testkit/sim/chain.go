@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
 	"gavel/api"
@@ -259,7 +258,7 @@ func (m *member) proxy() (address string, stop func(), err error) {
 
 // reach returns a connection from the member's machine that has no key.
 func (m *member) reach(address string) (*grpc.ClientConn, error) {
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), m.farm.dialer(m.host))
+	conn, err := m.farm.connect(m.host, address)
 	if err == nil {
 		m.atEnd(func() { _ = conn.Close() })
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"gavel/api/secure"
 	"gavel/cas"
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/pipeline"
@@ -48,8 +50,17 @@ type remote struct {
 	shifted int                      // of them, built in a shift
 }
 
+// connect returns a connection without a key from a host. A coordinator demands TLS, and a proxy has none.
+func (f *farm) connect(host, address string) (*grpc.ClientConn, error) {
+	transport := insecure.NewCredentials()
+	if strings.HasSuffix(address, ":"+grpcPort) {
+		transport = secure.Dialing(address, nil)
+	}
+	return grpc.NewClient(address, grpc.WithTransportCredentials(transport), f.dialer(host))
+}
+
 func (f *farm) newRemote(host, server string, random *rand.Rand) (*remote, error) {
-	conn, err := grpc.NewClient(server, grpc.WithTransportCredentials(insecure.NewCredentials()), f.dialer(host))
+	conn, err := f.connect(host, server)
 	if err != nil {
 		return nil, err
 	}

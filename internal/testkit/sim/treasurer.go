@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/secure"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -57,7 +57,8 @@ type traitor struct {
 
 func (t *traitor) run(ctx context.Context) {
 	from, to := t.farm.nodes[0], t.farm.nodes[1]
-	conn, err := grpc.NewClient(net.JoinHostPort(to.host, grpcPort), grpc.WithTransportCredentials(insecure.NewCredentials()),
+	address := net.JoinHostPort(to.host, grpcPort)
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(secure.Dialing(address, nil)),
 		grpc.WithPerRPCCredentials(api.NewCredentials(t.farm.genesis.Digest(), api.AudienceNode(to.key.ID), from.key)),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 			return t.farm.net.dialer(from.host)(ctx, address)
