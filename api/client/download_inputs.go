@@ -10,6 +10,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/stored"
@@ -58,7 +59,14 @@ func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) erro
 		return refusal.Because(err)
 	}
 	defer in.Close()
-	files, err := fetchInputs(ctx, store, in, b)
+	a, err := stored.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
+	var files int
+	if err == nil {
+		if a.Withheld() != nil { // before the command is written, because a later step may fail
+			f.Tell("warning: %s reveals the withheld command and its environment. Give that folder only to people who may read them", dir)
+		}
+		files, err = fetchInputs(ctx, store, in, a, b)
+	}
 	if err != nil {
 		return fmt.Errorf("fetching the inputs of build %s: %w", shortid.Of(id), explainMissingInput(err))
 	}
@@ -93,11 +101,7 @@ func explainMissingInput(err error) error {
 
 // fetchInputs copies a build's action, inputs and delivered manifest into `in`, skipping blobs that are there. It
 // returns the number of distinct input files.
-func fetchInputs(ctx context.Context, store *client.Client, in *layout.Dir, b *gavelv1.Build) (files int, err error) {
-	a, err := stored.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
-	if err != nil {
-		return 0, err
-	}
+func fetchInputs(ctx context.Context, store *client.Client, in *layout.Dir, a *action.Action, b *gavelv1.Build) (files int, err error) {
 	loaded, err := tree.Load(ctx, store, a.InputRoot, tree.Limits{})
 	if err != nil {
 		return 0, err

@@ -45,10 +45,9 @@ Only a build with status 0 replaces files. A sampled or warm one has status 0.
 --inputs writes all that gavel rebuild needs without the farm: the action, its
 command, the input files, the image and the attestations, in an OCI layout. It
 skips files that DIR has already. The farm keeps inputs as long as its --retain
-says. Give the --key with which you submitted the build. If other builds made
-the inputs, graph.proof gets their steps, for gavel verify BUNDLE FILE. That
-file has their commands and environment, unless they are withheld, so only you
-can read it.`,
+says. Give the --key with which you submitted the build. DIR reveals a withheld
+command. graph.proof, which only you can read, has the steps that made the
+inputs, with their commands and environment unless those are withheld.`,
 		Args: cli.Wants(jobnames.Argument),
 	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
 		if to == "" && inputs == "" {

@@ -154,7 +154,8 @@ func TestAWithheldCommandIsOnlyADigestInProofs(t *testing.T) {
 		f.Cli(client.ExitDone, "download", r.Build, "-o", dir)
 		return r.Build
 	}
-	submit("lib", "--withhold", "--env", "TOKEN=hush-value", "--", "sh", "-c", "cat text text >lib # hush-word")
+	first := submit("lib", "--withhold", "--env", "TOKEN=hush-value", "--", "sh", "-c", "cat text text >lib # hush-word")
+	failsWith(t, client.ExitDone, "reveals the withheld command", "download", first, "--inputs", t.TempDir(), "--farm", f.Dir)
 	last := submit("app", "--", "sh", "-c", "cat lib lib >app")
 	f.Cli(client.ExitDone, "download", last, "--inputs", filepath.Join(published, "bundle"))
 	bundle := filepath.Join(published, "bundle", client.AttestationsDir, dossier.FileSummary)
