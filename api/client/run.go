@@ -48,6 +48,7 @@ func (f *Farm) Run(ctx context.Context, order *Order, w Watch) (*Report, error) 
 		if w.Placed != nil {
 			w.Placed(placed)
 		}
+		placed.inputs.TellStayedHome()
 		r, why, err := f.finish(ctx, placed.ID, t, placed.withJournal(order.Journal, w.Changed))
 		if err != nil {
 			return nil, err

@@ -39,6 +39,7 @@ func (o *Observer) SelectImage(ctx context.Context, dir string) (instead map[str
 		return nil, nil, err
 	}
 	s.reportExcluded(o.Tell)
+	o.tellAllSecrets(s.sendable())
 	return instead, s.close, nil
 }
 

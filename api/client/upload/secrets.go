@@ -4,12 +4,15 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strings"
 
 	"gavel/api/client/farmdir"
 	"gavel/api/words"
 	"gavel/cas/tree"
 	"gavel/cas/tree/secret"
+	"gavel/verify/diff"
 )
 
 // staysHome reports whether the file p is a known secret that must not be uploaded. name is p, or the path of a link to
@@ -75,6 +78,23 @@ func isSecretFile(p, real string) bool {
 // sendable returns the paths that stayed at home, and that a line in .gavelignore would send.
 func (s *selection) sendable() []string { return slices.Concat(s.secrets, s.keepable, s.histories) }
 
+// TellStayedHome names all secrets that Upload has left out, as a detail. It does nothing if o is nil.
+func (o *Inputs) TellStayedHome() {
+	if o != nil {
+		o.tellAllSecrets(o.stayedHome)
+	}
+}
+
+// tellAllSecrets names each path as a detail, if there are more than other messages show.
+func (o *Observer) tellAllSecrets(paths []string) {
+	if len(paths) <= words.ShownPaths {
+		return
+	}
+	for _, p := range paths {
+		o.TellDetail("stays at home: %s", diff.QuoteWhole(p))
+	}
+}
+
 // Missed returns the message for a build that has failed after Upload. It names the secrets and repositories that stayed
 // at home. It returns "" if there are none, or if o is nil.
 func (o *Inputs) Missed() string {
@@ -88,7 +108,28 @@ func (o *Inputs) Missed() string {
 	if len(paths) == 0 {
 		return ""
 	}
+	command := strings.Join(o.Action.Argv, " ")
+	scores := map[string]int{}
+	for _, p := range paths {
+		scores[p] = mention(command, p)
+	}
+	slices.SortStableFunc(paths, func(a, b string) int { return scores[b] - scores[a] })
 	return fmt.Sprintf("the failed build did not get %s; %s", words.Paths(paths), howToSend(paths))
+}
+
+// mention scores how exactly a command names the file p. A whole path counts more than a name alone, and 0 means neither.
+func mention(command, p string) int {
+	has := func(name string) bool {
+		found, _ := regexp.MatchString(`(?:^|[^\w.-])`+regexp.QuoteMeta(name)+`(?:$|[^\w.-])`, command) // a name that is not UTF-8 is not found
+		return found
+	}
+	switch {
+	case has(p):
+		return 1 + len(p)
+	case has(path.Base(p)):
+		return 1
+	}
+	return 0
 }
 
 func howToSend(paths []string) string {

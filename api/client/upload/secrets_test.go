@@ -11,7 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/api/action"
+	"gavel/api/invitation"
 	"gavel/internal/testkit/files"
+	protocol "gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
 )
 
 const (
@@ -26,6 +30,7 @@ func withSecrets(t *testing.T, clone bool) (dir string, sent map[string]bool) {
 	home := map[string]string{
 		".env": "TOKEN=S3CRET", ".env.local": "S3CRET", "src/web/.env": "A=S3CRET", "src/tls.pem": secretKey, "root/.ssh/id_rsa": secretKey,
 		".npmrc": "_authToken=S3CRET", ".netrc": "machine a password S3CRET", "settings/mine": "A=S3CRET", "lib/.env.local": "A=S3CRET",
+		"user.bazelrc":       `build --remote_header=authorization="Bearer gaveltoken1_` + strings.Repeat("a", 128) + `"`,
 		"worker/data-format": "14", "worker/journal.db": "", "worker/cache/input": "S3CRET",
 	}
 	goes := map[string]string{
@@ -69,7 +74,7 @@ func TestUntrackedSecretsStayAtHome(t *testing.T) {
 					t.Errorf("clone %v, Git %v: %s is uploaded: %v", clone, byGit, p, !want)
 				}
 			}
-			if !strings.Contains(said, ".env, .env.local, .netrc, .npmrc and 5 more (secrets") || !strings.Contains(said, ": !/.env\n") || strings.Contains(said, "warning") {
+			if !strings.Contains(said, ".env, .env.local, .netrc, .npmrc and 6 more (secrets") || !strings.Contains(said, ": !/.env\n") || strings.Contains(said, "warning") {
 				t.Errorf("clone %v, Git %v: it says %q", clone, byGit, said)
 			}
 		}
@@ -174,5 +179,36 @@ func TestAnImageMayHaveADirectoryWithALatin1Name(t *testing.T) {
 	done()
 	if got := slices.Sorted(maps.Keys(instead)); !slices.Equal(got, []string{IgnoreName, "caf\xe9/.env"}) {
 		t.Errorf("%q stay at home", got)
+	}
+}
+
+// A user.bazelrc with a token went to the workers.
+func TestAnUntrackedFileWithAGavelCredentialStaysAtHome(t *testing.T) {
+	v, err := invitation.New(protocol.JoinInvitation{Role: escrow.Worker}, []string{"127.0.0.1:1"}, func(m []byte) ([]byte, error) { return m, nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	home := map[string]string{
+		"user.bazelrc":      "Bearer gaveltoken1_" + strings.Repeat("a", 128),
+		"example.sh":        "export GAVEL_KEY=gavelkey1_" + strings.Repeat("A-_", 45),
+		"vendor/a/notes.md": "gavel up --join " + v.Text(),
+	}
+	files.Write(t, dir, home)
+	build, said, err := uploaded(t, Inputs{Dir: dir})
+	for p := range home {
+		if err != nil || exists(build, p) || !strings.Contains(said, p) {
+			t.Errorf("%s is uploaded or not named (%v): %s", p, err, said)
+		}
+	}
+}
+
+// A failed build that read ./.env was advised to send .ENV.
+func TestMissedBeginsWithTheFilesThatTheCommandNames(t *testing.T) {
+	for script, want := range map[string]string{". ./.env": ".env", "cat web/.env": "web/.env", "cat .env.local": ".env.local", "cd z; cat id_rsa": "z/id_rsa", "make": ".ENV"} {
+		o := Inputs{Action: &action.Action{Argv: []string{"sh", "-c", script}}, stayedHome: []string{".ENV", "a/.env", ".env", ".env.local", "web/.env", "z/id_rsa"}}
+		if got := o.Missed(); !strings.Contains(got, "did not get "+want+",") || !strings.HasSuffix(got, "!/"+want) {
+			t.Errorf("%s: %s", script, got)
+		}
 	}
 }

@@ -25,7 +25,7 @@ const (
 // secretLocations lists the files with secrets that people most often have among their sources. References to the environment,
 // such as ${TOKEN}, are not secrets.
 var secretLocations = []secretLocation{
-	{[]string{".env", ".env.*", ".dev.vars"}, regexp.MustCompile(filled)},
+	{[]string{".env", ".env.*", ".env *", ".flaskenv", ".dev.vars"}, regexp.MustCompile(filled)},
 	{[]string{"*.env", ".envrc", ".envrc.*", ".env-*", ".env_*"}, regexp.MustCompile(concealed)},
 	{[]string{".npmrc", ".yarnrc"}, regexp.MustCompile(`(?m)(?:_authToken|_auth|_password)["']?\s*[= ]\s*["']?[^\s"'$]`)},
 	{[]string{".yarnrc.yml"}, regexp.MustCompile(`npmAuth(?:Token|Ident):\s*["']?[^\s"'$]`)},
@@ -45,11 +45,12 @@ var secretLocations = []secretLocation{
 	{[]string{"config/master.key", "config/credentials/*.key"}, regexp.MustCompile(`^[0-9a-f]{32}`)}, // Rails
 }
 
-// generatedSecrets lists files that a program writes, and whose name the user or the program chooses. So a name such as
+// generatedSecrets lists files that a program writes or loads by itself, and whose name the user or the program chooses. So a name such as
 // dist.p12 or default.tfstate marks no example.
 var generatedSecrets = []secretLocation{
 	{[]string{"*.json"}, regexp.MustCompile(`"private_key"\s*:\s*"-----BEGIN `)}, // a cloud's service account
 	{[]string{"*.tfstate"}, regexp.MustCompile(`"terraform_version"`)},
+	{[]string{"terraform.tfvars", "terraform.tfvars.json", "*.auto.tfvars", "*.auto.tfvars.json"}, regexp.MustCompile(filled)},
 	{[]string{"*.p12", "*.pfx"}, regexp.MustCompile(`^\x30`)},
 }
 
@@ -59,8 +60,12 @@ var examples = []string{"example", "sample", "template", "tmpl", "tpl", "dist", 
 // backups are the endings that editors and people give to the copy of a file.
 var backups = []string{"~", ".bak", ".backup", ".old", ".orig", ".save"}
 
+// copyMark is what file managers and browsers add to the name of a copy, as in ".npmrc copy 2" and ".npmrc (1)".
+var copyMark = regexp.MustCompile(`(?: -)? copy\b(?: \d+)?| \((?:copy|\d+)\)`)
+
 // original returns the name of the file that base is a copy of, or base itself. Emacs saves NAME as #NAME#.
 func original(base string) string {
+	base = copyMark.ReplaceAllLiteralString(base, "")
 	for _, ending := range backups {
 		base = strings.TrimSuffix(base, ending)
 	}
@@ -73,10 +78,17 @@ var (
 	packages = []string{"node_modules", "site-packages", "vendor"} // published by others
 )
 
+// gavelCredential matches a token, an exported key or an invitation. Each has over 100 characters after its prefix, so a
+// placeholder in a manual does not match.
+var gavelCredential = regexp.MustCompile(`gavel(?:token|key|invite)1_[\w-]{100}`)
+
 // Personal reports whether a file contains a secret of a kind that people often have among their sources. That is a
-// private key, or a password or token in a file such as .env or .npmrc. It judges by the file's path and by `head`, the
-// file's first HeadBytes bytes. Certificates, and examples such as .env.example, are not secrets.
+// private key, a password or token in a file such as .env or .npmrc, or a credential of gavel in any file. It judges by the
+// file's path and by `head`, the file's first HeadBytes bytes. Certificates, and examples such as .env.example, are not secrets.
 func Personal(name string, head []byte) bool {
+	if bytes.Contains(head, []byte("gavel")) && gavelCredential.Match(head) { // the first test is much faster
+		return true
+	}
 	head = bytes.TrimPrefix(head, []byte("\xef\xbb\xbf"))
 	lower := strings.ToLower(name)
 	parts := strings.Split(lower, "/")
@@ -100,7 +112,11 @@ func Personal(name string, head []byte) bool {
 	return slices.ContainsFunc(generatedSecrets, matches) || !isExample(base) && slices.ContainsFunc(secretLocations, matches)
 }
 
+// isExample reports whether a name marks an example. The ending .local marks the user's own copy, which has real values.
 func isExample(base string) bool {
+	if strings.HasSuffix(base, ".local") {
+		return false
+	}
 	words := strings.FieldsFunc(base, func(r rune) bool { return r == '.' || r == '-' || r == '_' })
 	return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(examples, w) })
 }
