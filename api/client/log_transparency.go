@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"google.golang.org/grpc/codes"
@@ -16,14 +17,16 @@ import (
 
 // TransparencyLog returns a reader of the farm's transparency log. It normally reads over this connection. If the coordinators run an earlier
 // release, or the key has no account, it reads from the farm's log URL instead; if the farm then has no such URL, the result is nil, nil.
+// If the farm refuses the key and its log is not public, the error is the farm's refusal.
 func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 	log := published{f.Client}
-	switch _, err := log.Read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes); status.Code(err) {
+	_, refused := log.Read(ctx, evidence.GenesisPath, raftfsm.MaxGenesisBytes)
+	switch status.Code(refused) {
 	case codes.OK:
 		return log, nil
 	case codes.Unimplemented, codes.PermissionDenied, codes.Unauthenticated:
 	default:
-		return nil, refusal.Plain(err)
+		return nil, refusal.Plain(refused)
 	}
 	info, err := f.Info(ctx)
 	if err != nil {
@@ -32,8 +35,17 @@ func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 	if info.LogUrl == "" {
 		return nil, nil
 	}
-	return tlog.HTTPSource(info.LogUrl, nil), nil
+	public := tlog.HTTPSource(info.LogUrl, nil)
+	if status.Code(refused) != codes.Unimplemented {
+		if _, err := public.Read(ctx, firstEntries, 1); errors.Is(err, tlog.ErrPrivate) {
+			return nil, refusal.Plain(refused)
+		}
+	}
+	return public, nil
 }
+
+// firstEntries is a path that a private log refuses to strangers, also before that file exists.
+const firstEntries = "tile/entries/000"
 
 // published is a tlog.Source that reads the transparency log from a farm's coordinators.
 type published struct{ from *api.Client }

@@ -16,7 +16,8 @@ import (
 	"gavel/internal/base/webproxy"
 )
 
-var errPrivate = errors.New("the farm shows its log's entries only to its members. A member reads them with --farm in place of --url, and can hand out a copy from gavel audit export. The admin can publish them with --public-log")
+// ErrPrivate says that the log's server shows a file only to the farm's members.
+var ErrPrivate = errors.New("the farm shows its log's entries only to its members. A member reads them with --farm in place of --url, and can hand out a copy from gavel audit export. The admin can publish them with --public-log")
 
 // HTTPSource reads a log from its URL, such as https://farm.example/log. If client is nil,
 // requests time out after a minute.
@@ -65,7 +66,7 @@ func (h *httpSource) get(ctx context.Context, u string, limit int64) (content []
 	case status == http.StatusNotFound:
 		return nil, false, fmt.Errorf("reading %s: %w", u, fs.ErrNotExist)
 	case status == http.StatusUnauthorized:
-		return nil, false, fmt.Errorf("reading %s: %w", u, errPrivate)
+		return nil, false, fmt.Errorf("reading %s: %w", u, ErrPrivate)
 	case status != http.StatusOK:
 		return nil, status == http.StatusTooManyRequests || status >= http.StatusInternalServerError, fmt.Errorf("reading %s: the server answered %s", u, response.Status)
 	}
