@@ -75,6 +75,7 @@ func machineFlags(c *cobra.Command, m *founding.Machine) {
 	f.StringVar(&m.TLSKey, "tls-key", "", "the PEM `FILE` with the key of --tls-certificate")
 	f.StringVar(&m.Retain, "retain", "", "the `TIME` for which the farm keeps files that nobody uses: forever, 36h, … (default 30d in a new farm)")
 	f.StringVar(&m.RetainProofs, "retain-proofs", "", "the `TIME` for which the farm keeps what the proofs of files need: forever, 90d, … (default 365d in a new farm)")
+	f.BoolVar(&m.PublicLog, "public-log", false, founding.PublicLogUsage)
 	m.Budget.Flags(f, "50%")
 	f.StringVar(&m.Store, "store", "", "the `STORE` for blobs: a directory, s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE] (default: the farm's service if it has one, else DIR/store, mirrored to the other coordinators)")
 }

@@ -3,6 +3,7 @@ package founding
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -20,6 +21,7 @@ import (
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
+	"gavel/verify/typed"
 )
 
 // Machine describes the directory of one coordinator in a farm of several machines. The configuration file is written
@@ -99,6 +101,30 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 		c.LogURL = "http://" + Address(host, s.LogPorts[0])
 	}
 	return c, nil
+}
+
+// SavePublicLog writes m.PublicLog into the existing configuration. The other settings and the file's mode stay.
+func (m *Machine) SavePublicLog() error {
+	var c coordinator.Config // LoadConfig would change the relative paths
+	raw, err := farmdir.ReadFile(m.ConfigFile(), farmdir.MaxFarmFileBytes)
+	if err == nil {
+		_, err = typed.JSON(raw, &c, typed.Options{})
+	}
+	if err != nil {
+		return refusal.Because(fmt.Errorf("reading configuration %s: %w", m.ConfigFile(), err))
+	}
+	if c.PublicLog == m.PublicLog {
+		return nil
+	}
+	c.PublicLog = m.PublicLog
+	info, err := os.Stat(m.ConfigFile())
+	if err == nil {
+		raw, err = json.MarshalIndent(&c, "", "  ")
+	}
+	if err != nil {
+		return err
+	}
+	return farmdir.WriteFile(m.ConfigFile(), append(raw, '\n'), info.Mode().Perm())
 }
 
 // storeDir returns the absolute path of a store directory. It refuses a path that looks like a mistyped address of a

@@ -55,6 +55,9 @@ func (s *Settings) ServesKeyless() bool {
 	return s.Private && s.Keyless != keylessNever && (s.Keyless != keylessOnLoopback || s.onLoopback())
 }
 
+// ServesAllUsers reports whether all users of this machine may build without a key, and not only the farm's owner.
+func (s *Settings) ServesAllUsers() bool { return s.Keyless == keylessAlways }
+
 // localKeys returns the paths of the signing key and the log key that the farm uses for local programs without a key of
 // their own. A farm created by an earlier release has no account for them, so it uses the requester's keys.
 func localKeys(d farmdir.Dir, s *Settings) (key, log string) {

@@ -211,6 +211,12 @@ const firstCredits = `this farm has a treasurer, so all accounts are empty. The 
   gavel account deposit requester 100 --reference first --farm %[1]s
   for i in $(seq %[2]d); do gavel account deposit worker-$i 100 --reference stake-$i --farm %[1]s && gavel worker stake worker-$i 100 --farm %[1]s; done`
 
+// These messages say at each start what a private farm allows without a key.
+const (
+	logIsPublic   = "everybody who reaches this private farm can read its log's entries. --public-log=false ends that"
+	allUsersBuild = "all users of this machine can build without a key"
+)
+
 // up runs a farm until it is told to stop.
 func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.Settings, restart bool) error {
 	say := sayTo(c)
@@ -242,7 +248,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	}
 	stopRenewing := farm.renewRules(ctx)
 	defer stopRenewing()
-	if shortage := farm.settings.Shortage(int(farm.pool.Domains)); shortage != "" {
+	if shortage := farm.settings.Shortage(int(farm.pool.Domains)); shortage != "" && !farm.held {
 		say("%s", shortage)
 	}
 	if warning := farm.settings.CertificateWarning(); warning != "" {
@@ -250,9 +256,17 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	}
 	say("the workers of gavel up share this machine, so they are no independent check of it")
 	say("this is a trial farm, and its attestations say SIMULATED. gavel up --machines N makes a real one")
-	say("%s", poolsize.Of(farm.pool, farm.rules).Says)
+	if !farm.held {
+		say("%s", poolsize.Of(farm.pool, farm.rules).Says)
+	}
 	if s := farm.settings; s.Private && !s.ServesKeyless() {
 		say("Bazel needs gavel bazel, gavel proxy or a token, also on this machine: see --keyless in gavel up --help")
+	}
+	if s := farm.settings; s.Private && s.PublicLog {
+		say(logIsPublic)
+	}
+	if farm.settings.ServesAllUsers() {
+		say("%s. --keyless=false ends that", allUsersBuild)
 	}
 	switch s := farm.settings; {
 	case s.Direct:

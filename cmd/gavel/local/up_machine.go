@@ -26,6 +26,7 @@ import (
 	"gavel/coordinator"
 	"gavel/daemon/systemd"
 	"gavel/internal/base/format"
+	"gavel/raftfsm/build"
 	"gavel/verify/typed"
 	"gavel/worker"
 )
@@ -97,6 +98,8 @@ func (m *machine) open(ctx context.Context, c *cobra.Command, s *founding.Settin
 		err = m.found(ctx)
 	case use.newCoordinator:
 		err = cluster.Join(ctx, m.term, m.own, m.asCoordinator)
+	case c.Flags().Changed("public-log"): // take has refused the flag on a machine without a coordinator
+		err = m.own.SavePublicLog()
 	}
 	if err != nil {
 		return errors.Join(err, m.forgetFlags())
@@ -269,12 +272,20 @@ func (m *machine) startCoordinator() error {
 		m.say("%s was removed from the farm, and is not started", c.Name)
 		return nil
 	}
+	if g, err := coordinator.LoadGenesis(c.Genesis); err == nil && c.PublicLog && slices.ContainsFunc(g.Pools, isPrivate) { // the node reports an error
+		m.say(logIsPublic)
+	}
+	if c.Keyless && c.LocalKey != "" {
+		m.say(`%s. To end that, remove "keyless" and "local_key" from %s`, allUsersBuild, coordinatorConfig(m.dir))
+	}
 	m.address = c.Addresses().API
 	return m.startNode(nodeSpec{
 		Node: farmdir.Node{Name: c.Name, Role: "coordinator"}, dir: dir, config: coordinatorConfig(m.dir),
 		log: cmp.Or(c.LogFile, filepath.Join(dir, "node.log")), flags: m.arguments,
 	})
 }
+
+func isPrivate(p build.Pool) bool { return p.Lane == build.LaneHouse }
 
 // joinWorker lets the worker join if there is an invitation for it. A worker that has joined before joins again,
 // because the farm may have forgotten it.

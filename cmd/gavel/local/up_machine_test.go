@@ -73,6 +73,7 @@ func TestALaterStartMayRepeatItsFlagsButNotChangeThem(t *testing.T) {
 		"":                        "taken",
 		"--private --machines 4":  "taken",
 		"--retain 1d":             "--retain counts only at a coordinator's first start",
+		"--public-log":            "taken",
 		"--log-level debug":       "taken",
 		"--machines 5":            "--machines counts only when a farm is founded",
 		"--listen 192.0.2.1:7300": "--listen counts only at a coordinator's first start",

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -65,7 +66,7 @@ func exists(path string) bool {
 var (
 	// foundingFlags describe the whole farm, so only its first machine takes them.
 	foundingFlags = []string{"machines", "coordinators", "private", "treasurer", "worker-timeout", "early", "direct", "keyless"}
-	// setupFlags go into a coordinator's configuration when that is written.
+	// setupFlags go into a coordinator's configuration when that is written. Only --public-log also changes it later.
 	setupFlags = []string{"listen", "advertise", "public-log", "tls-certificate", "tls-key", "store-lease", "store-size", "retain", "retain-proofs", "retain-logs"}
 	// nodeFlags count for one start, and override the nodes' configurations.
 	nodeFlags = []string{"log-format", "log-level", "metrics-listen", "metrics-remote"}
@@ -164,8 +165,12 @@ func (use flagUse) check(flag string) error {
 	case slices.Contains(setupFlags, flag) && !use.hasCoordinator:
 		return cli.Usage("--%s is for a coordinator, and this machine has only a worker: leave it out", flag)
 	case slices.Contains(setupFlags, flag):
-		if !use.newCoordinator {
-			return cli.Usage("--%s counts only at a coordinator's first start: leave it out, and edit coordinator.json. Only a new coordinator can have another address", flag)
+		switch {
+		case use.newCoordinator, flag == "public-log":
+		case flag == "listen", flag == "advertise":
+			return cli.Usage("--%s counts only at a coordinator's first start: leave it out. Only a new coordinator can have another address", flag)
+		default:
+			return cli.Usage("--%s counts only at a coordinator's first start: leave it out, and set %s in coordinator.json", flag, strings.ReplaceAll(flag, "-", "_"))
 		}
 	case flag == "sandbox":
 		if !use.newWorker {

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/kballard/go-shellquote"
+
 	"gavel/api"
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
@@ -41,6 +43,7 @@ type upFarm struct {
 	lost     atomic.Int32   // coordinators that ended while it was starting
 	pool     *gavelv1.Pool  // with which the farm was made, when it was ready
 	rules    build.Rules    // at that time
+	held     bool           // at that time the keys waited for the admin's confirmation, so the pool counted no workers
 }
 
 // openFarm makes the farm in dir, or prepares the existing one. It starts no node.
@@ -280,15 +283,14 @@ func (f *upFarm) pollReady(ctx context.Context) error {
 // It reads the pool's number of workers once more at the end. Just after a restart that number is outdated: a worker
 // that was stopping before the restart takes no work until it has registered again.
 func (f *upFarm) awaitFarm(ctx context.Context, farm gavelv1.FarmClient) error {
-	var held bool
 	if err := poll(ctx, func() bool {
-		held = keysHeld(ctx, farm)
-		return held && f.readPool(ctx, farm) || !held && f.isReady(ctx, farm)
+		f.held = keysHeld(ctx, farm)
+		return f.held && f.readPool(ctx, farm) || !f.held && f.isReady(ctx, farm)
 	}); err != nil {
 		return err
 	}
-	if held { // the workers wait too
-		f.say("the farm was restored, and only the admin's key works. Read the list of gavel account admit, and then let the other keys in: gavel account admit --confirm")
+	if f.held { // the workers wait too
+		f.say("the farm was restored, and only the admin's key works. Read the list of gavel account admit, and then let the other keys in: gavel account admit --confirm --farm %s --key ADMIN-KEY", shellquote.Join(string(f.dir)))
 		return nil
 	}
 	if err := f.awaitWorkers(ctx); err != nil {
