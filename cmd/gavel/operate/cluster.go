@@ -64,6 +64,8 @@ type ClusterReport struct {
 	// Unadmitted lists the accounts that are not admitted, which is not a fault. It is omitted if the caller is not a
 	// member, or if the coordinator runs an earlier release.
 	Unadmitted *unadmittedReport `json:"unadmitted,omitempty"`
+
+	keysHeld bool // after a restore, so the pools count no workers
 }
 
 // unadmittedReport lists the accounts that are not admitted to a farm with a private pool. A very long list is cut, but
@@ -161,7 +163,8 @@ On a farm with a private pool, members also see the accounts that are not
 admitted. That is no fault. Nor is a worker that its operator does not list.
 
 Each fault has a line too: a coordinator's trouble, rules that are too old for
-new builds, or workers that share a computer and can validate each other.
+new builds, keys that are held after a restore, or workers that share a computer
+and can validate each other.
 
 The exit status is 1 if the coordinators' states differ, with --check if there
 is any fault, and with --can-build unless that pool can build. With --wait it
@@ -241,6 +244,9 @@ func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
 		r.Nodes = append(r.Nodes, clusterNodeReport{Name: n.Name, State: n.State, Index: n.Index, StateHash: hex.EncodeToString(n.StateHash), Standing: cmp.Or(n.Standing, "member"), Address: n.Address, StoreTrouble: n.StoreTrouble})
 	}
 	r.Faults, r.StatesDiffer = cluster.Faults(answer)
+	if r.keysHeld {
+		r.Faults = append(r.Faults, poolsize.KeysHeld)
+	}
 	if why := oldrules.Refusal(build.Rules(r.Rules)); why != "" {
 		r.Faults = append(r.Faults, why)
 	}
@@ -260,6 +266,7 @@ func (r *ClusterReport) addPools(info *gavelv1.InfoResponse, abilities []*gavelv
 		} else if p.Closed {
 			a.CanBuild = poolsize.Closed
 		}
+		r.keysHeld = r.keysHeld || a.Why == poolsize.KeysHeld
 		counted := &gavelv1.Pool{Name: p.Name, Lane: p.Lane, Domain: p.Domain, Domains: a.Domains, Suspended: a.Suspended}
 		r.Pools = append(r.Pools, poolsize.AbilityOf(a))
 		r.Decides = append(r.Decides, poolsize.Of(counted, build.Rules(r.Rules)))
@@ -343,7 +350,7 @@ func (r *ClusterReport) write(term *cli.Terminal) error {
 		default:
 			term.Print("%s", a.Says)
 		}
-		if a.CanBuild != poolsize.Closed && a.CanBuild != poolsize.Unknown { // an earlier release also counts sick workers
+		if !r.keysHeld && a.CanBuild != poolsize.Closed && a.CanBuild != poolsize.Unknown { // an earlier release also counts sick workers
 			term.Print("%s", r.Decides[i].Says)
 		}
 	}

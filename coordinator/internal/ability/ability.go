@@ -47,6 +47,10 @@ func DefaultTerms(st *raftfsm.State, pool *build.Pool) (*build.Terms, error) {
 // assumes a build that names an image. It iterates over all workers of the pool several times.
 func Of(st *raftfsm.State, pool *build.Pool) *gavelv1.PoolAbility {
 	a := &gavelv1.PoolAbility{Pool: pool.Name, CanBuild: poolsize.No}
+	if st.KeyHold() != nil {
+		a.Why = poolsize.KeysHeld
+		return a
+	}
 	if closed, _ := st.PoolStanding(pool.Name); closed {
 		a.CanBuild = poolsize.Closed
 		return a

@@ -56,13 +56,15 @@ func TestRestoredFarmHoldsKeysUntilTheAdminConfirms(t *testing.T) {
 		gavel account admit staff --add ann ben
 		for name in ann admin; do gavel keys token --name laptop --key $name >$name.token; done
 		gavel backup - >monday.tar
-		gavel keys revoke ben --reason 'the last change'`)
+		gavel keys revoke ben --reason 'the last change'
+		gavel backup - >tuesday.tar
+		gavel keys new cem; gavel account open cem --key cem; gavel keys revoke cem --reason 'nobody knew cem'`)
 	awaitExport := func(reason string) {
 		farmtest.Eventually(t, func() bool {
 			return sh.run(`rm -rf log; gavel audit export -o log --key admin >&2; grep -rl '`+reason+`' log/epoch || true`) != ""
 		}, "the export has the last change")
 	}
-	awaitExport("the last change")
+	awaitExport("nobody knew cem")
 	f.Stop()
 
 	holds := func(script string) bool {
@@ -72,19 +74,30 @@ func TestRestoredFarmHoldsKeysUntilTheAdminConfirms(t *testing.T) {
 		noError(t, json.Unmarshal([]byte(sh.run("rm -rf probe; "+script+" --farm probe --key admin --listen 127.0.0.1:0 --json")), &r))
 		return r.Held
 	}
-	if holds("gavel restore monday.tar --log log") {
-		t.Error("a restore that has seen the newest log holds the keys")
+	if holds("gavel restore tuesday.tar --log log") {
+		t.Error("a restore holds the keys, although the newest log shows no lost change")
+	}
+	if !holds("gavel restore monday.tar --log log") {
+		t.Error("a restore holds no keys, although the newest log shows a lost revocation")
 	}
 	sh.farm = at("restored")
-	failsWith(t, client.ExitDone, howToConfirm, "restore", at("monday.tar"), "--farm", sh.farm, "--key", at("admin"), "--listen", "127.0.0.1:0")
+	failsWith(t, client.ExitDone, howToConfirm+" --farm "+sh.farm+" --key "+at("admin"), "restore", at("monday.tar"), "--farm", sh.farm, "--key", at("admin"), "--listen", "127.0.0.1:0")
 	g := farmtest.Existing(t, sh.farm)
 	g.Stop() // the hold outlasts a restart
+	if said := g.Said.String(); !strings.Contains(said, howToConfirm) || strings.Contains(said, "too few workers") {
+		t.Errorf("gavel up says: %s", said)
+	}
 	g.Start()
+	status, said := ends(t, client.ExitFailed, "cluster", "status", "--check", "--key", at("admin"), "--farm", g.Dir)
+	if !strings.Contains(said, howToConfirm) || strings.Contains(status, "more workers") {
+		t.Errorf("gavel cluster status --check says: %s%s", status, said)
+	}
 
 	for _, args := range [][]string{
 		{"submit", "--output", "o", t.TempDir(), "--key", at("ben"), "--farm", g.Dir, "--", "touch", "o"},
 		{"keys", "token", "--key", at("ben"), "--farm", g.Dir},
 		{"image", "list", "--key", at("ann"), "--farm", g.Dir},
+		{"audit", "--key", at("ann"), "--farm", g.Dir},
 		{"builds", "--key", at("ann"), "--farm", g.Dir},
 		{"login", "--web", "--key", at("ann"), "--farm", g.Dir},
 	} {

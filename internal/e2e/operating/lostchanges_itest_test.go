@@ -100,9 +100,9 @@ func TestPrintedCommandsShutOutWhomARestoreLetsBackIn(t *testing.T) {
 
 	sh.farm = filepath.Join(sh.dir, "new farm")
 	failsWith(t, client.ExitUsage, "give the old key", "restore", filepath.Join(sh.dir, "monday.tar"), "--farm", sh.farm, "--key", filepath.Join(sh.dir, "admin-2"))
-	report := sh.run(`gavel restore - --farm 'new farm' --key admin --listen 127.0.0.1:0 --log log <monday.tar`)
+	report := sh.run(`gavel restore - --farm 'new farm' --key admin --listen 127.0.0.1:0 --log log <monday.tar 2>&1`)
 	t.Log(report)
-	for _, words := range []string{"members of staff: ann, ben, cem, dana, eve", "token laptop of dana", "CI rule old: jobs", "reusable invitation", "invite --revoke", "worker drain worker-3"} {
+	for _, words := range []string{"members of staff: ann, ben, cem, dana, eve", "token laptop of dana", "CI rule old: jobs", "reusable invitation", "invite --revoke", "worker drain worker-3", "then let them in: "} {
 		if !strings.Contains(report, words) {
 			t.Errorf("the report lacks %q", words)
 		}
@@ -111,6 +111,9 @@ func TestPrintedCommandsShutOutWhomARestoreLetsBackIn(t *testing.T) {
 	for line := range strings.Lines(report) {
 		if strings.HasPrefix(line, "    gavel ") {
 			sh.run(line)
+		}
+		if _, confirm, ok := strings.Cut(line, "then let them in: "); ok { // it needs the admin's new key
+			sh.run(confirm)
 		}
 	}
 	if got := sh.access(); !reflect.DeepEqual(got, want) {

@@ -66,3 +66,6 @@ func AbilityOf(a *gavelv1.PoolAbility) Ability {
 	}
 	return Ability{Pool: a.Pool, CanBuild: a.CanBuild, Needs: a.Needs, WaitMillis: a.WaitMillis, Says: "pool " + a.Pool + " " + says}
 }
+
+// KeysHeld is the reason why no pool of a restored farm can build at first. gavel cluster status recognises this text.
+const KeysHeld = "the farm was restored, and holds all keys and workers until its admin runs gavel account admit --confirm"

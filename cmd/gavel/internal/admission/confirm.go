@@ -56,7 +56,7 @@ func showAndConfirm(ctx context.Context, call *connect.Call, confirm bool) error
 	call.Term.Say("invitations are not listed. One that was revoked or used after the backup works again: gavel cluster invite --revoke ends it")
 	if !confirm {
 		call.Term.Say("the farm was restored, and none of these works yet. Remove all that must stay out: gavel account admit --drop, gavel keys revoke, gavel keys token revoke, gavel ci remove, gavel worker remove")
-		call.Term.Say("then let the rest in: gavel account admit --confirm")
+		call.Term.Say("then let the rest in: gavel account admit --confirm%s", f.Again())
 		return nil
 	}
 	if _, err := f.Do(ctx, build.TypeAdmit, release); err != nil {

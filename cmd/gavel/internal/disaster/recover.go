@@ -41,6 +41,7 @@ type common struct {
 	asJSON      bool
 	restored    bool               // from a backup
 	up          *founding.Settings // nil unless the farm is one of gavel up
+	commands    lostlog.Options    // for the commands that the report prints; set by plan
 }
 
 func (o *common) flags(c *cobra.Command, dirUsage string) {
@@ -82,10 +83,12 @@ func (o *common) plan(ctx context.Context, s *survivor.Survivor) (*survivor.Plan
 	if err != nil {
 		return nil, err
 	}
+	o.commands = o.logOptions(named)
 	if o.log != "" {
-		if err := p.CompareWithLog(ctx, o.logOptions(named)); err != nil {
+		if err := p.CompareWithLog(ctx, o.commands); err != nil {
 			return nil, fmt.Errorf("%w. Give another export, or leave out --log", err)
 		}
+		o.commands.Key = p.Log.AdminKey
 	}
 	return p, p.HoldKeysIfUnsure(admin, time.Now())
 }
@@ -159,10 +162,12 @@ func (o *common) report(term *cli.Terminal, r *survivor.Report) error {
 	term.Say("give the id to all workers, users and auditors: gavel cluster accept %s", r.ID)
 	term.Say("start the farm with: %s", o.dir.Start())
 	if r.KeysHeld {
-		term.Say("only the admin's key works at first, because this farm has not seen the newest log. gavel account admit shows the other keys")
-		term.Say("drop or revoke those that must stay out. Then let the rest in, with the admin's key: gavel account admit --confirm")
+		term.Say("only the admin's key works at first, because the backup may have keys that were revoked or removed later")
+		term.Say("repeat the lost changes, and read who is left: %s", o.commands.AsAdmin("account", "admit"))
+		term.Say("then let them in: %s", o.commands.AsAdmin("account", "admit", "--confirm"))
+		term.Say("workers wait until then, so give a gavel challenge only afterwards")
 	}
-	term.Say("then run gavel cluster status --check, which says if the transparency log waits for a lost blob")
+	term.Say("then see if the transparency log waits for a lost blob: %s", o.commands.AsAdmin("cluster", "status", "--check"))
 	term.Say("never start the former coordinators from their old directories")
 	if r.Bucket {
 		term.Say("this farm removes no expired file from the bucket. When the former coordinators have stopped for good, run `gavel store gc --claim` with the admin's key")

@@ -52,7 +52,8 @@ lets in, and only the admin's key works until gavel account admit --confirm.
 
 Give --log the newest copy from gavel audit export: the command audits it, and
 prints the commands that repeat the lost removals, changes of keys and
-withdrawals. No key waits if that copy is complete and ends within the last hour.
+withdrawals. No key waits if that copy is complete, ends within the last hour,
+and shows no lost removal or change of a key.
 
 If a coordinator still has its disk, gavel cluster recover loses less.`,
 		Args: cli.Wants("FILE"),
@@ -69,6 +70,9 @@ If a coordinator still has its disk, gavel cluster recover loses less.`,
 			case len(entries) > 1 || len(entries) == 1 && entries[0].Name() != "lost+found":
 				return cli.Refused(fmt.Errorf("%s is not empty: nothing was done. Name a new or empty directory with --farm", r.dir))
 			}
+			if err := nodedir.Native().Check([]string{string(r.dir)}); err != nil {
+				return cli.Refused(fmt.Errorf("nothing was done, because %w", err))
+			}
 			existed := isDir(string(r.dir))
 			report, err := r.restore(ctx, source{path: args[0], stdin: c.InOrStdin()})
 			if err != nil {
@@ -84,6 +88,12 @@ If a coordinator still has its disk, gavel cluster recover loses less.`,
 			term := cli.NewTerminal(c)
 			if len(r.former.Witnesses) > 0 || r.former.TLSCertificate != "" || r.former.MetricsListen != "" {
 				term.Say("witnesses, certificates and metrics may need to be set again: %s has the former configuration", r.dir.Node(backup.Config))
+			}
+			if r.former.PublicLog {
+				term.Say("the restore brings public_log back: everybody who reaches the farm can read its log's entries")
+			}
+			if r.former.Keyless {
+				term.Say("the restore brings keyless back: all users of this machine can build without a key")
 			}
 			return r.report(term, report)
 		}),

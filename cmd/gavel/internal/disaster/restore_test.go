@@ -48,3 +48,14 @@ func TestARestoreTellsTheNewCoordinatorFromItsNamesake(t *testing.T) {
 		t.Errorf("%v: %s", err, said)
 	}
 }
+
+// A restore put the farm's keys where every build could read them.
+func TestARestoreRefusesADirectoryThatBuildsRead(t *testing.T) {
+	c := RestoreCommand()
+	c.SetArgs([]string{filepath.Join(t.TempDir(), "none.tar"), "--farm", "/usr/local/src/gavel-restored"})
+	c.SilenceErrors = true
+	c.SilenceUsage = true
+	if err := c.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "nothing was done, because builds on this machine can read /usr") {
+		t.Errorf("the restore ends with %v", err)
+	}
+}

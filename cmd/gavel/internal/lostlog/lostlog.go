@@ -38,6 +38,11 @@ type Report struct {
 	// So they show only changes of keys and withdrawn results.
 	Unreplayed uint64   `json:"unreplayed_leaves"`
 	Lost       []Change `json:"lost"` // in the order in which to repeat them
+
+	// LostAccess is true if a lost change took rights away, as a revocation or a removal does.
+	LostAccess bool `json:"-"`
+	// AdminKey is the value of Options.Key after the commands of Lost.
+	AdminKey string `json:"-"`
 }
 
 // Change is one lost change.
@@ -55,8 +60,11 @@ func Compare(ctx context.Context, kept Kept, o Options) (*Report, error) {
 		return nil, fmt.Errorf("the export %s cannot be used: %w", o.Export, err)
 	}
 	c := &comparison{export: x, kept: kept.State, options: o, lost: []Change{}}
-	c.listAll()
-	return &Report{Entry: x.entry, Until: x.until, Unreplayed: x.unreplayed, Lost: c.lost}, nil
+	c.listAccess()
+	lostAccess := len(c.lost) > 0
+	c.listWithdrawals() // after the workers, so that no removed worker sits on a panel
+	c.listClusterKey()  // a challenge reads the log, which a revoked key would stop
+	return &Report{Entry: x.entry, Until: x.until, Unreplayed: x.unreplayed, Lost: c.lost, LostAccess: lostAccess, AdminKey: c.options.Key}, nil
 }
 
 // comparison collects the lost changes. It compares the two final states wherever it can, so that it omits a change
@@ -68,8 +76,8 @@ type comparison struct {
 	lost    []Change
 }
 
-// listAll lists the changes in an order in which the farm accepts their commands.
-func (c *comparison) listAll() {
+// listAccess lists the changes of who may do what, in an order in which the farm accepts their commands.
+func (c *comparison) listAccess() {
 	c.listTeams() // a team can name only accounts and CI rules that are still there
 	c.listCIRules()
 	c.listTokens()
@@ -82,8 +90,6 @@ func (c *comparison) listAll() {
 	c.listCustomers()
 	c.listCoordinators()
 	c.listAdminKey()
-	c.listWithdrawals() // after the workers, so that no removed worker sits on a panel
-	c.listClusterKey()  // a challenge reads the log, which a revoked key would stop
 }
 
 func (c *comparison) add(what string, commands ...string) { c.addWithNote(what, "", commands...) }

@@ -8,13 +8,15 @@ import (
 	"gavel/internal/base/printable"
 )
 
-// asAdmin returns the line that runs a command of gavel on the recovered farm, with the admin's key.
-func (c *comparison) asAdmin(args ...string) string { return c.withKey(c.options.Key, args...) }
+// AsAdmin returns the line that runs a command of gavel on the recovered farm, with the admin's key.
+func (o Options) AsAdmin(args ...string) string { return o.withKey(o.Key, args...) }
 
-// withKey is like asAdmin, with another key.
-func (c *comparison) withKey(key string, args ...string) string {
+func (c *comparison) asAdmin(args ...string) string { return c.options.AsAdmin(args...) }
+
+// withKey is like AsAdmin, with another key.
+func (o Options) withKey(key string, args ...string) string {
 	words := slices.Concat([]string{"gavel"}, args)
-	words = withFlag(words, "--farm", c.options.Farm)
+	words = withFlag(words, "--farm", o.Farm)
 	words = withFlag(words, "--key", key)
 	return shellLine(words...)
 }

@@ -19,7 +19,7 @@ func (c *comparison) listWithdrawals() {
 			continue
 		}
 		c.addWithNote(what, "the challenge needs running workers, the build's inputs, and in a pool with prices a --key with credits. Its exit status is 1 if the result is withdrawn again",
-			c.withKey(c.challengerKey(), "challenge", w.Build.String()))
+			c.options.withKey(c.challengerKey(), "challenge", w.Build.String()))
 	}
 }
 

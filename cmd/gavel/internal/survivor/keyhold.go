@@ -21,12 +21,12 @@ func (r *Report) sawNewestLog(now time.Time) bool {
 	return r.Log != nil && r.Log.Unreplayed == 0 && r.Log.Entry >= r.Entry && now.Sub(r.Log.Until).Abs() <= newestWithin
 }
 
-// HoldKeysIfUnsure adds the admin's hold of all keys to the plan, if a restore may bring back a revoked key that the
-// report does not name. A hold that the kept state has stays in every recovery. Call it after CompareWithLog.
+// HoldKeysIfUnsure adds the admin's hold of all keys to the plan, if a restore brings back a revoked key or a
+// removed member, or may do so. A hold that the kept state has stays in every recovery. Call it after CompareWithLog.
 func (p *Plan) HoldKeysIfUnsure(admin api.Signer, now time.Time) (err error) {
 	s := p.survivor
 	restored := !s.backedUp.IsZero()
-	if !p.wasHeld && (!restored || p.sawNewestLog(now)) {
+	if !p.wasHeld && (!restored || p.sawNewestLog(now) && !p.Log.LostAccess) {
 		return nil
 	}
 	m := build.Command{Version: build.Version, Type: build.TypeAdmit, Sender: build.AccountID(s.genesis.AdminKey), Payload: wire.Encode(build.KeyHold(p.Recovery))}
