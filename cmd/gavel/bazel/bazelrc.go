@@ -78,7 +78,8 @@ With --toolchain, Bazel compiles C and C++ with the farm's compiler, so your
 machine may have another one or none. One verified build asks the workers, or
 the image of --image, for their tools. Gavel writes a platform and a toolchain
 into the directory gavel_toolchain, and prints the lines that select them. Run
-it at the top of the workspace, and commit both.
+it at the top of the workspace, and commit both. Bazel 9 needs a dependency on
+rules_cc in MODULE.bazel.
 
   gavel bazelrc --toolchain >> .bazelrc
   gavel bazelrc --toolchain --image gcc:14    # replaces the toolchain
@@ -120,7 +121,7 @@ func (f *bazelrcFlags) run(ctx context.Context, call *connect.Call) error {
 	}
 	request, err := toolchain.NewRequest(f.image, f.properties)
 	if err == nil && f.toolchain {
-		err = toolchain.CheckWorkspace(".")
+		err = toolchain.CheckWorkspace(".", func(text string) { call.Term.Say("warning: %s", text) })
 	}
 	if err != nil {
 		return err

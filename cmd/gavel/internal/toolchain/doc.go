@@ -8,6 +8,7 @@
 //	probe.go     the build that asks them; probe.sh is its command
 //	compiler.go  the answer of that build
 //	render.go    the text of the package and of the lines for .bazelrc; the templates are in package.tmpl
+//	rules.go     the choice between rules_cc and Bazel's built-in rules
 //	write.go     the package's files in the workspace
 //	explain.go   advice for a build that has failed because the compilers differ
 package toolchain

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,8 +20,17 @@ const command = "gavel bazelrc --toolchain"
 // attributesFile keeps git from changing the line ends of the files, which workers run.
 const attributesFile = ".gitattributes"
 
-// CheckWorkspace returns an error unless dir is the top of a workspace, and Write would replace no file of the user.
-func CheckWorkspace(dir string) error {
+// CheckWorkspace returns an error if Write would refuse the workspace at dir. It warns if Bazel may not load the package.
+func CheckWorkspace(dir string, warn func(string)) error {
+	if err := checkPlace(dir); err != nil {
+		return err
+	}
+	_, err := findRules(dir, warn)
+	return err
+}
+
+// checkPlace returns an error unless dir is the top of a workspace, and Write would replace no file of the user.
+func checkPlace(dir string) error {
 	isTop := slices.ContainsFunc([]string{"MODULE.bazel", "REPO.bazel", "WORKSPACE.bazel", "WORKSPACE"}, func(name string) bool {
 		info, err := os.Stat(filepath.Join(dir, name))
 		return err == nil && !info.IsDir()
@@ -77,14 +85,14 @@ func isSealed(file string) bool {
 
 // Write writes the package into the workspace at dir, and returns the lines for .bazelrc that select it.
 func Write(dir string, t *Target, c *Compiler) (bazelrc string, _ error) {
-	if err := CheckWorkspace(dir); err != nil {
+	if err := checkPlace(dir); err != nil {
 		return "", err
 	}
-	module, err := os.ReadFile(filepath.Join(dir, "MODULE.bazel"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	rulesCC, err := findRules(dir, func(string) {}) // CheckWorkspace gives the warning
+	if err != nil {
 		return "", err
 	}
-	s := settingsOf(t, c, rulesCCName(string(module)))
+	s := settingsOf(t, c, rulesCC)
 	if err := s.writeFiles(filepath.Join(dir, Dir)); err != nil {
 		return "", fmt.Errorf("writing the toolchain: %w", err)
 	}
@@ -118,19 +126,4 @@ func (s *settings) writeFiles(dir string) error {
 		return err
 	}
 	return nil
-}
-
-// rulesCCName returns the name under which a MODULE.bazel sees rules_cc, or "" if it does not depend on that module.
-// Bazel 9 has the C++ rules only there. A module without that dependency cannot load from it, and gets Bazel's own rules.
-func rulesCCName(module string) string {
-	module = regexp.MustCompile(`#.*`).ReplaceAllString(module, "")
-	dependency := regexp.MustCompile(`\bbazel_dep\s*\([^)]*\bname\s*=\s*["']rules_cc["'][^)]*\)`).FindString(module)
-	if dependency == "" {
-		return ""
-	}
-	renamed := regexp.MustCompile(`\brepo_name\s*=\s*(?:None|["']([\w.-]+)["'])`).FindStringSubmatch(dependency)
-	if renamed != nil {
-		return renamed[1] // None hides the repository
-	}
-	return "rules_cc"
 }

@@ -86,13 +86,13 @@ func TestAUsersFileStopsTheWholeWrite(t *testing.T) {
 
 func TestOnlyTheTopOfAWorkspaceGetsThePackage(t *testing.T) {
 	dir := t.TempDir()
-	if err := CheckWorkspace(dir); err == nil || !strings.Contains(err.Error(), "top of a workspace") {
+	if err := CheckWorkspace(dir, func(string) {}); err == nil || !strings.Contains(err.Error(), "top of a workspace") {
 		t.Errorf("outside a workspace the error is %v", err)
 	}
 	check(t, os.WriteFile(filepath.Join(dir, "WORKSPACE"), nil, 0o644))
-	check(t, CheckWorkspace(dir))
+	check(t, CheckWorkspace(dir, func(string) {}))
 	check(t, os.Symlink(t.TempDir(), filepath.Join(dir, Dir)))
-	if err := CheckWorkspace(dir); err == nil || !strings.Contains(err.Error(), "a file or a link") {
+	if err := CheckWorkspace(dir, func(string) {}); err == nil || !strings.Contains(err.Error(), "a file or a link") {
 		t.Errorf("with a link in the package's place the error is %v", err)
 	}
 }
@@ -133,20 +133,5 @@ func TestGuardRunsOnlyTheCompilerThatWasAsked(t *testing.T) {
 	check(t, os.Remove(cc))
 	if out, err := run(version); err == nil || !strings.Contains(out, "this worker has no "+cc) {
 		t.Errorf("without a compiler the guard prints %q: %v", out, err)
-	}
-}
-
-func TestRulesComeFromRulesCCOnlyIfTheModuleSeesIt(t *testing.T) {
-	for module, want := range map[string]string{
-		"": "",
-		`bazel_dep(name = "rules_cc", version = "0.1.1")`:                               "rules_cc",
-		"bazel_dep(\n  repo_name='cc', # (short)\n  name='rules_cc',\n)":                "cc",
-		`bazel_dep(name = "rules_cc", repo_name = None)`:                                "",
-		`# bazel_dep(name = "rules_cc")`:                                                "",
-		`bazel_dep(name = "rules_cc_extra")` + "\n" + `git_override(name = "rules_cc")`: "",
-	} {
-		if got := rulesCCName(module); got != want {
-			t.Errorf("%q sees rules_cc as %q, want %q", module, got, want)
-		}
 	}
 }
