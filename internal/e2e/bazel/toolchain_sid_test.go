@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"gavel/internal/testkit/farmtest"
@@ -54,7 +55,11 @@ func TestTheClientsCompilerDoesNotMatter(t *testing.T) {
 		c.useToolchain("--image", "cc:12")
 		f.AddImage("cc:12", farmtest.Busybox(t, "")) // the platform keeps the image that was asked
 		c.greenTwice("-c opt", inImage+" optimized"+withoutMake)
-		c.replace("MODULE.bazel", `bazel_dep(name = "rules_cc", version = "0.0.11")`+"\n")
+		c.replace("MODULE.bazel", `include("//:cc.MODULE.bazel")`+"\n")
+		c.replace("cc.MODULE.bazel", `bazel_dep(name = "rules_cc", version = "0.0.11", repo_name = "cc")`+"\n")
+		if said := c.says("bazelrc --toolchain", 0); strings.Contains(said, "rules_cc") {
+			t.Errorf("gavel does not find the included dependency: %s", said)
+		}
 		c.useToolchain()
 		c.greenTwice("", onWorkers)
 	})
