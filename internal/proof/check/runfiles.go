@@ -42,12 +42,13 @@ func (q *inquiry) findRunfileSources(inputs []*input) {
 	}
 	external := map[runfile]bool{}
 	for _, in := range inputs {
-		if _, name := splitRunfile(in.path); in.class == classTool && name != "" {
+		if _, name := splitRunfile(in.path); (in.class == classTool || in.class == classEmpty) && name != "" {
 			external[runfile{in.identity, name}] = true
 		}
 	}
 	for _, in := range inputs {
-		if in.class != classRunfile {
+		emptyFile := in.class == classUnmade && in.sum == lineage.EmptySum && in.neededJob == ""
+		if in.class != classRunfile && !emptyFile {
 			continue
 		}
 		switch repository, name := splitRunfile(in.path); {

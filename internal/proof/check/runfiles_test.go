@@ -56,3 +56,15 @@ func TestARunfileMayBeASourceOfTheWorkspace(t *testing.T) {
 	must(0, os.WriteFile("body.sh", []byte("body"), 0o666))
 	passes(t, p, o)
 }
+
+// A tool of a WORKSPACE's repository had an empty runfile, and --source refused every file that the tool made.
+func TestAnEmptyRunfileOfARepositoryPassesBesideItsCopyInExternal(t *testing.T) {
+	f := newFarm(t)
+	f.Alone(twice, link(files{toolRunfiles + "main/external/dep/py.typed": "", toolRunfiles + "dep/py.typed": "", toolRunfiles + "main/py.typed": ""}))
+	p := f.prove("app")
+	p.Commit = commit
+	r := passes(t, p, Options{Cluster: &f.World.Cluster, Checkout: checkoutOf(files{"a.c": "int a;\n"}), Bar: lax})
+	if len(r.Unexplained) != 1 || r.Unexplained[0].Path != toolRunfiles+"main/py.typed" {
+		t.Errorf("only the main repository's runfile should be unexplained: %v", r.Unexplained)
+	}
+}
