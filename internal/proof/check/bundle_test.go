@@ -69,7 +69,7 @@ func TestAPinCountsBelowABuild(t *testing.T) {
 	r := f.saved(t, f.Alone(once, link(files{"bazel-out/config.h": "expanded"})), "app")
 	today := func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil }
 	r.Genesis = dossier.FileGenesis
-	_, line, _ := strings.Cut(strings.Join(must(r.CheckBundle(t.Context(), today)).Failures, ""), "--policy: ")
+	_, line, _ := strings.Cut(strings.Join(must(r.CheckBundle(t.Context(), today)).Failures, ""), "pins it: ")
 	r.Policy = piped(t, []byte(`{"type": "gavel.policy/v1", "simulated": true, `+line+`}`))
 	if report := must(r.CheckBundle(t.Context(), today)); !report.Confirmed() {
 		t.Error(report)

@@ -130,7 +130,7 @@ func TestAPolicyPinsAnyLeafByTheLineThatTheReportPrints(t *testing.T) {
 			passes(t, p, o)
 			continue
 		}
-		_, line, _ := strings.Cut(fails(t, p, o).Failures[0], "--policy: ")
+		_, line, _ := strings.Cut(fails(t, p, o).Failures[0], "pins it: ")
 		for rules, want := range map[string]bool{line: true, `"tool_inputs": ["*"]`: false, fmt.Sprintf(`"tool_inputs": ["*", "sha256:%x"]`, sum("other")): false} {
 			o.Policy = f.under(rules).Policy
 			if Proof(p, p.File, o).Verified() != want {

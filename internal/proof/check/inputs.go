@@ -117,7 +117,7 @@ func (in *input) pinHint() string {
 	if quoted(in.path) == `"`+in.path+`"` && in.path == strings.TrimSpace(in.path) { // the path needs no JSON escapes
 		entry = in.path + " " + entry
 	}
-	return `If you trust it, pin it in a --policy: "tool_inputs": [` + strconv.Quote(entry) + `]`
+	return `If you trust it, run gavel verify with a policy that pins it: "tool_inputs": [` + strconv.Quote(entry) + `]`
 }
 
 // contradicted reports whether a step that made the content was refuted or withdrawn.
