@@ -12,13 +12,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	"gavel/cas"
+	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
@@ -154,82 +152,31 @@ func (a *Action) Encode() (action, command []byte, err error) {
 	if err := a.validate(); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	c := &repb.Command{Arguments: a.Argv, OutputPaths: a.Outputs, WorkingDirectory: a.WorkDir}
-	for _, v := range a.Env {
-		c.EnvironmentVariables = append(c.EnvironmentVariables, &repb.Command_EnvironmentVariable{Name: v.Name, Value: v.Value})
+	r := &lineage.Recipe{
+		Argv: a.Argv, Env: a.Env, Outputs: a.Outputs, WorkDir: a.WorkDir, InputRoot: plainDigest(a.InputRoot), Root: a.Root, Source: a.Source,
+		Resources: lineage.Resources{TimeoutMillis: a.TimeoutMillis, Limits: a.Limits, OnDisk: a.OnDisk},
+		Packages:  a.Dependencies, Beside: a.DependencyRoot != (cas.Digest{}), Reports: a.Reports, Rows: int64(a.Rows()), Salt: a.Silo,
+		Annexed: a.Annexed, Test: a.Test, OutputsAtRoot: a.OutputsAtRoot, Anew: a.Anew, LaterInputs: a.LaterInputs,
 	}
-	marshal := proto.MarshalOptions{Deterministic: true}
-	if command, err = marshal.Marshal(c); err != nil {
-		return nil, nil, fmt.Errorf("encoding command: %w", err)
+	if r.Beside {
+		r.PackageRoot = plainDigest(a.DependencyRoot)
 	}
-	a.Command, a.command = digestOf(command), command
-	m := &repb.Action{
-		CommandDigest: a.Command.Proto(), InputRootDigest: a.InputRoot.Proto(), Platform: a.platform(),
-		Timeout: durationpb.New(time.Duration(a.TimeoutMillis) * time.Millisecond),
-	}
-	m.Salt = []byte(a.Silo)
 	if a.Salt != nil {
-		m.Salt = append([]byte(withheldSalt), a.Salt[:]...)
+		r.Salt = withheldSalt + string(a.Salt[:])
 	}
-	if action, err = marshal.Marshal(m); err != nil {
-		return nil, nil, fmt.Errorf("encoding action: %w", err)
+	if !r.IsUTF8() {
+		return nil, nil, fmt.Errorf("%w: its command, a variable or a path has invalid UTF-8", ErrMalformed)
 	}
-	a.Digest = digestOf(action)
+	action, command = r.Encode()
+	a.Digest, a.Command, a.command = digestOf(action), digestOf(command), command
 	return action, command, nil
 }
 
-func digestOf(raw []byte) cas.Digest { return cas.OfSum(sha256.Sum256(raw), int64(len(raw))) }
-
-// platform lists the properties, sorted by name.
-func (a *Action) platform() *repb.Platform {
-	p := &repb.Platform{}
-	add := func(name, value string) {
-		p.Properties = append(p.Properties, &repb.Platform_Property{Name: name, Value: value})
-	}
-	number := func(name string, value int64) {
-		if value != 0 {
-			add(name, strconv.FormatInt(value, 10))
-		}
-	}
-	if a.Test {
-		add(propertyAnnex, annexReports)
-	} else if a.Annexed {
-		add(propertyAnnex, annexStreams)
-	}
-	if a.Limits.CPUMillis != 0 {
-		add(propertyCPUs, (escrow.Credits(a.Limits.CPUMillis) * 1000).String()) // exact decimals with six places
-	}
-	if a.DependencyRoot != (cas.Digest{}) {
-		add(propertyDependencies, a.DependencyRoot.String())
-	}
-	for _, d := range a.Dependencies {
-		add(propertyDependency, formatDependency(d))
-	}
-	number(propertyDisk, a.Limits.DiskBytes)
-	if a.LaterInputs {
-		add(propertyInputs, inputsLater)
-	}
-	number(propertyMemory, a.Limits.MemoryBytes)
-	if a.Anew {
-		add(propertyOutputs, outputsAnew)
-	}
-	if a.OutputsAtRoot {
-		add(propertyPaths, pathsRoot)
-	}
-	number(propertyPids, a.Limits.Pids)
-	for _, path := range a.Reports {
-		add(propertyReport, path)
-	}
-	add(propertyRoot, a.Root)
-	number(propertyRows, int64(a.Rows()))
-	if a.OnDisk {
-		add(propertyScratch, scratchDisk)
-	}
-	if a.Source != "" {
-		add(propertySource, a.Source)
-	}
-	return p
+func plainDigest(d cas.Digest) lineage.Digest {
+	return lineage.Digest{SHA256: d.Sum(), SizeBytes: d.Size}
 }
+
+func digestOf(raw []byte) cas.Digest { return cas.OfSum(sha256.Sum256(raw), int64(len(raw))) }
 
 // CommandDigest returns the digest of an encoded action's command, so that the
 // command can be fetched.

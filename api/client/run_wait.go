@@ -14,6 +14,8 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shortid"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -133,7 +135,11 @@ func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Rep
 	if raw, err := hex.DecodeString(r.Build); err == nil {
 		copy(id[:], raw)
 	}
-	report, err := (&check.Request{Request: request, WithdrawnBy: r.WithdrawnBy}).CheckBundle(ctx, remote.Today(&remote.Farm{Client: f.Client}, id))
+	today := func(ctx context.Context, _ *check.Request, file lineage.Sum) (*lineage.Proof, string, error) {
+		p, _, err := walk.File(ctx, &remote.Farm{Client: f.Client}, file, remote.OptionsOf(id))
+		return remote.Shown(p, err)
+	}
+	report, err := (&check.Request{Request: request, WithdrawnBy: r.WithdrawnBy}).CheckBundle(ctx, today)
 	if err == nil && report.Genuine() && r.FailedTests() != nil {
 		report.Fail("%v", r.FailedTests())
 	}

@@ -27,7 +27,7 @@ func (r *Report) Headline() string {
 	}
 	return headline.Facts{
 		Bar: r.bar, TrialAllowed: r.trialAllowed, Doubt: r.doubt(), Unnamed: !r.FarmNamed, SHA256: r.SHA256, Count: r.Count,
-		LastStepOnly: !r.stepsCounted, Uncompared: !r.compared,
+		LastStepOnly: !r.stepsCounted, Uncompared: !r.compared, OfClaim: r.claimCaveats,
 	}.String()
 }
 
@@ -53,8 +53,9 @@ func (r *Report) Weaken(brief headline.Shortfall, lacks string) {
 }
 
 // Compared records that the build's inputs equal the files of a commit.
-func (r *Report) Compared(proven string) {
+func (r *Report) Compared(proven string, caveats ...string) {
 	r.compared = true
+	r.claimCaveats = caveats
 	r.Proven = append(r.Proven, proven)
 }
 

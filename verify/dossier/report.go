@@ -59,6 +59,7 @@ type Report struct {
 	ruling       judge.Ruling // on the dossier's own build
 	stepsCounted bool         // true if Count covers the steps that made the build's inputs
 	compared     bool         // true if the build's inputs were compared with a commit
+	claimCaveats []string     // of that comparison, for the first line
 	trialAllowed bool         // true if the user accepts a trial farm of somebody else
 	missingPart  string       // says which part of the dossier is missing
 	named        bool         // true if the user said which farm or signer to trust, as a policy demands

@@ -29,8 +29,9 @@ type File struct {
 	SHA256 [32]byte
 	// Written is the SHA-256 of the converted form that Git may write to a work tree: a text with CRLF line endings, or the
 	// content that a Git LFS pointer refers to. It is zero if the file has no such form.
-	Written [32]byte
-	Target  string // of a symbolic link
+	Written   [32]byte
+	Target    string // of a symbolic link
+	SizeBytes int64
 	// Executable says that the file has the mode 100755.
 	Executable bool
 }

@@ -21,7 +21,6 @@ type Listing struct {
 type Listed struct {
 	Entry
 	File
-	SizeBytes int64
 }
 
 var errTooManyEntries = fmt.Errorf("%w: the tree has more than %d entries or %d directory levels", ErrTree, maxEntries, maxDepth)
@@ -89,13 +88,13 @@ func (o *objects) hash(blobs []entry) ([]Listed, error) {
 		c.sum.Reset()
 		c.start = c.start[:0]
 		size, err := o.readAnswer(e.id, typeBlob, maxBytes, c)
-		f := File{SHA256: [32]byte(c.sum.Sum(nil)), Executable: e.kind == kindExecutable}
+		f := File{SHA256: [32]byte(c.sum.Sum(nil)), Executable: e.kind == kindExecutable, SizeBytes: size}
 		if e.kind == kindSymlink && size <= maxTargetBytes {
 			f.Target = string(c.start)
 		} else if size <= maxTextBytes {
 			f.Written = writtenDigest(c.start)
 		}
-		done[entry{kind: e.kind, id: e.id}] = Listed{File: f, SizeBytes: size}
+		done[entry{kind: e.kind, id: e.id}] = Listed{File: f}
 		return at(e.name, err)
 	})
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"gavel/internal/base/checkout"
 	"gavel/internal/base/machinefault"
+	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 )
 
@@ -44,7 +45,7 @@ func Tree(ctx context.Context, dir, commit string) (*Root, error) {
 		return nil, fmt.Errorf("reading commit %s of %s: %w", commit, dir, err)
 	}
 	root := top.counted
-	root.SHA256, root.SizeBytes = top.digest.sum, top.digest.size
+	root.SHA256, root.SizeBytes = top.digest.SHA256, top.digest.SizeBytes
 	return &root, nil
 }
 
@@ -68,19 +69,19 @@ func CheckBeside(ctx context.Context, dir, commit string, sum [32]byte, sizeByte
 	if err != nil {
 		return nil, err
 	}
-	both := digestOf(encode([]node{
-		{kind: kindTree, name: attest.SourceDir, digest: digest{root.SHA256, root.SizeBytes}},
-		{kind: kindTree, name: attest.DependenciesDir, digest: digest{dependencies.SHA256, dependencies.SizeBytes}},
-	}))
-	if both != (digest{sum, sizeBytes}) {
-		return nil, fmt.Errorf("%w: commit %s and the dependencies give the input root %x (%d bytes), but the build's input root is %x (%d bytes)", ErrOtherRoot, commit, both.sum, both.size, sum, sizeBytes)
+	top := lineage.Directory{Directories: []lineage.File{
+		{Path: attest.SourceDir, Digest: lineage.Digest{SHA256: root.SHA256, SizeBytes: root.SizeBytes}},
+		{Path: attest.DependenciesDir, Digest: dependencies},
+	}}
+	if both := lineage.DigestOf(top.Encode()); both != (lineage.Digest{SHA256: sum, SizeBytes: sizeBytes}) {
+		return nil, fmt.Errorf("%w: commit %s and the dependencies give the input root %x (%d bytes), but the build's input root is %x (%d bytes)", ErrOtherRoot, commit, both.SHA256, both.SizeBytes, sum, sizeBytes)
 	}
 	return root, nil
 }
 
 // subtree is the computed result for one Git tree: its digest, and its numbers of files and bytes.
 type subtree struct {
-	digest  digest
+	digest  lineage.Digest
 	counted Root
 }
 
@@ -139,13 +140,17 @@ func (m *maker) tree(id, path string, depth int) (subtree, error) {
 		return subtree{}, fmt.Errorf("directory %q: %w", path, err)
 	}
 	var out subtree
-	nodes := make([]node, 0, len(entries))
+	var dir lineage.Directory
 	for _, e := range entries {
 		n, counted, err := m.node(e, path+e.name, depth)
 		if err != nil {
 			return subtree{}, err
 		}
-		nodes = append(nodes, n)
+		if e.kind == kindTree || e.kind == kindSubmodule {
+			dir.Directories = append(dir.Directories, n)
+		} else {
+			dir.Files = append(dir.Files, n)
+		}
 		out.counted.Files += counted.Files
 		out.counted.Directories += counted.Directories
 		out.counted.TotalBytes += counted.TotalBytes
@@ -153,31 +158,31 @@ func (m *maker) tree(id, path string, depth int) (subtree, error) {
 			return subtree{}, fmt.Errorf("%w: the tree expands to more than %d entries or %d bytes", ErrTree, maxEntries, int64(maxBytes))
 		}
 	}
-	out.digest = digestOf(encode(nodes))
+	out.digest = lineage.DigestOf(dir.Encode())
 	m.done[typeTree+id] = out
 	return out, nil
 }
 
 // node converts one entry of a Git tree to a REAPI node. It also returns the entry's numbers of files and bytes.
-func (m *maker) node(e entry, path string, depth int) (node, Root, error) {
-	n := node{kind: e.kind, name: e.name}
+func (m *maker) node(e entry, path string, depth int) (lineage.File, Root, error) {
+	n := lineage.File{Path: e.name, Executable: e.kind == kindExecutable}
 	switch e.kind {
 	case kindTree:
 		below, err := m.tree(e.id, path+"/", depth+1)
 		below.counted.Directories++
-		n.digest = below.digest
+		n.Digest = below.digest
 		return n, below.counted, err
 	case kindSubmodule:
 		below, err := m.submodule(e.id, path, depth+1)
 		below.counted.Directories++
-		n.kind, n.digest = kindTree, below.digest
+		n.Digest = below.digest
 		return n, below.counted, err
 	case kindSymlink:
 		target, err := m.objects.readAll(e.id, typeBlob, maxTargetBytes)
 		if err == nil {
 			err = checkTarget(string(target))
 		}
-		n.target = string(target)
+		n.Target = string(target)
 		return n, Root{Files: 1}, at(path, err)
 	}
 	was, ok := m.done[typeBlob+e.id]
@@ -187,11 +192,11 @@ func (m *maker) node(e entry, path string, depth int) (node, Root, error) {
 		if err != nil {
 			return n, Root{}, at(path, err)
 		}
-		was.digest = digest{[32]byte(h.Sum(nil)), size}
+		was.digest = lineage.Digest{SHA256: [32]byte(h.Sum(nil)), SizeBytes: size}
 		m.done[typeBlob+e.id] = was
 	}
-	n.digest = was.digest
-	return n, Root{Files: 1, TotalBytes: was.digest.size}, nil
+	n.Digest = was.digest
+	return n, Root{Files: 1, TotalBytes: was.digest.SizeBytes}, nil
 }
 
 func at(path string, err error) error {

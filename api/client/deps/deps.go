@@ -20,14 +20,15 @@ import (
 	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/base/lockfile"
 	"gavel/verify/attest"
 )
 
 // Root is the directory in which a build finds all downloaded packages.
-const Root = "/build/" + attest.DependenciesDir
+const Root = lockfile.Root
 
 // None is the value of --lock that selects no lock file.
-const None = "none"
+const None = lockfile.None
 
 // Observer receives messages and progress while packages are downloaded. Both functions may be nil.
 type Observer struct {
@@ -137,6 +138,9 @@ func BringWith(ctx context.Context, web *fetch.Client, dir string, locks []strin
 		return nil, refusal.Unsubmitted(err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.env)) {
+		if !lockfile.MaySet(name, "", s.env[name], false) {
+			return nil, fmt.Errorf("gavel has a bug: no check would accept its variable %s=%s", name, s.env[name])
+		}
 		s.Env = append(s.Env, attest.EnvVar{Name: name, Value: s.env[name]})
 	}
 	slices.SortFunc(s.Packages, attest.CompareDependencies)
@@ -302,7 +306,7 @@ func (s *Set) Empty() bool { return len(s.entries) == 0 }
 func (s *Set) Apply(a *action.Action, given []attest.EnvVar) {
 	for _, v := range s.Env {
 		same := func(other attest.EnvVar) bool { return other.Name == v.Name }
-		separator, list := map[string]string{"NODE_OPTIONS": " ", "PYTHONPATH": ":"}[v.Name]
+		separator, list := lockfile.Separators[v.Name]
 		if at := slices.IndexFunc(a.Env, same); list && at >= 0 {
 			a.Env[at].Value += separator + v.Value
 		} else if !slices.ContainsFunc(given, same) {

@@ -2,15 +2,13 @@ package deps
 
 import (
 	"context"
-	"fmt"
-	"io/fs"
-	"net/url"
+	"encoding/hex"
 	"path"
-	"strings"
 
 	"gavel/api/client/deps/fetch"
 	"gavel/api/refusal"
 	"gavel/cas"
+	"gavel/internal/base/lockfile"
 	"gavel/verify/attest"
 )
 
@@ -33,35 +31,12 @@ type Here struct {
 // ParseFile parses "URL=sha256:HEX" or "URL=sha256:HEX=PATH". Without PATH, the file gets the last element of the URL's
 // path as its name.
 func ParseFile(text string) (File, error) {
-	bad := func(format string, args ...any) (File, error) {
-		return File{}, refusal.Malformed("--fetch %.300s: %s. Want URL=sha256:HEX or URL=sha256:HEX=PATH", fetch.Shown(text), fmt.Sprintf(format, args...))
+	d, err := lockfile.ParseDownload(text)
+	if err != nil {
+		return File{}, refusal.Malformed("--fetch %.300s: %v. Want URL=sha256:HEX or URL=sha256:HEX=PATH", fetch.Shown(text), err)
 	}
-	const kind = "=sha256:"
-	at := len(text) - len(kind)
-	for at >= 0 && !strings.EqualFold(text[at:at+len(kind)], kind) {
-		at--
-	}
-	if at < 0 {
-		return bad("it lacks =sha256:…, which gavel needs to check the file")
-	}
-	f := File{URL: text[:at]}
-	digest, place, given := strings.Cut(text[at+len(kind):], "=")
-	var err error
-	if f.Sum, err = fetch.ParseHex(fetch.SHA256, strings.ToLower(digest)); err != nil {
-		return bad("%v", err)
-	}
-	u, err := url.Parse(f.URL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" && u.Scheme != "file" {
-		return bad("it is not a URL that begins with https://")
-	}
-	f.Path = path.Clean(strings.ReplaceAll(place, `\`, "/"))
-	if !given {
-		f.Path = path.Base(u.Path)
-	}
-	if given && place == "" || !fs.ValidPath(f.Path) || f.Path == "." {
-		return bad("%q is not a valid path inside DIR", f.Path)
-	}
-	return f, nil
+	sum, err := fetch.ParseHex(fetch.SHA256, hex.EncodeToString(d.SHA256[:]))
+	return File{URL: d.URL, Sum: sum, Path: d.Path}, err
 }
 
 // Files downloads the listed files into the local cache, and verifies their hashes.

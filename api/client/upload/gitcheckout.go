@@ -13,6 +13,7 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas/tree"
 	"gavel/internal/base/checkout"
+	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 )
 
@@ -85,10 +86,6 @@ func (s *selection) restoreLineEnds(entries []tree.Entry) error {
 	return nil
 }
 
-// describeVariable is the environment variable that holds the output of git describe. It serves builds whose image has
-// no git, or whose inputs have no .git.
-const describeVariable = "GAVEL_GIT_DESCRIBE"
-
 // setCommitVariables sets the environment variables that give the build its commit's time and description. It keeps the
 // values that the user or the image has already set.
 func (o *Inputs) setCommitVariables(ctx context.Context, c *checkout.Checkout) error {
@@ -107,7 +104,7 @@ func (o *Inputs) setCommitVariables(ctx context.Context, c *checkout.Checkout) e
 		o.setDefault("SOURCE_DATE_EPOCH", seconds)
 	}
 	described, err := c.Describe(ctx, commit)
-	o.setDefault(describeVariable, described)
+	o.setDefault(lineage.DescribeVariable, described)
 	return err
 }
 

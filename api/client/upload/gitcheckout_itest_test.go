@@ -155,7 +155,7 @@ func TestSourceOfEveryCheckout(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	described := attest.EnvVar{Name: describeVariable, Value: script(t, top+"/origin", "git describe --tags")}
+	described := attest.EnvVar{Name: "GAVEL_GIT_DESCRIBE", Value: script(t, top+"/origin", "git describe --tags")}
 	for dir, workDir := range map[string]string{"worktree": "", "worktree/svc/deep": "svc/deep", "origin": ""} {
 		a, build, _ := rootOf(t, Inputs{Dir: top + "/" + dir, Git: dir == "origin", Action: &reapi.Action{Source: url}})
 		if _, err := os.Stat(build + "/other/lib/lib.c"); err != nil || a.InputRoot.Sum() != root.SHA256 || a.WorkDir != workDir || !slices.Contains(a.Env, described) {
@@ -177,7 +177,7 @@ func TestSourceThatIsNotHead(t *testing.T) {
 		git commit -qm two --allow-empty; git rev-parse v1`)
 	url := "git+https://example.org/a.git@" + commit
 	top, _, _ := rootOf(t, Inputs{Dir: dir, Git: true, Action: &reapi.Action{Source: url}})
-	if want := []attest.EnvVar{{Name: describeVariable, Value: "v1"}, {Name: "SOURCE_DATE_EPOCH", Value: "1700000000"}}; !slices.Equal(top.Env, want) {
+	if want := []attest.EnvVar{{Name: "GAVEL_GIT_DESCRIBE", Value: "v1"}, {Name: "SOURCE_DATE_EPOCH", Value: "1700000000"}}; !slices.Equal(top.Env, want) {
 		t.Errorf("the variables are %v, want %v", top.Env, want)
 	}
 	script(t, dir, "mkdir copy; cp in copy")

@@ -21,6 +21,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/bar"
+	"gavel/internal/proof/check"
 	"gavel/internal/proof/gate"
 )
 
@@ -39,6 +40,7 @@ type confirmFlags struct {
 	// The following flags apply to gavel confirm FILE.
 	orderFlags
 	source string
+	job    string
 }
 
 // ConfirmCommand returns the command gavel confirm.
@@ -157,6 +159,7 @@ the log names this job, as gavel verify --release demands.`,
 	c.Flags().Lookup("validators").Usage = bar.ValidatorsUsage
 	c.Flags().StringVar(&f.pool, "pool", "", "the pool that builds the steps again (default: each step's own)")
 	c.Flags().StringVar(&f.source, "source", "", "the `CLONE` from which FILE was built; no step is needed for a file of its commit")
+	c.Flags().StringVar(&f.job, "job", "", check.JobUsage)
 	c.Flags().Var(recoveryids.Flag{IDs: &f.recoveries}, "recovery", recoveryids.FlagUsage)
 	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	return c

@@ -30,7 +30,7 @@ import (
 )
 
 // forFiles are the flags of confirm that need a FILE.
-var forFiles = []string{"pool", "max-price", "budget", "total", "source"}
+var forFiles = []string{"pool", "max-price", "budget", "total", "source", "job"}
 
 // fileReport is the JSON output of gavel confirm FILE.
 type fileReport struct {
@@ -56,7 +56,7 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 	}
 	term := cli.NewTerminal(c)
 	request := dossier.Request{File: file, Recoveries: f.recoveries, Lax: f.bar.Lax, Validators: f.bar.Validators}
-	q := proving.Question{Request: check.Request{Request: request, Source: f.source}, Farm: f.farm, Account: f.key}
+	q := proving.Question{Request: check.Request{Request: request, Source: f.source, Job: f.job}, Farm: f.farm, Account: f.key}
 	farm, g, err := q.Ask(ctx, term)
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/proof/bar"
+	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/provenance"
 )
@@ -80,6 +81,7 @@ Exit status:
 	f := c.Flags()
 	f.StringVarP(&s.to, "output", "o", "", "write the proof to this `FILE` (default: NAME.proof in the working directory)")
 	f.StringVar(&s.Source, "source", "", "the `CLONE` from which FILE was built")
+	f.StringVar(&s.Job, "job", "", check.JobUsage)
 	f.StringVar(&s.provenance, "provenance", "", "also write the SLSA provenance to this `FILE`")
 	f.BoolVar(&s.statement, "statement", false, "write the statement of one action, and no proof")
 	f.BoolVar(&s.Provenances, "builders", false, "add the workers' own attestations, which a policy with builders needs")
@@ -170,7 +172,7 @@ func isBundle(start []byte) bool { return bytes.HasPrefix(start, []byte(`{"dsseE
 
 // writeStatement is gavel prove --statement.
 func (s *proveSettings) writeStatement(ctx context.Context, t *cli.Terminal) error {
-	if s.Source != "" || s.provenance != "" || s.Provenances || s.verbose || s.Bar() != (bar.Bar{}) {
+	if s.Source != "" || s.Job != "" || s.provenance != "" || s.Provenances || s.verbose || s.Bar() != (bar.Bar{}) {
 		return cli.Usage("--statement writes no proof, so it cannot be used with --source, --provenance, --builders, --strict, --validators or -v")
 	}
 	if err := checkReplaceable(s.to, "statement", isBundle); err != nil {

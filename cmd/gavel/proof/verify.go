@@ -2,6 +2,7 @@ package proof
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,19 +19,19 @@ import (
 
 // verifySettings are the flags of gavel verify.
 type verifySettings struct {
-	request     dossier.Request
-	further     sourceChecks
-	invoice     invoiceSettings
-	proof       string // the only one of proofs, unless the check is of a release
-	proofs      []string
-	release     string
-	online      bool
-	build       string      // the whole id that the bundle must name, or empty
-	today       check.Today // of that build, if the farm answers
-	refuted     string      // the challenge that has withdrawn its result, if the farm names one
-	failedTests error       // of that build, if the farm answers
-	verbose     bool
-	asJSON      bool
+	request           dossier.Request
+	open, source, job string // the values of these flags
+	invoice           invoiceSettings
+	proof             string // the only one of proofs, unless the check is of a release
+	proofs            []string
+	release           string
+	online            bool
+	build             string      // the whole id that the bundle must name, or empty
+	today             check.Today // of that build, if the farm answers
+	refuted           string      // the challenge that has withdrawn its result, if the farm names one
+	failedTests       error       // of that build, if the farm answers
+	verbose           bool
+	asJSON            bool
 }
 
 func VerifyCommand() *cobra.Command {
@@ -215,8 +216,9 @@ Exit status, with the verdict of --json:
 	f.StringVar(&s.request.AsOf, "as-of", "", "check what was true on `DATE`, such as 2026-01-31 (until its end in UTC), or a time as in RFC 3339")
 	f.StringArrayVar(&s.request.Witnesses, "witness", nil, "a witness of the log and its public key in PEM, as `NAME=KEY`; repeat it for more")
 	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint (default: all, or as many as the policy says)")
-	f.StringVar(&s.further.open, "open", "", "for a builder's attestation: show and prove the command that was withheld, with the requester's `FILE` withheld.json")
-	f.StringVar(&s.further.source, "source", "", "compare the inputs with the commit of a local `CLONE`; that is the commit that it has checked out, or that a builder's attestation names")
+	f.StringVar(&s.open, "open", "", "for a builder's attestation: show and prove the command that was withheld, with the requester's `FILE` withheld.json")
+	f.StringVar(&s.source, "source", "", "compare the steps with the commit that a local `CLONE` has checked out; a BUILD or BUNDLE may name another commit of the clone's branches and tags")
+	f.StringVar(&s.job, "job", "", check.JobUsage)
 	f.Var(recoveryids.Flag{IDs: &s.request.Recoveries}, "recovery", recoveryids.FlagUsage)
 	s.invoice.flags(f)
 	f.BoolVar(&s.asJSON, "json", false, "print JSON")
@@ -237,7 +239,7 @@ func (s *verifySettings) verifyBundle(ctx context.Context, t *cli.Terminal, file
 
 // check reads the files and checks them. A file that cannot be read counts as wrong usage.
 func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundle, error) {
-	report, err := (&check.Request{Request: s.request, WithdrawnBy: s.refuted}).CheckBundle(ctx, s.today)
+	report, err := (&check.Request{Request: s.request, WithdrawnBy: s.refuted, Source: s.source, Job: s.job}).CheckBundle(ctx, s.today)
 	if err != nil {
 		return nil, proving.Usage(err)
 	}
@@ -248,7 +250,10 @@ func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundl
 		report.Fail("%v", s.failedTests)
 	}
 	before := len(report.Proven)
-	err = s.further.check(ctx, report)
+	if at := slices.IndexFunc(report.Proven, func(fact string) bool { return strings.HasPrefix(fact, check.ComparedInputs) }); at >= 0 {
+		before = at
+	}
+	err = openWithheld(report, s.open)
 	return &proving.Bundle{Report: report, Request: &s.request, Name: name, Opened: report.Proven[before:]}, err
 }
 

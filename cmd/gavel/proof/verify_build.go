@@ -35,7 +35,7 @@ func (s *verifySettings) verifyBuild(ctx context.Context, c *cobra.Command, id s
 		defer n.Farm.Close()
 		s.today, s.refuted = n.Today(), n.Report.WithdrawnBy
 		s.failedTests = n.Report.FailedTests()
-		if s.further != (sourceChecks{}) { // --open and --source read a worker's attestation
+		if s.open != "" || s.source != "" { // --open and --source read a worker's attestation
 			if s.request.Bundle, err = n.Attestation(filepath.Dir(s.request.Bundle)); err != nil {
 				return err
 			}
@@ -64,13 +64,13 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 	name, outputs := "build "+client.ShortID(n.Report.Build), n.Report.Outputs
 	if len(outputs) == 0 {
 		s.request.File = filepath.Join(filepath.Dir(s.request.Bundle), dossier.FileManifest)
-		s.today = nil // the farm finds steps by their outputs
 		return s.check(ctx, name+", which has no output")
 	}
 	if err := n.Farm.DownloadUnchecked(ctx, n.ID, dir); err != nil {
 		return nil, err
 	}
 	today, asked := s.today, map[string]bool{}
+	source, job := s.source, s.job
 	if _, inRow := attest.RowOf(outputs[len(outputs)-1].Path); inRow && outputs[0].Path == attest.EndsSubject {
 		asked[""] = true // no step of a shift makes its list of exit statuses
 	}
@@ -79,9 +79,10 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 		if n, ok := attest.RowOf(o.Path); ok {
 			row = fmt.Sprint(n)
 		}
-		s.today = nil
+		s.today, s.source, s.job = nil, "", ""
 		if !asked[row] {
-			s.today, asked[row] = today, true
+			s.today, s.source, s.job = today, source, job
+			asked[row] = true
 		}
 		s.request.File = filepath.Join(dir, filepath.FromSlash(o.Path))
 		b, err := s.check(ctx, fmt.Sprintf("%s of %s", o.Path, name))

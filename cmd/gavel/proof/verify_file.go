@@ -36,7 +36,7 @@ func (s *verifySettings) verifyFile(ctx context.Context, c *cobra.Command, file 
 		}
 		proving.TrustFarmHere(ctx, &s.request, s.invoice.farm)
 	}
-	t, r := cli.NewTerminal(c), check.Request{Request: s.request, Proof: s.proof, Source: s.further.source}
+	t, r := cli.NewTerminal(c), check.Request{Request: s.request, Proof: s.proof, Source: s.source, Job: s.job}
 	r.File, r.Key = file, ""
 	var report *check.Report
 	var err error

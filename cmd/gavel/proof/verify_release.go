@@ -60,7 +60,7 @@ func (s *verifySettings) verifyRelease(ctx context.Context, c *cobra.Command, ar
 		return err
 	}
 	proving.TrustFarmHere(ctx, &s.request, s.invoice.farm)
-	r := verifying.Request{Request: s.request, Tag: s.release, ByName: s.release == "", Source: s.further.source, Proofs: s.proofs, Online: s.online}
+	r := verifying.Request{Request: s.request, Tag: s.release, ByName: s.release == "", Source: s.source, Proofs: s.proofs, Online: s.online}
 	r.File = args[0]
 	r.Offline = c.Flags().Changed("online") && !s.online
 	if err := r.SortAddresses(); err != nil {
@@ -98,7 +98,7 @@ func (s *verifySettings) verifyWorkflow(ctx context.Context, t *cli.Terminal, fi
 	if s.online {
 		return cli.Usage("--online needs a release with a recipe, whose commit names the farm's log: give a recent list with --status FILE")
 	}
-	r := check.Request{Request: s.request, Proof: s.proofs[0], Source: cmp.Or(s.further.source, "."), Tag: s.release}
+	r := check.Request{Request: s.request, Proof: s.proofs[0], Source: cmp.Or(s.source, "."), Tag: s.release}
 	r.File = file
 	report, err := r.Check(ctx)
 	if err != nil {

@@ -63,7 +63,11 @@ func (q *question) answerProducers(in *gavelv1.ProducersRequest, send func(*gave
 	} else if len(q.beside) > lineage.MaxBeside {
 		return malformed(fmt.Errorf("the request has %d steps, but at most %d are allowed", len(q.beside), lineage.MaxBeside))
 	}
-	found, err := q.producers(files, names)
+	find := q.producers
+	if len(in.Paths) > 0 && in.Paths[0] == lineage.ActionPath {
+		find = q.runsOfActions
+	}
+	found, err := find(files, names)
 	if err != nil {
 		return err
 	}
@@ -142,6 +146,35 @@ func (q *question) producers(files, names []lineage.Sum) (map[lineage.Sum][]prod
 		if found[file], err = q.choose(file, all); err != nil {
 			return nil, err
 		}
+	}
+	return found, nil
+}
+
+// runsOfActions is like producers, for the confirmed runs of actions. It lists only those that the caller may read.
+func (q *question) runsOfActions(actions, names []lineage.Sum) (map[lineage.Sum][]producer, error) {
+	if err := q.catchUp(); err != nil {
+		return nil, err
+	}
+	found := map[lineage.Sum][]producer{}
+	for i, action := range actions {
+		runs, err := q.Index.reproduced(action)
+		if err == nil {
+			err = q.loadRights(runs)
+		}
+		if err != nil {
+			return nil, err
+		}
+		var all []producer
+		for _, r := range runs {
+			p := producer{maker: maker{run: q.withStatus(r)}, right: q.right(r)}
+			if p.expired, err = q.Index.expired(p.Build); err != nil {
+				return nil, err
+			}
+			if p.right != public && !p.expired {
+				all = append(all, p)
+			}
+		}
+		found[names[i]] = q.best(all)
 	}
 	return found, nil
 }

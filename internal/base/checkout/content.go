@@ -2,7 +2,6 @@ package checkout
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"hash/adler32"
@@ -103,7 +102,7 @@ func (out *Derived) deriveContent(ctx context.Context, d *gitDir, seen Seen) err
 		}
 		for _, o := range blobs {
 			id := d.putObject(o)
-			out.Files[d.at+ObjectPath(id)] = sha256.Sum256(d.files[d.at+ObjectPath(id)])
+			out.Files[d.at+ObjectPath(id)] = digestOf(d.files[d.at+ObjectPath(id)])
 			delete(d.files, d.at+ObjectPath(id))
 		}
 	}

@@ -21,12 +21,20 @@ var epochs = []int64{315_532_800, 315_532_800 + 2*24*60*60}
 // Seen describes an upload as a proof shows it: with names, sizes and digests, but without content.
 type Seen struct {
 	Sizes map[string]int64    // of all files, links and directories, as Upload.Size has them
-	Sums  map[string][32]byte // the SHA-256 of the files in a .git
+	Sums  map[string][32]byte // the SHA-256 of the files in a .git; nil asks for the .git that this clone would upload now
 }
+
+// Digest is the SHA-256 and the size of a file.
+type Digest struct {
+	SHA256    [32]byte
+	SizeBytes int64
+}
+
+func digestOf(content []byte) Digest { return Digest{sha256.Sum256(content), int64(len(content))} }
 
 // Derived describes the minimal .git directory of an upload, as Derive has reconstructed it from a clone.
 type Derived struct {
-	Files map[string][32]byte // SHA-256 by path
+	Files map[string]Digest // by path
 	// Lacks lists the tags that the clone has on the derived commits, but that the derived .git does not contain.
 	Lacks []string
 	// OtherHistory is true if the upload's .git has a different part of the commit's history than a new upload from this
@@ -41,7 +49,7 @@ type Derived struct {
 // shallow. The argument `seen` describes the upload, and selects which of the commit's ancestors and tags are included.
 // It cannot add any content.
 func Derive(ctx context.Context, top, commit, prefix string, seen Seen) (Derived, error) {
-	out := Derived{Files: map[string][32]byte{}}
+	out := Derived{Files: map[string]Digest{}}
 	r := &repository{dir: filepath.Join(top, filepath.FromSlash(prefix)), prefix: prefix, commit: commit}
 	if info, err := os.Lstat(r.dir); err != nil || !info.IsDir() { // a bare clone
 		r.dir = top
@@ -92,6 +100,9 @@ func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
 	if err != nil {
 		return err
 	}
+	if seen.Sums == nil {
+		commits = today
+	}
 	out.OtherHistory = out.OtherHistory || !maps.Equal(commits, today)
 	if err := d.putHistory(ctx, commits); err != nil {
 		return err
@@ -99,14 +110,12 @@ func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
 	if err := d.putTrees(ctx); err != nil {
 		return err
 	}
-	if err := d.adoptReleaseTag(ctx, seen); err != nil {
-		return err
+	if seen.Sums != nil {
+		if err := out.followUpload(ctx, d, seen, commits); err != nil {
+			return err
+		}
 	}
-	out.Lacks = append(out.Lacks, d.chooseTags(seen)...)
 	d.putHead()
-	if err := out.deriveContent(ctx, d, seen); err != nil {
-		return err
-	}
 	for _, epoch := range epochs {
 		err := d.putIndex(ctx, Upload{Epoch: epoch, Size: func(p string) (int64, bool) { size, ok := seen.Sizes[p]; return size, ok }})
 		if err != nil {
@@ -117,9 +126,30 @@ func (out *Derived) derive(ctx context.Context, d *gitDir, seen Seen) error {
 		}
 	}
 	for name, content := range d.files {
-		out.Files[name] = sha256.Sum256(content)
+		out.Files[name] = digestOf(content)
 	}
 	return nil
+}
+
+// followUpload gives d the tags that the upload has, and the content that a release adds.
+func (out *Derived) followUpload(ctx context.Context, d *gitDir, seen Seen, commits map[string]bool) error {
+	optional := []string{d.at + ".git/info/attributes"}
+	for ref, id := range d.refs {
+		if strings.HasPrefix(ref, "refs/tags/") && !commits[id] {
+			optional = append(optional, d.at+ObjectPath(id))
+		}
+	}
+	if err := d.adoptReleaseTag(ctx, seen); err != nil {
+		return err
+	}
+	out.Lacks = append(out.Lacks, d.chooseTags(seen)...)
+	err := out.deriveContent(ctx, d, seen)
+	for _, name := range optional {
+		if _, has := seen.Sums[name]; !has {
+			delete(d.files, name)
+		}
+	}
+	return err
 }
 
 // matchesUpload reports whether the generated file name has the same digest as that file of the upload's .git.

@@ -162,6 +162,8 @@ func (d *gitDir) adoptReleaseTag(ctx context.Context, seen Seen) error {
 		name = strings.TrimSuffix(name, "\n")
 		if id := d.putReleaseTag(name, commit[0].content); d.matchesUpload(objectName(id), seen) {
 			d.refs["refs/tags/"+name] = id
+		} else {
+			delete(d.files, d.at+ObjectPath(id))
 		}
 	}
 	return err

@@ -1,5 +1,5 @@
-// Package lockfile has the names of the lock files that gavel finds without being told. It reads no file. The client,
-// which uploads a job's lock files, and the check of a proof, which allows them among its inputs, use the same names.
+// Package lockfile knows the names of lock files, and what packages and downloads add to an action. It reads no file.
+// The client, which writes such an action, and the check of a proof, which derives it again, both use it.
 package lockfile
 
 import (
@@ -28,4 +28,9 @@ func Is(file string) bool {
 		matches, _ := path.Match(pattern, path.Base(file)) // the patterns are well-formed
 		return matches
 	})
+}
+
+// FoundAt reports whether gavel may take a file as a lock file without being told. The path is relative to the directory to build.
+func FoundAt(file string) bool {
+	return Is(file) && (path.Dir(file) == "." || path.Ext(file) == ".wrap")
 }

@@ -27,7 +27,8 @@ type Bundle struct {
 	Below *Report
 	Graph *Graph
 
-	needsSteps bool // the reader's bar or policy must hold for every step
+	unclear    error // as in inquiry
+	needsSteps bool  // the reader's bar or policy must hold for every step
 }
 
 // Given checks a bundle whose files the caller supplies in g. It reads no directory. An error means that nothing was
@@ -101,14 +102,15 @@ func (b *Bundle) checkGraph(graph *lineage.Proof, from string, o Options) {
 	if cluster, ok := shortid.Whole(b.Cluster); ok {
 		o.Cluster = (*dossier.ID)(&cluster) // the bundle's cluster was already checked against the one that the reader named
 	}
-	o.policyApplied, _ = shortid.Whole(b.Build) // a verified bundle names its build
-	o.AllowUnexplained, o.shared = true, true
+	o.bundled, _ = shortid.Whole(b.Build) // a verified bundle names its build
+	o.AllowUnexplained, o.shared = o.Checkout == nil, true
 	q := startCheck(&p, p.File, o)
 	if q.unmade {
 		b.noteUnavailableSteps("no step in " + from + " made this file")
 		return
 	}
 	b.Below, b.Graph = q.trace()
+	b.unclear = q.unclear
 	b.addFailuresBelow()
 	if !b.Genuine() {
 		return
@@ -121,7 +123,7 @@ func (b *Bundle) checkGraph(graph *lineage.Proof, from string, o Options) {
 	if r := b.Below; r.Lacks != "" && (b.Assurance.Lacks == "" || len(r.Steps) > 1) {
 		b.Weaken(r.firstDoubt(), r.Lacks)
 	}
-	if slices.ContainsFunc(b.Below.Steps, func(s Step) bool { return s.AccountID != b.Below.last.AccountID }) {
+	if b.Below.MadeBy == nil && slices.ContainsFunc(b.Below.Steps, func(s Step) bool { return s.AccountID != b.Below.last.AccountID }) {
 		b.NotProven = append(b.NotProven, "that the build's inputs were made by the project's own commands: "+b.Below.accounts()+" chose those commands")
 	}
 }

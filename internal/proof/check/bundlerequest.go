@@ -23,7 +23,7 @@ import (
 
 // Today is a callback that asks a running farm for the steps that led to a file. If the farm has no steps that this user may read, the
 // callback returns a nil proof, and gives the reason in `lacking`.
-type Today func(ctx context.Context, file lineage.Sum) (_ *lineage.Proof, lacking string, _ error)
+type Today func(ctx context.Context, r *Request, file lineage.Sum) (_ *lineage.Proof, lacking string, _ error)
 
 // CheckBundle checks the request's file against its bundle. Then it checks the steps that made the build's inputs. It gets
 // those steps from the callback `today`, which may be nil, or else from the graph file beside the bundle. Every error is a
@@ -42,10 +42,19 @@ func (r *Request) CheckBundle(ctx context.Context, today Today) (*dossier.Report
 		}
 	}
 	b := &Bundle{Report: report, needsSteps: r.Bar().Counts() || r.Policy != ""}
-	if r.Alone || !b.shouldCheckInputs() {
-		return report, nil
+	if err := r.checkJobFlag(); err != nil {
+		return nil, err
 	}
-	if err := r.checkBelow(ctx, b, today); err != nil {
+	switch {
+	case r.Source != "" && report.Genuine():
+		err = r.compareBundle(ctx, b, today)
+	case !r.Alone && b.shouldCheckInputs():
+		err = r.checkBelow(ctx, b, today)
+	}
+	if bad := new(dossier.BadRequest); err != nil && !errors.As(err, &bad) {
+		err = &dossier.BadRequest{Err: err}
+	}
+	if err != nil {
 		return nil, err
 	}
 	return report, nil
@@ -70,7 +79,7 @@ func (r *Request) listsWithdrawal(id string) bool {
 func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error {
 	dir := cmp.Or(r.With, filepath.Dir(r.Bundle))
 	if today != nil {
-		switch p, lacking, err := today(ctx, b.file()); {
+		switch p, lacking, err := today(ctx, r, b.file()); {
 		case ctx.Err() != nil:
 			return &dossier.BadRequest{Err: fmt.Errorf("interrupted before everything was read: %w", ctx.Err())}
 		case err != nil && b.needsSteps:
@@ -82,7 +91,7 @@ func (r *Request) checkBelow(ctx context.Context, b *Bundle, today Today) error 
 			b.noteUnavailableSteps(lacking)
 		default:
 			o, err := r.optionsBelow(dir)
-			o.lenient = true
+			o.lenient = r.Checkout == nil
 			if err == nil { // a failed step's output counts as unexplained, as it does in a saved graph, which omits such steps
 				b.checkGraph(p, "the farm", o)
 			}
@@ -120,7 +129,7 @@ func (r *Request) optionsBelow(dir string) (Options, error) {
 			d.StatusLists = [][]byte{beside}
 		}
 	}
-	return Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, Bar: d.Bar, Policy: d.Policy, Now: cmp.Or(d.Trust.AsOf, time.Now()), inWorkspace: inWorkspace}, nil
+	return Options{Trust: d.Trust, Cluster: d.Cluster, StatusLists: d.StatusLists, Bar: d.Bar, Policy: d.Policy, Now: cmp.Or(d.Trust.AsOf, time.Now()), inWorkspace: inWorkspace, Checkout: r.Checkout, Path: r.File, Job: r.Job}, nil
 }
 
 // readBeside reads at most limit+1 bytes of a file beside the bundle. The directory is untrusted, so special files such as pipes are refused.

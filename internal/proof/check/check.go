@@ -29,7 +29,9 @@ type Options struct {
 	Policy      *policy.Policy
 	Now         time.Time // the time against which a policy's max_age is measured
 	Checkout    *Checkout
-	Bar         bar.Bar
+	// Path is where the reader has the file, or empty. It tells which step counts. Job is as in Request.
+	Path, Job string
+	Bar       bar.Bar
 	// AllowUnexplained makes the check report inputs of unknown origin without failing. An input from a faulty step is still a failure.
 	AllowUnexplained bool
 	// Tag is an optional Git tag. If it is set, the file must have been built or fetched by a CI job that ran the policy's workflow for
@@ -40,17 +42,20 @@ type Options struct {
 	lenient bool // an input from a faulty step counts as unexplained, unless the step was refuted or withdrawn
 	// inWorkspace, unless nil, reports whether the reader's Bazel workspace has a source file with this path and digest.
 	inWorkspace func(path string, sum lineage.Sum) bool
-	// policyApplied is a build to which the caller has applied the policy, with the evidence of its bundle.
-	policyApplied build.ID
+	// bundled is the build of a bundle. It must have the last step, and the caller has applied the policy to it.
+	bundled build.ID
 }
 
 type inquiry struct {
 	Options
-	proof  *lineage.Proof
-	report *Report
-	farm   *dossier.Farm
-	graph  *graph
-	builds map[build.ID]*dossier.Build
+	proof   *lineage.Proof
+	report  *Report
+	farm    *dossier.Farm
+	graph   *graph
+	builds  map[build.ID]*dossier.Build
+	at      location // of the file
+	made    *content // the steps that may have made the file
+	unclear error    // why the commit names no single job for the file
 
 	answered    bool // the release's CI job is verified, so it vouches for the inputs that the build tool wrote or fetched
 	untraceable bool // the check failed so early that Trace returns no graph
@@ -95,12 +100,53 @@ func (q *inquiry) finish() *Report {
 		return q.report
 	}
 	q.describeLog()
-	made := q.graph.contents[identity{sum: q.proof.File}]
+	if !q.findMakers() {
+		return q.report
+	}
+	if c := q.Checkout; c != nil && c.jobs != nil {
+		var claimed bool
+		if claimed, q.unclear = c.jobs.check(q); q.unclear != nil {
+			q.report.Fail("%v", q.unclear)
+		}
+		if claimed {
+			q.untraceable = true
+			return q.report
+		}
+	}
+	return q.followInputs()
+}
+
+// findMakers sets q.made. It adds a failure and returns false if no step has made the file where the reader has it.
+func (q *inquiry) findMakers() bool {
+	top := ""
+	if q.Checkout != nil {
+		top = q.Checkout.top
+	}
+	q.at, q.made = locate(q.Path, top), &content{node: node{either: true}}
+	all := q.graph.contents[identity{sum: q.proof.File}].producers
+	for _, s := range all {
+		if (q.bundled == build.ID{} || s.Build == q.bundled) && q.at.admits(s, q.proof.File) {
+			q.made.addProducer(s)
+		}
+	}
+	if q.untraceable = len(q.made.producers) == 0; q.untraceable && q.at.ofBazel != "" {
+		q.report.Fail("no step of the evidence made %s. Step %s made the same bytes at another path", quoted(q.at.ofBazel), all[0].name())
+	} else if q.untraceable {
+		q.report.Fail("the steps are not those of build %s", shortid.Of(q.bundled))
+	}
+	return !q.untraceable
+}
+
+// followInputs checks a file that no job declares. Each input of a step must be a file of the commit, the output of
+// another step, or on the table of package judge.
+func (q *inquiry) followInputs() *Report {
+	made := q.made
 	if err := q.graph.locateTrees(q.Checkout); err != nil {
 		q.report.Fail("%v", err)
 		q.untraceable = true
 		return q.report
 	}
+	q.markDownloads()
 	steps, inputs := q.graph.resolve(made, q.Checkout)
 	if err := q.graph.work.err; err != nil {
 		q.report.Fail("%v", err)
@@ -113,7 +159,7 @@ func (q *inquiry) finish() *Report {
 		return q.report
 	}
 	q.report.describeSteps(steps, made.needs[0].step)
-	q.checkProvenance(made)
+	q.checkProvenance(slices.DeleteFunc(slices.Clone(made.producers), func(s *step) bool { return s.fault != "" }))
 	q.untraceable = !q.report.Verified()
 	q.findRunfileSources(inputs)
 	if q.Tag != "" {
@@ -122,7 +168,6 @@ func (q *inquiry) finish() *Report {
 	q.checkCommit(made, steps)
 	q.checkLeaves(inputs)
 	q.checkLeftOut(steps, inputs)
-	q.checkJobsRead(steps)
 	q.judge(steps, inputs)
 	return q.report
 }
@@ -206,6 +251,8 @@ func (q *inquiry) bindSteps() {
 		}
 		if err != nil {
 			q.report.Fail("step %s: %v", s.name(), err)
+		} else if s.Build == q.bundled && len(s.result.Outputs) == 0 { // the bundle of a test is about its manifest
+			q.graph.produced(build.Output{Digest: sha256.Sum256(s.result.Bytes())}, s)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package check
 import (
 	"cmp"
 	"crypto/sha256"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"gavel/cas/tree/ignore"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
-	"gavel/verify/typed"
 )
 
 // Checkout holds the files of a commit.
@@ -29,10 +27,24 @@ type Checkout struct {
 	read      func(name string) []byte
 	deriveGit func(dir string, u *upload) (smallGit, error)
 	ignores   map[string]ignore.Patterns // caches the ignore patterns of each directory
-	jobs      []string                   // caches the text of the commit's gavel.toml files, in lower case
+	// These are set only with a clone.
+	top     string // its directory, without links
+	history history
+	jobs    jobs
+}
 
-	commitJobs []*commitJob
-	unreadJobs []string // the paths of the gavel.toml files that may have needs or inputs, but cannot be read
+// history answers questions about the commit's place in the clone's history.
+type history struct {
+	seconds func() (string, error) // the commit's time
+	hasTag  func(tag string) bool
+	// describe returns the output of git describe. It returns `had` if a clone with fewer tags prints that.
+	describe func(had string) (string, error)
+}
+
+// jobs knows the jobs of a commit. A browser has no clone, and leaves out its only implementation, jobBook.
+type jobs interface {
+	check(q *inquiry) (claimed bool, _ error)
+	listsDownload(at location, sum lineage.Sum) bool
 }
 
 // commitFile is a file of a commit. If Git converts the file on checkout, `written` is the converted file's digest.
@@ -40,6 +52,7 @@ type commitFile struct {
 	sum, written lineage.Sum
 	target       string
 	executable   bool
+	sizeBytes    int64
 }
 
 func newCheckout(commit, dir string, files map[string]commitFile) *Checkout {
@@ -52,22 +65,6 @@ func newCheckout(commit, dir string, files map[string]commitFile) *Checkout {
 		}
 	}
 	return c
-}
-
-// listsDownload reports whether a gavel.toml in the commit lists a download with this digest. The requester's own list of packages
-// is not trusted, because a requester could use it to add any file to the sources.
-func (c *Checkout) listsDownload(sum lineage.Sum) bool {
-	if c.jobs == nil && c.read != nil {
-		c.jobs = []string{}
-		for name := range c.files {
-			if path.Base(name) == jobsName {
-				text, _ := typed.Text(c.read(name)) // an unreadable file counts as empty
-				c.jobs = append(c.jobs, strings.ToLower(string(text)))
-			}
-		}
-	}
-	named := fmt.Sprintf("=sha256:%x", sum)
-	return slices.ContainsFunc(c.jobs, func(text string) bool { return strings.Contains(text, named) })
 }
 
 // Has reports whether the input f comes from the commit, so that no step has to produce it. It is true if f matches a
@@ -96,7 +93,7 @@ func cutPathSuffix(own, name string) (dir string, ok bool) {
 
 // locate works out where in the commit the inputs of t come from, because the proof does not record that. It returns
 // two directories that correspond: `top` in the steps' input root, and `prefix` in the commit. It picks the pair under
-// which the most inputs match, and in a tie prefers c.dir. The directory of the step's job comes first.
+// which the most inputs match, and in a tie prefers c.dir.
 //
 // `top` is usually empty. But a client may put the repository deeper in the input root, at or above a step's working
 // directory.
@@ -123,9 +120,6 @@ func (c *Checkout) locate(t *tree) (top, prefix string) {
 		if n > votes[best] || n == votes[best] && best != readers && before {
 			best = x
 		}
-	}
-	if dir, found := c.jobDir(t, func(dir string) int { return votes[choice{"", dir}] }, votes[best]); found {
-		return "", dir
 	}
 	return best.top, best.prefix
 }

@@ -9,7 +9,6 @@ import (
 
 	"gavel/cas/tree/ignore"
 	"gavel/internal/base/plural"
-	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 	"gavel/verify/typed"
@@ -29,7 +28,7 @@ type upload struct {
 
 // smallGit is the minimal .git that gavel writes into an upload, recomputed from the user's clone.
 type smallGit struct {
-	files        map[string]lineage.Sum
+	files        map[string]lineage.Digest
 	lacks        []string // the clone's tags that the upload lacks
 	otherHistory bool
 }
@@ -39,8 +38,8 @@ func inGit(name string) bool { return strings.Contains("/"+name+"/", "/.git/") }
 // matchesDerivedGit reports whether an input is a file of gavel's minimal .git, with the same content as the file recomputed from the clone.
 func (in *input) matchesDerivedGit() bool {
 	name, ok := in.sourcePath()
-	sum, known := in.tree.git.files[name]
-	return ok && known && in.identity == identity{sum: sum} && !in.executable
+	derived, known := in.tree.git.files[name]
+	return ok && known && in.identity == identity{sum: derived.SHA256} && !in.executable
 }
 
 // upload returns the listing of the tree's sources if a project's whole directory was uploaded. Otherwise it returns nil.
@@ -150,52 +149,23 @@ func (q *inquiry) checkLeftOut(steps []*step, inputs []*input) {
 	}
 	slices.Sort(r.LeftOut)
 	for _, s := range steps {
-		t := s.tree
-		for _, tag := range t.git.lacks {
-			r.GitLacks = append(r.GitLacks, shown(tag))
+		r.noteGit(s.tree.git)
+		selects := strings.Contains(s.recipe.Variable(lineage.LimitsVariable), lineage.LimitInputs)
+		if lacking := c.missingFromUpload(s.tree); len(lacking) > 0 && !selects {
+			r.Fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. The step was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
+				s.name(), plural.Count(len(lacking), "file"), c.Commit, joinFirstFew(lacking, ", "), ignoreName)
 		}
-		r.otherHistory = r.otherHistory || t.git.otherHistory
-		q.checkComplete(s)
+	}
+}
+
+// noteGit records how a step's .git differs from the one that the clone would upload.
+func (r *Report) noteGit(git smallGit) {
+	for _, tag := range git.lacks {
+		r.GitLacks = append(r.GitLacks, shown(tag))
 	}
 	slices.Sort(r.GitLacks)
 	r.GitLacks = slices.Compact(r.GitLacks)
-}
-
-// checkComplete adds a failure unless a step had the files that its job selects, or its whole directory. It demands
-// nothing of a step that is no job, and shows no sign of a whole directory.
-func (q *inquiry) checkComplete(s *step) {
-	r, c, t := q.report, q.Checkout, s.tree
-	var why string
-	var selects bool
-	if t.recipe != nil && !t.whole && t.top == "" {
-		g := c.givenTo(t, t.prefix)
-		why = c.unlikeJobs(g)
-		if submodule := c.unseenSubmodule(g); submodule != "" {
-			r.addDoubt(headline.NoSubmodule, fmt.Sprintf("the job of step %s may read the submodule %s, whose files the clone lacks: run git submodule update --init --recursive", s.name(), quoted(submodule)))
-		}
-		selects = slices.ContainsFunc(c.jobsIn(g), func(j *commitJob) bool { return j.inputs != nil })
-	}
-	lacking := c.missingFromUpload(t)
-	switch {
-	case len(lacking) > 0 && !selects:
-		r.Fail("step %s had a whole directory as its input, but that directory lacks %s of the commit %.12s: %s. The step was built from another commit, or with files deleted. To leave files out on purpose, list them in a committed %s",
-			s.name(), plural.Count(len(lacking), "file"), c.Commit, joinFirstFew(lacking, ", "), ignoreName)
-	case why != "":
-		r.Fail("step %s %s. It was built from another commit than %.12s, or with uncommitted changes: run the job again", s.name(), why, c.Commit)
-	}
-}
-
-// checkJobsRead records a doubt if a step may be a job whose needs are unknown.
-func (q *inquiry) checkJobsRead(steps []*step) {
-	for _, s := range steps {
-		if q.Checkout == nil || !s.tree.takesWholes {
-			continue
-		}
-		if file := q.Checkout.unreadJobsAbove(s.tree.prefix); file != "" {
-			q.report.addDoubt(headline.UnreadJobs, fmt.Sprintf("this gavel cannot read %s of the commit, so it does not know which jobs and files step %s needs. A newer gavel may read it", quoted(file), s.name()))
-			return
-		}
-	}
+	r.otherHistory = r.otherHistory || git.otherHistory
 }
 
 // missingFromUpload returns the quoted paths of the commit's files that are missing from an upload of a whole directory.

@@ -27,7 +27,6 @@ type graph struct {
 	// wholes has the whole outputs of the steps. wholesByName lists them by their names alone.
 	wholes       map[wholeKey]*content
 	wholesByName map[lineage.Sum][]*content
-	overlays     []*content // see findOverlay
 	shapes       lineage.Shapes
 	places       map[place]*node // the nodes of directories and inputs
 	listings     map[lineage.Sum]*lineage.Directory
@@ -84,9 +83,8 @@ type input struct {
 	otherMode bool
 	// log says that a step of the proof has declared the input as a log.
 	log bool
-	// An input that is no file stands in for an empty directory, or for the output of the job with the name neededJob.
-	emptyDirectory bool
-	neededJob      string
+	// emptyDirectory says that the input is no file. download says that a job of the commit fetches it.
+	emptyDirectory, download bool
 }
 
 // place identifies a directory or an input by its position in a tree.
@@ -109,7 +107,6 @@ type tree struct {
 	whole    bool // the requester says that the inputs are a commit's tree
 	beside   bool // the input root has two directories side by side: sources and packages
 	packages map[lineage.Sum]bool
-	recipe   *lineage.Recipe // of its only step, if that may be a job of gavel.toml
 	inputs   []*input
 	standIns []*input // the inputs that are no files
 	// takesWholes is as in lineage.Recipe. wholes then has the inputs that are whole outputs, by their paths among the sources.
@@ -236,6 +233,9 @@ func (g *graph) load(s *step, found *[]*content) (err error) {
 	if err := g.work.spend((len(r.Argv) + len(r.Env) + len(r.Outputs) + len(r.Reports) + len(r.Packages)) / 16); err != nil { // 16 of these cost one directory entry
 		return err
 	}
+	if config, ok := r.ImageConfig(); ok {
+		g.usedBlob[config] = true
+	}
 	g.logs.Add(r.Logs()...)
 	s.tree = g.treeOf(s)
 	for i := 1; !s.tree.bazel && r.WorkDir != "" && i <= min(len(r.WorkDir), lineage.MaxPathBytes); i++ {
@@ -266,9 +266,6 @@ func (g *graph) treeOf(s *step) *tree {
 	r := s.recipe
 	t := &tree{bazel: slices.ContainsFunc(r.Outputs, generated) || r.Workspace() != "", whole: r.Source != "", beside: r.Beside, packages: map[lineage.Sum]bool{}, workDirs: map[string]bool{}}
 	t.takesWholes = r.TakesWholes(s.Row)
-	if t.takesWholes {
-		t.recipe = r
-	}
 	t.wholes = map[string]*content{}
 	for _, p := range r.Packages {
 		t.packages[p.Digest.SHA256] = true

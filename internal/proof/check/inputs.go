@@ -104,7 +104,7 @@ func (q *inquiry) exemption(in *input) *judge.Exemption {
 // the input's path, the policy must list that path too.
 func (q *inquiry) pinned(in *input) bool {
 	p := q.Policy
-	if p == nil || in.class < classTool || in.class == classFaulty || in.neededJob != "" {
+	if p == nil || in.class < classTool || in.class == classFaulty {
 		return false
 	}
 	pinned, byPath := p.Pins(in.path, in.digest())
@@ -133,8 +133,6 @@ func (q *inquiry) describeFault(in *input) string {
 		return cameFrom(in.made)
 	case in.log:
 		return "is unexplained: it is a declared log, which no other machine compares. " + in.pinHint()
-	case in.neededJob != "":
-		return fmt.Sprintf("must be the whole output of the needed job %s, but no step of the proof made exactly that. %s", quoted(in.neededJob), proveAgain)
 	case in.class == classUnmade:
 		return fmt.Sprintf("is unexplained: the commit does not have it, and no step of the proof made it there. %s. %s", proveAgain, in.pinHint())
 	case in.class == classDiffers && in.otherMode && in.executable:

@@ -18,7 +18,7 @@ type Job struct {
 }
 
 // checkProvenance verifies the provenance that the cluster signed for the file, if any. The provenance must name a step that made the file.
-func (q *inquiry) checkProvenance(file *content) {
+func (q *inquiry) checkProvenance(makers []*step) {
 	if len(q.proof.Provenance) == 0 {
 		return
 	}
@@ -27,8 +27,8 @@ func (q *inquiry) checkProvenance(file *content) {
 		q.report.Fail("%v", err)
 		return
 	}
-	named := func(n *node) bool { return n.step.Step == claims.Step && n.step.action.Digest == claims.Action }
-	if !slices.ContainsFunc(file.needs, named) {
+	named := func(s *step) bool { return s.Step == claims.Step && s.action.Digest == claims.Action }
+	if !slices.ContainsFunc(makers, named) {
 		q.report.Fail("the file's provenance names step %s, which did not make the file in this proof", provenance.Name(claims.Step))
 		return
 	}

@@ -16,7 +16,7 @@ func (q *inquiry) judge(steps []*step, inputs []*input) {
 	rulings := make([]judge.Ruling, len(steps))
 	for i, s := range steps {
 		demands := judge.Demands{Bar: q.Bar, Policy: q.Policy}
-		if s.Build == q.policyApplied {
+		if s.Build == q.bundled {
 			demands.Policy = nil
 		}
 		rulings[i] = demands.Step(s.assurance, q.policyEvidence(s))

@@ -26,7 +26,7 @@ const (
 	classUncompared                // possibly a source, but there is no checkout to compare with
 	classTool                      // a file that the build tool wrote, or fetched from a repository
 	classRunfile                   // a runfile that equals no source and no step's output; a strict check refuses it
-	classUnmade                    // an empty file, a link or a needed output that neither the commit nor a step explains; a strict check refuses it
+	classUnmade                    // an empty file or a link that neither the commit nor a step explains; a strict check refuses it
 	// The remaining classes are failures.
 	classDiffers // the commit has a different file at the input's path
 	classUnexplained
@@ -37,12 +37,10 @@ const (
 // resolve classifies every input, and returns the steps and the inputs that the file depends on. Each step comes after
 // the steps that made its inputs. checkout may be nil. Call locateTrees first.
 func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, inputs []*input) {
-	if checkout != nil {
-		g.addNeeds(checkout)
-	} else {
+	if checkout == nil {
 		g.ignorePassers()
 	}
-	for _, c := range slices.Concat(slices.Collect(maps.Values(g.contents)), slices.Collect(maps.Values(g.wholes)), g.overlays) {
+	for _, c := range slices.Concat(slices.Collect(maps.Values(g.contents)), slices.Collect(maps.Values(g.wholes)), []*content{file}) {
 		for _, s := range c.producers {
 			if s.fault == "" {
 				c.needs = append(c.needs, &s.node)
@@ -68,6 +66,16 @@ func (g *graph) resolve(file *content, checkout *Checkout) (steps []*step, input
 	return steps, inputs
 }
 
+// markDownloads marks the inputs that a job of the commit fetches. The action's own list of packages is only the requester's word.
+func (q *inquiry) markDownloads() {
+	for _, t := range q.graph.trees {
+		for _, in := range t.inputs {
+			_, amongSources := in.sourcePath()
+			in.download = amongSources && t.packages[in.sum] && q.Checkout != nil && q.Checkout.jobs != nil && q.Checkout.jobs.listsDownload(q.at, in.sum)
+		}
+	}
+}
+
 // adoptLinks classifies the links that Bazel creates below bazel-out/, for example to run a script. An unexplained
 // input below bazel-out/ gets the class of an input with the same content outside bazel-out/. No input is hidden by
 // this, because the report lists that original.
@@ -89,8 +97,8 @@ func (in *input) classify(checkout *Checkout) class {
 	if in.log { // its worker may have left it empty, or copied a source or another step's output
 		return classUnexplained
 	}
-	if c := in.compare(checkout); (c == classSource || c == classRewritten) && !in.madeAtItsPath() {
-		return c
+	if c := in.compare(checkout); c != classUnexplained && !in.madeAtItsPath() {
+		return c // no step stands in for a file of the commit
 	}
 	switch {
 	case in.matchesDerivedGit():
@@ -118,8 +126,6 @@ func (in *input) classifyAsLeaf(checkout *Checkout) class {
 	empty := in.sum == lineage.EmptySum
 	compared := in.compare(checkout)
 	switch {
-	case in.neededJob != "":
-		return classUnmade
 	case in.emptyDirectory:
 		return classDirectory
 	case compared != classUnexplained:
@@ -128,7 +134,7 @@ func (in *input) classifyAsLeaf(checkout *Checkout) class {
 		return classRunfilesMark
 	case empty && (checkout == nil || in.fromTool(true)):
 		return classEmpty
-	case checkout != nil && in.tree.beside && in.tree.packages[in.sum] && checkout.listsDownload(in.sum):
+	case in.download:
 		return classPackage
 	case in.fromTool(checkout != nil):
 		return classTool
@@ -171,9 +177,6 @@ func breakCycle(waiting []*input, checkout *Checkout) (leaves []*input) {
 	}
 	for _, in := range waiting {
 		in.class = classCircular
-		if in.compare(checkout) == classDiffers {
-			in.class = classDiffers
-		}
 	}
 	return waiting
 }
@@ -206,7 +209,7 @@ func (in *input) pathIn(checkout *Checkout) string {
 func (in *input) compare(checkout *Checkout) class {
 	name, ok := in.sourcePath()
 	switch {
-	case checkout == nil || !ok || in.neededJob != "" || in.emptyDirectory:
+	case checkout == nil || !ok || in.emptyDirectory:
 		return classUnexplained
 	case generated(name) && in.sum == lineage.EmptySum && in.linksEmptySource(checkout):
 		return classSource

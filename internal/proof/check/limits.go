@@ -13,6 +13,8 @@ const (
 	entryBytes = 256
 	// maxUploads limits the steps whose input is a whole project directory, because comparing each with the commit runs git.
 	maxUploads = 1000
+	// maxDerivations limits the steps that are compared with a job's action, for the same reason.
+	maxDerivations = 4096
 	// maxBriefCommandBytes limits the command that the short form of a report prints.
 	maxBriefCommandBytes = 240
 	// maxLinks limits the symbolic links that are followed to resolve one path of a commit. Linux has the same limit.

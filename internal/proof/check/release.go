@@ -152,8 +152,8 @@ func (q *inquiry) readRecipes() {
 	}
 }
 
-// MadeBy tells the report that build id made the file, so that it shows that build's command. Several jobs may output the same file.
-func (r *Report) MadeBy(id build.ID) {
+// SetLast tells the report that build id made the file, so that it shows that build's command. Several jobs may output the same file.
+func (r *Report) SetLast(id build.ID) {
 	if at := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Build == id }); at >= 0 {
 		r.last = &r.Steps[at]
 	}

@@ -26,6 +26,8 @@ type Report struct {
 	Commit   string `json:"commit,omitempty"`
 	Compared bool   `json:"compared"`
 	Job      *Job   `json:"job,omitempty"`
+	// MadeBy is set if the commit has a job for the file. Each step was then compared with its job.
+	MadeBy *MadeBy `json:"made_by,omitempty"`
 	// Release is set if the file was checked as the release of a tag.
 	Release *Release `json:"release,omitempty"`
 	// LeftOut lists the commit's files that were not an input of any step. It is empty unless Compared is true.
@@ -78,6 +80,17 @@ type Report struct {
 	last           *Step         // the step that made the file
 	farm           *dossier.Farm // knows the revoked keys
 	otherHistory   bool          // the build's .git has different commits than the .git recomputed from the clone
+}
+
+// MadeBy names the job of the commit that makes a file.
+type MadeBy struct {
+	Job    string `json:"job"`
+	File   string `json:"file"`   // the path of the file of jobs
+	Output string `json:"output"` // the file's path in the commit
+	// UnpinnedImages lists the images that a step ran in, and that the commit names without their digests.
+	UnpinnedImages []string `json:"unpinned_images,omitempty"`
+
+	renamed bool // the reader's file has another name
 }
 
 // doubt is a reason why a strict check refuses genuine evidence.
@@ -314,7 +327,7 @@ func (q *inquiry) listNotProven() {
 	}
 	say(r.byRecipe(), "that your clone and its tag really come from the project: clone from an address that you trust")
 	say(q.answered, "that the workflow is trustworthy: its CI job chose the commands, and wrote or fetched the build tool's inputs")
-	say(r.Release == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can itself write any bytes to the output")
+	say(r.Release == nil && r.MadeBy == nil, "that the commands and their variables are the project's: "+r.accounts()+" chose them, and a command can itself write any bytes to the output")
 	say(slices.ContainsFunc(r.Steps, func(s Step) bool { return s.Withheld != "" }), "which command a withheld step ran: the proof has only its digest")
 	say(len(r.LeftOut) > 0, "that the build needed none of the commit's files that were left out")
 	say(len(r.Git) > 0, "that your clone's tags really come from the project: a build can take its version from them")
@@ -323,7 +336,7 @@ func (q *inquiry) listNotProven() {
 	say(len(r.Pinned) > 0, "the contents of the inputs that your policy pins")
 	say(!r.Compared && len(r.Sources) > 0, "where the sources came from: give a clone with --source")
 	say(len(r.ToolInputs) > 0, "the contents of the inputs whose paths say that the build tool wrote or fetched them: a policy can pin them by digest")
-	say(len(r.Packages) > 0 && !r.byRecipe(), "that each package file is genuine: only the requester's lock file says so")
+	say(len(r.Packages) > 0 && !r.byRecipe(), "that each package file is genuine: the packages were taken from the evidence, and not compared with a lock file")
 	say(r.OwnTools, "which tools built the file: a step had no image and used the workers' own tools, which no digest covers")
 	say(!r.Farm.Named, "that the genesis belongs to the farm you mean: compare its cluster id with the id that you know for that farm")
 	say(true, "that no step was withdrawn and no key revoked after the date of the status list: give a recent one with --status")

@@ -30,6 +30,8 @@ type Request struct {
 	// Source is the path of a clone. Checkout, if set, is used instead.
 	Source   string
 	Checkout *Checkout
+	// Job names the job of the commit that must have made the file, as JOB, FILE or FILE:JOB. Without it, the file's path decides.
+	Job string
 	// AllowUnexplained lets inputs of unknown origin pass. Tag, if set, demands that a CI job built or fetched the file for
 	// that Git tag. Options has the details of both.
 	AllowUnexplained bool
@@ -38,26 +40,35 @@ type Request struct {
 
 // OpenCheckout reads the commit that a clone has checked out.
 func OpenCheckout(ctx context.Context, dir string) (*Checkout, error) {
-	return openCheckout(ctx, dir, "")
+	return openCheckout(ctx, dir, "HEAD")
 }
 
-// openCheckout reads the commit of a tag. If tag is empty, it reads the commit that is checked out.
-func openCheckout(ctx context.Context, dir, tag string) (*Checkout, error) {
-	revision := "HEAD"
-	if tag != "" {
-		found, err := checkout.FindTag(ctx, dir, tag)
-		if err != nil {
-			return nil, err
-		}
-		revision = found.Commit
+// open reads the commit of the request's tag, or else the one that its clone has checked out. It returns nil without a clone.
+func (r *Request) open(ctx context.Context) (*Checkout, error) {
+	switch {
+	case r.Checkout != nil || r.Source == "":
+		return r.Checkout, nil
+	case r.Tag == "":
+		return OpenCheckout(ctx, r.Source)
 	}
+	found, err := checkout.FindTag(ctx, r.Source, r.Tag)
+	if err != nil {
+		return nil, err
+	}
+	return openCheckout(ctx, r.Source, found.Commit)
+}
+
+func (r *Request) location() location { return locate(r.File, r.Checkout.top) }
+
+// openCheckout reads a commit. revision is "HEAD" or a full id.
+func openCheckout(ctx context.Context, dir, revision string) (*Checkout, error) {
 	c, err := source.At(ctx, dir, revision)
 	if err != nil {
 		return nil, err
 	}
 	files := make(map[string]commitFile, len(c.Files))
 	for name, f := range c.Files {
-		files[name] = commitFile{f.SHA256, f.Written, f.Target, f.Executable}
+		files[name] = commitFile{f.SHA256, f.Written, f.Target, f.Executable, f.SizeBytes}
 	}
 	top, err := filepath.EvalSymlinks(dir) // resolve links first, or the ".." below could lead to the wrong directory
 	if err != nil {
@@ -74,9 +85,15 @@ func openCheckout(ctx context.Context, dir, tag string) (*Checkout, error) {
 	}
 	out.deriveGit = func(dir string, u *upload) (smallGit, error) {
 		d, err := checkout.Derive(ctx, top, c.ID, dir, checkout.Seen{Sizes: u.sizes, Sums: u.git})
-		return smallGit{files: d.Files, lacks: d.Lacks, otherHistory: d.OtherHistory}, err
+		git := smallGit{files: map[string]lineage.Digest{}, lacks: d.Lacks, otherHistory: d.OtherHistory}
+		for name, digest := range d.Files {
+			git.files[name] = lineage.Digest(digest)
+		}
+		return git, err
 	}
-	out.readJobs()
+	out.top = top
+	out.history = historyOf(ctx, top, c.ID)
+	out.jobs = newJobBook(out)
 	return out, nil
 }
 
@@ -107,12 +124,14 @@ func (r *Request) Check(ctx context.Context) (*Report, error) {
 func (r *Request) check(ctx context.Context) (*Report, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	checkout, opened := r.Checkout, make(chan error, 1)
+	if err := r.checkJobFlag(); err != nil {
+		return nil, err
+	}
+	var checkout *Checkout
+	opened := make(chan error, 1)
 	go func() {
 		var err error
-		if checkout == nil && r.Source != "" {
-			checkout, err = openCheckout(ctx, r.Source, r.Tag)
-		}
+		checkout, err = r.open(ctx)
 		opened <- err
 	}()
 	d, err := r.Demands()
@@ -128,7 +147,7 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 		}
 	}
 	o := Options{Trust: d.Trust, Cluster: d.Cluster, Tag: r.Tag, StatusLists: d.StatusLists, Policy: d.Policy, Now: d.Trust.AsOf, Bar: d.Bar, AllowUnexplained: r.AllowUnexplained}
-	o.inWorkspace = inWorkspace
+	o.inWorkspace, o.Path, o.Job = inWorkspace, r.File, r.Job
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}
@@ -137,7 +156,17 @@ func (r *Request) check(ctx context.Context) (*Report, error) {
 		return nil, err
 	}
 	q.Checkout = checkout
-	return q.finish(), nil
+	return q.finish(), q.unclear
+}
+
+// JobUsage describes --job.
+const JobUsage = "with --source: the `JOB` that must have made the file, a committed file of jobs such as nightly.toml, or FILE:JOB (default: the job with an output at the file's path)"
+
+func (r *Request) checkJobFlag() error {
+	if r.Job != "" && r.Source == "" && r.Checkout == nil {
+		return &dossier.BadRequest{Malformed: true, Err: errors.New("--job needs --source CLONE, because the commit has the jobs")}
+	}
+	return nil
 }
 
 func read(path string) (*lineage.Proof, error) {

@@ -47,7 +47,7 @@ func (q *inquiry) findRunfileSources(inputs []*input) {
 		}
 	}
 	for _, in := range inputs {
-		emptyFile := in.class == classUnmade && in.sum == lineage.EmptySum && in.neededJob == ""
+		emptyFile := in.class == classUnmade && in.sum == lineage.EmptySum
 		if in.class != classRunfile && !emptyFile {
 			continue
 		}

@@ -29,8 +29,26 @@ func (r *Report) Headline() string {
 	}
 	return headline.Facts{
 		Bar: r.bar, TrialAllowed: r.trialAllowed, Doubt: r.firstDoubt(), Unnamed: r.Farm != nil && !r.Farm.Named, SHA256: r.SHA256,
-		Count: r.Count, InRelease: r.InRelease, Uncompared: !r.Compared,
+		Count: r.Count, InRelease: r.InRelease, Uncompared: !r.Compared, OfClaim: r.claimCaveats(),
 	}.String()
+}
+
+// claimCaveats says how the claim about a file falls short of "this job of the commit has made it".
+func (r *Report) claimCaveats() (caveats []string) {
+	by := r.MadeBy
+	if by == nil {
+		if r.Compared && r.Release == nil {
+			return []string{headline.RequestersCommand}
+		}
+		return nil
+	}
+	if by.renamed {
+		caveats = append(caveats, fmt.Sprintf("only as %s of job %s", shown(by.Output), shown(by.Job)))
+	}
+	for _, image := range by.UnpinnedImages {
+		caveats = append(caveats, fmt.Sprintf("the commit does not pin its image %.19s", image))
+	}
+	return caveats
 }
 
 // Brief returns a report's summary and its first failures. If the evidence is bad, it omits the lines about the steps.
@@ -83,6 +101,9 @@ func (r *Report) countSources() string {
 func (r *Report) origin() string {
 	var parts []string
 	sources := r.countSources()
+	if by := r.MadeBy; by != nil {
+		parts = append(parts, fmt.Sprintf("job %s of %s", shown(by.Job), shown(by.File)))
+	}
 	switch {
 	case r.byRecipe():
 		parts = append(parts, r.describeRecipe())
@@ -106,7 +127,9 @@ func (r *Report) origin() string {
 	case len(r.Git) > 0:
 		parts = append(parts, "a .git that matches your clone")
 	}
-	if n := len(r.Packages); n > 0 {
+	if n := len(r.Packages); n > 0 && r.MadeBy != nil {
+		parts = append(parts, plural.Count(n, "package")+" as the evidence lists them")
+	} else if n > 0 {
 		parts = append(parts, plural.Count(n, "package"))
 	}
 	if len(r.Images) == 1 {

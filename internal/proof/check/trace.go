@@ -65,7 +65,7 @@ func (q *inquiry) trace() (*Report, *Graph) {
 		return q.report, nil
 	}
 	t := &tracer{inquiry: q, numbers: map[*step]int{}, below: map[*node]inputOrigins{}}
-	t.makers(q.graph.contents[identity{sum: file}], file, "")
+	t.makers(q.made, file, "")
 	tops := len(t.steps)
 	for i := 0; i < len(t.steps); i++ {
 		if s := t.steps[i]; len(s.needs) > 0 {
@@ -138,7 +138,9 @@ func (t *tracer) collectBelow(n *node) inputOrigins {
 func (t *tracer) node(s *step, made identity) Node {
 	n := Node{Build: s.id()[:2*len(s.Build)], Row: s.Row, Why: quoteIfUnprintable(s.fault), Reproduced: s.assurance.Confirmations}
 	at := slices.IndexFunc(s.result.Outputs, func(o build.Output) bool { return identity{o.Digest, o.Target} == made })
-	n.Output = shown(s.result.Outputs[max(at, 0)].Path) // an input that stands in for a whole output has no identity
+	if len(s.result.Outputs) > 0 {
+		n.Output = shown(s.result.Outputs[max(at, 0)].Path) // an empty directory has no identity
+	}
 	if s.recipe != nil {
 		n.Command = CommandLine(s.recipe.Argv)
 		if digest := s.withheld(); digest != "" {

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"gavel/internal/proof/lineage"
-	"gavel/raftfsm/build"
 )
 
 // An input that equals a step's whole declared output, at that output's path, comes from that step. A step that has only
@@ -103,79 +102,4 @@ func (g *graph) ignorePassers() {
 // onlyPassedOn reports whether each step that made a whole output had it as an input too.
 func (c *content) onlyPassedOn() bool {
 	return !slices.ContainsFunc(c.producers, func(s *step) bool { return s.tree == nil || s.tree.wholes[c.wholePath] != c })
-}
-
-// addNeeds makes each step that is a job of the commit depend on the outputs of the jobs that it needs. That holds also
-// if the commit has the same files, because a liar can return them unchanged.
-func (g *graph) addNeeds(c *Checkout) {
-	for _, s := range g.steps {
-		if s.recipe == nil || len(s.needs) == 0 || !s.tree.takesWholes {
-			continue
-		}
-		for _, n := range c.needsOf(s.recipe, &s.tree.prefix) {
-			in := &input{place: place{tree: s.tree, path: n.seen}, neededJob: n.job}
-			in.node.input = in
-			if in.made = s.tree.wholes[n.seen]; in.made == nil || !n.declaredAs(in.made.wholePath) {
-				in.made = g.findOverlay(s, n, c)
-			}
-			s.tree.standIns = append(s.tree.standIns, in)
-			s.needs = append(s.needs, &in.node)
-		}
-	}
-}
-
-// findOverlay returns the steps whose output explains the inputs at a needed path together with the commit, or nil. A
-// job gets the commit's files below a needed directory too, if the needed job has deleted them.
-func (g *graph) findOverlay(consumer *step, n need, c *Checkout) *content {
-	if g.work.spend(len(consumer.tree.inputs)/16+len(g.steps)) != nil {
-		return nil
-	}
-	have := map[string]*input{}
-	for _, in := range consumer.tree.inputs {
-		name, _ := in.sourcePath()
-		if below, ok := strings.CutPrefix(name, n.seen+"/"); ok {
-			have[below] = in
-		}
-	}
-	made := &content{node: node{either: true}, wholePath: n.declared}
-	for _, s := range g.steps {
-		if s == consumer || !s.needed || s.result == nil {
-			continue
-		}
-		if g.work.spend((len(s.result.Outputs)+len(have))/16) == nil && overlays(s.result, n.declared, have, c) {
-			made.addProducer(s)
-		}
-	}
-	if len(made.producers) == 0 {
-		return nil
-	}
-	for _, in := range have {
-		in.made = made // an input that the commit has stays a source
-	}
-	g.overlays = append(g.overlays, made)
-	return made
-}
-
-// overlays reports whether the inputs are a result's directory, and besides only files of the commit.
-func overlays(m *build.Manifest, dir string, have map[string]*input, c *Checkout) bool {
-	if !slices.Contains(m.Outputs, build.Output{Path: dir, Type: build.OutputDir}) {
-		return false
-	}
-	made := map[string]bool{}
-	for _, o := range m.Outputs {
-		below, ok := strings.CutPrefix(o.Path, dir+"/")
-		if !ok || o.Type == build.OutputDir {
-			continue
-		}
-		if in := have[below]; in == nil || in.identity != (identity{o.Digest, o.Target}) || in.executable != o.Executable {
-			return false
-		}
-		made[below] = true
-	}
-	for below, in := range have {
-		if class := in.compare(c); !made[below] && class != classSource && class != classRewritten {
-			return false
-		}
-	}
-	return true
 }

@@ -19,8 +19,10 @@ const NotVerified = "NOT verified"
 const (
 	LastStepOnly = "only the last step is counted"
 	Uncompared   = "its sources are not compared"
-	Empty        = "the file is empty"
-	TrialAllowed = "you accept a trial farm"
+	// RequestersCommand is for a file whose sources are the commit's, but that no job of the commit declares.
+	RequestersCommand = "its command is the requester's"
+	Empty             = "the file is empty"
+	TrialAllowed      = "you accept a trial farm"
 )
 
 // emptySHA256 is the digest of every empty file, including a download that broke off before its first byte.
@@ -44,6 +46,8 @@ type Facts struct {
 	// Uncompared is true if the reader has given no commit. An input that counts as a source may then be any file, also one
 	// from a step that was left out.
 	Uncompared bool
+	// OfClaim has the caveats of the comparison with a commit.
+	OfClaim []string
 	// InRelease says that the file belongs to a release, but was not compared with that release's commit.
 	InRelease bool
 }
@@ -67,6 +71,7 @@ func (f Facts) String() string {
 	add(f.Doubt == 0 && f.Count != nil && f.Count.Validators() == 0, "no second machine counts")
 	add(f.LastStepOnly, LastStepOnly)
 	add(f.Uncompared, Uncompared)
+	caveats = append(caveats, f.OfClaim...)
 	add(f.SHA256 == emptySHA256, Empty)
 	add(f.InRelease, "not as a release")
 	if caveats == nil {

@@ -53,7 +53,7 @@ func (b Blobs) Recipe(action Sum) (*Recipe, error) {
 		return nil, err
 	}
 	raw, err = b.get(r.Command)
-	if err != nil && r.Withheld && !r.hasRows {
+	if err != nil && r.Withheld && r.Rows == 0 {
 		return r, nil
 	}
 	if err != nil {
@@ -72,8 +72,21 @@ func (b Blobs) Directory(d Digest) (*Directory, error) {
 }
 
 // Inputs lists the files and symbolic links below an input root, sorted by path.
-func (b Blobs) Inputs(root Digest) ([]File, error) {
-	var files []File
+func (b Blobs) Inputs(root Digest) (files []File, _ error) {
+	err := b.Visit(root, func(f File, isDir bool) {
+		if !isDir {
+			files = append(files, f)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
+	return files, nil
+}
+
+// Visit calls visit for each entry below an input root, with its whole path.
+func (b Blobs) Visit(root Digest, visit func(f File, isDir bool)) error {
 	entries := 0
 	var list func(d Digest, prefix string, depth int) error
 	list = func(d Digest, prefix string, depth int) error {
@@ -86,18 +99,16 @@ func (b Blobs) Inputs(root Digest) ([]File, error) {
 		}
 		for _, f := range dir.Files {
 			f.Path = prefix + f.Path
-			files = append(files, f)
+			visit(f, false)
 		}
 		for _, sub := range dir.Directories {
-			if err := list(sub.Digest, prefix+sub.Path+"/", depth+1); err != nil {
+			sub.Path = prefix + sub.Path
+			visit(sub, true)
+			if err := list(sub.Digest, sub.Path+"/", depth+1); err != nil {
 				return err
 			}
 		}
 		return nil
 	}
-	if err := list(root, "", 0); err != nil {
-		return nil, err
-	}
-	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
-	return files, nil
+	return list(root, "", 0)
 }

@@ -47,3 +47,7 @@ type Farm interface {
 	// Evidence returns a proof's Genesis, Status, Builds and Blobs for these steps. An error may match ErrExpired.
 	Evidence(ctx context.Context, of []Producer) (*Proof, error)
 }
+
+// ActionPath stands in a question about producers in place of a file's path. The digest then names an action, and the
+// answer has that action's confirmed runs.
+const ActionPath = "action"

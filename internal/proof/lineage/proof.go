@@ -27,7 +27,7 @@ type Proof struct {
 	Provenance []byte
 	Builds     []Build
 	// Blobs are the encoded actions, commands and directories of all steps that are not refuted. A file lacks the
-	// commands that are withheld.
+	// commands that are withheld. The image of a job's step has its configuration here too.
 	//
 	// A step may be one of many actions in a build. If the workers of that build revealed no digest for each action, Blobs
 	// also has the enclosing build's action, command, input root and list of actions.

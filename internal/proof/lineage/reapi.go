@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
 )
 
@@ -23,22 +24,34 @@ type Recipe struct {
 	Command, InputRoot Digest
 	Root               string // "host" or an image's config digest
 	Source             string // git+URL@COMMIT if the requester says that the inputs are that commit's tree
+	Resources
 	// Packages lists the packages that were fetched for a lock file. Beside is true if the input root consists of the
-	// directories attest.SourceDir and attest.DependenciesDir.
-	Packages []attest.Dependency
-	Beside   bool
+	// directories attest.SourceDir and attest.DependenciesDir. PackageRoot is then the second of them.
+	Packages    []attest.Dependency
+	Beside      bool
+	PackageRoot Digest
 	// Reports are the paths that the command may write besides its outputs. Nobody compares them.
 	Reports       []string
 	OutputsAtRoot bool // outputs are relative to the input root, not to WorkDir
 	Test          bool // only the exit status is compared
 	Withheld      bool // the requester keeps the command and its variables out of all that is published
-	hasRows       bool // the platform says so, and workers that know no shifts refuse that
+	Salt          string
+	Rows          int64 // of a shift
+	// These fields are as in package api/action.
+	Annexed, Anew, LaterInputs bool
 
 	// The fields of this group come from the action's command. ParseAction leaves them empty.
 	Argv    []string
 	Env     []attest.EnvVar
 	WorkDir string
 	Outputs []string
+}
+
+// Resources are the time and the space that an action may use.
+type Resources struct {
+	TimeoutMillis int64
+	Limits        attest.Limits
+	OnDisk        bool
 }
 
 // Directory is one directory of a step's inputs. The Path of each entry is only its base name.
@@ -53,6 +66,7 @@ type File struct {
 	Digest
 	Executable bool
 	Target     string // of a symbolic link, which has no digest
+	Stale      bool   // the file is older than the other inputs, so that make builds it again; only Encode reads this
 }
 
 // field is one field of a protobuf message. Its value is in data or in number, depending on its wire type.
@@ -134,8 +148,13 @@ func ParseAction(raw []byte) (*Recipe, error) {
 			r.Command, err = parseDigest(f.data)
 		case 2:
 			r.InputRoot, err = parseDigest(f.data)
+		case 6:
+			var seconds, nanos field
+			seconds, nanos, err = parsePair(f.data)
+			r.TimeoutMillis = int64(seconds.number*1000 + nanos.number/1_000_000)
 		case 9:
-			r.Withheld = strings.HasPrefix(string(f.data), withheldSalt)
+			r.Salt = string(f.data)
+			r.Withheld = strings.HasPrefix(r.Salt, withheldSalt)
 		case 10:
 			err = r.readPlatform(f.data)
 		}
@@ -158,6 +177,7 @@ func (r *Recipe) readPlatform(raw []byte) error {
 		}
 		name, value, err := parsePair(property.data)
 		text := string(value.data)
+		number, _ := strconv.ParseInt(text, 10, 64) // workers refuse a malformed limit
 		switch string(name.data) {
 		case "root":
 			r.Root = text
@@ -166,13 +186,30 @@ func (r *Recipe) readPlatform(raw []byte) error {
 		case "paths":
 			r.OutputsAtRoot = text == "root"
 		case "annex":
+			r.Annexed = true
 			r.Test = text == "reports"
+		case "outputs":
+			r.Anew = true
+		case "inputs":
+			r.LaterInputs = true
+		case "scratch":
+			r.OnDisk = true
+		case "memory":
+			r.Limits.MemoryBytes = number
+		case "disk":
+			r.Limits.DiskBytes = number
+		case "pids":
+			r.Limits.Pids = number
+		case "cpus":
+			micro, _ := escrow.Parse(text)
+			r.Limits.CPUMillis = int64(micro / 1000)
 		case "report":
 			r.Reports = append(r.Reports, text)
 		case "rows":
-			r.hasRows = true
+			r.Rows = max(1, number)
 		case "dependencies":
 			r.Beside = true
+			r.PackageRoot, _ = parseNamed(text) // workers refuse a malformed one
 		case "dependency":
 			err = errors.Join(err, r.readPackage(text))
 		}
@@ -183,14 +220,22 @@ func (r *Recipe) readPlatform(raw []byte) error {
 // readPackage reads "URL HASH/SIZE".
 func (r *Recipe) readPackage(text string) error {
 	url, digest, _ := strings.Cut(text, " ")
-	hash, number, _ := strings.Cut(digest, "/")
+	d, err := parseNamed(digest)
+	if err != nil {
+		return fmt.Errorf("the package %.200q: %w", text, err)
+	}
+	r.Packages = append(r.Packages, attest.Dependency{URL: url, Digest: d})
+	return nil
+}
+
+// parseNamed reads "HASH/SIZE".
+func parseNamed(text string) (Digest, error) {
+	hash, number, _ := strings.Cut(text, "/")
 	size, err := strconv.ParseInt(number, 10, 64)
 	if err != nil {
-		return fmt.Errorf("the package %.200q has no size", text)
+		return Digest{}, errors.New("a digest has no size")
 	}
-	d, err := digestOf([]byte(hash), size)
-	r.Packages = append(r.Packages, attest.Dependency{URL: url, Digest: d})
-	return err
+	return digestOf([]byte(hash), size)
 }
 
 func (r *Recipe) readCommand(raw []byte) error {

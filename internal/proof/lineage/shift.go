@@ -79,7 +79,7 @@ func (b Blobs) WholeShift(action Sum) (*WholeShift, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.IsShift() || !r.hasRows {
+	if !r.IsShift() || r.Rows == 0 {
 		return nil, errors.New("its build is not a shift and has no rows")
 	}
 	root, err := b.Directory(r.InputRoot)

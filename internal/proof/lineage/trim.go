@@ -34,6 +34,9 @@ func (p *Proof) Needed(blobs Blobs) map[Sum]bool {
 			if r, err := ParseAction(blobs[a.Digest]); err == nil && len(a.Refuted) == 0 {
 				needed[a.Digest], needed[r.Command.SHA256] = true, true
 				directories = append(directories, r.InputRoot)
+				if config, ok := r.ImageConfig(); ok {
+					needed[config] = true
+				}
 			}
 		}
 	}

@@ -21,14 +21,47 @@ func (w *walker) named() bool { return w.Build != build.ID{} }
 // refuted are returned. These steps are kept because the farm lists a refuted result under the build that refuted it.
 func (w *walker) lastProducers(ctx context.Context) ([]lineage.Producer, error) {
 	if !w.named() {
-		return w.farm.Producers(ctx, sums(w.unasked))
+		return w.producersAtPath(ctx)
 	}
 	found, err := w.farm.Producers(ctx, sums(w.unasked), lineage.Step{Build: w.Build, Row: lineage.Alone})
 	made := map[lineage.Sum]bool{}
 	for _, p := range found {
 		made[p.File] = made[p.File] || p.Build == w.Build
 	}
-	return slices.DeleteFunc(found, func(p lineage.Producer) bool { return !made[p.File] && !p.Refuted }), err
+	found = slices.DeleteFunc(found, func(p lineage.Producer) bool { return !made[p.File] && !p.Refuted })
+	if len(found) == 0 && err == nil && len(w.unasked) == 1 {
+		found = w.asTest(ctx, w.unasked[0].sum)
+	}
+	return found, err
+}
+
+// producersAtPath returns the steps that made the wanted files. If some made w.BazelPath, it returns only these.
+func (w *walker) producersAtPath(ctx context.Context) ([]lineage.Producer, error) {
+	if w.BazelPath != "" {
+		file := w.unasked[0].sum
+		found, err := w.farm.Producers(ctx, []lineage.Sum{lineage.Output{Path: w.BazelPath, Sum: file}.Name()})
+		for i := range found {
+			found[i].File = file
+		}
+		if len(found) > 0 || err != nil {
+			return found, err
+		}
+	}
+	return w.farm.Producers(ctx, sums(w.unasked))
+}
+
+// asTest returns the named build as the producer of its own manifest, if that is the wanted file. A build without outputs
+// has no other file by which a reader could ask for its steps.
+func (w *walker) asTest(ctx context.Context, file lineage.Sum) []lineage.Producer {
+	test := []lineage.Producer{{
+		Step: lineage.Step{Build: w.Build, Row: lineage.Alone}, File: file, Own: true, Readable: true,
+		Assurance: assurance.Assurance{Verdict: assurance.Reproduced}, // the check judges it
+	}}
+	got, err := w.farm.Evidence(ctx, test)
+	if err != nil || len(got.Builds) != 1 || len(got.Builds[0].Actions) == 0 || lineage.DigestOf(got.Builds[0].Manifest).SHA256 != file {
+		return nil // the walk then ends with ErrUnknown
+	}
+	return test
 }
 
 // recordLastSteps records the candidates for the proof's last step, whose accounts determine which earlier steps the proof

@@ -69,7 +69,7 @@ func (w *walker) find(dir lineage.Digest, file string) (lineage.Sum, error) {
 func differ(a, b lineage.Sum) bool { return a != b && a != lineage.Sum{} && b != lineage.Sum{} }
 
 // isJob reports whether a step is known to be a job of gavel run.
-func (s *step) isJob() bool { return s.jobs != lineage.Sum{} || s.recipe.Limits() != nil }
+func (s *step) isJob() bool { return s.jobs != lineage.Sum{} || s.recipe.Variable(lineage.LimitsVariable) != "" }
 
 // madeThere reports whether the step p can have put the input f at its path.
 //
@@ -172,7 +172,7 @@ func (w *walker) isStranger(f *file, s *step, output string) (bool, error) {
 	if len(output) > len(f.path) {
 		outer, inner, below = s, reader, strings.TrimSuffix(output, f.path)
 	}
-	if outer.recipe.Limits() != nil && inner.jobs == (lineage.Sum{}) { // its inputs may leave out the other job's directory
+	if outer.recipe.Variable(lineage.LimitsVariable) != "" && inner.jobs == (lineage.Sum{}) { // its inputs may leave out the other job's directory
 		return false, nil
 	}
 	shared, err := w.shareSource(outer, inner, below)

@@ -155,9 +155,6 @@ func (w *walker) awaitInputs(s *step) error {
 			sources[inputs[i].SHA256] = true
 		}
 	}
-	if w.Outdated != nil && recipe.TakesWholes(s.Row) && w.Outdated(recipe, inputs) {
-		s.await(w.file(recipe.InputRoot.SHA256, "the inputs"), seen) // no step has made that, so it is a stray
-	}
 	wholes, err := w.wholesOf(s, inputs)
 	if err != nil {
 		return err

@@ -33,12 +33,8 @@ type Options struct {
 	// if a step also made it. With Committed set, a producer whose sources are all in the commit is preferred over a better
 	// verified one.
 	Committed func(lineage.File) bool
-	// Needs, unless nil, returns the paths at which a job of the commit gets the outputs of other jobs. The proof has the
-	// steps of those outputs, even if the commit has the same files.
-	Needs func(*lineage.Recipe) []string
-	// Outdated, unless nil, reports whether a job of the commit would get other files than a step had. Another producer is
-	// then preferred, as for a source that the commit lacks.
-	Outdated func(*lineage.Recipe, []lineage.File) bool
+	// BazelPath is the wanted file's path from bazel-out/ on, or empty. A step that made that path is preferred.
+	BazelPath string
 	// Name is the wanted file's base name, and Head the commit of the clone in which it lies. Either may be empty. A walk
 	// without Committed uses them to choose among the steps that made the same bytes.
 	Name, Head string

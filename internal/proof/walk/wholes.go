@@ -11,10 +11,6 @@ import (
 // paths in Bazel's usual layout. What the commit has needs no step, unless the step is a job that needs it as an output.
 func (w *walker) wholesOf(s *step, files []lineage.File) (wholes []lineage.Whole, _ error) {
 	all := s.recipe.TakesWholes(s.Row)
-	var needed []string
-	if all && w.Needs != nil {
-		needed = w.Needs(s.recipe)
-	}
 	uncommitted := map[string]bool{} // for each directory with files: whether the commit lacks one of them
 	for _, f := range files {
 		if !all && !f.Anonymous() {
@@ -26,7 +22,7 @@ func (w *walker) wholesOf(s *step, files []lineage.File) (wholes []lineage.Whole
 		}
 		lacking := w.Committed == nil || !w.Committed(f) || f.Anonymous() && lineage.Generated(name)
 		f.Path = name
-		if lacking || slices.Contains(needed, name) {
+		if lacking {
 			wholes = append(wholes, f.AsWhole())
 		}
 		for dir := name; all && strings.Contains(dir, "/"); {
@@ -39,7 +35,7 @@ func (w *walker) wholesOf(s *step, files []lineage.File) (wholes []lineage.Whole
 	}
 	err := w.visitDirectories(s.recipe.InputRoot.SHA256, "", 0, func(input string, shape lineage.Sum) {
 		name, ok := lineage.SourcePath(s.recipe.Beside, input)
-		if lacking, hasFiles := uncommitted[name]; ok && (lacking || !hasFiles || slices.Contains(needed, name)) {
+		if lacking, hasFiles := uncommitted[name]; ok && (lacking || !hasFiles) {
 			wholes = append(wholes, lineage.Whole{Path: name, Shape: shape})
 		}
 	})

@@ -74,6 +74,23 @@ func (f *Farm) Makers(ctx context.Context, outputs []lineage.Output) ([]lineage.
 	return awaitProducers(ctx, f, outputs, ask, lineage.Producer.Output)
 }
 
+// Runs returns the confirmed runs of these actions.
+func (f *Farm) Runs(ctx context.Context, actions []lineage.Sum) (runs []lineage.Producer, _ error) {
+	for part := range slices.Chunk(actions, MaxAsked) {
+		in := &gavelv1.ProducersRequest{}
+		for _, action := range part {
+			in.Files = append(in.Files, action[:])
+			in.Paths = append(in.Paths, lineage.ActionPath)
+		}
+		more, err := f.producers(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+		runs = append(runs, more...)
+	}
+	return runs, nil
+}
+
 // awaitProducers fetches the steps that produced each wanted item. For items with a step that has no verdict yet, it
 // asks again until f.Patience has passed.
 func awaitProducers[T comparable](ctx context.Context, f *Farm, wanted []T, ask func([]T) *gavelv1.ProducersRequest, madeBy func(lineage.Producer) T) (out []lineage.Producer, _ error) {

@@ -26,7 +26,7 @@ func Graph(ctx context.Context, farm lineage.Farm, id build.ID, manifest []byte)
 	if len(files) == 0 {
 		return nil, nil
 	}
-	p, err := walk.Outputs(ctx, farm, files, optionsOf(id))
+	p, err := walk.Outputs(ctx, farm, files, OptionsOf(id))
 	switch {
 	case showsNoSteps(err):
 		return nil, nil

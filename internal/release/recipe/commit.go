@@ -23,7 +23,7 @@ import (
 )
 
 // Version is the newest version of the recipe. Every action and every proof records the version that it uses.
-const Version = 3
+const Version = jobfile.NewestRecipe
 
 // ErrNoRelease says that a commit has no gavel.toml with a [release] table.
 var ErrNoRelease = errors.New("has no " + jobfile.Name + " with a table [release]")

@@ -54,11 +54,7 @@ type Job struct {
 // Image returns the job's image as gavel.toml names it, or sandbox.HostRoot if there is none. pinned is false if gavel.toml
 // gives a name instead of a digest, because a name could later refer to another image.
 func Image(j *jobfile.Job) (image string, pinned bool) {
-	image = sandbox.HostRoot
-	if at := slices.IndexFunc(j.Options, func(o jobfile.Option) bool { return o.Flag == "image" }); at >= 0 {
-		image = j.Options[at].Value
-	}
-	return image, sandbox.ValidRoot(image)
+	return j.Image(), sandbox.ValidRoot(j.Image())
 }
 
 // Prepare reads a job's files and fetches its packages. `config` is the configuration of the job's image, or nil if the job
@@ -105,8 +101,7 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 		return err
 	}
 	a := &j.Order.Action
-	// Silo becomes the action's salt. It makes the digest unique to this tag, commit and job, even if another job has the same files and command.
-	a.Silo = fmt.Sprintf("gavel release %d: job %s of %s, commit %s, tag %s", c.Version, j.Name, c.File, c.ID, c.Tag)
+	a.Silo = jobfile.ReleaseSalt(c.Version, j.Name, c.File, c.ID, c.Tag)
 	a.LaterInputs, j.own = true, slices.Clone(a.Env)
 	a.Limits.MemoryBytes, a.Limits.DiskBytes, a.Limits.Pids = cmp.Or(a.Limits.MemoryBytes, memoryBytes), cmp.Or(a.Limits.DiskBytes, diskBytes), cmp.Or(a.Limits.Pids, pids)
 	reports := slices.Sorted(slices.Values(j.Reports()))

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 
@@ -199,7 +200,8 @@ func (q *inquiry) checkJob(ctx context.Context, j *jobfile.Job) error {
 	if err != nil {
 		wrong("cannot have run as the commit describes it: %v", err)
 	} else if want.Digest.Sum() != step.Action {
-		for _, difference := range differences(want, step.Action, lineage.NewBlobs(q.proof.Blobs)) {
+		blobs := lineage.NewBlobs(slices.AppendSeq(slices.Clone(q.proof.Blobs), maps.Values(want.Blobs)))
+		for _, difference := range check.Differences(want.Digest.Sum(), step.Action, blobs) {
 			wrong("does not match the commit's recipe: %s", difference)
 		}
 	}

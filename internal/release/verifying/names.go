@@ -44,7 +44,7 @@ func (q *inquiry) findOutputs() {
 		q.fail("the file was released as %s in %s, and has another name now. If you expect that release, give --release %[2]s", found.Path, q.commit.Tag)
 	}
 	about.Job, about.Output, about.Path, about.Renamed = found.Job.Name, found.Output, found.Path, q.Name != "" && !endsWith(q.Name, found.Path)
-	q.report.MadeBy(buildOf(q.proof, found.Job).ID)
+	q.report.SetLast(buildOf(q.proof, found.Job).ID)
 }
 
 func endsWith(name, end string) bool { return strings.HasSuffix("/"+name, "/"+end) }

@@ -2,9 +2,9 @@ package verifying
 
 import (
 	"fmt"
-	"path"
 	"time"
 
+	"gavel/internal/proof/check"
 	"gavel/internal/proof/jobfile"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/release/recipe"
@@ -48,20 +48,9 @@ func DifferingJob(p *lineage.Proof, j *jobfile.Job, got *build.Manifest) []strin
 	if got.Status != build.StatusExited || got.ExitCode != 0 {
 		return []string{fmt.Sprintf("job %s failed: %v %d", j.Name, got.Status, got.ExitCode+got.Signal)}
 	}
-	describe := func(m *build.Manifest) map[string]string {
-		all := map[string]string{}
-		for _, o := range m.Outputs {
-			all[path.Join(j.Dir, o.Path)] = "a directory"
-			if o.Type != build.OutputDir {
-				all[path.Join(j.Dir, o.Path)] = describeFile(o.Digest, o.Executable, o.Target)
-			}
-		}
-		return all
+	all := check.DifferingOutputs(j.Dir, got, ResultOf(p, j))
+	for i, difference := range all {
+		all[i] = "job " + j.Name + ": " + difference
 	}
-	c := &comparison{other: "the release"}
-	c.named("output", describe(got), describe(ResultOf(p, j)))
-	for i, difference := range c.found {
-		c.found[i] = "job " + j.Name + ": " + difference
-	}
-	return c.found
+	return all
 }

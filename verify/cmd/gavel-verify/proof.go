@@ -22,7 +22,8 @@ func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Strin
 	f := flags("FILE", "--proof PROOF [flags]", stderr)
 	defineTrustFlags(f, &r.Request, "in the proof")
 	f.StringVar(&r.Proof, "proof", "", "the `FILE` that gavel prove wrote")
-	f.StringVar(&r.Source, "source", "", "a `CLONE` that has the proof's commit checked out: every source must be a file of it")
+	f.StringVar(&r.Source, "source", "", "a `CLONE` that has the file's commit checked out: the steps are compared with that commit")
+	f.StringVar(&r.Job, "job", "", check.JobUsage)
 	verbose := f.Bool("v", false, "also list the steps and the inputs")
 	asJSON := f.Bool("json", false, "print JSON")
 	if len(args) == 2 && args[1] == "--help" { // and not the name of a proof

@@ -15,6 +15,8 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/shortid"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/walk"
 	"gavel/internal/protocol/remote"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -124,7 +126,17 @@ func Summary(ctx context.Context, t *cli.Terminal, r *dossier.Request, farm, key
 
 // Today returns a function that asks the farm for the current status of the build steps behind one of this build's
 // files. Unlike a saved attestation, the answer shows whether a result has been withdrawn since.
-func (n *Named) Today() check.Today { return remote.Today(lineageOf(n.Farm), n.ID) }
+func (n *Named) Today() check.Today {
+	steps := StepsOf(n.Farm)
+	return func(ctx context.Context, r *check.Request, file lineage.Sum) (*lineage.Proof, string, error) {
+		if r.Checkout == nil {
+			p, _, err := walk.File(ctx, steps, file, remote.OptionsOf(n.ID))
+			return remote.Shown(p, err)
+		}
+		p, _, err := steps.find(ctx, r, file, remote.OptionsOf(n.ID))
+		return remote.Shown(p, err)
+	}
+}
 
 // Attestation returns the path in dir of the attestation of a worker that got the delivered result.
 func (n *Named) Attestation(dir string) (string, error) {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -16,13 +15,11 @@ import (
 	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/checkout"
 	"gavel/internal/base/shortid"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/walk"
 	"gavel/internal/protocol/fetch"
-	"gavel/internal/protocol/remote"
 	"gavel/verify/dossier"
 )
 
@@ -43,19 +40,12 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 		return nil, Usage(err)
 	}
 	sum := asked.Artifact
-	o := walk.Options{Provenances: provenances}
 	if r.Source != "" {
 		if r.Checkout, err = check.OpenCheckout(ctx, r.Source); err != nil {
 			return nil, cli.Refused(err)
 		}
-		o.Committed = r.Checkout.Has
-		o.Needs = r.Checkout.Needs
-		o.Outdated = r.Checkout.Outdated
-	} else {
-		o.Name = filepath.Base(r.File)
-		o.Head = checkout.ReadHead(ctx, filepath.Dir(r.File)).Commit
 	}
-	p, last, err := walk.File(ctx, lineageOf(farm), sum, o)
+	p, last, err := StepsOf(farm).find(ctx, &r, sum, walk.Options{Provenances: provenances})
 	switch {
 	case errors.Is(err, walk.ErrUnknown):
 		return without(sum, "%v, as far as this key may see. Was it changed after its build, or built locally?%s", err, recoveryHint(farm)), nil
@@ -72,9 +62,14 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 		p.Commit = r.Checkout.Commit
 	}
 	var refused error
-	p.Provenance, refused = fetch.Provenance(ctx, farm.Client, sum, last.Step, p.Commit)
+	p.Provenance, refused = fetch.Provenance(ctx, farm.Client, sum, last, p.Commit)
 	r.Recoveries = append(slices.Clip(r.Recoveries), farm.Rosters().RecoveryID(farm.Cluster())) // the connection takes only accepted ones
 	p = check.Narrow(p, sum)
+	for i := range p.Builds {
+		if !provenances {
+			p.Builds[i].Provenances = nil
+		}
+	}
 	r.Gathered = p.Public()
 	report, err := r.Check(ctx)
 	if err != nil {
@@ -92,11 +87,7 @@ func Gather(ctx context.Context, farm *client.Farm, r check.Request, provenances
 	if refused != nil && report.Genuine() { // otherwise the report says why
 		farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(refused))
 	}
-	return &Gathered{Proof: p, Last: last.Step, Report: report}, nil
-}
-
-func lineageOf(farm *client.Farm) lineage.Farm {
-	return remote.Waiting(farm.Client, func(sentence string) { farm.Tell("%s", sentence) })
+	return &Gathered{Proof: p, Last: last, Report: report}, nil
 }
 
 // Write writes the file of a proof, and returns its size.

@@ -79,7 +79,7 @@ func (q *Question) maker(ctx context.Context, farm *client.Farm) (s fetch.Statem
 	if err = errors.Join(err, f.Close()); err != nil {
 		return s, cli.Refused(err)
 	}
-	found, err := lineageOf(farm).Producers(ctx, []lineage.Sum{sum})
+	found, err := StepsOf(farm).Producers(ctx, []lineage.Sum{sum})
 	at := slices.IndexFunc(found, func(p lineage.Producer) bool { return p.Own || p.Readable })
 	switch {
 	case err != nil:

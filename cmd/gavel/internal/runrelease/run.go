@@ -301,7 +301,7 @@ func (s *settings) task(j *jobfile.Job) (*task, error) {
 		}
 	}
 	maps.Copy(options, s.overrides)
-	if limits := limitsOf(j); limits != nil {
+	if limits := j.Limits(); limits != nil {
 		options["env"] = append(options["env"], lineage.LimitsVariable+"="+strings.Join(limits, ","))
 	}
 	command, err := j.GuardedCommand()
@@ -321,17 +321,6 @@ func (s *settings) task(j *jobfile.Job) (*task, error) {
 	order.Only = j.Inputs
 	order.NoCommit = j.NoGit
 	return &task{Job: j, order: order, warn: slices.Contains(options["on-unverified"], "warn")}, nil
-}
-
-// limitsOf returns the fields with which a job limits what it can read, or nil.
-func limitsOf(j *jobfile.Job) (limits []string) {
-	if j.NoGit {
-		limits = append(limits, lineage.LimitGit)
-	}
-	if j.Inputs != nil {
-		limits = append(limits, lineage.LimitInputs)
-	}
-	return limits
 }
 
 // overridden reports whether a flag of gavel run replaces an option of the file.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"html"
-	"io/fs"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -44,11 +43,12 @@ func (r *run) prove(ctx context.Context, t *task) error {
 	if err != nil {
 		return err
 	}
-	var steps *lineage.Proof
-	if len(t.outputs) > 0 {
-		if steps, err = walk.Known(ctx, &remote.Farm{Client: t.farm.Client}, builds); err != nil {
-			return fmt.Errorf("gathering the steps of %s: %w", t.Name, refusal.Plain(err))
-		}
+	steps, err := walk.Known(ctx, &remote.Farm{Client: t.farm.Client}, builds)
+	if err == nil {
+		err = proving.StepsOf(t.farm).AddImages(ctx, steps)
+	}
+	if err != nil {
+		return fmt.Errorf("gathering the steps of %s: %w", t.Name, refusal.Plain(err))
 	}
 	if err := r.saveAttestations(ctx, t, builds[0], steps); err != nil {
 		return fmt.Errorf("saving the attestations of %s: %w", t.Name, err)
@@ -66,7 +66,7 @@ func (r *run) prove(ctx context.Context, t *task) error {
 }
 
 // saveAttestations copies the attestations of a task's build into the folder of proofs. Their graph is replaced by
-// `steps`, which is nil for a task without outputs.
+// `steps`.
 func (r *run) saveAttestations(ctx context.Context, t *task, id build.ID, steps *lineage.Proof) error {
 	if t.report.Summary == "" { // the log did not have the build yet
 		if err := t.farm.RefreshAttestations(ctx, id); err != nil {
@@ -78,15 +78,8 @@ func (r *run) saveAttestations(ctx context.Context, t *task, id build.ID, steps 
 		if err := os.CopyFS(dir, os.DirFS(t.farm.Dir.Attestations(t.report.Build))); err != nil {
 			return err
 		}
-		graph := filepath.Join(dir, lineage.GraphFile)
-		if steps != nil && len(steps.Builds) > 1 {
-			_, err := proving.Write(graph, steps, durable.Ordinary)
-			return err
-		}
-		if err := os.Remove(graph); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil
+		_, err := proving.Write(filepath.Join(dir, lineage.GraphFile), steps, durable.Ordinary)
+		return err
 	})
 }
 

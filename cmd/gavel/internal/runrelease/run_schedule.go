@@ -224,7 +224,7 @@ func (t *task) nextOrder() (*client.Order, error) {
 }
 
 // limited reports whether gavel run gives a job less than a release does.
-func (t *task) limited() bool { return limitsOf(t.Job) != nil }
+func (t *task) limited() bool { return t.Limits() != nil }
 
 // declared returns the paths of a task's results.
 func (t *task) declared() placing.Declared {

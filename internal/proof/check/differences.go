@@ -1,15 +1,15 @@
-package verifying
+package check
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
-	"gavel/api/action"
-	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/release/recipe"
+	"gavel/raftfsm/build"
 )
 
 // maxDifferences limits how many differences are listed for one job.
@@ -24,29 +24,29 @@ type comparison struct {
 	git   []string // differences in .git; listed last, because any change to a commit changes its .git too
 }
 
-// differences describes how two actions differ. It always returns at least one sentence.
-func differences(want *recipe.Action, got lineage.Sum, blobs lineage.Blobs) []string {
-	r, err := blobs.Recipe(got)
-	var a *action.Action
-	if err == nil {
-		a, err = action.Decode(blobs[got], blobs[r.Command.SHA256])
-	}
-	if err != nil {
+// Differences describes how the action `got` differs from the commit's action `want`. blobs has both. The result has at
+// least one sentence.
+func Differences(want, got lineage.Sum, blobs lineage.Blobs) []string {
+	a, err := blobs.Recipe(got)
+	w, unread := blobs.Recipe(want)
+	if err = cmp.Or(err, unread); err != nil {
 		return []string{fmt.Sprintf("its action differs from the commit's, and cannot be read: %v", err)}
 	}
-	c := &comparison{other: "the commit", blobs: blobs}
-	blobs.Add(slices.Collect(maps.Values(want.Blobs))...)
-	if !slices.Equal(a.Argv, want.Argv) {
-		c.add("its command is %s, but the commit's is %s", check.CommandLine(a.Argv), check.CommandLine(want.Argv))
+	if a.LacksCommand() {
+		return []string{"its command is withheld, so it cannot be the commit's"}
 	}
-	c.named("variable", variables(a), variables(&want.Action))
-	c.named("package", packages(a), packages(&want.Action))
-	c.directory("", a.InputRoot.Sum(), want.InputRoot.Sum())
-	c.named("setting", settings(a), settings(&want.Action))
+	c := &comparison{other: "the commit", blobs: blobs}
+	if !slices.Equal(a.Argv, w.Argv) {
+		c.add("its command is %s, but the commit's is %s", CommandLine(a.Argv), CommandLine(w.Argv))
+	}
+	c.directory("", a.InputRoot.SHA256, w.InputRoot.SHA256)
+	c.named("variable", variables(a), variables(w))
+	c.named("package", packages(a), packages(w))
+	c.named("setting", settings(a), settings(w))
 	all := append(c.found, c.git[:min(len(c.git), 1)]...)
 	switch {
 	case len(all) == 0:
-		return []string{fmt.Sprintf("its action is sha256:%x, not %s: the inputs differ in their timestamps or their encoding", got, want.Digest.OCI())}
+		return []string{fmt.Sprintf("its action is sha256:%x, not sha256:%x: the inputs differ in their timestamps or their encoding", got, want)}
 	case len(all) > maxDifferences:
 		return append(all[:maxDifferences], "there are more differences")
 	}
@@ -81,7 +81,7 @@ func (c *comparison) named(noun string, got, want map[string]string) {
 	}
 }
 
-func variables(a *action.Action) map[string]string {
+func variables(a *lineage.Recipe) map[string]string {
 	all := map[string]string{}
 	for _, v := range a.Env {
 		all[v.Name] = fmt.Sprintf("%.400q", v.Value)
@@ -89,19 +89,19 @@ func variables(a *action.Action) map[string]string {
 	return all
 }
 
-func packages(a *action.Action) map[string]string {
+func packages(a *lineage.Recipe) map[string]string {
 	all := map[string]string{}
-	for _, d := range a.Dependencies {
+	for _, d := range a.Packages {
 		all[d.URL] = strings.TrimSpace(fmt.Sprintf("%s sha256:%x", all[d.URL], d.Digest.SHA256))
 	}
 	return all
 }
 
-func settings(a *action.Action) map[string]string {
+func settings(a *lineage.Recipe) map[string]string {
 	all := map[string]string{}
 	for name, value := range map[string]any{
 		"outputs": a.Outputs, "reports": a.Reports, "timeout": a.TimeoutMillis, "memory": a.Limits.MemoryBytes, "cpus": a.Limits.CPUMillis,
-		"disk": a.Limits.DiskBytes, "pids": a.Limits.Pids, "on disk": a.OnDisk, "working directory": a.WorkDir, "test": a.Test, "source": a.Source, "release": a.Silo,
+		"disk": a.Limits.DiskBytes, "pids": a.Limits.Pids, "on disk": a.OnDisk, "working directory": a.WorkDir, "test": a.Test, "source": a.Source, "release": a.Salt, "image": a.Root,
 	} {
 		all[name] = fmt.Sprintf("%.400q", fmt.Sprint(value))
 	}
@@ -152,4 +152,21 @@ func describeFile(sum lineage.Sum, executable bool, target string) string {
 		return fmt.Sprintf("the executable file sha256:%x", sum)
 	}
 	return fmt.Sprintf("the file sha256:%x", sum)
+}
+
+// DifferingOutputs lists how the outputs of a result differ from those of a release. dir is their directory.
+func DifferingOutputs(dir string, got, released *build.Manifest) []string {
+	describe := func(m *build.Manifest) map[string]string {
+		all := map[string]string{}
+		for _, o := range m.Outputs {
+			all[path.Join(dir, o.Path)] = "a directory"
+			if o.Type != build.OutputDir {
+				all[path.Join(dir, o.Path)] = describeFile(o.Digest, o.Executable, o.Target)
+			}
+		}
+		return all
+	}
+	c := &comparison{other: "the release"}
+	c.named("output", describe(got), describe(released))
+	return c.found
 }

@@ -1,0 +1,219 @@
+//go:build !js
+
+package check
+
+import (
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"gavel/internal/proof/jobfile"
+)
+
+// The reader's commit says which job has made a file. The evidence never chooses that.
+
+// commitJob is a job of a file of jobs in the commit.
+type commitJob struct {
+	*jobfile.Job
+	file string // the path of that file
+	dir  string // in the commit; it is empty or ends in a slash
+}
+
+// claim says that a job has made the file.
+type claim struct {
+	*commitJob
+	output  string // the file's path in the job's directory
+	renamed bool   // only the evidence tells that path
+}
+
+// jobBook has the jobs of a commit.
+type jobBook struct {
+	*Checkout
+	files   map[string][]*commitJob // by path; nil for a file that cannot be read
+	jobs    map[*jobfile.Job]*commitJob
+	derived map[string]*derivation // the cache of derive
+}
+
+func newJobBook(c *Checkout) *jobBook {
+	return &jobBook{Checkout: c, files: map[string][]*commitJob{}, jobs: map[*jobfile.Job]*commitJob{}, derived: map[string]*derivation{}}
+}
+
+// projectOf returns the directory to which the paths in a file of jobs are relative. It is empty or ends in a slash.
+func projectOf(file string) string {
+	dir, _ := path.Split(file)
+	if path.Base(dir) == ".ci" {
+		return strings.TrimSuffix(dir, ".ci/")
+	}
+	return dir
+}
+
+// jobsOf returns the jobs of the commit's files with these paths.
+func (b *jobBook) jobsOf(files ...string) (all []*commitJob) {
+	for _, file := range files {
+		if _, known := b.files[file]; !known {
+			jobs, _ := jobfile.Read(b.read(file)) // unread reports a gavel.toml that cannot be read
+			b.files[file] = nil
+			for _, j := range jobs {
+				b.jobs[j] = &commitJob{j, file, strings.TrimPrefix(path.Join(projectOf(file), j.Dir)+"/", "./")}
+				b.files[file] = append(b.files[file], b.jobs[j])
+			}
+		}
+		all = append(all, b.files[file]...)
+	}
+	return all
+}
+
+// jobFiles returns the gavel.toml files of the projects around the file and around the reader's directory, and the
+// other TOML files beside them, which gavel run -f may have read. If there is no such project, every gavel.toml counts.
+func (b *jobBook) jobFiles(file location) (usual, others []string) {
+	var elsewhere []string
+	for _, name := range slices.Sorted(maps.Keys(b.Checkout.files)) {
+		project := projectOf(name)
+		near := strings.HasPrefix(b.dir, project) || strings.HasPrefix(file.inCommit, project)
+		switch {
+		case path.Ext(name) != ".toml":
+		case path.Base(name) != jobsName && near:
+			others = append(others, name)
+		case path.Base(name) == jobsName && near:
+			usual = append(usual, name)
+		case path.Base(name) == jobsName:
+			elsewhere = append(elsewhere, name)
+		}
+	}
+	if usual == nil {
+		usual = elsewhere
+	}
+	return usual, others
+}
+
+// unread returns a gavel.toml that may have a job for the file, but cannot be read, or "".
+func (b *jobBook) unread(file location) string {
+	usual, _ := b.jobFiles(file)
+	for _, name := range usual {
+		if b.jobsOf(name) == nil {
+			return name
+		}
+	}
+	return ""
+}
+
+// claimsFor returns the job that the commit names for a file, or nil. `named` is the value of --job. madeAt lists the
+// paths at which the evidence has the file's bytes. They count only if the reader has renamed the file, and the result
+// then has each job that declares one of them.
+func (b *jobBook) claimsFor(file location, named string, madeAt []string) ([]claim, error) {
+	if file.ofBazel != "" && named == "" {
+		return nil, nil
+	}
+	usual, others := b.jobFiles(file)
+	groups := [][]*commitJob{b.jobsOf(usual...), b.jobsOf(others...)}
+	if named != "" {
+		chosen, err := b.jobsNamed(named, groups[0])
+		if err != nil {
+			return nil, err
+		}
+		groups = [][]*commitJob{chosen}
+	}
+	for _, find := range []func([]*commitJob) []claim{file.byPath, file.byName} {
+		for _, jobs := range groups {
+			if found := find(jobs); len(found) > 1 {
+				return nil, ambiguous(found)
+			} else if found != nil {
+				return found, nil
+			}
+		}
+	}
+	for _, jobs := range groups {
+		if found := file.byEvidence(jobs, madeAt); found != nil {
+			return found, nil
+		}
+	}
+	if named != "" {
+		return []claim{{commitJob: groups[0][0], renamed: true}}, nil // it fails, because the job has no output with these bytes
+	}
+	return nil, nil
+}
+
+// jobsNamed returns the jobs that a value of --job selects: JOB, FILE or FILE:JOB. FILE is relative to the reader's directory.
+func (b *jobBook) jobsNamed(named string, jobs []*commitJob) ([]*commitJob, error) {
+	name := named
+	if file, rest, _ := strings.Cut(named, ":"); path.Ext(file) == ".toml" {
+		name, jobs = rest, b.jobsOf(path.Join(b.dir, file))
+	}
+	jobs = slices.DeleteFunc(jobs, func(j *commitJob) bool { return name != "" && !strings.HasPrefix(j.Name+"/", name+"/") })
+	if len(jobs) == 0 {
+		return nil, fmt.Errorf("--job %s names no job of commit %.12s: give a job's name, a committed file of jobs such as nightly.toml, or FILE:JOB", quoted(named), b.Commit)
+	}
+	return jobs, nil
+}
+
+func ambiguous(claims []claim) error {
+	var names []string
+	for _, c := range claims {
+		names = append(names, fmt.Sprintf("%s makes %s", quoted(c.Name), quoted(c.dir+c.output)))
+	}
+	return fmt.Errorf("several jobs make a file of this name: %s. Choose one with --job JOB or --job FILE:JOB, or give the file its path in the clone", joinFirstFew(names, ", "))
+}
+
+// makes reports whether a path in the job's directory is one of its outputs, or lies in one.
+func (j *commitJob) makes(p string) bool {
+	return slices.ContainsFunc(j.Outputs(), func(output string) bool { return within(p, path.Clean(output)) })
+}
+
+func within(p, dir string) bool { return strings.HasPrefix(p+"/", dir+"/") }
+
+// byPath returns the jobs that have an output at the file's path in the clone.
+func (f location) byPath(jobs []*commitJob) (found []claim) {
+	for _, j := range jobs {
+		if output, below := strings.CutPrefix(f.inCommit, j.dir); below && j.makes(output) {
+			found = append(found, claim{commitJob: j, output: output})
+		}
+	}
+	return found
+}
+
+// byName returns the jobs that have an output with the file's name. Of several it keeps those whose paths end most like the file's.
+func (f location) byName(jobs []*commitJob) (found []claim) {
+	most := 1
+	for _, j := range jobs {
+		for _, output := range j.Outputs() {
+			output = path.Clean(output)
+			n := commonEnd(j.dir+output, f.path)
+			if n > most {
+				most, found = n, nil
+			}
+			if n == most {
+				found = append(found, claim{commitJob: j, output: output})
+			}
+		}
+	}
+	return found
+}
+
+// commonEnd returns how many of the last names of two paths are equal.
+func commonEnd(a, b string) (n int) {
+	as, bs := strings.Split(a, "/"), strings.Split(b, "/")
+	for n < min(len(as), len(bs)) && as[len(as)-1-n] == bs[len(bs)-1-n] {
+		n++
+	}
+	return n
+}
+
+// byEvidence returns the jobs that declare one of the paths. Paths with the file's own name come first.
+func (f location) byEvidence(jobs []*commitJob, madeAt []string) []claim {
+	var alike, renamed []claim
+	for _, j := range jobs {
+		for _, output := range madeAt {
+			if !j.makes(output) {
+				continue
+			}
+			if commonEnd(output, f.path) > 0 {
+				alike = append(alike, claim{commitJob: j, output: output})
+			} else {
+				renamed = append(renamed, claim{j, output, true})
+			}
+		}
+	}
+	return append(alike, renamed...)
+}
