@@ -2,6 +2,7 @@ package sim
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -261,19 +262,31 @@ func (e *episode) writeProof(file, proof, clone string) {
 	defer cancel()
 	farm := e.connect(e.key)
 	defer farm.Close()
-	var o walk.Options
-	var commit string
+	steps := imageless{farmsteps.Waiting(farm.Client, func(string) {})}
+	r := &check.Request{Request: dossier.Request{File: file}}
+	o := walk.Options{BazelPath: check.BazelPath(file)}
 	if clone != "" {
-		c := must(check.OpenCheckout(ctx, clone))
-		o = walk.Options{Committed: c.Has, Needs: c.Needs, Outdated: c.Outdated}
-		commit = c.Commit
+		r.Checkout = must(check.OpenCheckout(ctx, clone))
+		o.Committed = r.Checkout.Has
 	}
 	sum := sha256.Sum256(must(os.ReadFile(file)))
-	if p, _, err := walk.File(ctx, farmsteps.Waiting(farm.Client, func(string) {}), sum, o); err == nil {
-		p.Commit = commit
-		writeFile(proof, string(must(lineage.Encode(check.Narrow(p, sum)))))
+	p, _, err := walk.File(ctx, steps, sum, o)
+	if err != nil {
+		return
 	}
+	if clone != "" {
+		ofJob, _, err := r.FindJob(ctx, steps, p, build.ID{})
+		p = cmp.Or(must(ofJob, err), p)
+		p.Commit = r.Checkout.Commit
+	}
+	writeFile(proof, string(must(lineage.Encode(check.Narrow(p, sum)))))
 }
+
+// imageless is a farm whose jobs name no image, as those of the scenes.
+type imageless struct{ *farmsteps.Farm }
+
+// AddImages implements check.JobFarm.
+func (imageless) AddImages(context.Context, *lineage.Proof) error { return nil }
 
 // askRebuild asks gavel confirm FILE, which always has a demand.
 func (q question) askRebuild(file string, excuse limit) {
