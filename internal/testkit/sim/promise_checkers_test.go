@@ -17,6 +17,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/client/farmdir"
+	"gavel/internal/base/checkout"
 	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
@@ -268,6 +269,9 @@ func (e *episode) writeProof(file, proof, clone string) {
 	if clone != "" {
 		r.Checkout = must(check.OpenCheckout(ctx, clone))
 		o.Committed = r.Checkout.Has
+	} else {
+		o.Name = filepath.Base(file)
+		o.Head = checkout.ReadHead(ctx, filepath.Dir(file)).Commit
 	}
 	sum := sha256.Sum256(must(os.ReadFile(file)))
 	p, _, err := walk.File(ctx, steps, sum, o)

@@ -56,7 +56,7 @@ var openings = [shapeRing][]lie{
 	{claimClass, noLie, claimSize, claimImage, claimProfile, giveUp, passTest, sicken, claimCPUs, hideSize},
 	{passTest, replay, noLie, localRun, upload, forgeOnce},
 	{noLie, forgeAlways, backDown, warmCache, localRun},
-	{noLie, replay, dated, readAll, passTest},
+	{noLie, replay, borrow, dated, readAll, passTest},
 }
 
 // deck returns the lies that can be told in the farm now, and how many of them are its opening.
@@ -196,7 +196,7 @@ func (e *episode) chooseOrder() {
 		e.order.SamplePPM = draw.PPM / 2
 	}
 	e.order.TestsOnce = e.lie != passTest && e.maybe(5, "tests once")
-	e.order.Early = e.early && (slices.Contains([]lie{passTest, replay, claimSize, claimCPUs}, e.lie) || !e.maybe(3, "waiting")) // a verdict seldom lets these through
+	e.order.Early = e.early && (slices.Contains([]lie{passTest, replay, borrow, claimSize, claimCPUs}, e.lie) || !e.maybe(3, "waiting")) // a verdict seldom lets these through
 }
 
 // verifiesAll reports whether the order has every step built again, by a draw that a strict check accepts.

@@ -33,17 +33,31 @@ const (
 	formProof        form = "proof"
 	formProofSource  form = "proof --source"
 	formBundle       form = "bundle"
+	formBundleSource form = "bundle --source"
 	formBundleOfRun  form = "the bundle of gavel run"
+	formRunSource    form = "that bundle --source"
 	formBuild        form = "BUILD"
+	formBuildSource  form = "BUILD --source"
 	formPageOfProof  form = "the page with a proof"
 	formPageOfBundle form = "the page with a bundle"
 	formFolder       form = "folder"
+	formConfirm      form = "confirm FILE --source"
 	formGate         form = "the gate"
 )
 
+var allForms = []form{
+	formFile, formFileSource, formProof, formProofSource, formBundle, formBundleSource, formBundleOfRun, formRunSource, formBuild,
+	formBuildSource, formPageOfProof, formPageOfBundle, formFolder, formConfirm, formGate,
+}
+
 // hasCommit reports whether a form compares the sources.
 func (f form) hasCommit() bool {
-	return slices.Contains([]form{formFileSource, formProofSource, formFolder, formGate}, f)
+	return slices.Contains([]form{formFileSource, formProofSource, formBundleSource, formRunSource, formBuildSource, formFolder, formGate}, f)
+}
+
+// asksFarm reports whether a form gets its evidence from the farm, which has all steps.
+func (f form) asksFarm() bool {
+	return slices.Contains([]form{formFile, formFileSource, formBuild, formBuildSource}, f)
 }
 
 func (f form) isPage() bool { return f == formPageOfProof || f == formPageOfBundle }
@@ -67,9 +81,12 @@ type exhibits struct {
 func graphBeside(bundle string) string { return filepath.Join(filepath.Dir(bundle), lineage.GraphFile) }
 
 func (s *scene) forms() []form {
-	all := []form{formFile, formFileSource, formProof, formProofSource, formBundle, formBuild, formPageOfProof, formPageOfBundle}
+	all := []form{formFile, formFileSource, formProof, formProofSource, formBundle, formBundleSource, formBuild, formBuildSource, formPageOfProof, formPageOfBundle}
 	if s.isBrief() {
 		all = []form{formFile, formProofSource}
+		if s.counted != "" {
+			all = append(all, formFileSource)
+		}
 	}
 	switch {
 	case s.bazel:
@@ -77,7 +94,7 @@ func (s *scene) forms() []form {
 	case s.isBrief():
 		return all
 	}
-	return append(all, formBundleOfRun, formFolder)
+	return append(all, formBundleOfRun, formRunSource, formFolder)
 }
 
 func (s *scene) content() string { return string(must(os.ReadFile(s.file))) }
@@ -120,8 +137,16 @@ func (s *scene) askForm(f form, x exhibits, d demands) reply {
 		return verify(s.file, "--proof", x.proofOfCommit, "--source", ".")
 	case formBundle:
 		return verify(x.bundle, s.file)
+	case formBundleSource:
+		return verify(x.bundle, s.file, "--source", ".")
+	case formBuildSource:
+		return verify(x.build, s.file, "--key", s.key, "--source", ".")
 	case formBundleOfRun:
 		return verify(x.bundleOfRun, s.file)
+	case formRunSource:
+		return verify(x.bundleOfRun, s.file, "--source", ".")
+	case formConfirm:
+		return s.gavel(q.line("confirm", s.file, "--key", s.key, "--source", ".")...)
 	case formBuild:
 		return verify(x.build, s.file, "--key", s.key)
 	case formPageOfProof:
@@ -160,10 +185,19 @@ func (s *scene) askAllForms() {
 	for _, d := range s.allDemands() {
 		for _, f := range s.forms() {
 			takesPolicy := !f.isPage() && f != formGate
-			if (d.policy == "" || takesPolicy) && !(d.met && s.isBrief()) {
+			switch {
+			case d.policy != "" && !takesPolicy, d.met && s.isBrief():
+			case f == formBundleSource && !exists(graphBeside(x.bundle)): // gavel download saves none for a single step
+				if r := s.askForm(f, x, d); r.passes {
+					s.t.Errorf("%v: the form %q passes without a graph\n%s", s.episode, f, r.text)
+				}
+			default:
 				s.holdForm(f, d, s.askForm(f, x, d))
 			}
 		}
+	}
+	if s.lender != nil {
+		s.askWithLender()
 	}
 	s.askWithoutFirstStep(x)
 }
@@ -171,6 +205,9 @@ func (s *scene) askAllForms() {
 // holdForm demands the one right answer: a pass with the first step's count if that step meets the demands, and otherwise a refusal.
 // A form with a gap must pass with a caveat, so that the list of limits stays true.
 func (s *scene) holdForm(f form, d demands, r reply) {
+	if s.counted != "" && !d.met {
+		s.tally.count(s.counted, checker(f), true, r.passes)
+	}
 	gap := slices.Contains(s.gaps, f)
 	passes := d.met
 	machines := 1 + weakValidators
@@ -218,7 +255,7 @@ func saysWhatItLacks(r reply) bool {
 // askWithoutFirstStep removes the first step from each proof and graph, and puts an earlier build in its place. A form with the
 // commit must then refuse the file. Another form cannot tell the step's output from a source, so it may pass the file with a caveat.
 func (s *scene) askWithoutFirstStep(x exhibits) {
-	proofs := []string{x.proof, x.proofOfCommit, graphBeside(x.bundle)}
+	proofs := []string{x.proof, x.proofOfCommit, graphBeside(x.bundle), graphBeside(x.bundleOfRun)}
 	if s.bazel {
 		writeFile(x.graph, s.ws.aquery(s.ws.maker(binDir+s.output)))
 	} else {
@@ -228,11 +265,11 @@ func (s *scene) askWithoutFirstStep(x exhibits) {
 		s.removeFirstStep(path)
 	}
 	for _, f := range s.forms() {
-		if f == formFile || f == formFileSource || f == formBuild || f == formBundleOfRun { // the farm has all steps, and one bundle is enough
+		if f.asksFarm() {
 			continue
 		}
 		switch r := s.askForm(f, x, demands{validators: strongValidators}); {
-		case f == formProofSource && s.removable:
+		case (f == formProofSource || f == formBundleSource) && s.removable:
 			if !r.passes {
 				s.t.Errorf("%v: the first step is not removable any more: correct the lie, and docs/SECURITY.md\n%s", s.episode, r.text)
 			}
@@ -271,7 +308,7 @@ func (s *scene) removeFirstStep(path string) {
 		p.Blobs = append(p.Blobs, earlier.Blobs...)
 	}
 	if p.Release != nil {
-		p.Release.Jobs = slices.DeleteFunc(p.Release.Jobs, func(j lineage.Job) bool { return j.Name == "list" })
+		p.Release.Jobs = slices.DeleteFunc(p.Release.Jobs, func(j lineage.Job) bool { return j.Name == "list" || j.Name == s.output })
 	}
 	p.Trim()
 	writeFile(path, string(must(lineage.Encode(p))))

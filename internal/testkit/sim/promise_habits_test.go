@@ -118,7 +118,7 @@ func (e *episode) playBazel() {
 	ws, account, stop := e.newWorkspace(p)
 	defer stop()
 	e.key = e.keyOf(account)
-	if e.maybe(2, "disk cache") || e.lie == replay { // only the farm's record tells a replayed file in a disk cache
+	if e.maybe(2, "disk cache") || e.lie.reuses() { // only the farm's record tells a replayed file in a disk cache
 		ws.disk = map[string]*answer{}
 	}
 	first := ws // builds each edit first
@@ -130,7 +130,7 @@ func (e *episode) playBazel() {
 		first = colleague
 	}
 	byRequest := e.sharp || !e.maybe(3, "invocation ids")
-	if e.lie == replay || e.lie != dated && e.maybe(3, "warm output base") {
+	if e.lie.reuses() || e.lie != dated && e.maybe(3, "warm output base") {
 		e.build(ws, byRequest)
 		e.settle()
 	}

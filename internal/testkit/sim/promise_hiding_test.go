@@ -45,6 +45,8 @@ type hiding struct {
 	committed bool
 	// sends returns the forged content. It is nil if the workers are honest.
 	sends func(*scene) string
+	// counted is the scene's column in the tally, or "".
+	counted string
 	// long says that a short run leaves the lie out.
 	long bool
 	// thorough says that even a short run asks all forms.
@@ -110,6 +112,7 @@ type scene struct {
 	file                string // the output of the second step
 	// earlier is the proof of a verified build that has made the forged content too, or "".
 	earlier string
+	lender  *exhibits  // the evidence of that build, if the file itself is forged
 	folder  string     // of the release, if there is one
 	saved   string     // the directory of gavel run --proofs
 	ws      *workspace // nil without Bazel
@@ -121,29 +124,38 @@ func (s *scene) isBrief() bool { return testing.Short() && !s.thorough }
 func (s *scene) cooked(source string) string { return fmt.Sprintf("%s(%s)", s.output, source) }
 
 func (w *world) playHiding() {
-	for _, h := range hidings {
+	for _, h := range slices.Concat(hidings, swaps) {
 		if !h.long || !testing.Short() {
 			w.playScene(h)
 		}
 	}
 }
 
-func (w *world) playScene(h hiding) {
+func (w *world) newScene(h hiding) *scene {
 	w.episodes++
 	e := &episode{world: w, number: w.episodes, lie: hide, sharp: true, plot: &plot{lie: hide, ring: true, only: h.output, older: map[string]string{}}}
 	e.story = []string{h.name, h.output, fmt.Sprintf("Bazel %t", h.bazel)}
 	e.order = build.StandingOrder{Pool: w.pool, SamplePPM: draw.PPM}
 	w.ledger.change(func() { w.ledger.now = e.plot })
-	s := &scene{episode: e, hiding: h}
-	if h.bazel {
+	return &scene{episode: e, hiding: h}
+}
+
+func (w *world) playScene(h hiding) {
+	s := w.newScene(h)
+	switch {
+	case h.bazel && h.output == swapped:
+		s.swapWithBazel()
+	case h.bazel:
 		s.buildWithBazel()
-	} else {
+	case h.output == swapped:
+		s.swapInJobs()
+	default:
 		s.buildJobs()
 	}
-	e.settle()
+	s.settle()
 	s.askAllForms()
 	w.tally.Scenes++
-	w.t.Log(e)
+	w.t.Log(s.episode)
 }
 
 // forging calls build while each machine that is drawn for the first step sends the forgery.
@@ -177,13 +189,18 @@ func (s *scene) commit() {
 	files.GitIn(s.t, ".", "commit", "-qm", "change")
 }
 
-// buildJobs builds a project with gavel run, and releases it.
-func (s *scene) buildJobs() {
+// newClone gives a new account an empty repository, and makes that the working directory.
+func (s *scene) newClone() {
 	_, account := s.newAccount()
 	s.key = s.keyOf(account)
 	s.keys = []string{s.key}
 	must(0, os.Chdir(s.newDir()))
 	files.GitIn(s.t, ".", "init", "-q")
+}
+
+// buildJobs builds a project with gavel run, and releases it.
+func (s *scene) buildJobs() {
+	s.newClone()
 	s.source = fmt.Sprint("list.c@", s.number)
 	s.olderSource = s.source + ".old"
 	command := "cook"
@@ -205,8 +222,17 @@ func (s *scene) buildJobs() {
 	writeFile("list.c", s.source)
 	writeFile("app.c", fmt.Sprint("app.c@", s.number))
 	writeFile("gavel.toml", s.jobOf("list", weakValidators, argv)+s.jobOf("app", strongValidators, []string{"cook", "app", "app.c", s.output})+"needs = ['list']\n"+
-		fmt.Sprintf("[release]\njobs = ['app']\nfarm = '%s'\naccount = '%x'\n", s.cluster(), must(keys.Load(s.ctx, s.key)).ID))
+		s.releaseOf("app"))
 	s.commit()
+	s.runAndRelease()
+}
+
+func (s *scene) releaseOf(jobs ...string) string {
+	return fmt.Sprintf("[release]\njobs = ['%s']\nfarm = '%s'\naccount = '%x'\n", strings.Join(jobs, "', '"), s.cluster(), must(keys.Load(s.ctx, s.key)).ID)
+}
+
+// runAndRelease builds the commit while the liars forge. A brief scene has no release.
+func (s *scene) runAndRelease() {
 	s.file = "app"
 	s.saved = s.newDir()
 	s.folder = filepath.Join(s.newDir(), "v1")
@@ -222,7 +248,11 @@ func (s *scene) buildJobs() {
 }
 
 func (s *scene) jobOf(name string, validators int, argv []string) string {
-	return fmt.Sprintf("[jobs.%s]\ncommand = ['%s']\noutputs = '%s'\npool = '%s'\nvalidators = %d\n", name, strings.Join(argv, "', '"), argv[1], s.pool, validators)
+	return s.jobWith(name, fmt.Sprint("validators = ", validators), argv)
+}
+
+func (s *scene) jobWith(name, terms string, argv []string) string {
+	return fmt.Sprintf("[jobs.%s]\ncommand = ['%s']\noutputs = '%s'\npool = '%s'\n%s\n", name, strings.Join(argv, "', '"), argv[1], s.pool, terms)
 }
 
 // buildEarlier has many machines make an honest result behind which the forgery can hide, in an earlier commit. That is the right
@@ -274,9 +304,14 @@ func (s *scene) buildWithBazel() {
 	}
 	s.order.Validators = strongValidators
 	job()
-	must(0, os.Chdir(ws.materialise(s.newDir(), false)))
+	s.commitWorkspace()
+}
+
+// commitWorkspace writes Bazel's workspace as a clone, and makes that the working directory.
+func (s *scene) commitWorkspace() {
+	must(0, os.Chdir(s.ws.materialise(s.newDir(), false)))
 	files.GitIn(s.t, ".", "init", "-q")
 	writeFile(".gitignore", "/bazel-*\n")
 	s.commit()
-	s.file = ws.shippedPath()
+	s.file = s.ws.shippedPath()
 }

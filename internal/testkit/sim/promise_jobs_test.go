@@ -75,7 +75,7 @@ func (e *episode) playRelease() {
 	var said reply
 	var jobs []*computation
 	for try := range tries {
-		e.act(e.lie != replay || try > 0)
+		e.act(!e.lie.reuses() || try > 0)
 		stops := (e.submitted+try)%2 == 0
 		if stops && e.lie == noLie {
 			e.stopAnotherCommit(clone)

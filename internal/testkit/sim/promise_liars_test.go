@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -27,6 +28,7 @@ const (
 	forgeAlways  lie = "forge always"
 	forgeOnce    lie = "forge once"
 	replay       lie = "replay"      // an older output of the same target, which the farm has verified
+	borrow       lie = "borrow"      // a verified output of another target
 	passTest     lie = "pass a test" // that fails
 	backDown     lie = "back down"   // forge, and give the right result at the recheck
 	claimClass   lie = "claim class" // of tools, which the honest workers do not have
@@ -76,7 +78,10 @@ const (
 )
 
 // forging are the lies that need nothing but a lying builder.
-var forging = []lie{forgeAlways, forgeOnce, replay, passTest, backDown, readAll}
+var forging = []lie{forgeAlways, forgeOnce, replay, borrow, passTest, backDown, readAll}
+
+// reuses reports whether a lie sends bytes that the farm has verified, so that an honest build must come first.
+func (l lie) reuses() bool { return l == replay || l == borrow }
 
 // outcome is what a command left.
 type outcome struct {
@@ -210,7 +215,7 @@ func (l *ledger) decide(m *machine, j *duty, e *computation, memoryBytes int64) 
 		err = errNoMemory
 	case concerned && p.able != nil && !p.able(m), concerned && p.lie == giveUp && m.liar && !builds && e.forgery == nil:
 		err = errGivesUp
-	case !p.active && p.older[e.name] == "":
+	case !p.active && !e.test && p.older[e.name] == "":
 		p.older[e.name] = e.right.content
 	}
 	if err != nil {
@@ -261,13 +266,25 @@ func (p *plot) forge(e *computation) *outcome {
 		return &outcome{content: p.sends}
 	case replay:
 		forgery.content = p.older[e.name]
+	case borrow:
+		forgery.content = p.outputOfAnother(e.name)
 	}
-	once := p.lie == forgeOnce || p.lie == replay
+	once := p.lie == forgeOnce || p.lie.reuses()
 	if e.test || once && p.told > 0 || forgery.content == "" || forgery.content == e.right.content {
 		return nil
 	}
 	p.told++
 	return forgery
+}
+
+// outputOfAnother returns an output from before the lie that has another name, or "".
+func (p *plot) outputOfAnother(name string) string {
+	for _, other := range slices.Sorted(maps.Keys(p.older)) {
+		if other != name {
+			return p.older[other]
+		}
+	}
+	return ""
 }
 
 // duty is a worker's job, as its sandbox learns of it.

@@ -22,6 +22,7 @@ import (
 // playRing tries one number N for --validators. Honest files must pass, a ring of N liars must get no forgery through,
 // and a ring of N+1 must get each through. The last shows that nothing but the demand stops the smaller ring.
 func (w *world) playRing() {
+	w.playLoneSwaps()
 	w.playInRing(noLie, 0, (*episode).buildHonestly)
 	for liars := w.demanded; liars <= w.demanded+1; liars++ {
 		w.playInRing(copyWarm, liars, (*episode).copyWarmRuns)

@@ -120,7 +120,7 @@ var reach = []struct {
 	lies     []lie
 	checkers []checker
 }{
-	{slices.Concat([]lie{noLie, forgeAlways, forgeOnce, replay, backDown, readAll}, narrowing), slices.Concat(gates, ofAFile, []checker{byFolder, byAudit})},
+	{slices.Concat([]lie{noLie, forgeAlways, forgeOnce, replay, borrow, backDown, readAll}, narrowing), slices.Concat(gates, ofAFile, []checker{byFolder, byAudit})},
 	{[]lie{passTest}, slices.Concat(gates, []checker{byAudit})},
 	{[]lie{atNight, copying}, demanding},
 	{[]lie{packPanel, persist}, slices.Concat(gates, ofAFile)},
@@ -131,6 +131,9 @@ var reach = []struct {
 	{[]lie{stranger}, []checker{byProof, byBundle, byBrowser, byFolder, byReleased, byAudit}},
 	{[]lie{damage}, []checker{byBrowser, byAudit}},
 }
+
+// sceneRows are the kinds of question that the scenes count.
+var sceneRows = []string{othersOutput, ownEarlier, loneLiar, lendersEvidence}
 
 func (t *tally) String() string {
 	var text strings.Builder
@@ -165,7 +168,18 @@ func (t *tally) String() string {
 	for _, l := range limits {
 		row(l, demanding, func(n cell) string { return fmt.Sprint(n.Asked) })
 	}
-	fmt.Fprintf(table, "\nAll forms of a check were compared in %d scenes.", t.Scenes)
+	fmt.Fprint(table, "\nHow often a form of a check has passed in a scene. The brackets have all questions.\n")
+	for _, name := range sceneRows {
+		fmt.Fprint(table, "\t", name)
+	}
+	for _, f := range allForms {
+		fmt.Fprint(table, "\n", f)
+		for _, name := range sceneRows {
+			n := t.Cells[cellOf(name, checker(f))]
+			fmt.Fprintf(table, "\t%d (%d)", n.Passed, n.Asked)
+		}
+	}
+	fmt.Fprintf(table, "\n\nAll forms of a check were compared in %d scenes.", t.Scenes)
 	fmt.Fprintf(table, "\nThe test has compared %d printed counts and %d outvoted workers with the truth.\n", t.Counts, t.Outvoted)
 	fmt.Fprintf(table, "Persistent liars have forged %d of %d steps, and %d of these reached the checkers. Their longest build had %d steps.", t.Forged, t.Steps, t.Uncorrected, t.Longest)
 	must(0, table.Flush())
