@@ -12,6 +12,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/tree"
+	"gavel/internal/proof/lineage"
 )
 
 // Compare with cas/tree's encoder, which uses the protobuf library and REAPI's own definition. The
@@ -19,7 +20,7 @@ import (
 func TestEncodingIsREAPI(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		names := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-zA-Z0-9._ü€-]{1,12}`).Filter(func(s string) bool { return checkName(s) == nil }), 0, 12, rapid.ID).Draw(t, "names")
-		var nodes []node
+		var dir lineage.Directory
 		var want tree.Directory
 		for _, name := range names {
 			component, err := tree.NewComponent(name)
@@ -27,14 +28,20 @@ func TestEncodingIsREAPI(t *testing.T) {
 				t.Fatal(err)
 			}
 			content := rapid.SliceOfN(rapid.Byte(), 0, 3).Draw(t, "content")
-			n := node{kind: kind(rapid.IntRange(0, 3).Draw(t, "kind")), name: name, digest: digestOf(content), target: "to/" + name}
-			nodes = append(nodes, n)
-			switch n.kind {
+			f := lineage.File{Path: name, Digest: lineage.DigestOf(content)}
+			switch kind := kind(rapid.IntRange(0, 3).Draw(t, "kind")); kind {
 			case kindFile, kindExecutable:
-				want.Files = append(want.Files, tree.FileNode{Name: component, Digest: cas.Of(content), Executable: n.kind == kindExecutable})
+				f.Executable, f.Stale = kind == kindExecutable, rapid.Bool().Draw(t, "stale")
+				n := tree.FileNode{Name: component, Digest: cas.Of(content), Executable: f.Executable}
+				if f.Stale {
+					n.OffsetSeconds = tree.MinOffsetSeconds
+				}
+				dir.Files, want.Files = append(dir.Files, f), append(want.Files, n)
 			case kindSymlink:
-				want.Symlinks = append(want.Symlinks, tree.SymlinkNode{Name: component, Target: n.target})
+				want.Symlinks = append(want.Symlinks, tree.SymlinkNode{Name: component, Target: "to/" + name})
+				dir.Files = append(dir.Files, lineage.File{Path: name, Target: "to/" + name})
 			case kindTree:
+				dir.Directories = append(dir.Directories, f)
 				want.Directories = append(want.Directories, tree.DirectoryNode{Name: component, Digest: cas.Of(content)})
 			}
 		}
@@ -42,7 +49,7 @@ func TestEncodingIsREAPI(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := encode(nodes); string(got) != string(wanted) {
+		if got := dir.Encode(); string(got) != string(wanted) {
 			t.Fatalf("got %x, want %x", got, wanted)
 		}
 	})

@@ -34,11 +34,13 @@ func TestABuildIsOnlyGenuineIfItsInputsAreInDoubt(t *testing.T) {
 	f.Alone(once, task{In: sources, Out: files{"half": "half"}, Exit: 2})
 	r := f.saved(t, f.Alone(once, task{In: files{"in": "half"}, Out: files{"app": "app"}}), "app")
 	for headline, today := range map[string]Today{
-		"verified, but you have turned --strict off, and only the last step is counted": func(context.Context, lineage.Sum) (*lineage.Proof, string, error) {
+		"verified, but you have turned --strict off, and only the last step is counted": func(context.Context, *Request, lineage.Sum) (*lineage.Proof, string, error) {
 			return nil, "an earlier release", nil
 		},
-		"genuine, but its inputs are not checked": func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return nil, "", errors.New("away") },
-		"genuine, but an input is not explained":  func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil },
+		"genuine, but its inputs are not checked": func(context.Context, *Request, lineage.Sum) (*lineage.Proof, string, error) {
+			return nil, "", errors.New("away")
+		},
+		"genuine, but an input is not explained": func(context.Context, *Request, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil },
 	} {
 		r.Lax, r.Validators = true, 0
 		report := must(r.CheckBundle(t.Context(), today))
@@ -67,7 +69,7 @@ func TestEveryNamedWitnessMustHaveSigned(t *testing.T) {
 func TestAPinCountsBelowABuild(t *testing.T) {
 	f := newFarm(t)
 	r := f.saved(t, f.Alone(once, link(files{"bazel-out/config.h": "expanded"})), "app")
-	today := func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil }
+	today := func(context.Context, *Request, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil }
 	r.Genesis = dossier.FileGenesis
 	_, line, _ := strings.Cut(strings.Join(must(r.CheckBundle(t.Context(), today)).Failures, ""), "pins it: ")
 	r.Policy = piped(t, []byte(`{"type": "gavel.policy/v1", "simulated": true, `+line+`}`))
@@ -110,7 +112,7 @@ func TestAPolicyHoldsForEveryStepBelowABundle(t *testing.T) {
 	f := newFarm(t)
 	weak := f.Alone(once, task{In: sources, Out: files{"banned": ""}})
 	r := f.saved(t, f.Alone(twice, task{In: files{"banned": ""}, Out: files{"app": ""}}), "")
-	today := func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil }
+	today := func(context.Context, *Request, lineage.Sum) (*lineage.Proof, string, error) { return f.All(), "", nil }
 	r.Genesis = dossier.FileGenesis
 	for validators, passes := range map[int]bool{1: true, 2: false} {
 		r.Policy = piped(t, fmt.Appendf(nil, `{"type": "gavel.policy/v1", "simulated": true, "min_validators": %d}`, validators))
@@ -120,6 +122,8 @@ func TestAPolicyHoldsForEveryStepBelowABundle(t *testing.T) {
 		}
 	}
 	r.Policy = piped(t, []byte(`{"type": "gavel.policy/v1", "simulated": true}`))
-	away := func(context.Context, lineage.Sum) (*lineage.Proof, string, error) { return nil, "", errors.New("away") }
+	away := func(context.Context, *Request, lineage.Sum) (*lineage.Proof, string, error) {
+		return nil, "", errors.New("away")
+	}
 	says(t, strings.Join(must(r.CheckBundle(t.Context(), away)).Failures, ""), "the steps", "away")
 }

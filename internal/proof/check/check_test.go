@@ -61,7 +61,7 @@ func TestAProgramIsFollowedToItsSources(t *testing.T) {
 	p := f.prove("app")
 	p.Commit = commit
 	r := passes(t, p, Options{Checkout: checkoutOf(sources), Cluster: &f.World.Cluster, Bar: strict})
-	want := fmt.Sprintf(`verified, but you demand only 1 validator: app (sha256:%x)
+	want := fmt.Sprintf(`verified, but you demand only 1 validator, and its command is the requester's: app (sha256:%x)
 count: 2 machines of 1 operator in the weakest step
 from: 3 source files of commit 111111111111; the workers' own tools; 1 input of the build tool, trusted by path, such as bazel-out/app-2.params
 steps: 3, whose commands the account %s chose; the weakest is %s/0 (bazel-out/a.o), reproduced by 1 other worker

@@ -54,9 +54,9 @@ func TestAWholeUploadLacksNoFileOfTheCommit(t *testing.T) {
 	f.Alone(once, task{In: files{"a.c": sources["a.c"]}, Out: files{"app": "part"}})
 	says(t, passes(t, f.prove("part"), Options{Checkout: checkoutOf(sources), Bar: lax}).Brief("app"), "2 files of the commit left out, such as b.c")
 
-	// Neither did a step have a file that another step replaced.
+	// No step may replace a file of the commit.
 	f.Alone(once, task{In: with(sources, files{"b.c": "part"}), Out: files{"app": "replaced"}})
-	says(t, passes(t, f.prove("replaced"), Options{Checkout: checkoutOf(sources), Bar: lax}).Brief("app"), "1 file of the commit left out, such as b.c")
+	fails(t, f.prove("replaced"), Options{Checkout: checkoutOf(sources), Bar: lax}, `"b.c"`, "differs from the commit")
 }
 
 func TestASignedCommitCountsAgainstTheProofsClaim(t *testing.T) {
@@ -152,9 +152,7 @@ func TestAPolicyPinsAnyLeafByTheLineThatTheReportPrints(t *testing.T) {
 
 // A file that a job fetches lies among the sources, and was unexplained although the commit names its digest.
 func TestAFetchedFileCountsIfTheCommitNamesIt(t *testing.T) {
-	own := files{"a.c": "int a;\n", "gavel.toml": fmt.Sprintf("[jobs.build]\nfetch = 'https://example.org/data=sha256:%X'\n", sum("data"))}
-	checkout := checkoutOf(own)
-	checkout.read = func(name string) []byte { return []byte(own[name]) }
+	checkout, own := checkoutWithJobs(fmt.Sprintf("[jobs.test]\ncommand = ['make']\nfetch = 'https://example.org/data=sha256:%X'\n", sum("data")), files{"a.c": "int a;\n"})
 	f := newFarm(t)
 	for i, c := range []struct{ path, content, fault string }{
 		{"data", "data", ""}, {"b.c", "backdoor", "no gavel.toml of the commit names its digest"}, {"a.c", "data", "differs from the commit"},

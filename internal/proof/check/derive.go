@@ -82,7 +82,7 @@ func (b *jobBook) derive(j *commitJob, filled *jobStep, needs map[*commitJob]*jo
 func (d *derivation) spell(c *Checkout) {
 	j, r := d.job, d.filled.recipe
 	d.Argv, _ = j.GuardedCommand() // a pipeline that cannot be guarded stays as typed, and ef2a0a81 has run it so
-	if n := len(j.Command) - 1; len(r.Argv) > n && slices.Equal(r.Argv[len(r.Argv)-n:], j.Command[1:]) {
+	if n := len(d.Argv) - 1; len(r.Argv) <= n || !slices.Equal(r.Argv[len(r.Argv)-n:], d.Argv[1:]) {
 		d.Argv = j.Command
 	}
 	tag := r.Variable(lineage.DescribeVariable)

@@ -31,7 +31,7 @@ func follow(tasks []task, file string, checkout *Checkout) (steps []int, classes
 			s.fault = "failed"
 		}
 	}
-	judged, inputs := g.resolve(g.contents[identity{sum: sum(file)}], checkout)
+	judged, inputs := g.resolve(&content{node: node{either: true}, producers: g.contents[identity{sum: sum(file)}].producers}, checkout)
 	for _, s := range judged {
 		steps = append(steps, int(s.Build[0])|int(s.Build[1])<<8)
 	}

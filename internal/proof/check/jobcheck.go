@@ -163,10 +163,8 @@ func (m *matcher) explain(q *inquiry, c claim) {
 		d := wrong[0]
 		blobs := maps.Clone(q.graph.blobs)
 		maps.Copy(blobs, d.blobs)
-		for _, difference := range Differences(d.digest, d.filled.action.Digest, blobs) {
-			r.Fail("step %s is not %s: %s", d.filled.name(), job, difference)
-		}
-		r.Fail("%s", m.cure(q, d))
+		differences := Differences(d.digest, d.filled.action.Digest, blobs)
+		r.Fail("step %s is not %s: %s", d.filled.name(), job, strings.Join(append(differences, m.cure(q, d)), "; "))
 	case j != c.commitJob:
 		r.Fail("the file needs %s, but no step of the evidence made that job's outputs. %s", job, proveAgain)
 	default:

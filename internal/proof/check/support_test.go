@@ -50,7 +50,7 @@ func checkoutOf(in files) *Checkout {
 	all := map[string]commitFile{}
 	for path, content := range in {
 		target, link := strings.CutPrefix(content, "-> ")
-		all[path] = (commitFile{sum: sum(content)})
+		all[path] = commitFile{sum: sum(content), sizeBytes: int64(len(content))}
 		if link {
 			all[path] = commitFile{sum: sum(target), target: target}
 		}

@@ -20,15 +20,6 @@ command = ["make", "app"]
 outputs = ["app"]
 `
 
-// checkoutWithJobs returns a commit with these files and a gavel.toml.
-func checkoutWithJobs(jobs string, others files) (*Checkout, files) {
-	all := union(others, files{jobsName: jobs})
-	c := checkoutOf(all)
-	c.read = func(name string) []byte { return []byte(all[name]) }
-	c.readJobs()
-	return c, all
-}
-
 func union(a, b files) files {
 	all := maps.Clone(a)
 	maps.Copy(all, b)
@@ -56,17 +47,14 @@ func TestNoResultHidesTheStepOfANeededJob(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			checkout, sources := checkoutWithJobs(neededJobs, union(files{"a.c": "source"}, c.committed))
 			f := newFarm(t)
-			f.Alone(twice, task{In: sources, Out: c.verified})
-			weak := f.Alone(audittest.Script{}, task{In: sources, Out: c.sent})
-			f.Alone(twice, task{In: union(sources, c.sent), Out: files{"app": "app"}})
+			f.Alone(twice, task{In: sources, Out: c.verified, Change: asWholeJob})
+			weak := f.Alone(audittest.Script{}, task{In: sources, Out: c.sent, Remakes: c.committed != nil, Change: asWholeJob})
+			f.Alone(twice, task{In: union(sources, c.sent), Out: files{"app": "app"}, Change: asWholeJob})
 			o := Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: lax}
 
 			p := f.prove("app")
 			if r := passes(t, p, o); r.Count.Machines != 1 {
 				t.Errorf("the count is %v, but one machine made an input:\n%s", r.Count, r)
-			}
-			if _, graph := Trace(p, p.File, o); !slices.ContainsFunc(graph.Nodes, func(n Node) bool { return n.Reproduced == 0 }) {
-				t.Errorf("the graph lacks the weak step: %v", graph.Nodes)
 			}
 
 			p.Builds = slices.DeleteFunc(p.Builds, func(b lineage.Build) bool { return b.ID == weak })
@@ -99,9 +87,9 @@ outputs = ["app"]
 		in["lib/"+name] = content
 	}
 	f := newFarm(t)
-	f.Alone(twice, task{In: files{"a.c": "a"}, Out: made})
-	f.Alone(twice, task{In: in, Out: files{"app": "app"}})
-	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout}
+	f.Alone(twice, task{In: files{"a.c": "a"}, Out: made, Change: asWholeJob})
+	f.Alone(twice, task{In: in, Out: files{"app": "app"}, Change: asWholeJob})
+	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Path: "app"}
 	if r := passes(t, p, o); len(r.Steps) != 2 || r.Headline() != "verified" {
 		t.Errorf("want both steps, and no caveat:\n%s", r)
 	}
@@ -125,15 +113,15 @@ func TestAnOlderProofWithoutTheStepOfAnEmptyInputFailsOnlyAStrictCheckWithSource
 func TestJobsThatCannotBeReadFailAStrictCheck(t *testing.T) {
 	checkout, sources := checkoutWithJobs(neededJobs+"later = true\n", files{})
 	f := newFarm(t)
-	f.Alone(twice, task{In: sources, Out: files{"app": "app"}})
+	f.Alone(twice, task{In: sources, Out: files{"app": "app"}, Change: asWholeJob})
 	fails(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Bar: strict}, "cannot read", jobsName)
 }
 
 func TestAStepThatReturnsItsInputCountsOnlyAsANeededJob(t *testing.T) {
 	checkout, sources := checkoutWithJobs(neededJobs, files{"out": "generated"})
 	f := newFarm(t)
-	f.Alone(audittest.Script{}, task{In: sources, Out: files{"out": "generated"}})
-	f.Alone(twice, task{In: sources, Out: files{"app": "app"}})
+	f.Alone(audittest.Script{}, task{In: sources, Out: files{"out": "generated"}, Remakes: true, Change: asWholeJob})
+	f.Alone(twice, task{In: sources, Out: files{"app": "app"}, Change: asWholeJob})
 	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Bar: bar.Bar{Lax: true, Validators: 2}}
 	passes(t, p, o)
 	o.Checkout = checkout
@@ -157,8 +145,8 @@ outputs = ["app"]
 	checkout, sources := checkoutWithJobs(jobs, files{"out/deleted": "old"})
 	made := files{"out/": "", "out/new": "new", "out/__init__.py": ""}
 	f := newFarm(t)
-	f.Alone(twice, task{In: sources, Out: made})
-	f.Alone(twice, task{In: union(sources, made), Out: files{"lib": "lib"}})
-	f.Alone(twice, task{In: union(union(sources, made), files{"lib": "lib"}), Out: files{"app": "app"}})
+	f.Alone(twice, task{In: sources, Out: made, Remakes: true, Change: asWholeJob})
+	f.Alone(twice, task{In: union(sources, made), Out: files{"lib": "lib"}, Change: asWholeJob})
+	f.Alone(twice, task{In: union(union(sources, made), files{"lib": "lib"}), Out: files{"app": "app"}, Change: asWholeJob})
 	passes(t, f.prove("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout})
 }

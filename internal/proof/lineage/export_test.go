@@ -23,3 +23,6 @@ func Smallest(of *Proof, body []byte) []byte {
 	sum := sha256.Sum256(out.Bytes())
 	return append(out.Bytes(), sum[:]...)
 }
+
+// ReadCommand parses a command.
+func ReadCommand(raw []byte) error { return new(Recipe).readCommand(raw) }

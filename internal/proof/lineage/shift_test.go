@@ -1,4 +1,4 @@
-package lineage
+package lineage_test
 
 import (
 	"maps"
@@ -11,6 +11,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/internal/proof/lineage"
 )
 
 // The first release knew no shifts, so its workers ran any program that had their name.
@@ -28,7 +29,7 @@ func TestTheNameAloneMakesNoShift(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	blobs := NewBlobs(append(slices.Collect(maps.Values(all)), plain))
+	blobs := lineage.NewBlobs(append(slices.Collect(maps.Values(all)), plain))
 	if _, err := blobs.WholeShift(cas.Of(plain).Sum()); err == nil || !strings.Contains(err.Error(), "not a shift") {
 		t.Errorf("an action without the property is read as a shift: %v", err)
 	}

@@ -69,7 +69,9 @@ func (w *walker) find(dir lineage.Digest, file string) (lineage.Sum, error) {
 func differ(a, b lineage.Sum) bool { return a != b && a != lineage.Sum{} && b != lineage.Sum{} }
 
 // isJob reports whether a step is known to be a job of gavel run.
-func (s *step) isJob() bool { return s.jobs != lineage.Sum{} || s.recipe.Variable(lineage.LimitsVariable) != "" }
+func (s *step) isJob() bool {
+	return s.jobs != lineage.Sum{} || s.recipe.Variable(lineage.LimitsVariable) != ""
+}
 
 // madeThere reports whether the step p can have put the input f at its path.
 //

@@ -11,9 +11,11 @@ import (
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"gavel/api/action"
 	"gavel/cas"
+	"gavel/cas/tree"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm/build"
@@ -39,6 +41,7 @@ type Task struct {
 	In, Out Files
 	Forged  Files // what the builder's first run gives instead
 	Flaky   bool  // every run has another output beside Out
+	Remakes bool  // an output is also an input, and the action demands it anew, as gavel run does
 	Exit    uint32
 	Change  func(*action.Action)
 }
@@ -62,7 +65,8 @@ func NewTrial(t testing.TB) *Farm {
 	return &Farm{t: t, World: must(audittest.NewTrial()), Blobs: lineage.Blobs{}}
 }
 
-func putTree(blobs lineage.Blobs, in Files) cas.Digest {
+// putTree stores a directory. The files at or below the paths in `stale` are one second older than the others.
+func putTree(blobs lineage.Blobs, dir string, in Files, stale []string) cas.Digest {
 	d, below := new(repb.Directory), map[string]Files{}
 	for _, path := range slices.Sorted(maps.Keys(in)) {
 		name, rest, deeper := strings.Cut(path, "/")
@@ -78,11 +82,15 @@ func putTree(blobs lineage.Blobs, in Files) cas.Digest {
 			d.Symlinks = append(d.Symlinks, &repb.SymlinkNode{Name: name, Target: target})
 		} else {
 			name, executable := strings.CutSuffix(name, "*")
-			d.Files = append(d.Files, &repb.FileNode{Name: name, Digest: cas.Of([]byte(in[path])).Proto(), IsExecutable: executable})
+			file := &repb.FileNode{Name: name, Digest: cas.Of([]byte(in[path])).Proto(), IsExecutable: executable}
+			if slices.ContainsFunc(stale, func(p string) bool { return strings.HasPrefix(dir+name+"/", p+"/") }) {
+				file.NodeProperties = &repb.NodeProperties{Mtime: &timestamppb.Timestamp{Seconds: tree.EpochSeconds - 1}}
+			}
+			d.Files = append(d.Files, file)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(below)) {
-		d.Directories = append(d.Directories, &repb.DirectoryNode{Name: name, Digest: putTree(blobs, below[name]).Proto()})
+		d.Directories = append(d.Directories, &repb.DirectoryNode{Name: name, Digest: putTree(blobs, dir+name+"/", below[name], stale).Proto()})
 	}
 	raw := must(proto.Marshal(d))
 	blobs.Add(raw)
@@ -97,7 +105,11 @@ func (k *Task) Action(blobs lineage.Blobs) *action.Action {
 			outputs = append(outputs, strings.TrimRight(path, "*/"))
 		}
 	}
-	a := &action.Action{Argv: append([]string{"make"}, outputs...), Outputs: outputs, Root: "host", TimeoutMillis: 1000, InputRoot: putTree(blobs, k.In)}
+	var stale []string
+	if k.Remakes {
+		stale = outputs
+	}
+	a := &action.Action{Argv: append([]string{"make"}, outputs...), Outputs: outputs, Root: "host", TimeoutMillis: 1000, InputRoot: putTree(blobs, "", k.In, stale), Anew: k.Remakes}
 	if k.Change != nil {
 		k.Change(a)
 	}

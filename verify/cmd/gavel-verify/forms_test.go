@@ -156,7 +156,7 @@ func ofBuild(t *testing.T, r reader) *answer {
 	if err != nil {
 		return nil
 	}
-	today := func(context.Context, lineage.Sum) (*lineage.Proof, string, error) {
+	today := func(context.Context, *check.Request, lineage.Sum) (*lineage.Proof, string, error) {
 		p, err := lineage.Decode(raw)
 		return p, "", err
 	}
