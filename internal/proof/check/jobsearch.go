@@ -63,6 +63,7 @@ type search struct {
 // graph returns the pool's steps that ran alone, with their recipes.
 func (s *search) graph() *graph {
 	g := newGraph(&s.pool)
+	g.listings = map[lineage.Sum]*lineage.Directory{} // namesAt reads directories
 	g.steps = slices.DeleteFunc(g.steps, func(x *step) bool {
 		if x.broken == nil && x.Row == lineage.Alone && len(x.action.Refuted) == 0 {
 			x.recipe, x.broken = g.blobs.Recipe(x.action.Digest)
