@@ -18,6 +18,26 @@ type Download struct {
 	Path   string // in the directory to build
 }
 
+// PackageURL returns the name under which an action lists a file that is in no registry. It includes the download
+// address without its password and query. A file: address is omitted, because it means nothing on other machines.
+func PackageURL(name, address, sha256Hex string) string {
+	out := "pkg:generic/" + strings.ReplaceAll(url.QueryEscape(name), "+", "%20") + "?checksum=sha256:" + sha256Hex
+	if strings.HasPrefix(strings.ToLower(address), "file:") {
+		return out
+	}
+	return out + "&download_url=" + url.QueryEscape(Shown(address))
+}
+
+// Shown returns a URL without its password and query.
+func Shown(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return "a URL that cannot be read"
+	}
+	u.User, u.RawQuery, u.Fragment = nil, "", ""
+	return u.String()
+}
+
 // ParseDownload parses "URL=sha256:HEX" or "URL=sha256:HEX=PATH". Without PATH, the file gets the last element of the URL's
 // path as its name.
 func ParseDownload(text string) (d Download, _ error) {

@@ -4,6 +4,7 @@ package check
 
 import (
 	"cmp"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,8 +23,8 @@ import (
 
 // A job's action is derived from the commit. A step may fill in only this list, and the digest compares all the rest:
 //
-//   - the time limit and the limits on space; the terms of a build are no part of its action
-//   - the packages of a lock file, with the variables that lead to them
+//   - the limits on time, memory, disk, processors and processes; the terms of a build are no part of its action
+//   - the packages of a lock file, with the variables that lead to them, and which lock files a job with inputs gets
 //   - the form of a file's line ends, or of a file in Git LFS
 //   - empty directories
 //   - which of the clone's tags and ancestors .git had
@@ -178,9 +179,9 @@ func (d *derivation) addPackages(env, own map[string]string) {
 	if !locked && len(d.job.Downloads()) == 0 {
 		return
 	}
-	d.Beside, d.WorkDir, d.Packages, d.PackageRoot = true, attest.SourceDir, ran.Packages, lineage.DigestOf(nil)
+	d.Beside, d.WorkDir, d.PackageRoot = true, attest.SourceDir, lineage.DigestOf(nil)
 	if locked {
-		d.PackageRoot = ran.PackageRoot
+		d.Packages, d.PackageRoot = slices.Clone(ran.Packages), ran.PackageRoot
 		for _, v := range ran.Env {
 			if _, overridden := own[v.Name]; lockfile.MaySet(v.Name, env[v.Name], v.Value, overridden) {
 				env[v.Name] = v.Value
@@ -190,8 +191,21 @@ func (d *derivation) addPackages(env, own map[string]string) {
 			d.Argv = slices.Concat(lockfile.CopyCommand, d.Argv)
 		}
 	}
+	d.listDownloads()
 	top := lineage.Directory{Directories: []lineage.File{{Path: attest.SourceDir, Digest: d.InputRoot}, {Path: attest.DependenciesDir, Digest: d.PackageRoot}}}
 	d.InputRoot = d.store(&top)
+}
+
+// listDownloads adds the job's downloads to the action's list of packages.
+func (d *derivation) listDownloads() {
+	for _, download := range d.job.Downloads() {
+		d.Packages = append(d.Packages, attest.Dependency{
+			URL:    lockfile.PackageURL(path.Base(download.Path), download.URL, hex.EncodeToString(download.SHA256[:])),
+			Digest: attest.Digest{SHA256: download.SHA256, SizeBytes: d.files[download.Path].SizeBytes},
+		})
+	}
+	slices.SortFunc(d.Packages, attest.CompareDependencies)
+	d.Packages = slices.Compact(d.Packages)
 }
 
 // takesPackages reports whether gavel run may fetch packages for the job.

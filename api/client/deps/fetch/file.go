@@ -4,10 +4,10 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"gavel/cas"
+	"gavel/internal/base/lockfile"
 )
 
 // File is one file that a lock file names.
@@ -57,14 +57,9 @@ func SourceAt(address string) Source {
 	return Source{URL: address}
 }
 
-// Generic returns the package URL of a file that is in no registry. The package URL includes the download address
-// without its password and query. A file: address is omitted, because it means nothing on other machines.
+// Generic returns the package URL of a file that is in no registry.
 func Generic(name, address string, sha256 Sum) string {
-	out := "pkg:generic/" + strings.ReplaceAll(url.QueryEscape(name), "+", "%20") + "?checksum=sha256:" + sha256.Hex
-	if strings.HasPrefix(strings.ToLower(address), "file:") {
-		return out
-	}
-	return out + "&download_url=" + url.QueryEscape(Shown(address))
+	return lockfile.PackageURL(name, address, sha256.Hex)
 }
 
 // Via holds the proxy and TLS settings with which a registry is reached.

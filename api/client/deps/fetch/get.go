@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/httpretry"
+	"gavel/internal/base/lockfile"
 )
 
 // ErrAbsent says that a registry does not have the requested file.
@@ -145,11 +146,4 @@ func host(address string) string {
 }
 
 // Shown returns a URL without its password and query, for messages.
-func Shown(address string) string {
-	u, err := url.Parse(address)
-	if err != nil {
-		return "a URL that cannot be read"
-	}
-	u.User, u.RawQuery, u.Fragment = nil, "", ""
-	return u.String()
-}
+func Shown(address string) string { return lockfile.Shown(address) }
