@@ -7,7 +7,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"sync"
 
 	"gavel/api/client/farmdir"
@@ -24,7 +23,7 @@ import (
 )
 
 // IgnoreName is the name of the file that lists the paths that are not uploaded.
-const IgnoreName = ".gavelignore"
+const IgnoreName = ignore.FileName
 
 // selection decides which files of a directory become inputs, and which timestamps they get. A selection serves a
 // single scan, which calls it for each path in turn.
@@ -297,7 +296,7 @@ func (s *selection) ignoreFile(dir string) string {
 		switch name := e.Name(); {
 		case name == IgnoreName:
 			others = append([]string{name}, others...)
-		case e.Type().IsRegular() && strings.TrimSuffix("."+strings.TrimPrefix(strings.ToLower(name), "."), ".txt") == IgnoreName:
+		case e.Type().IsRegular() && ignore.ResemblesFileName(name):
 			others = append(others, name)
 		}
 	}

@@ -8,6 +8,15 @@ import (
 	"unicode/utf16"
 )
 
+// FileName is the name of the file that lists the paths that are not uploaded.
+const FileName = ".gavelignore"
+
+// ResemblesFileName reports whether an upload reads a file in place of a missing FileName. The name may differ in case,
+// lack the first dot, or have the suffix .txt that editors on Windows add.
+func ResemblesFileName(name string) bool {
+	return strings.TrimSuffix("."+strings.TrimPrefix(strings.ToLower(name), "."), ".txt") == FileName
+}
+
 // Patterns lists the patterns of one ignore file, in order.
 type Patterns []pattern
 

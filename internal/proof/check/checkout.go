@@ -27,6 +27,8 @@ type Checkout struct {
 	read      func(name string) []byte
 	deriveGit func(dir string, u *upload) (smallGit, error)
 	ignores   map[string]ignore.Patterns // caches the ignore patterns of each directory
+	// likeIgnoreFile has, for a directory, the first file whose name resembles that of an ignore file.
+	likeIgnoreFile map[string]string
 	// These are set only with a clone.
 	top     string // its directory, without links
 	history history
@@ -57,7 +59,11 @@ type commitFile struct {
 
 func newCheckout(commit, dir string, files map[string]commitFile) *Checkout {
 	c := &Checkout{Commit: commit, dir: dir, files: files, paths: make(map[identity][]string, 2*len(files)), ignores: map[string]ignore.Patterns{}}
+	c.likeIgnoreFile = map[string]string{}
 	for name, f := range files {
+		if dir := path.Dir(name); f.target == "" && ignore.ResemblesFileName(path.Base(name)) {
+			c.likeIgnoreFile[dir] = min(name, cmp.Or(c.likeIgnoreFile[dir], name))
+		}
 		for _, id := range []identity{{sum: f.sum}, {sum: f.written}, {target: f.target}} {
 			if id != (identity{}) {
 				c.paths[id] = append(c.paths[id], name)

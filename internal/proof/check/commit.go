@@ -15,7 +15,7 @@ import (
 )
 
 // ignoreName is the file that lists the paths to leave out of an upload. jobsName is the file that defines the jobs.
-const ignoreName, jobsName = ".gavelignore", "gavel.toml"
+const ignoreName, jobsName = ignore.FileName, "gavel.toml"
 
 // wholeMarks are files whose presence shows that a whole project directory was uploaded, and not only some of its files.
 var wholeMarks = []string{".git/HEAD", ignoreName, ".gitignore", jobsName}
@@ -174,21 +174,21 @@ func (c *Checkout) missingFromUpload(t *tree) (paths []string) {
 	if u == nil {
 		return nil
 	}
-	for _, name := range c.lacking(t.prefix, func(name string) bool { _, has := u.sizes[name]; return has }) {
+	for _, name := range c.lacking(t.prefix, false, func(name string) bool { _, has := u.sizes[name]; return has }) {
 		paths = append(paths, quoted(t.prefix+name))
 	}
 	return paths
 }
 
 // lacking returns the sorted paths in dir of the files that an upload of that whole directory must have, but lacks.
-func (c *Checkout) lacking(dir string, has func(name string) bool) (names []string) {
+func (c *Checkout) lacking(dir string, ofRelease bool, has func(name string) bool) (names []string) {
 	for own, f := range c.files {
 		name, below := strings.CutPrefix(own, dir)
 		if !below || has(name) {
 			continue
 		}
 		leadsOut := f.target != "" && (path.IsAbs(f.target) || strings.HasPrefix(path.Join(path.Dir(name), f.target)+"/", "../")) // an upload omits links that point outside it
-		if !leadsOut && !c.ignored(dir, name) {
+		if !leadsOut && !c.ignored(dir, name, ofRelease) {
 			names = append(names, name)
 		}
 	}
@@ -197,16 +197,25 @@ func (c *Checkout) lacking(dir string, has func(name string) bool) (names []stri
 }
 
 // ignored reports whether the commit's ignore files exclude a file from an upload of the directory top.
-func (c *Checkout) ignored(top, name string) bool {
+func (c *Checkout) ignored(top, name string, ofRelease bool) bool {
 	var rules *ignore.Rules
 	dir := "."
 	for part := range strings.SplitSeq(name, "/") {
-		rules = rules.Below(dir, c.patterns(path.Join(top, dir, ignoreName)))
+		rules = rules.Below(dir, c.patterns(c.ignoreFile(path.Join(top, dir), ofRelease)))
 		if dir = path.Join(dir, part); rules.Ignored(dir, dir != name) {
 			return true
 		}
 	}
 	return false
+}
+
+// ignoreFile returns the path of a directory's ignore file. A release reads only a file with the exact name.
+func (c *Checkout) ignoreFile(dir string, ofRelease bool) string {
+	exact := path.Join(dir, ignoreName)
+	if _, has := c.files[exact]; has || ofRelease {
+		return exact
+	}
+	return cmp.Or(c.likeIgnoreFile[dir], exact)
 }
 
 // patterns reads an ignore file of the commit. An unreadable ignore file excludes nothing.

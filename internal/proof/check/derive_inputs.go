@@ -18,7 +18,7 @@ import (
 // downloads, and .git.
 func (d *derivation) addInputs(c *Checkout) error {
 	d.files, d.dirs = map[string]lineage.File{}, map[string]bool{".": true}
-	for _, name := range c.lacking(d.job.dir, func(name string) bool { return !d.selects(name) }) {
+	for _, name := range c.lacking(d.job.dir, d.release != "", func(name string) bool { return !d.selects(name) }) {
 		d.add(d.committed(c, name))
 	}
 	for need, s := range d.needs { // no two jobs have an output at one path
@@ -121,7 +121,7 @@ func (d *derivation) addGit(c *Checkout) (err error) {
 	}
 	for dir := range d.dirs {
 		u.sizes[dir] = 0
-		if own := path.Join(dir, ".git"); !c.ignored(d.job.dir, own+"/HEAD") {
+		if own := path.Join(dir, ".git"); !c.ignored(d.job.dir, own+"/HEAD", d.release != "") {
 			u.sizes[own] = 0 // it counts only if dir is a repository
 		}
 	}

@@ -110,7 +110,7 @@ func (m *matcher) noteFilled(r *Report, d *derivation) {
 func (b *jobBook) unseenSubmodule(d *derivation) string {
 	for _, submodule := range b.unfetched {
 		name, below := strings.CutPrefix(submodule, d.job.dir)
-		if below && (d.release != "" || d.job.Inputs.MayHaveBelow(name)) && !b.ignored(d.job.dir, name+"/file") {
+		if below && (d.release != "" || d.job.Inputs.MayHaveBelow(name)) && !b.ignored(d.job.dir, name+"/file", d.release != "") {
 			return submodule
 		}
 	}
