@@ -1,6 +1,7 @@
 package check
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,7 +17,7 @@ type location struct {
 	ofBazel  string // its path from bazel-out/ on, or ""
 }
 
-// locate finds out where a file lies. top is the clone's directory without links, or "".
+// locate finds out where a file lies. top is the clone's real path, or "".
 func locate(file, top string) (at location) {
 	if file == "" {
 		return at
@@ -24,11 +25,23 @@ func locate(file, top string) (at location) {
 	abs, _ := filepath.Abs(file) // without it, only the file's name counts
 	at.path = filepath.ToSlash(abs)
 	at.ofBazel = BazelPath(file)
-	dir, _ := filepath.EvalSymlinks(filepath.Dir(abs))
+	dir, _ := realPath(filepath.Dir(file))
 	if below, err := filepath.Rel(top, filepath.Join(dir, filepath.Base(abs))); top != "" && err == nil && filepath.IsLocal(below) {
 		at.inCommit = filepath.ToSlash(below)
 	}
 	return at
+}
+
+// realPath returns an absolute path without links. filepath.Abs would remove a ".." before the links in $PWD are resolved.
+func realPath(p string) (string, error) {
+	if !filepath.IsAbs(p) {
+		here, err := os.Getwd()
+		if err != nil {
+			return "", err
+		}
+		p = here + string(filepath.Separator) + p
+	}
+	return filepath.EvalSymlinks(p)
 }
 
 // BazelPath returns the path of a file among Bazel's outputs, from bazel-out/ on, or "" if the file lies elsewhere.

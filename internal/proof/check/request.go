@@ -70,7 +70,7 @@ func openCheckout(ctx context.Context, dir, revision string) (*Checkout, error) 
 	for name, f := range c.Files {
 		files[name] = commitFile{f.SHA256, f.Written, f.Target, f.Executable, f.SizeBytes}
 	}
-	top, err := filepath.EvalSymlinks(dir) // resolve links first, or the ".." below could lead to the wrong directory
+	top, err := realPath(dir) // resolve links first, or the ".." below could lead to the wrong directory
 	if err != nil {
 		return nil, err
 	}
