@@ -161,8 +161,6 @@ func (j *commitJob) makes(p string) bool {
 	return slices.ContainsFunc(j.Outputs(), func(output string) bool { return within(p, path.Clean(output)) })
 }
 
-func within(p, dir string) bool { return strings.HasPrefix(p+"/", dir+"/") }
-
 // byPath returns the jobs that have an output at the file's path in the clone.
 func (f location) byPath(jobs []*commitJob) (found []claim) {
 	for _, j := range jobs {

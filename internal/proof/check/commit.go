@@ -174,27 +174,33 @@ func (c *Checkout) missingFromUpload(t *tree) (paths []string) {
 	if u == nil {
 		return nil
 	}
-	for _, name := range c.lacking(t.prefix, false, func(name string) bool { _, has := u.sizes[name]; return has }) {
+	for _, name := range c.lacking(t.prefix, func(name string) bool { _, has := u.sizes[name]; return has }) {
 		paths = append(paths, quoted(t.prefix+name))
 	}
 	return paths
 }
 
 // lacking returns the sorted paths in dir of the files that an upload of that whole directory must have, but lacks.
-func (c *Checkout) lacking(dir string, ofRelease bool, has func(name string) bool) (names []string) {
+func (c *Checkout) lacking(dir string, has func(name string) bool) (names []string) {
 	for own, f := range c.files {
 		name, below := strings.CutPrefix(own, dir)
 		if !below || has(name) {
 			continue
 		}
-		leadsOut := f.target != "" && (path.IsAbs(f.target) || strings.HasPrefix(path.Join(path.Dir(name), f.target)+"/", "../")) // an upload omits links that point outside it
-		if !leadsOut && !c.ignored(dir, name, ofRelease) {
+		if !leadsOut(name, f.target) && !c.ignored(dir, name, false) {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
 	return names
 }
+
+// leadsOut reports whether a link points outside the uploaded directory. The target of a file is empty.
+func leadsOut(name, target string) bool {
+	return path.IsAbs(target) || within(path.Join(path.Dir(name), target), "..")
+}
+
+func within(p, dir string) bool { return strings.HasPrefix(p+"/", dir+"/") }
 
 // ignored reports whether the commit's ignore files exclude a file from an upload of the directory top.
 func (c *Checkout) ignored(top, name string, ofRelease bool) bool {

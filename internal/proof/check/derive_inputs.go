@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"gavel/internal/base/lockfile"
+	"gavel/internal/base/symlinks"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -18,8 +20,16 @@ import (
 // downloads, and .git.
 func (d *derivation) addInputs(c *Checkout) error {
 	d.files, d.dirs = map[string]lineage.File{}, map[string]bool{".": true}
-	for _, name := range c.lacking(d.job.dir, d.release != "", func(name string) bool { return !d.selects(name) }) {
-		d.add(d.committed(c, name))
+	for own, f := range c.files {
+		name, below := strings.CutPrefix(own, d.job.dir)
+		if !below || !d.selects(name) || c.ignored(d.job.dir, name, d.release != "") {
+			continue
+		}
+		if f.target == "" {
+			d.add(d.committed(f, name))
+		} else if target := d.uploadedTarget(c, name, f.target); target != "" {
+			d.add(lineage.File{Path: name, Target: target})
+		}
 	}
 	for need, s := range d.needs { // no two jobs have an output at one path
 		d.addOutputs(need, s.result)
@@ -54,16 +64,37 @@ func (d *derivation) selects(name string) bool {
 }
 
 // committed returns a file of the commit as an input, in the form in which the step had it.
-func (d *derivation) committed(c *Checkout, name string) lineage.File {
-	own := c.files[d.job.dir+name]
-	if own.target != "" {
-		return lineage.File{Path: name, Target: own.target}
-	}
+func (d *derivation) committed(own commitFile, name string) lineage.File {
 	f := lineage.File{Path: name, Digest: lineage.Digest{SHA256: own.sum, SizeBytes: own.sizeBytes}, Executable: own.executable, Stale: d.declares(name)}
 	if had := d.filled.files[name]; own.written != (lineage.Sum{}) && had.SHA256 == own.written {
 		f.Digest = had.Digest
 	}
 	return f
+}
+
+// uploadedTarget returns the target that a link of the commit has in the job, or "" if the job lacks the link. A target may
+// have ".." after a name, or leave the job's directory. A release omits such a link. gavel run shortens the target if it
+// ends in the directory.
+func (d *derivation) uploadedTarget(c *Checkout, name, target string) string {
+	if !leadsOut(name, target) && !symlinks.Winds(target) {
+		return target
+	}
+	if d.release != "" || path.IsAbs(target) {
+		return ""
+	}
+	from := path.Dir(d.job.dir + name)
+	at := from
+	for part := range strings.SplitSeq(target, "/") {
+		if c.files[at].target != "" {
+			return target // the text does not show where the link leads, and no step of gavel run has this target
+		}
+		at = path.Join(at, part)
+	}
+	if within(at, "..") || !strings.HasPrefix(at+"/", d.job.dir) {
+		return ""
+	}
+	short, _ := filepath.Rel(from, at) // both lie in the commit
+	return filepath.ToSlash(short)
 }
 
 // addOutputs adds the outputs of a needed job that lie in the job's directory.
