@@ -80,7 +80,7 @@ func (w *world) playAll() {
 	case shapeRing:
 		w.playRing()
 	case shapePersistent:
-		w.playHiding()
+		w.playScenes(slices.Concat(hidings, swaps))
 		w.playPersistent(*promiseSteps)
 	default:
 		w.playDeck()

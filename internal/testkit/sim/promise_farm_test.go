@@ -23,6 +23,7 @@ import (
 	"gavel/cmd/gavel/commands"
 	"gavel/coordinator"
 	dialing "gavel/internal/base/dialer"
+	"gavel/internal/testkit/issuertest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -220,9 +221,10 @@ type world struct {
 	liars     []*machine
 	ledger    *ledger
 	tally     *tally
-	accounts  int // that episodes have taken
-	episodes  int // that have begun
-	submitted int // with gavel submit or gavel release
+	issuer    *issuertest.Issuer // of the tokens of CI jobs
+	accounts  int                // that episodes have taken
+	episodes  int                // that have begun
+	submitted int                // with gavel submit or gavel release
 	played    map[lie]bool
 	// own and other are the directories of this farm and of another, which was only founded.
 	own, other   string
@@ -436,6 +438,7 @@ func (w *world) connect(key string) *client.Farm {
 // reply is what a checker has said.
 type reply struct {
 	passes bool
+	status int    // of a command
 	text   string // for a person
 	stdout []byte
 }
@@ -450,7 +453,7 @@ func (w *world) gavel(args ...string) reply {
 	if ctx.Err() != nil {
 		w.find("a command has not ended after %v:\n%s", patience, text)
 	}
-	return reply{status == client.ExitDone, text, stdout.Bytes()}
+	return reply{status == client.ExitDone, status, text, stdout.Bytes()}
 }
 
 func (w *world) mustRun(args ...string) reply {

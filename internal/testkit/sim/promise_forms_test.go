@@ -93,6 +93,8 @@ func (s *scene) forms() []form {
 		return append(all, formGate)
 	case s.isBrief():
 		return all
+	case s.cached: // a release ignores inputs and git = false
+		return append(all, formBundleOfRun, formRunSource)
 	}
 	return append(all, formBundleOfRun, formRunSource, formFolder)
 }
@@ -195,6 +197,12 @@ func (s *scene) askAllForms() {
 				s.holdForm(f, d, s.askForm(f, x, d))
 			}
 		}
+	}
+	if s.stripped && (s.cached || !testing.Short()) {
+		s.askWithPartsRemoved(x, oneOf(s.random, s.refusedDemands()...))
+	}
+	if s.cached {
+		s.askAtLaterCommits(x)
 	}
 	if s.lender != nil {
 		s.askWithLender()

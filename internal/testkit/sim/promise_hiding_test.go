@@ -47,6 +47,12 @@ type hiding struct {
 	sends func(*scene) string
 	// counted is the scene's column in the tally, or "".
 	counted string
+	// cached says that the jobs have inputs and git = false, and that a later commit gets their results from the cache.
+	cached bool
+	// ci says that each run is a CI job of one rule, with an account of its own.
+	ci bool
+	// stripped says that each part of the evidence is removed in turn. A short run does that only in a cached scene, whose proofs are small.
+	stripped bool
 	// long says that a short run leaves the lie out.
 	long bool
 	// thorough says that even a short run asks all forms.
@@ -65,8 +71,8 @@ func sending(content string) func(*scene) string { return func(*scene) string { 
 func copyOfInput(s *scene) string { return s.source }
 
 var (
-	honestJobs  = hiding{name: "no lie", output: "list", thorough: true}
-	honestBazel = hiding{name: "no lie", output: "list", bazel: true, thorough: true}
+	honestJobs  = hiding{name: "no lie", output: "list", thorough: true, stripped: true}
+	honestBazel = hiding{name: "no lie", output: "list", bazel: true, thorough: true, stripped: true}
 )
 
 var hidings = []hiding{
@@ -123,8 +129,8 @@ func (s *scene) isBrief() bool { return testing.Short() && !s.thorough }
 
 func (s *scene) cooked(source string) string { return fmt.Sprintf("%s(%s)", s.output, source) }
 
-func (w *world) playHiding() {
-	for _, h := range slices.Concat(hidings, swaps) {
+func (w *world) playScenes(all []hiding) {
+	for _, h := range all {
 		if !h.long || !testing.Short() {
 			w.playScene(h)
 		}
@@ -149,6 +155,8 @@ func (w *world) playScene(h hiding) {
 		s.buildWithBazel()
 	case h.output == swapped:
 		s.swapInJobs()
+	case h.cached:
+		s.buildCached()
 	default:
 		s.buildJobs()
 	}

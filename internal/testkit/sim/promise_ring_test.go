@@ -23,6 +23,7 @@ import (
 // and a ring of N+1 must get each through. The last shows that nothing but the demand stops the smaller ring.
 func (w *world) playRing() {
 	w.playLoneSwaps()
+	w.playScenes(reuses)
 	w.playInRing(noLie, 0, (*episode).buildHonestly)
 	for liars := w.demanded; liars <= w.demanded+1; liars++ {
 		w.playInRing(copyWarm, liars, (*episode).copyWarmRuns)

@@ -28,8 +28,8 @@ func earlierOutput(s *scene) string { return s.cooked(s.olderSource) }
 var byBytes = []form{formFile, formProof, formPageOfProof}
 
 var swaps = []hiding{
-	{name: othersOutput, counted: othersOutput, output: swapped, sends: outputOfDebug, thorough: true},
-	{name: ownEarlier, counted: ownEarlier, output: swapped, sends: earlierOutput},
+	{name: othersOutput, counted: othersOutput, output: swapped, sends: outputOfDebug, stripped: true},
+	{name: ownEarlier, counted: ownEarlier, output: swapped, sends: earlierOutput, long: true},
 	{name: othersOutput, counted: othersOutput, output: swapped, bazel: true, sends: outputOfDebug},
 	{name: ownEarlier, counted: ownEarlier, output: swapped, bazel: true, sends: earlierOutput, gaps: byBytes},
 }
@@ -121,6 +121,7 @@ func (s *scene) proveLender(files ...string) {
 	}
 	s.lender = &exhibits{proofOfCommit: s.earlier}
 	s.lender.build, s.lender.bundle = question{episode: s.episode, sound: true}.bundleOf(s.sends(s))
+	writeFile(graphBeside(s.lender.bundle), string(must(os.ReadFile(s.earlier)))) // without a graph, --source refuses any bundle
 }
 
 // askWithLender hands over the genuine evidence of the honest step with the same bytes. No form with the commit may take it.

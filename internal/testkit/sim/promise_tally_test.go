@@ -133,7 +133,7 @@ var reach = []struct {
 }
 
 // sceneRows are the kinds of question that the scenes count.
-var sceneRows = []string{othersOutput, ownEarlier, loneLiar, lendersEvidence}
+var sceneRows = []string{othersOutput, ownEarlier, loneLiar, lendersEvidence, fromCache, fromRule, laterCommit, partRemoved}
 
 func (t *tally) String() string {
 	var text strings.Builder
@@ -233,6 +233,11 @@ func (t *tally) checkCounts(test *testing.T) {
 		}
 		if n := t.Cells[cellOf(noLie, c)].Passed; n < leastTried && !slices.Contains(withDemand, c) {
 			test.Errorf("the checker %q has passed %d honest builds, want %d: run longer", c, n, leastTried)
+		}
+	}
+	for _, name := range sceneRows {
+		if !slices.ContainsFunc(allForms, func(f form) bool { return t.Cells[cellOf(name, checker(f))].Asked > 0 }) {
+			test.Errorf("no scene has asked a form about %q: run longer", name)
 		}
 	}
 	if t.Outvoted < leastTried {

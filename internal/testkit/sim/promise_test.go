@@ -111,8 +111,10 @@ func tryApart(t *testing.T, seed uint64, steps int) *tally {
 func tryFarm(t *testing.T, seed uint64) {
 	one := newTally()
 	defer func() { fmt.Printf("%s%s\n", tallyMark, must(json.Marshal(one))) }()
+	issuer := newIssuer(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		inWorld(t, dir, seed, one, func(w *world) {
+			w.issuer = issuer
 			w.playAll()
 			one.Trials = w.trials()
 			for _, finding := range w.farm.history.wrong() {
