@@ -52,18 +52,20 @@ got the same results.
 
 Every form demands a farm that you have named, steps that succeeded, two more
 machines for each step, and no unexplained input. A bundle without its graph.proof
-shows only the last step, and the first line says so. So does a build without
-outputs.
+shows only the last step, and the first line says so.
 
 With FILE alone, gavel finds the file by its digest and checks every step below
 it. It answers with the file; the count; its commit, packages and image; its
 steps, the account that chose their commands, and the weakest of them; the last
 command with its variables; the log; the farm. -v lists all commands and inputs.
---source compares the inputs with the commit that a clone has checked out, and
-says what of that commit was left out. The file fails for an input that neither
-a step nor the commit has, for a step of another commit, and for a file that an
-upload of the whole directory lacks. --policy applies to every step. gavel prove
-writes the file for --proof, and gavel confirm FILE rebuilds the weak steps.
+--policy applies to every step. gavel prove writes the file for --proof, and
+gavel confirm FILE rebuilds the weak steps.
+
+With --source, the commit that a clone has checked out says what must have made
+the file. If a job has an output at the file's path, or of its name, a step must
+have run exactly what gavel run would. So must the jobs that it needs. --job
+chooses the job. For any other file, each input must come from the commit or
+from a step, and the first line says that the command is the requester's.
 
 The count says how many machines vouch for the weakest step. The file is right if
 one of them is honest. Warm runs and revoked keys do not count, and workers on
@@ -74,7 +76,7 @@ release always needs two validators for each job.
 
 The first line begins with one of:
   verified:         the file meets all demands
-  verified, but …   the same, with a caveat, such as a bar that you have lowered,
+  verified, but …   the same, with a caveat, such as a lowered bar,
                     or sources that are not compared
   genuine, but …    the file passes only because of --strict=false
   NOT verified (…)  the evidence is genuine, but too little
