@@ -88,6 +88,11 @@ func (s *search) widen(ctx context.Context, m *matcher) (bool, error) {
 			files = append(files, m.neededNames(j)...)
 		}
 	}
+	for _, j := range jobs {
+		if found := m.found[j]; found.blocked == nil && found.right == nil && found.wrong == nil {
+			actions = append(actions, m.guessActions(j)...)
+		}
+	}
 	runs, err := s.farm.Runs(ctx, s.unasked(actions))
 	if err != nil {
 		return false, err
@@ -102,6 +107,27 @@ func (s *search) widen(ctx context.Context, m *matcher) (bool, error) {
 	return s.add(ctx, slices.DeleteFunc(makers, func(p lineage.Producer) bool {
 		return !slices.ContainsFunc(jobs, func(j *commitJob) bool { return j.makes(p.Path) })
 	}))
+}
+
+// guessActions returns likely actions of a job of which the graph has no step. The steps of other jobs fill in the limits
+// and the image. The steps that are known may all be older than a job's need, and then none of their inputs leads to it.
+func (m *matcher) guessActions(j *commitJob) (actions []lineage.Sum) {
+	type filling struct {
+		lineage.Resources
+		root string
+	}
+	tried := map[filling]bool{}
+	for _, s := range m.graph.steps {
+		f := filling{s.recipe.Resources, s.recipe.Root}
+		if tried[f] {
+			continue
+		}
+		tried[f] = true
+		if d, err := m.deriveOnce(j, &jobStep{step: s}, m.givers(j)); err == nil { // the check reports the errors of real steps
+			actions = append(actions, d.digest)
+		}
+	}
+	return actions
 }
 
 // neededNames returns the names under which the farm knows the inputs that the candidates of a job have from its needs.

@@ -111,6 +111,9 @@ func (r *reader) top(top *value) ([]*value, error) {
 	return tables, err
 }
 
+// Keys returns the keys of a job's table, and those of the table [release].
+func Keys() (ofJob, ofRelease []string) { return keys(true), slices.Clone(releaseKeys) }
+
 // keys returns the keys of a job, or those of the defaults.
 func keys(ofJob bool) (all []string) {
 	if ofJob {
