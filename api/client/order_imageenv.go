@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/ociimage"
+	"gavel/internal/base/imageenv"
 	"gavel/sandbox"
 	"gavel/verify/attest"
 )
@@ -27,7 +27,7 @@ func (f *Farm) applyImageConfig(ctx context.Context, o *Order) error {
 		f.Tell("the farm's store does not have image %s, so its variables (ENV, PATH) are not used: set them with --env", o.Action.Root)
 		return nil
 	}
-	s, err := ociimage.SurroundingsOf(img.Config)
+	s, err := imageenv.Of(img.Config)
 	if err != nil {
 		return fmt.Errorf("reading the environment of image %s: %w", o.Action.Root, err)
 	}
@@ -38,7 +38,7 @@ func (f *Farm) applyImageConfig(ctx context.Context, o *Order) error {
 // addImageEnv adds an image's environment variables to the action, except those that the action already sets. If the
 // command's program is not in o.Dir, addImageEnv may also rewrite the command to run that program from the image's
 // working directory.
-func (o *Order) addImageEnv(s ociimage.Surroundings, say func(format string, args ...any)) {
+func (o *Order) addImageEnv(s imageenv.Settings, say func(format string, args ...any)) {
 	a := &o.Action
 	given := func(name string) bool {
 		return slices.ContainsFunc(a.Env, func(v attest.EnvVar) bool { return v.Name == name })

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/ociimage"
+	"gavel/internal/base/imageenv"
 	"gavel/internal/testkit/files"
 	"gavel/verify/attest"
 )
@@ -22,7 +22,7 @@ func TestImagesSurroundingsComeBehindTheRequesters(t *testing.T) {
 	o.Action.Env = []attest.EnvVar{{Name: "PATH", Value: "/mine"}, {Name: "Z", Value: "1"}}
 	var said bytes.Buffer
 	say := files.SayTo(&said)
-	s := ociimage.Surroundings{Env: []string{"A=1", "PATH=/opt/bin", "ZZ=2"}, WorkDir: "/app", Left: []string{"HOME is /tmp"}}
+	s := imageenv.Settings{Env: []string{"A=1", "PATH=/opt/bin", "ZZ=2"}, WorkDir: "/app", Left: []string{"HOME is /tmp"}}
 	o.addImageEnv(s, say)
 	want := []attest.EnvVar{{Name: "A", Value: "1"}, {Name: "PATH", Value: "/mine"}, {Name: "Z", Value: "1"}, {Name: "ZZ", Value: "2"}}
 	if !slices.Equal(o.Action.Env, want) || !slices.Equal(o.Action.Argv, []string{"/app/tool", "x"}) {

@@ -6,7 +6,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/coordinator/images"
-	"gavel/internal/ociimage"
+	"gavel/internal/base/imageenv"
 	"gavel/verify/attest"
 )
 
@@ -22,7 +22,7 @@ func (b *Blobs) withoutImageEnv(ctx context.Context, a *action.Action, img *imag
 	if err != nil {
 		return a // without the config, all variables are checked
 	}
-	image, _ := ociimage.SurroundingsOf(config) // a malformed config has no variables
+	image, _ := imageenv.Of(config) // a malformed config has no variables
 	own := *a
 	own.Env = slices.DeleteFunc(slices.Clone(a.Env), func(v attest.EnvVar) bool { return slices.Contains(image.Env, v.Name+"="+v.Value) })
 	return &own

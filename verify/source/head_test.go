@@ -27,17 +27,17 @@ func TestHeadReadsObjectsAndNotTheWorkTree(t *testing.T) {
 		return strings.TrimSpace(string(out))
 	}
 	shell("mkdir -p repo/ws repo/module repo/absent plain")
-	want := map[string]File{"ws/link": {SHA256: sum("/etc"), Target: "/etc"}}
+	want := map[string]File{"ws/link": {SHA256: sum("/etc"), Target: "/etc", SizeBytes: 4}}
 	for path, f := range map[string][2]string{"ws/a.c": {"a\nb\n", "a\r\nb\r\n"}, "copy": {"a\nb\n", "a\r\nb\r\n"}, "large": {large}, "lfs": {pointer, "big"}, "module/m": {"m"}} {
-		want[path] = (File{SHA256: sum(f[0])})
+		want[path] = File{SHA256: sum(f[0]), SizeBytes: int64(len(f[0]))}
 		if f[1] != "" {
-			want[path] = File{SHA256: sum(f[0]), Written: sum(f[1])}
+			want[path] = File{SHA256: sum(f[0]), Written: sum(f[1]), SizeBytes: int64(len(f[0]))}
 		}
 		if err := os.WriteFile(filepath.Join(top, "repo", path), []byte(f[0]), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	want["copy"] = File{SHA256: sum("a\nb\n"), Written: sum("a\r\nb\r\n"), Executable: true}
+	want["copy"] = File{SHA256: sum("a\nb\n"), Written: sum("a\r\nb\r\n"), SizeBytes: 4, Executable: true}
 	commit := shell(`cd repo; chmod +x copy; ln -s /etc ws/link; echo x >absent/x
 		{ for d in module absent .; do (cd $d; git init -q; git add -A; git commit -qm first); done; } 2>/dev/null
 		rm -rf absent; echo changed >ws/a.c; git clone -q --bare . ../bare; git rev-parse HEAD`)

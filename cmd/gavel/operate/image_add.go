@@ -18,6 +18,7 @@ import (
 	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/internal/connect"
+	"gavel/internal/base/imageenv"
 	"gavel/internal/ociimage"
 	"gavel/internal/protocol/poolsize"
 	"gavel/internal/protocol/trial"
@@ -113,7 +114,7 @@ func addImage(ctx context.Context, call *connect.Call, arch string) error {
 	if err != nil {
 		return cli.Refused(fmt.Errorf("the image cannot be unpacked: %w. Nothing was added", err))
 	}
-	surroundings, err := ociimage.SurroundingsOf(src.Image.Config)
+	surroundings, err := imageenv.Of(src.Image.Config)
 	if err != nil {
 		return cli.Refused(fmt.Errorf("reading the image: %w. Nothing was added", err))
 	}
@@ -142,7 +143,7 @@ func tryUnpacking(ctx context.Context, img sandbox.Image, arch string) error {
 
 // describeSurroundings prints which of an image's environment variables builds get, and which of its settings, such as
 // the working directory, they do not get.
-func describeSurroundings(term *cli.Terminal, s ociimage.Surroundings) {
+func describeSurroundings(term *cli.Terminal, s imageenv.Settings) {
 	var names []string
 	for _, kv := range s.Env {
 		name, _, _ := strings.Cut(kv, "=")

@@ -20,7 +20,7 @@
 //	verify_build.go       the check of a build that is named by its id
 //	verify_file.go        the check of a file against a proof
 //	verify_invoice.go     the check of an invoice
-//	verify_source.go      a provenance is compared with its requester's files, or with a repository
 //	verify_release.go     the check of a release
+//	verify_withheld.go    the command that a provenance withholds
 //	witness.go            gavel witness
 package proof

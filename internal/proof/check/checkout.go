@@ -61,7 +61,8 @@ func newCheckout(commit, dir string, files map[string]commitFile) *Checkout {
 	c := &Checkout{Commit: commit, dir: dir, files: files, paths: make(map[identity][]string, 2*len(files)), ignores: map[string]ignore.Patterns{}}
 	c.likeIgnoreFile = map[string]string{}
 	for name, f := range files {
-		if dir := path.Dir(name); f.target == "" && ignore.ResemblesFileName(path.Base(name)) {
+		if f.target == "" && ignore.ResemblesFileName(path.Base(name)) {
+			dir := path.Dir(name)
 			c.likeIgnoreFile[dir] = min(name, cmp.Or(c.likeIgnoreFile[dir], name))
 		}
 		for _, id := range []identity{{sum: f.sum}, {sum: f.written}, {target: f.target}} {

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/imageenv"
 	"gavel/internal/base/lockfile"
 	"gavel/internal/base/shortid"
-	"gavel/internal/ociimage"
 	"gavel/internal/proof/jobfile"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
@@ -52,7 +52,7 @@ type derivation struct {
 }
 
 // derive returns the action that a job has at the commit. needs has the step of each job that gives it files.
-func (b *jobBook) derive(j *commitJob, filled *jobStep, needs map[*commitJob]*jobStep, blobs lineage.Blobs) (*derivation, error) {
+func (b *jobBook) derive(j *commitJob, filled *jobStep, needs map[*commitJob]*jobStep) (*derivation, error) {
 	d := &derivation{job: j, filled: filled, needs: needs, blobs: lineage.Blobs{}}
 	d.Resources, d.LaterInputs = filled.recipe.Resources, true
 	d.spell(b.Checkout)
@@ -65,7 +65,7 @@ func (b *jobBook) derive(j *commitJob, filled *jobStep, needs map[*commitJob]*jo
 		env[lineage.LimitsVariable] = strings.Join(limits, ",")
 	}
 	own := maps.Clone(env)
-	if err := cmp.Or(d.addImage(env, blobs), d.addCommitVariables(env, b.Checkout)); err != nil {
+	if err := cmp.Or(d.addImage(env), d.addCommitVariables(env, b.Checkout)); err != nil {
 		return nil, err
 	}
 	d.InputRoot = d.encodeInputs()
@@ -114,7 +114,7 @@ func (d *derivation) declares(p string) bool {
 }
 
 // addImage sets the image, and adds those of its variables that the job does not set.
-func (d *derivation) addImage(env map[string]string, blobs lineage.Blobs) error {
+func (d *derivation) addImage(env map[string]string) error {
 	d.Root = d.job.Image()
 	ran := d.filled.recipe
 	if _, pinned := d.ImageConfig(); !pinned && d.Root != jobfile.NoImage {
@@ -123,12 +123,12 @@ func (d *derivation) addImage(env map[string]string, blobs lineage.Blobs) error 
 			d.Root, d.unpinned = ran.Root, true
 		}
 	}
-	config, isImage := d.ImageConfig()
-	if !isImage {
+	if _, isImage := d.ImageConfig(); !isImage {
 		return nil
 	}
-	var image ociimage.Surroundings
-	if d.noConfig = blobs[config] == nil; d.noConfig {
+	var image imageenv.Settings
+	d.noConfig = d.Root != ran.Root || d.filled.image == nil
+	if d.noConfig {
 		for _, v := range ran.Env {
 			if v.Name != lineage.LimitsVariable {
 				image.Env = append(image.Env, v.Name+"="+v.Value)
@@ -136,7 +136,8 @@ func (d *derivation) addImage(env map[string]string, blobs lineage.Blobs) error 
 		}
 	} else {
 		var err error
-		if image, err = ociimage.SurroundingsOf(blobs[config]); err != nil {
+		image, err = imageenv.Of(d.filled.image)
+		if err != nil {
 			return fmt.Errorf("reading the configuration of the image %s: %w", d.Root, err)
 		}
 	}
@@ -226,14 +227,18 @@ type jobStep struct {
 	*step
 	files  map[string]lineage.File // its inputs, by their paths among the sources
 	dirs   map[string]lineage.Sum  // the digests of its directories, likewise
+	image  []byte                  // the configuration of its image, if the evidence has it
 	filled map[string]bool         // the cache of filledDirs
 }
 
 // readJobStep lists the sources of a step whose recipe is read.
-func readJobStep(s *step, blobs lineage.Blobs) (*jobStep, error) {
+func (g *graph) readJobStep(s *step) (*jobStep, error) {
 	out := &jobStep{step: s, files: map[string]lineage.File{}, dirs: map[string]lineage.Sum{}}
+	if config, isImage := s.recipe.ImageConfig(); isImage {
+		out.image = g.imageConfig(config)
+	}
 	sources := tree{beside: s.recipe.Beside}
-	err := blobs.Visit(s.recipe.InputRoot, func(f lineage.File, isDir bool) {
+	err := g.blobs.Visit(s.recipe.InputRoot, func(f lineage.File, isDir bool) {
 		name, isSource := sources.sourcePath(f.Path)
 		f.Path = name
 		if isSource && isDir {
@@ -243,6 +248,14 @@ func readJobStep(s *step, blobs lineage.Blobs) (*jobStep, error) {
 		}
 	})
 	return out, err
+}
+
+// imageConfig returns the configuration of an image, or nil. A release has these apart from its blobs.
+func (g *graph) imageConfig(sum lineage.Sum) []byte {
+	if r := g.proof.Release; r != nil {
+		return lineage.NewBlobs(r.Images)[sum]
+	}
+	return g.blobs[sum]
 }
 
 // fileOf returns a step's output as the input of another step.

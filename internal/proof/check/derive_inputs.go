@@ -145,7 +145,7 @@ func (s *jobStep) filledDirs() map[string]bool {
 }
 
 // addGit adds the small .git of the job's directory, and those of its submodules.
-func (d *derivation) addGit(c *Checkout) (err error) {
+func (d *derivation) addGit(c *Checkout) error {
 	u := &upload{sizes: map[string]int64{}}
 	for name, f := range d.files {
 		u.sizes[name] = f.SizeBytes + int64(len(f.Target))
@@ -164,10 +164,12 @@ func (d *derivation) addGit(c *Checkout) (err error) {
 			}
 		}
 	}
-	if d.git, err = c.deriveGit(d.job.dir, u); err != nil {
+	git, err := c.deriveGit(d.job.dir, u)
+	if err != nil {
 		return fmt.Errorf("the .git of job %s cannot be made from the clone: %w", quoted(d.job.Name), err)
 	}
-	for name, digest := range d.git.files {
+	d.git = git
+	for name, digest := range git.files {
 		d.add(lineage.File{Path: name, Digest: digest})
 	}
 	return nil
@@ -186,7 +188,8 @@ func (d *derivation) encodeInputs() lineage.Digest {
 	}
 	longestFirst := func(a, b string) int { return strings.Count(b, "/") - strings.Count(a, "/") }
 	for _, dir := range slices.SortedFunc(maps.Keys(d.dirs), longestFirst) {
-		if above := listings[path.Dir(dir)]; dir != "." {
+		if dir != "." {
+			above := listings[path.Dir(dir)]
 			above.Directories = append(above.Directories, lineage.File{Path: path.Base(dir), Digest: d.store(listings[dir])})
 		}
 	}

@@ -56,10 +56,11 @@ func (m *matcher) candidates(j *commitJob) (steps []*jobStep, _ error) {
 			continue
 		}
 		if m.read[s] == nil {
-			var err error
-			if m.read[s], err = readJobStep(s, m.graph.blobs); err != nil {
+			read, err := m.graph.readJobStep(s)
+			if err != nil {
 				return nil, fmt.Errorf("step %s: %w", s.name(), err)
 			}
+			m.read[s] = read
 		}
 		steps = append(steps, m.read[s])
 	}
@@ -110,8 +111,7 @@ func (m *matcher) stepsOf(j *commitJob) (*jobSteps, error) {
 
 // deriveOnce derives the action of a job for one step. Of several runs of a needed job it takes the one whose outputs the step had.
 func (m *matcher) deriveOnce(j *commitJob, s *jobStep, givers []*commitJob) (*derivation, error) {
-	config, _ := s.recipe.ImageConfig()
-	key := fmt.Sprint(j.file, j.Name, s.action.Digest, m.graph.blobs[config] != nil)
+	key := fmt.Sprint(j.file, j.Name, s.action.Digest, s.image != nil)
 	needs := map[*commitJob]*jobStep{}
 	for _, need := range givers {
 		runs := m.found[need].right
@@ -122,7 +122,7 @@ func (m *matcher) deriveOnce(j *commitJob, s *jobStep, givers []*commitJob) (*de
 		if len(m.derived) >= maxDerivations {
 			return nil, fmt.Errorf("the proof has more than %d steps of jobs, which is the limit for a check with a clone", maxDerivations)
 		}
-		d, err := m.derive(j, s, needs, m.graph.blobs)
+		d, err := m.derive(j, s, needs)
 		if err != nil {
 			return nil, err
 		}

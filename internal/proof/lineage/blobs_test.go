@@ -76,7 +76,8 @@ func TestAnActionIsWrittenAsProtobufWritesIt(t *testing.T) {
 	b := lineage.Blobs{}
 	a := sampleStep(t, b, "a.c")
 	a.TimeoutMillis, a.Limits = 1500, attest.Limits{MemoryBytes: 1 << 30, CPUMillis: 2500, Pids: 64, DiskBytes: 1 << 31}
-	a.OnDisk, a.Anew, a.LaterInputs, a.Silo, a.Reports = true, true, true, "silo", []string{"r"}
+	a.Annexed, a.OnDisk, a.Anew, a.LaterInputs, a.Silo, a.Reports = true, true, true, true, "silo", []string{"r"}
+	a.OutputsAtRoot = false // an action with reports must not have that
 	encoded, command, err := a.Encode()
 	if err != nil {
 		t.Fatal(err)

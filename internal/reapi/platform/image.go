@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"gavel/internal/base/imageenv"
 	"gavel/internal/ociimage"
 	"gavel/verify/attest"
 )
@@ -40,7 +41,7 @@ func ImageReference(name string) (ociimage.Reference, error) {
 // StoredImage returns the Image for a stored image's config. It has the environment variables that gavel submit gives a
 // build in that image.
 func StoredImage(root string, config []byte, bytes uint64) (Image, error) {
-	s, err := ociimage.SurroundingsOf(config)
+	s, err := imageenv.Of(config)
 	if err != nil {
 		return Image{}, status.Errorf(codes.FailedPrecondition, "reading the environment of image %s: %v", root, err)
 	}

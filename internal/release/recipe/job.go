@@ -21,7 +21,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/cas/tree/secret"
-	"gavel/internal/ociimage"
+	"gavel/internal/base/imageenv"
 	"gavel/internal/proof/jobfile"
 	"gavel/internal/release/ordering"
 	"gavel/sandbox"
@@ -111,9 +111,9 @@ func (j *Job) command(c *Commit, config []byte) (err error) {
 	} else if len(reports) > 0 {
 		a.Annexed, a.Reports = true, reports
 	}
-	var image ociimage.Surroundings
+	var image imageenv.Settings
 	if a.Root != sandbox.HostRoot {
-		if image, err = ociimage.SurroundingsOf(config); err != nil {
+		if image, err = imageenv.Of(config); err != nil {
 			return err
 		}
 	}

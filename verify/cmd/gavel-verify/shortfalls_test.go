@@ -163,7 +163,7 @@ const laterJobs = "[jobs.build]\ncommand = 'make'\nneeds = []\nlater = true\n"
 
 var rows = []row{
 	{name: "sound", want: lowered()},
-	{name: "sound, with a clone", reader: cloneWith("source", ""), want: wants{aProof: passed("verified")}},
+	{name: "sound, with a clone", reader: cloneWith("source", ""), want: wants{aProof: passed("verified, but its command is the requester's")}},
 	{name: "an outvoted forger", task: func(k *prooftest.Task) { k.Forged = prooftest.Files{"other": "forged"} }, want: ofFiles(passed("verified", headline.Uncompared))},
 	{name: "a bundle without its graph", reader: without(lineage.GraphFile), want: wants{aBundle: passed("verified", headline.LastStepOnly, headline.Uncompared)}},
 

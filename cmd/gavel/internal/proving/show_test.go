@@ -49,7 +49,7 @@ func TestAnEmptyFileIsNotGreen(t *testing.T) {
 		f, sum := prooftest.New(t), sha256.Sum256([]byte(content))
 		f.Alone(audittest.Script{Validators: 2, Priced: true}, prooftest.Task{In: prooftest.Files{"a.c": "1"}, Out: prooftest.Files{"out": content}})
 		r := check.Proof(check.Narrow(f.All(), sum), sum, check.Options{Cluster: &f.World.Cluster})
-		r.Compared = true
+		r.Compared, r.MadeBy = true, &check.MadeBy{Job: "build", File: "gavel.toml", Output: "out"}
 		bundle := &Bundle{Report: &dossier.Report{FarmNamed: true, SHA256: r.SHA256, Assurance: new(dossier.Assurance)}, Request: new(dossier.Request)}
 		bundle.CountSteps(*r.Count)
 		bundle.Compared("the inputs are those of the commit")

@@ -1,7 +1,6 @@
-package image
+package imageenv
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -10,8 +9,8 @@ import (
 )
 
 // Images such as golang's have their tools in directories that only the image's own PATH
-// contains. Earlier, commands did not find these tools.
-func TestSurroundings(t *testing.T) {
+// contains.
+func TestSettings(t *testing.T) {
 	for name, c := range map[string]struct {
 		config string
 		env    []string
@@ -32,7 +31,7 @@ func TestSurroundings(t *testing.T) {
 		"date of an era": {`{"config":{"Env":["SOURCE_DATE_EPOCH=0"]}}`, []string{"SOURCE_DATE_EPOCH=0"}, "", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, err := SurroundingsOf([]byte(c.config))
+			s, err := Of([]byte(c.config))
 			if err != nil || !slices.Equal(s.Env, c.env) || s.WorkDir != c.dir || len(s.Left) != len(c.left) {
 				t.Fatalf("%+v, %v; want %q in %q", s, err, c.env, c.dir)
 			}
@@ -43,7 +42,7 @@ func TestSurroundings(t *testing.T) {
 			}
 		})
 	}
-	if _, err := SurroundingsOf([]byte(`{"config":{"Env":1}}`)); !errors.Is(err, sandbox.ErrRefused) {
+	if _, err := Of([]byte(`{"config":{"Env":1}}`)); err == nil {
 		t.Errorf("no list of variables: %v", err)
 	}
 }
@@ -54,8 +53,17 @@ func TestRelativeCommands(t *testing.T) {
 		{"/app", "./tool", "/app/tool"}, {"/app", "bin/tool", "/app/bin/tool"}, {"/app", "./build.sh", "./build.sh"},
 		{"/app", "tool", "tool"}, {"/app", "/bin/tool", "/bin/tool"}, {"", "./tool", "./tool"},
 	} {
-		if got := (Surroundings{WorkDir: c.dir}).Command([]string{c.command, "x"}, isInput); !slices.Equal(got, []string{c.want, "x"}) {
+		if got := (Settings{WorkDir: c.dir}).Command([]string{c.command, "x"}, isInput); !slices.Equal(got, []string{c.want, "x"}) {
 			t.Errorf("%s in %q is %q, want %s", c.command, c.dir, got, c.want)
 		}
+	}
+}
+
+func TestTheFixedSettingsAreTheSandboxes(t *testing.T) {
+	if want := sandbox.Environment(sandbox.Spec{}); !slices.Equal(slices.Concat(fixed, []string{"SOURCE_DATE_EPOCH=0"}), want) {
+		t.Errorf("a sandbox sets %q, not %q", want, fixed)
+	}
+	if !writable(sandbox.WorkRoot) {
+		t.Errorf("%s counts as read-only", sandbox.WorkRoot)
 	}
 }

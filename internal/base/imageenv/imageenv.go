@@ -1,4 +1,6 @@
-package ociimage
+// Package imageenv reads the variables and the working directory that an image gives a build. They are a part of the
+// action, so clients and checks use the same code.
+package imageenv
 
 import (
 	"encoding/json"
@@ -8,15 +10,19 @@ import (
 	"strings"
 
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
-
-	"gavel/sandbox"
 )
 
-// Surroundings are the settings of an image's config for the programs that run in it, as
+// fixed has the variables that every sandbox sets, except SOURCE_DATE_EPOCH.
+var fixed = []string{
+	"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+	"HOME=/tmp", "TMPDIR=/tmp", "HOSTNAME=gavel", "TZ=UTC", "LC_ALL=C.UTF-8",
+}
+
+// Settings are the parts of an image's config for the programs that run in it, as
 // far as a sandbox can provide them. They depend only on the config, whose digest is the
 // image's name. The client adds them to its request, so that a command gets the same in
 // every kind of sandbox.
-type Surroundings struct {
+type Settings struct {
 	// Env holds "NAME=value", sorted by name and without duplicates. Variables that every
 	// sandbox sets to the same value anyway are left out.
 	Env []string
@@ -27,13 +33,13 @@ type Surroundings struct {
 	Left []string
 }
 
-// SurroundingsOf reads the surroundings from a config that Image.Validate accepted.
-func SurroundingsOf(config []byte) (Surroundings, error) {
+// Of reads the settings from an image's config.
+func Of(config []byte) (Settings, error) {
 	var c imagespec.Image
 	if err := json.Unmarshal(config, &c); err != nil {
-		return Surroundings{}, Refuse("its config is not a valid OCI image configuration: %v", err)
+		return Settings{}, fmt.Errorf("its config is not a valid OCI image configuration: %w", err)
 	}
-	var s Surroundings
+	var s Settings
 	if dir := path.Join("/", c.Config.WorkingDir); dir != "/" && !strings.ContainsRune(dir, 0) {
 		s.WorkDir = dir
 	}
@@ -58,9 +64,8 @@ func SurroundingsOf(config []byte) (Surroundings, error) {
 	if search, ok := last["PATH"]; ok {
 		last["PATH"] = s.searchPath(search)
 	}
-	fixed := sandbox.Environment(sandbox.Spec{})
 	for name, value := range last {
-		if kv := name + "=" + value; name == "SOURCE_DATE_EPOCH" || !slices.Contains(fixed, kv) {
+		if kv := name + "=" + value; !slices.Contains(fixed, kv) {
 			s.Env = append(s.Env, kv)
 		}
 	}
@@ -76,7 +81,7 @@ func SurroundingsOf(config []byte) (Surroundings, error) {
 // read-only.
 func writable(dir string) bool {
 	dir = path.Clean(dir)
-	for _, own := range []string{"/tmp", sandbox.WorkRoot, "/dev/shm"} {
+	for _, own := range []string{"/tmp", "/build", "/dev/shm"} {
 		if dir == own || strings.HasPrefix(dir, own+"/") {
 			return true
 		}
@@ -86,7 +91,7 @@ func writable(dir string) bool {
 
 // searchPath returns a PATH whose relative directories were made absolute. In an image they
 // are relative to its working directory, but a command starts in another.
-func (s Surroundings) searchPath(search string) string {
+func (s Settings) searchPath(search string) string {
 	dirs := strings.Split(search, ":")
 	for i, dir := range dirs {
 		if !path.IsAbs(dir) && s.WorkDir != "" {
@@ -98,7 +103,7 @@ func (s Surroundings) searchPath(search string) string {
 
 // Command returns argv for a build. If the program's relative path is not among the inputs,
 // it is taken as relative to the image's working directory.
-func (s Surroundings) Command(argv []string, isInput func(path string) bool) []string {
+func (s Settings) Command(argv []string, isInput func(path string) bool) []string {
 	if s.WorkDir == "" || len(argv) == 0 || path.IsAbs(argv[0]) || !strings.Contains(argv[0], "/") || isInput(argv[0]) {
 		return argv
 	}
