@@ -71,7 +71,7 @@ func (b *jobBook) jobFiles(file location) (usual, others []string) {
 	var elsewhere []string
 	for _, name := range slices.Sorted(maps.Keys(b.Checkout.files)) {
 		project := projectOf(name)
-		near := strings.HasPrefix(b.dir, project) || strings.HasPrefix(file.inCommit, project)
+		near := strings.HasPrefix(b.dir, project) || strings.HasPrefix(file.inCommit, project) || strings.HasPrefix(file.resolved, project)
 		switch {
 		case path.Ext(name) != ".toml":
 		case path.Base(name) != jobsName && near:
@@ -103,8 +103,9 @@ func (b *jobBook) unread(file location) string {
 // paths at which the evidence has the file's bytes. They count only if the reader has renamed the file, and the result
 // then has each job that declares one of them.
 func (b *jobBook) claimsFor(file location, named string, madeAt []string) ([]claim, error) {
-	if file.ofBazel != "" && named == "" {
-		return nil, nil
+	finders := []func([]*commitJob) []claim{file.byPath, location{inCommit: file.resolved}.byPath, file.byName}
+	if file.ofBazel != "" && named == "" { // only a job's own path outranks Bazel
+		finders, madeAt = finders[:1], nil
 	}
 	usual, others := b.jobFiles(file)
 	groups := [][]*commitJob{b.jobsOf(usual...), b.jobsOf(others...)}
@@ -115,7 +116,7 @@ func (b *jobBook) claimsFor(file location, named string, madeAt []string) ([]cla
 		}
 		groups = [][]*commitJob{chosen}
 	}
-	for _, find := range []func([]*commitJob) []claim{file.byPath, file.byName} {
+	for _, find := range finders {
 		for _, jobs := range groups {
 			if found := find(jobs); len(found) > 1 {
 				return nil, ambiguous(found)
@@ -161,10 +162,23 @@ func (j *commitJob) makes(p string) bool {
 	return slices.ContainsFunc(j.Outputs(), func(output string) bool { return within(p, path.Clean(output)) })
 }
 
-// byPath returns the jobs that have an output at the file's path in the clone.
+// outputAt converts a path of the commit to one in the job's directory, and reports whether the job makes that path.
+func (j *commitJob) outputAt(inCommit string) (string, bool) {
+	output, below := strings.CutPrefix(inCommit, j.dir)
+	return output, below && j.makes(output)
+}
+
+// byPath returns the jobs that have an output at the file's path in the clone. A link may lead to another of the job's
+// own files, which then counts as renamed.
 func (f location) byPath(jobs []*commitJob) (found []claim) {
 	for _, j := range jobs {
-		if output, below := strings.CutPrefix(f.inCommit, j.dir); below && j.makes(output) {
+		output, made := j.outputAt(f.inCommit)
+		if !made {
+			continue
+		}
+		if linked, own := j.outputAt(f.resolved); own && linked != output {
+			found = append(found, claim{commitJob: j, output: linked, renamed: true})
+		} else {
 			found = append(found, claim{commitJob: j, output: output})
 		}
 	}

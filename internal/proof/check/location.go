@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,7 +14,8 @@ import (
 // location is where the reader has the file. The zero value says nothing about it.
 type location struct {
 	path     string // with slashes
-	inCommit string // its path in the clone, or "" if it lies outside
+	inCommit string // its path in the clone as the reader gave it, or "" if it lies outside
+	resolved string // its path in the clone after the links among its directories are followed, or ""
 	ofBazel  string // its path from bazel-out/ on, or ""
 }
 
@@ -27,9 +29,24 @@ func locate(file, top string) (at location) {
 	at.ofBazel = BazelPath(file)
 	dir, _ := realPath(filepath.Dir(file))
 	if below, err := filepath.Rel(top, filepath.Join(dir, filepath.Base(abs))); top != "" && err == nil && filepath.IsLocal(below) {
-		at.inCommit = filepath.ToSlash(below)
+		at.resolved = filepath.ToSlash(below)
+	}
+	at.inCommit = at.resolved
+	if same, _ := realPath(filepath.Dir(abs)); same == dir { // abs is wrong if ".." follows a link
+		at.inCommit = cmp.Or(pathBelow(top, abs), at.resolved)
 	}
 	return at
+}
+
+// pathBelow returns the part of an absolute path that follows the directory top, or "". It follows no link below top,
+// because a worker can send a link in place of a job's directory.
+func pathBelow(top, abs string) (below string) {
+	for p := abs; top != "" && p != filepath.Dir(p); p = filepath.Dir(p) {
+		if real, _ := filepath.EvalSymlinks(filepath.Dir(p)); real == top {
+			below, _ = filepath.Rel(filepath.Dir(p), abs) // both are absolute
+		}
+	}
+	return filepath.ToSlash(below)
 }
 
 // realPath returns an absolute path without links. filepath.Abs would remove a ".." before the links in $PWD are resolved.
