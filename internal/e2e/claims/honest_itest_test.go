@@ -233,7 +233,10 @@ var honestFiles = map[string]func(p *project){
 		p.set("outputs", `["more/deep"]`)
 		p.output = "more/deep/app"
 		p.build()
-		p.passes(p.gavel("verify", p.move("app"), "--source", "."))
+		moved := p.wants(client.ExitDone, "verify", p.move("app"), "--source", ".")
+		if !strings.HasPrefix(moved.stdout, "verified, but only as more/deep/app of job app:") {
+			p.t.Errorf("the first line must name the path that the evidence has chosen: %v", moved)
+		}
 	},
 	"another job's bytes in an output directory": func(p *project) {
 		p.set("command", `"mkdir -p more; cat in.txt >more/app"`)

@@ -25,7 +25,7 @@ type commitJob struct {
 type claim struct {
 	*commitJob
 	output  string // the file's path in the job's directory
-	renamed bool   // only the evidence tells that path
+	renamed bool   // the reader's path does not tell that path
 }
 
 // jobBook has the jobs of a commit.
@@ -212,7 +212,7 @@ func commonEnd(a, b string) (n int) {
 	return n
 }
 
-// byEvidence returns the jobs that declare one of the paths. Paths with the file's own name come first.
+// byEvidence returns the jobs that declare one of the paths. Those that the file's own path singles out come first.
 func (f location) byEvidence(jobs []*commitJob, madeAt []string) []claim {
 	var alike, renamed []claim
 	for _, j := range jobs {
@@ -220,12 +220,22 @@ func (f location) byEvidence(jobs []*commitJob, madeAt []string) []claim {
 			if !j.makes(output) {
 				continue
 			}
-			if commonEnd(output, f.path) > 0 {
-				alike = append(alike, claim{commitJob: j, output: output})
+			if c := (claim{commitJob: j, output: output}); f.singlesOut(c, jobs) {
+				alike = append(alike, c)
 			} else {
-				renamed = append(renamed, claim{j, output, true})
+				c.renamed = true
+				renamed = append(renamed, c)
 			}
 		}
 	}
 	return append(alike, renamed...)
+}
+
+// singlesOut reports whether the file's path ends in the claim's whole output, and fits no other job as well.
+func (f location) singlesOut(c claim, jobs []*commitJob) bool {
+	n := commonEnd(c.dir+c.output, f.path)
+	isRival := func(j *commitJob) bool {
+		return j != c.commitJob && j.makes(c.output) && commonEnd(j.dir+c.output, f.path) >= n
+	}
+	return n > strings.Count(c.output, "/") && !slices.ContainsFunc(jobs, isRival)
 }

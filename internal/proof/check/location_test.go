@@ -53,3 +53,41 @@ func TestALinkDoesNotChangeAFilesJob(t *testing.T) {
 		}
 	}
 }
+
+// A file of the debug job's directory passed as plain "verified" under the path of the release job's directory.
+func TestTheFirstLineNamesAJobThatTheEvidenceHasChosen(t *testing.T) {
+	const twoProjects = `
+[jobs.debug]
+dir = "a"
+git = false
+command = ["make", "debug"]
+outputs = ["debug"]
+[jobs.other]
+dir = "b"
+command = ["make", "debug"]
+outputs = ["debug"]
+`
+	for _, c := range []struct{ jobs, path, want string }{
+		{twoDirectories, "download/debug/app", "verified"},
+		{twoDirectories, "download/release/app", "verified, but only as debug/app of job debug"},
+		{twoDirectories, "app", "verified, but only as debug/app of job debug"},
+		{twoProjects, "download/a/debug/app", "verified"},
+		{twoProjects, "download/b/debug/app", "verified, but only as a/debug/app of job debug"},
+		{twoProjects, "download/debug/app", "verified, but only as a/debug/app of job debug"},
+	} {
+		checkout, sources := checkoutWithJobs(c.jobs, files{"a/a.c": "a", "b/b.c": "b"})
+		job := task{In: sources, Out: files{"debug/app": "app"}, Change: asDirectoryJob("debug")}
+		if c.jobs == twoProjects {
+			job.In = files{"a.c": "a"}
+			job.Change = func(a *action.Action) {
+				asDirectoryJob("debug")(a)
+				asRun("GAVEL_JOB_LIMITS=git")(a)
+			}
+		}
+		f := newFarm(t)
+		f.Alone(twice, job)
+		if r := Proof(f.prove("app"), sum("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Path: c.path}); r.Headline() != c.want {
+			t.Errorf("%s: want %q:\n%s", c.path, c.want, r.Brief(c.path))
+		}
+	}
+}

@@ -90,7 +90,7 @@ type MadeBy struct {
 	// UnpinnedImages lists the images that a step ran in, and that the commit names without their digests.
 	UnpinnedImages []string `json:"unpinned_images,omitempty"`
 
-	renamed bool // the reader's file has another name
+	renamed bool // the reader's path does not tell Output
 }
 
 // doubt is a reason why a strict check refuses genuine evidence.
