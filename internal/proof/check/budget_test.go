@@ -70,3 +70,14 @@ func TestALargerProofMayHaveMoreEntries(t *testing.T) {
 		}
 	}
 }
+
+// Steps with an output below bazel-out/ share their inputs' nodes, so only the first was charged. Each was listed again as a job's step.
+func TestTheInputsOfAJobsStepsAreCharged(t *testing.T) {
+	checkout, _ := checkoutWithJobs(twoJobs, files{})
+	f := newFarm(t)
+	root := repeated(f.Blobs, nil, 200, 300)
+	for i := range 6 {
+		f.Alone(once, task{Out: files{"app": "app", "bazel-out/k8/bin/x": fmt.Sprint(i)}, Change: func(a *action.Action) { a.InputRoot = root }})
+	}
+	fails(t, f.prove("app"), Options{Bar: lax, Checkout: checkout, Path: "app"}, "too many for a proof of this size")
+}

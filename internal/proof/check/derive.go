@@ -238,7 +238,9 @@ func (g *graph) readJobStep(s *step) (*jobStep, error) {
 		out.image = g.imageConfig(config)
 	}
 	sources := tree{beside: s.recipe.Beside}
+	entries := 0
 	err := g.blobs.Visit(s.recipe.InputRoot, func(f lineage.File, isDir bool) {
+		entries += 1 + (len(f.Path)+len(f.Target))/entryBytes
 		name, isSource := sources.sourcePath(f.Path)
 		f.Path = name
 		if isSource && isDir {
@@ -247,6 +249,9 @@ func (g *graph) readJobStep(s *step) (*jobStep, error) {
 			out.files[name] = f
 		}
 	})
+	if err == nil && s.tree != nil && s.tree.shared { // graph.load has charged a shared directory only once
+		err = g.work.spend(entries)
+	}
 	return out, err
 }
 
