@@ -3,8 +3,10 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"gavel/internal/assurance"
@@ -78,9 +80,9 @@ func (s *search) graph() *graph {
 func (s *search) widen(ctx context.Context, m *matcher) (bool, error) {
 	var actions []lineage.Sum
 	files := []lineage.Sum{s.pool.File}
-	var jobs []*commitJob
-	for j, found := range m.found {
-		jobs = append(jobs, j)
+	jobs := slices.SortedFunc(maps.Keys(m.found), func(a, b *commitJob) int { return cmp.Or(cmp.Compare(a.file, b.file), cmp.Compare(a.Name, b.Name)) })
+	for _, j := range jobs {
+		found := m.found[j]
 		for _, d := range found.wrong {
 			actions = append(actions, d.digest)
 		}
@@ -156,8 +158,8 @@ func (s *jobStep) namesAt(p string, shapes *lineage.Shapes) (names []lineage.Sum
 	if shape, err := shapes.Of(s.dirs[p], 0); err == nil { // the step may lack the directory
 		names = lineage.Whole{Path: p, Shape: shape}.Names()
 	}
-	for name, f := range s.files {
-		if (p == "." || within(name, p)) && !f.Anonymous() && !inGit(name) && len(names) < few {
+	for _, name := range slices.Sorted(maps.Keys(s.files)) {
+		if f := s.files[name]; (p == "." || within(name, p)) && !f.Anonymous() && !inGit(name) && len(names) < few {
 			names = append(names, f.SHA256)
 		}
 	}
