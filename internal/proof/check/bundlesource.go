@@ -13,6 +13,7 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/failure"
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
@@ -103,13 +104,20 @@ func (r *Request) compareTree(ctx context.Context, b *Bundle, signed *attest.Rec
 		b.Fail("the build's inputs are unexplained, because the evidence does not list them: there is no %s for the bundle. Ask the farm with gavel verify FILE --source CLONE, or get a proof from gavel prove", lineage.GraphFile)
 		return nil
 	}
-	claims, err := c.jobs.(*jobBook).claimsFor(r.location(), r.Job, b.Subjects)
+	jobs, at := c.jobs.(*jobBook), r.location()
+	claims, err := jobs.claimsFor(at, r.Job, b.Subjects)
 	if err != nil {
 		return err
 	}
 	if claims != nil {
 		b.Fail("job %s of commit %.12s makes the file, so only gavel run %s makes it, and gavel submit does not", quoted(claims[0].Name), c.Commit, shown(claims[0].Name))
 		return nil
+	}
+	if why := jobs.whyUnknown(at); why != "" && b.Below == nil { // the check of a graph has said so already
+		b.Weaken(headline.UnreadJobs, why)
+		if !r.Lax {
+			b.Failures = failure.AddShortfall(b.Report, b.Failures, headline.UnreadJobs, why)
+		}
 	}
 	var root *source.Root
 	if signed.DependencyRoot == (attest.Digest{}) {

@@ -53,7 +53,7 @@ func projectOf(file string) string {
 func (b *jobBook) jobsOf(files ...string) (all []*commitJob) {
 	for _, file := range files {
 		if _, known := b.files[file]; !known {
-			jobs, _ := jobfile.Read(b.read(file)) // unread reports a gavel.toml that cannot be read
+			jobs, _ := jobfile.Read(b.read(file)) // whyUnknown reports a gavel.toml that cannot be read
 			b.files[file] = nil
 			for _, j := range jobs {
 				b.jobs[j] = &commitJob{j, file, strings.TrimPrefix(path.Join(projectOf(file), j.Dir)+"/", "./")}
@@ -88,12 +88,15 @@ func (b *jobBook) jobFiles(file location) (usual, others []string) {
 	return usual, others
 }
 
-// unread returns a gavel.toml that may have a job for the file, but cannot be read, or "".
-func (b *jobBook) unread(file location) string {
+// whyUnknown returns a sentence if a gavel.toml may have a job for the file, but cannot be read. Otherwise it returns "".
+func (b *jobBook) whyUnknown(file location) string {
+	if file.ofBazel != "" {
+		return ""
+	}
 	usual, _ := b.jobFiles(file)
 	for _, name := range usual {
 		if b.jobsOf(name) == nil {
-			return name
+			return fmt.Sprintf("this gavel cannot read %s of the commit, so it does not know whether a job makes the file. A newer gavel may read it", quoted(name))
 		}
 	}
 	return ""

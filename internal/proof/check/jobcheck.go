@@ -23,8 +23,8 @@ func (b *jobBook) check(q *inquiry) (claimed bool, _ error) {
 		return true, err
 	}
 	if claims == nil {
-		if name := b.unread(q.at); name != "" && q.at.ofBazel == "" {
-			q.report.addDoubt(headline.UnreadJobs, fmt.Sprintf("this gavel cannot read %s of the commit, so it does not know whether a job makes the file. A newer gavel may read it", quoted(name)))
+		if why := b.whyUnknown(q.at); why != "" {
+			q.report.addDoubt(headline.UnreadJobs, why)
 		}
 		return false, nil
 	}
