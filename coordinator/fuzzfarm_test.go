@@ -19,7 +19,6 @@ import (
 
 	"gavel/api"
 	"gavel/api/action"
-	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/cas"
@@ -28,6 +27,8 @@ import (
 	"gavel/internal/protocol/annex"
 	"gavel/internal/protocol/salted"
 	"gavel/internal/reapi/frontend"
+	"gavel/internal/reapi/pipeline"
+	"gavel/internal/reapi/remote"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -93,24 +94,27 @@ func newFuzzFarm(t testing.TB) *fuzzFarm {
 func startProxy(t testing.TB, farm *api.Client, logKeyFile string) string {
 	logKey, err := seal.ReadKey(logKeyFile)
 	check(t, err)
-	s, err := execution.New(t.Context(), execution.Config{
-		Farm: farm, Shifts: true, LogKey: logKey, Log: slog.New(slog.DiscardHandler),
-		Notes: execution.NewNotes(func(ctx context.Context, n *gavelv1.InvocationNotes) error {
-			_, err := gavelv1.NewInvocationsClient(farm.CASConn()).Note(ctx, n)
-			return err
-		}),
+	notes := frontend.NewNotes(func(ctx context.Context, n *gavelv1.InvocationNotes) error {
+		_, err := gavelv1.NewInvocationsClient(farm.CASConn()).Note(ctx, n)
+		return err
+	})
+	order := pipeline.Order{
+		LogKey: logKey,
 		Terms: func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
 			return &build.Terms{
 				Pool: "house", Platform: a.Root, TimeoutMillis: a.TimeoutMillis, Validators: 1, SamplePPM: draw.PPM,
 				DeadlineMillis: info.FarmMillis + time.Hour.Milliseconds(), LogKey: logKey.Public(),
 			}, nil
 		},
-	})
+	}
+	parts, err := remote.Parts(farm, order, slog.New(slog.DiscardHandler))
+	check(t, err)
+	s, err := remote.Serve(t.Context(), farm, parts, frontend.Session{Notes: notes}, func(context.Context) build.ID { return build.ID{} })
 	check(t, err)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	g := grpc.NewServer(frontend.Guard()...)
-	execution.NewProxy(farm.CASConn(), s).Register(g)
+	frontend.NewProxy(farm.CASConn(), s).Register(g)
 	go func() { _ = g.Serve(listener) }() // until Stop
 	t.Cleanup(func() { g.Stop(); s.Close() })
 	return listener.Addr().String()

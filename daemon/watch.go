@@ -3,8 +3,6 @@ package daemon
 import (
 	"net"
 
-	"gavel/daemon/metrics"
-	"gavel/internal/node/watch"
 	"gavel/verify/typed"
 )
 
@@ -28,14 +26,4 @@ func (w Watch) Validate() error {
 		return typed.At("metrics_listen", `is %q, which other machines may reach. Everybody there could read this node's metrics. Write 127.0.0.1 as host, or allow it with "metrics_remote": true (--metrics-remote)`, w.Listen)
 	}
 	return nil
-}
-
-// Serve answers /metrics, /healthz, /readyz and /debug/pprof/ until the returned function is called.
-//
-// Deprecated: a node serves these by itself if its configuration has metrics_listen.
-func (w Watch) Serve(r *metrics.Registry, alive, ready func() error) (stop func() error, err error) {
-	if err := w.Validate(); err != nil {
-		return nil, err
-	}
-	return watch.Serve(w.Listen, r, alive, ready)
 }

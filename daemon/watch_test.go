@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/daemon/metrics"
+	"gavel/internal/node/watch"
 	"gavel/internal/testkit/promtext"
 )
 
@@ -34,10 +34,10 @@ func TestServe(t *testing.T) {
 	check(t, err)
 	address := l.Addr().String()
 	check(t, l.Close())
-	registry := new(metrics.Registry)
+	registry := new(watch.Registry)
 	registry.Process()
 	p := NewProgress(Host{})
-	stop, err := Watch{Listen: address}.Serve(registry, func() error { return nil }, p.Ready)
+	stop, err := watch.Serve(address, registry, func() error { return nil }, p.Ready)
 	check(t, err)
 	get := func(path string) (int, string) {
 		t.Helper()
@@ -61,7 +61,7 @@ func TestServe(t *testing.T) {
 	if values, err := promtext.Read(text); code != http.StatusOK || err != nil || values["go_goroutines"] == 0 {
 		t.Errorf("metrics: %d %v\n%s", code, err, text)
 	}
-	if _, err := (Watch{Listen: address}).Serve(registry, p.Ready, p.Ready); err == nil || !strings.Contains(err.Error(), "metrics_listen") {
+	if _, err := watch.Serve(address, registry, p.Ready, p.Ready); err == nil || !strings.Contains(err.Error(), "metrics_listen") {
 		t.Errorf("a taken port: %v", err)
 	}
 	check(t, stop())

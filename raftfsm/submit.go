@@ -172,14 +172,6 @@ func (s *State) roomForBuild() build.Outcome {
 	return build.Outcome{}
 }
 
-// Answered reports whether an earlier verified result can be reused for a submission.
-//
-// Deprecated: use [State.Submission].
-func (s *State) Answered(requester ID, t *build.Terms) bool {
-	_, hit := s.cached(requester, t)
-	return hit
-}
-
 // cached returns the retained build whose result can be reused for a
 // submission, if there is one.
 func (s *State) cached(requester ID, t *build.Terms) (*build.Build, bool) {

@@ -33,18 +33,6 @@ const (
 // sandbox "process".
 var Sandboxes = engine.Kinds
 
-// The values of Config.Misbehave.
-//
-// Deprecated: use the kinds of gavel/lab/kit/cheat.
-const (
-	MisbehaveForge    = "forge"
-	MisbehaveCopy     = "copy"
-	MisbehaveWithhold = "withhold"
-	MisbehaveLazy     = "lazy"
-	MisbehaveCrash    = "crash"
-	MisbehaveGarble   = "garble"
-)
-
 // Config is the configuration of a worker.
 type Config struct {
 	// Name is the worker's name, unique in the farm.
@@ -166,16 +154,9 @@ type Config struct {
 	// Host is the program that runs the worker.
 	Host daemon.Host `json:"-"`
 
-	// SpareContainer sets KeepSpare to true.
-	//
-	// Deprecated: that is the default. Set KeepSpare to turn the spare off.
-	SpareContainer bool `json:"-"`
-
 	notes []string // remarks on the configuration file, to be logged
 
 	// Misbehave makes the worker cheat, as gavel up --misbehave does. It works only on a simulated farm.
-	//
-	// Deprecated: use cheat.Set and cheat.Run of gavel/lab/kit/cheat. Run refuses it.
 	Misbehave string `json:"misbehave,omitempty"`
 }
 
@@ -221,9 +202,6 @@ func (c Config) withDefaults() Config {
 	c.Sandbox = typed.Word(c.Sandbox)
 	if c.Sandbox == "" {
 		c.Sandbox = SandboxNative
-	}
-	if c.SpareContainer {
-		c.KeepSpare = new(true)
 	}
 	if c.Slots == 0 {
 		c.Slots = 1

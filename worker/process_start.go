@@ -56,7 +56,7 @@ func RunIn(ctx context.Context, c Config, in Surroundings) (err error) {
 		return fmt.Errorf("checking the worker's configuration: %w", err)
 	}
 	if c.Misbehave != "" {
-		return errors.New(`checking the worker's configuration: "misbehave" is set, but this worker program does not support it; remove the setting, or start the worker with gavel/lab/kit/cheat`)
+		return errors.New(`checking the worker's configuration: "misbehave" is set, but this worker program does not support it: remove the setting`)
 	}
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return fmt.Errorf("resolving the worker's directory: %w", err)

@@ -28,7 +28,7 @@ func TestTheWeakSandboxServesNoFarmThatWasNotFoundedForIt(t *testing.T) {
 // Run must refuse a configuration that asks for dishonest behaviour.
 func TestRunRefusesWhatItDoesNotObey(t *testing.T) {
 	c := newBench(t, nil).config
-	c.Endpoints, c.Misbehave = []string{"127.0.0.1:1"}, MisbehaveLazy
+	c.Endpoints, c.Misbehave = []string{"127.0.0.1:1"}, "lazy"
 	if err := Run(t.Context(), c); err == nil || !strings.Contains(err.Error(), `"misbehave" is set`) {
 		t.Errorf("got %v", err)
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/cas/catalog"
+	"gavel/internal/store/oldstore/oldcatalog"
 )
 
 func check(t *testing.T, err error) {
@@ -70,10 +70,10 @@ func TestReadingIsAUse(t *testing.T) {
 func TestThePacksOfAReleaseComeOver(t *testing.T) {
 	dir, all, used := t.TempDir(), blobs(3, 20), time.Unix(1e9, 0)
 	check(t, os.WriteFile(filepath.Join(dir, "00000000000000ab.pack"), slices.Concat(all[0].Data, all[1].Data, make([]byte, 20)), 0o644))
-	old := catalog.New(filepath.Join(dir, "catalog"))
-	check(t, errors.Join(old.Commit(func() (changes []catalog.Change) {
+	old := oldcatalog.New(filepath.Join(dir, "catalog"))
+	check(t, errors.Join(old.Commit(func() (changes []oldcatalog.Change) {
 		for i, b := range all {
-			changes = append(changes, catalog.Change{Key: catalog.KeyOf(b.Digest), Entry: catalog.Entry{Nanos: used.UnixNano(), Pack: 0xab, Offset: uint32(20 * i)}})
+			changes = append(changes, oldcatalog.Change{Key: oldcatalog.KeyOf(b.Digest), Entry: oldcatalog.Entry{Nanos: used.UnixNano(), Pack: 0xab, Offset: uint32(20 * i)}})
 		}
 		return changes
 	}), old.Close()))

@@ -13,7 +13,6 @@ import (
 	"gavel/cas"
 	"gavel/internal/base/later"
 	"gavel/internal/store/kv"
-	"gavel/internal/store/oldstore/oldrows"
 	"gavel/internal/store/rows"
 )
 
@@ -29,19 +28,6 @@ var _ ManyAccess = (*Accounts)(nil)
 
 // NewAccounts returns an Accounts that is stored in a blob store's database engine.
 func NewAccounts(db *kv.DB) *Accounts { return &Accounts{grants: rows.New(db, kv.Grants)} }
-
-// openAlone opens an Accounts that has its own database in dir. It first imports the read permissions that an earlier
-// release stored in files. Those files are in dir, and in the directory `listed` unless that is empty.
-func openAlone(dir, listed string) (*Accounts, error) {
-	_, err := oldrows.Grants.Into(dir, dir)
-	if err == nil && listed != "" {
-		_, err = oldrows.GrantLists.Into(dir, listed)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("opening the blob store's accounts: %w", err)
-	}
-	return &Accounts{grants: oldrows.Grants.Alone(dir)}, nil
-}
 
 // MayRead implements Access.
 func (a *Accounts) MayRead(_ context.Context, account [32]byte, d cas.Digest) (bool, error) {

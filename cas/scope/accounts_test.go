@@ -4,10 +4,7 @@ package scope
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -113,21 +110,5 @@ func TestAnUploadWaitsForItsGrantLast(t *testing.T) {
 	many := v.PutAll(t.Context(), []cas.Content{{Digest: ds[1], Data: []byte("1")}})
 	if !errors.Is(one, syscall.EIO) || !errors.Is(many[0], syscall.EIO) || stored != 2 {
 		t.Errorf("%v, %v; %d blobs were stored before the wait, want 2", one, many, stored)
-	}
-}
-
-// A program that was written against a release finds the grants that it made with that release.
-func TestOpenAccountsTakesOverFiles(t *testing.T) {
-	dir, ds := t.TempDir(), numbered(0, 2)
-	own := filepath.Join(dir, hex.EncodeToString(alice[:]))
-	check(t, os.Mkdir(own, 0o755))
-	check(t, os.WriteFile(filepath.Join(own, strings.Replace(ds[0].String(), "/", "-", 1)), nil, 0o444))
-	first, err := OpenAccounts(dir)
-	check(t, err)
-	check(t, first.Grant(t.Context(), alice, ds[1:]))
-	second, err := OpenListed(dir, t.TempDir(), nil)
-	check(t, err)
-	if got := readable(t, second, alice, ds); !slices.Equal(got, ds) {
-		t.Errorf("%v are readable, want %v", got, ds)
 	}
 }

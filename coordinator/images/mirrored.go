@@ -308,7 +308,7 @@ func decodeRevision(key string, raw []byte) (v revision, ok bool) {
 	}
 	if strings.HasPrefix(key, "names/") {
 		var x name
-		return v, json.Unmarshal(v.Content, &x) == nil && (CheckName(x.Name) == nil || isPulled(x.Name)) && key == "names/"+fileOf(x.Name)
+		return v, json.Unmarshal(v.Content, &x) == nil && (ociimage.CheckName(x.Name) == nil || isPulled(x.Name)) && key == "names/"+fileOf(x.Name)
 	}
 	if strings.HasPrefix(key, "allowed/") {
 		var a allowance

@@ -156,22 +156,6 @@ func (r *Registry) Tagged(ref ociimage.Reference) (all []Tagged, err error) {
 	return all, nil
 }
 
-// ByTag returns the first of Tagged whose owner is one that counts, or else the image that was pulled for ref.
-//
-// Deprecated: use Tagged.
-func (r *Registry) ByTag(ref ociimage.Reference, counts func(owner [32]byte) bool) (img *Image, pulled bool, err error) {
-	all, err := r.Tagged(ref)
-	if err != nil {
-		return nil, false, err
-	}
-	for _, t := range all {
-		if t.Pulled || counts(t.Owner) {
-			return t.Image, t.Pulled, nil
-		}
-	}
-	return nil, false, fmt.Errorf("%w: %q", ErrNotFound, ref)
-}
-
 // spellings returns all equivalent ways to write an image name.
 func spellings(n string) []string {
 	if ref, err := ociimage.ParseReference(n); err == nil && !isPulled(n) {

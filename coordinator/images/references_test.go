@@ -40,7 +40,7 @@ func TestAnotherSpellingOfANameIsTaken(t *testing.T) {
 	if err := r.Put(t.Context(), "debian", image(bob, "other"), bob, false, isStored); !errors.Is(err, ErrTaken) {
 		t.Error(err)
 	}
-	if err := r.Put(t.Context(), "docker://registry.example/app:1", image(bob, "other"), bob, true, isStored); !errors.Is(err, ErrName) {
+	if err := r.Put(t.Context(), "docker://registry.example/app:1", image(bob, "other"), bob, true, isStored); !errors.Is(err, ociimage.ErrName) {
 		t.Errorf("the name of a pulled tag: %v", err)
 	}
 }
@@ -73,10 +73,11 @@ func TestRegistriesPulledTagsAndManifestsAreMirrored(t *testing.T) {
 		ref, err := ociimage.ParseReference("other.example/team/" + strings.Repeat("a", 200) + ":V1")
 		check(err)
 		check(at(1).PutPulled(ctx, ref, withManifest(alice, 1), alice, isStored))
-		img, pulled, err := at(2).ByTag(ref, nil)
-		if err != nil || !pulled {
-			t.Fatal(pulled, err)
+		tagged, err := at(2).Tagged(ref)
+		if err != nil || len(tagged) != 1 || !tagged[0].Pulled {
+			t.Fatal(tagged, err)
 		}
+		img := tagged[0].Image
 		put(t, at(0), ref.Name, withManifest(bob, 2), bob)
 		time.Sleep(admission)
 		_, err = at(2).Use(ctx, img.Root()) // it writes the record again

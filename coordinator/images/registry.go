@@ -332,7 +332,7 @@ func (r *Registry) Earlier(n string) (roots []string, err error) {
 func (r *Registry) Find(ref string) (*Image, error) {
 	hash, ok := strings.CutPrefix(ref, "sha256:")
 	if !ok {
-		if CheckName(ref) != nil && !isPulled(ref) {
+		if ociimage.CheckName(ref) != nil && !isPulled(ref) {
 			return nil, fmt.Errorf("%w: %q", ErrNotFound, ref)
 		}
 		var x name

@@ -242,12 +242,12 @@ func TestAccountsHaveTheirShare(t *testing.T) {
 
 func TestNames(t *testing.T) {
 	for _, good := range []string{"a", "debian:12", "team/go-1.26_x", strings.Repeat("a", ociimage.MaxNameBytes)} {
-		if err := CheckName(good); err != nil {
+		if err := ociimage.CheckName(good); err != nil {
 			t.Errorf("%q: %v", good, err)
 		}
 	}
 	for _, bad := range []string{"", "A", "a b", "a//b", "/a", "a/", "../a", "a/../b", "host", "images", "sha256:aa", "a\x00", "ä", strings.Repeat("a", ociimage.MaxNameBytes+1)} {
-		if err := CheckName(bad); !errors.Is(err, ErrName) {
+		if err := ociimage.CheckName(bad); !errors.Is(err, ociimage.ErrName) {
 			t.Errorf("%q: %v", bad, err)
 		}
 	}

@@ -161,7 +161,7 @@ func imageError(err error) error {
 		return status.Error(codes.PermissionDenied, err.Error())
 	case errors.Is(err, images.ErrFull):
 		return status.Error(codes.ResourceExhausted, err.Error())
-	case errors.Is(err, images.ErrName):
+	case errors.Is(err, ociimage.ErrName):
 		return status.Error(codes.InvalidArgument, err.Error())
 	case errors.Is(err, cas.ErrNotFound):
 		return status.Error(codes.FailedPrecondition, err.Error())

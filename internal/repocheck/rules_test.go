@@ -18,15 +18,11 @@ const testFloor = 8
 
 // rooms is the table of floors in docs/design/ARCHITECTURE.md. A package belongs to the longest directory that holds it.
 var rooms = []room{
-	{testFloor, []string{
-		"internal/e2e", "internal/repocheck", "internal/testkit", "internal/tools", "docs/examples", "packaging",
-		// The kits' old places hold only their released names.
-		"lab/kit", "sandbox/sandboxtest", "sandbox/container/containertest", "sandbox/probe", "verify/audit/audittest", "verify/publictool",
-	}},
+	{testFloor, []string{"internal/e2e", "internal/repocheck", "internal/testkit", "internal/tools", "docs/examples", "packaging"}},
 	{7, []string{"cmd/gavel"}},
 	{6, []string{"coordinator"}},
 	{6, []string{"worker"}},
-	{5, []string{"api/execution", "internal/reapi"}},
+	{5, []string{"internal/reapi"}},
 	{5, []string{"internal/money"}},
 	{4, []string{"api/client", "internal/release"}},
 	{4, []string{"daemon", "internal/node"}},

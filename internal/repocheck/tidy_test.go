@@ -235,11 +235,12 @@ func (t *tree) inspectForm(dir string, sources []source) {
 			if word := unfinished.FindString(group.Text()); word != "" {
 				t.find(t.at(group), "unfinished: "+word)
 			}
+			if strings.Contains(group.Text(), "Depre"+"cated:") && !ast.IsGenerated(s.syntax) {
+				t.find(t.at(group), "nothing stays for old programs: delete it, and give the upgrade step in the changelog")
+			}
 		}
 		if s.test {
 			t.inspectSkips(s)
-		} else {
-			t.inspectAliases(s)
 		}
 		t.inspectVersions(s)
 		t.inspectConditions(s)
@@ -307,10 +308,11 @@ func TestTidyFindsWhatIsWrong(t *testing.T) {
 		"lab/cmd.go":              {doc + "package x\nimport _ \"gavel/cmd/gavel\"", "may not import cmd/gavel"},
 		"cmd/gavel/kit.go":        {doc + "package x\nimport _ \"gavel/internal/testkit/part\"", "may not import internal/testkit/part (floor 8)"},
 		"worker/cheat.go":         {doc + "package x\nimport _ \"gavel/internal/testkit/cheat\"", "may not import internal/testkit/cheat (floor 8)"},
-		"sandbox/native/kit.go":   {doc + "package x\nimport _ \"gavel/sandbox/sandboxtest\"", "may not import sandbox/sandboxtest (floor 8)"},
+		"sandbox/native/kit.go":   {doc + "package x\nimport _ \"gavel/internal/testkit/sandboxtest\"", "may not import internal/testkit/sandboxtest (floor 8)"},
 		"lab/kit.go":              {doc + "package x\nimport _ \"gavel/internal/testkit/part\"", "may not import internal/testkit/part (floor 8)"},
 		"lab/doc.go":              {"package x", "no package doc"},
 		"lab/long.go":             {doc + "package x\n" + strings.Repeat("\n", maxFileLines), "wants a split"},
+		"lab/old.go":              {doc + "package x\n// F is old.\n//\n// Depre" + "cated: use G.\nfunc F() {}", "nothing stays for old programs"},
 		"lab/later.go":            {doc + "package x\n// TO" + "DO: finish", "unfinished"},
 		"lab/version.go":          {doc + "package x\nvar x = b.Rules >= build.RulesGuarded", "ask for the rule by its name"},
 		"lab/number.go":           {doc + "package x\nvar x = 7 < int(s.Rules())", "ask for the rule by its name"},

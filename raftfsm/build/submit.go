@@ -71,14 +71,3 @@ func (b *Build) lockEscrow(e *Env) {
 		must(e.Ledger.Retire(id)) // the ledger need not remember the id to refuse a repeat, because each build is created only once
 	}
 }
-
-// New calls Acceptable, and then Take if the terms are acceptable.
-//
-// Deprecated: use [Acceptable], and then [Take].
-func New(e *Env, requester ID, operator string, request [16]byte, t *Terms, sequence uint64) (*Build, Outcome) {
-	if out := Acceptable(e, requester, operator, t); out.Code != Done {
-		return nil, out
-	}
-	b := Take(e, requester, operator, request, t, sequence)
-	return b, Outcome{Subject: b.ID}
-}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"gavel/internal/ociimage"
 	"gavel/sandbox"
 )
 
@@ -17,7 +18,7 @@ func TestWrittenLayoutIsReadBack(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "out")
 	other := filepath.Join(dir, "blobs", "sha256", "other")
 	for range 2 { // the second time changes nothing
-		if err := WriteLayout(t.Context(), dir, img); err != nil {
+		if err := ociimage.WriteLayout(t.Context(), dir, img); err != nil {
 			t.Fatal(err)
 		}
 		wants(t, "oci:"+dir, img, layers)
@@ -40,7 +41,7 @@ func TestForgedLayerIsNotWritten(t *testing.T) {
 		return io.NopCloser(bytes.NewReader(make([]byte, img.Layers[1].Size))), nil
 	}
 	dir := t.TempDir()
-	if err := WriteLayout(t.Context(), dir, img); !errors.Is(err, sandbox.ErrRefused) {
+	if err := ociimage.WriteLayout(t.Context(), dir, img); !errors.Is(err, sandbox.ErrRefused) {
 		t.Errorf("got %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(dir, ociIndex)); err == nil {

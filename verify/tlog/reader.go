@@ -88,11 +88,6 @@ func (r *Reader) edgePaths() string {
 	return names[1:]
 }
 
-// Checkpoint returns the checkpoint that NewReader got.
-//
-// Deprecated: whoever started the reader has it.
-func (r *Reader) Checkpoint() Checkpoint { return r.at }
-
 // fileError turns an error into a FileError, unless the context has ended.
 func fileError(ctx context.Context, t tile, err error) error {
 	if ctx.Err() != nil {

@@ -17,7 +17,7 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
 	"gavel/api/client"
-	"gavel/api/execution"
+	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/part"
 	"gavel/verify/dossier"
@@ -66,7 +66,7 @@ func (r *remote) among(t *testing.T, f *farmtest.Farm, name, script string) cost
 	if err != nil || a.Status.GetCode() != 0 || a.Result.ExitCode != 0 || len(a.Result.OutputFiles) != 1 || t.Failed() {
 		t.Fatalf("%s: %v %v", name, err, a)
 	}
-	id, row, err := execution.BuildOf(a.Result.ExecutionMetadata.GetWorker())
+	id, row, err := pipeline.BuildOf(a.Result.ExecutionMetadata.GetWorker())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,10 +13,12 @@ import (
 
 	"gavel/api"
 	"gavel/api/action"
-	"gavel/api/execution"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/internal/base/retry"
+	"gavel/internal/reapi/frontend"
+	"gavel/internal/reapi/pipeline"
+	proxy "gavel/internal/reapi/remote"
 	"gavel/raftfsm/build"
 )
 
@@ -30,7 +32,7 @@ const (
 type front struct {
 	farm    *farm
 	client  *api.Client
-	server  *execution.Server
+	server  *frontend.Server
 	clients []*remote
 	over    chan struct{} // closed when the clients are to begin nothing more
 	running sync.WaitGroup
@@ -51,8 +53,8 @@ func (f *farm) open(ctx context.Context, clients int, random *rand.Rand) (*front
 			return nil, ctx.Err()
 		}
 	}
-	x.server, err = execution.New(ctx, execution.Config{
-		Farm: x.client, Shifts: true, Early: f.early, LogKey: key, Log: slog.New(slog.NewTextHandler(complaints{f.history}, &slog.HandlerOptions{Level: slog.LevelError})),
+	order := pipeline.Order{
+		Provisional: f.early, LogKey: key,
 		Terms: func(info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) { // as coordinators have them for their own machine
 			for _, p := range info.Pools {
 				if p.Name == poolHouse {
@@ -64,7 +66,11 @@ func (f *farm) open(ctx context.Context, clients int, random *rand.Rand) (*front
 			}
 			return nil, errors.New("the farm has no private pool")
 		},
-	})
+	}
+	parts, err := proxy.Parts(x.client, order, slog.New(slog.NewTextHandler(complaints{f.history}, &slog.HandlerOptions{Level: slog.LevelError})))
+	if err == nil {
+		x.server, err = proxy.Serve(ctx, x.client, parts, frontend.Session{}, func(context.Context) build.ID { return build.ID{} })
+	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the front: %w", err)
 	}
@@ -73,7 +79,7 @@ func (f *farm) open(ctx context.Context, clients int, random *rand.Rand) (*front
 		return nil, err
 	}
 	g := grpc.NewServer()
-	execution.NewProxy(x.client.CASConn(), x.server).Register(g)
+	frontend.NewProxy(x.client.CASConn(), x.server).Register(g)
 	x.running.Go(func() { _ = g.Serve(l) })
 	for i := range clients {
 		r, err := f.newRemote(fmt.Sprintf("10.0.5.%d", i+1), frontAddress, rand.New(rand.NewPCG(random.Uint64(), 8)))

@@ -1,5 +1,5 @@
 // Package oldcatalog is the catalog of data format 9: a map from blobs to small entries, in one file to which the
-// processes of a machine append. Gavel only reads it; Update and Commit serve programs that use the released package
-// cas/catalog. A crash or a damaged sector costs only the records that it touches. The package never looks at the
+// processes of a machine append. Gavel only reads it; tests of the migration write it with Update and Commit.
+// A crash or a damaged sector costs only the records that it touches. The package never looks at the
 // content of a blob.
 package oldcatalog

@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/cas/catalog"
 	"gavel/internal/base/xz"
 	"gavel/internal/store/kv"
+	"gavel/internal/store/oldstore/oldcatalog"
 	"gavel/internal/store/rows"
 	"gavel/internal/testkit/kvtest"
 )
@@ -75,7 +75,7 @@ func TestReleasedFarmsComeOver(t *testing.T) {
 				size, _ := strconv.ParseInt(parts[2][65:], 10, 64)
 				has(kv.Grants, rows.GrantKey([32]byte(unhex(parts[1])), cas.Digest{Hash: parts[2][:64], Size: size}), nil, info.ModTime().UnixMilli())
 			case "packs":
-				list := catalog.New(file)
+				list := oldcatalog.New(file)
 				check(t, list.Follow())
 				for _, g := range list.All() {
 					has(kv.Grants, rows.GrantKey([32]byte(unhex(parts[2])), g.Digest()), nil, g.Time().UnixMilli())
