@@ -43,7 +43,7 @@ test: ready ## a farm that catches a forger and proves a file, and the packages'
 	@mkdir -p bin && : >bin/skipped
 	$(GO) test $(NO_C_ZSTD) -vet=off -count=1 ./internal/e2e
 	GAVEL_TEST_QUICK=$(QUICK) $(GO) test $(NO_C_ZSTD) -vet=off $(SHORT) -count=1 -timeout 30m -p $(PACKAGES) $(WAITING) $(REST)
-	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call part.Slow, and the packages that docs/CONTRIBUTING.md lists. make test QUICK= runs them too, and so does CI."
+	@test -z "$(QUICK)" -o -n "$(WHOLE)" || echo "Not run: the slow tests, which call longtest.Slow, and the packages that docs/CONTRIBUTING.md lists. make test QUICK= runs them too, and so does CI."
 	@awk -F '\t' '{ n[$$1]++ } END { for (need in n) printf "Skipped: %d of the tests, because this machine refuses %s. bin/skipped names them.\n", n[need], need }' bin/skipped
 	@touch bin/tested
 

@@ -6,7 +6,7 @@ import (
 	"google.golang.org/grpc"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 )
 
 // Given lists the results that the farm may have handed out to this account: the builds, the cache hits, and the
@@ -17,7 +17,7 @@ func (c *Client) Given(ctx context.Context, in *gavelv1.GivenRequest) (all *gave
 		defer cancel()
 		stream, err := gavelv1.NewAnswersClient(conn).Given(ctx, in, opts...)
 		if err == nil {
-			all, err = assured.Merged(stream)
+			all, err = assurancepb.Merged(stream)
 		}
 		return err
 	})
@@ -31,7 +31,7 @@ func (c *Client) Invocation(ctx context.Context, id string) (all *gavelv1.Invoca
 		defer cancel()
 		stream, err := gavelv1.NewAnswersClient(conn).Invocation(ctx, &gavelv1.InvocationRequest{Invocation: id}, opts...)
 		if err == nil {
-			all, err = assured.Merged(stream)
+			all, err = assurancepb.Merged(stream)
 		}
 		return err
 	})

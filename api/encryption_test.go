@@ -13,19 +13,19 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 	"gavel/raftfsm/build"
 )
 
 // encrypted are the credentials of a coordinator with an identity key.
-func encrypted(t *testing.T, identity secure.Signer) credentials.TransportCredentials {
+func encrypted(t *testing.T, identity farmtls.Signer) credentials.TransportCredentials {
 	t.Helper()
-	certificate, err := secure.NewCertificate(cluster, identity)
+	certificate, err := farmtls.NewCertificate(cluster, identity)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return secure.Serving(secure.NewDoor(secure.GRPC, certificate, nil))
+	return farmtls.Serving(farmtls.NewDoor(farmtls.GRPC, certificate, nil))
 }
 
 // afar has a client take a loopback server for one on another machine.

@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 	"gavel/cas"
-	"gavel/cas/flow"
+	"gavel/cas/grpctuning"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 )
@@ -144,7 +144,7 @@ func (f *failover) credentials() []grpc.CallOption {
 
 // dial creates a gRPC client for an endpoint, but does not connect yet. The caller holds f.mu.
 func (f *failover) dial(endpoint string) (*link, error) {
-	server := onlyOnce(secure.Dialing(endpoint, nil)) // greet checks the server's identity later
+	server := onlyOnce(farmtls.Dialing(endpoint, nil)) // greet checks the server's identity later
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(server),
 		grpc.WithKeepaliveParams(f.keepalive),
@@ -156,7 +156,7 @@ func (f *failover) dial(endpoint string) (*link, error) {
 		open = l.dialerFor(endpoint)
 	}
 	var err error
-	l.ClientConn, err = grpc.NewClient(endpoint, flow.Client(append(options, grpc.WithUserAgent(UserAgent), grpc.WithContextDialer(server.dial(open)))...)...)
+	l.ClientConn, err = grpc.NewClient(endpoint, grpctuning.Client(append(options, grpc.WithUserAgent(UserAgent), grpc.WithContextDialer(server.dial(open)))...)...)
 	return l, err
 }
 

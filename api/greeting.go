@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -107,7 +107,7 @@ func (c *Client) identify(info *gavelv1.InfoResponse, challenge []byte, server *
 	case challenge != nil && wire.VerifySignature(members[id], greetingBytes(c.Cluster(), id, challenge), info.Signature) != nil:
 		return id, fmt.Errorf("%w: no coordinator of the farm signed the challenge (the random bytes sent to test the server's identity)", ErrStranger)
 	}
-	if who, encrypted := secure.IdentityOf(server); encrypted {
+	if who, encrypted := farmtls.IdentityOf(server); encrypted {
 		if id, err = who.Coordinator, c.checkCertificate(who, info, members); err != nil {
 			return id, err
 		}
@@ -123,7 +123,7 @@ func (c *Client) identify(info *gavelv1.InfoResponse, challenge []byte, server *
 
 // checkCertificate checks that the TLS certificate belongs to the coordinator that answered Info. This detects a man in
 // the middle that relays a real coordinator's answer.
-func (c *Client) checkCertificate(who secure.Identity, info *gavelv1.InfoResponse, members map[[32]byte][]byte) error {
+func (c *Client) checkCertificate(who farmtls.Identity, info *gavelv1.InfoResponse, members map[[32]byte][]byte) error {
 	switch {
 	case !bytes.Equal(who.Cluster[:], info.Cluster):
 		return fmt.Errorf("%w: its certificate is for cluster %x, but its reply names another cluster; check the address", ErrStranger, who.Cluster[:4])

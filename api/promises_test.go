@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/testkit/promised"
+	"gavel/internal/testkit/compat"
 )
 
 // Every method, field and value of the last release's protocol has its number and type today, so
@@ -23,7 +23,7 @@ func TestPromisedProtocol(t *testing.T) {
 		return true
 	})
 	slices.Sort(today)
-	promised.Lines(t, "..", "proto", today, func(line string) string {
+	compat.Lines(t, "..", "proto", today, func(line string) string {
 		part := protocolLine.FindStringSubmatch(line)
 		return strings.TrimSuffix(part[1]+"."+part[2], ".")
 	})

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/proxytest"
+	"gavel/internal/testkit/httpfakes"
 	"gavel/raftfsm/build"
 )
 
 func TestAClientReachesTheFarmThroughAProxy(t *testing.T) {
-	p := proxytest.Start(t, map[string]string{"one.example:7300": startFarm(t, 1)[0].address})
+	p := httpfakes.StartProxy(t, map[string]string{"one.example:7300": startFarm(t, 1)[0].address})
 	if _, err := dialFarm(t, "refused.example:7300", "one.example:7300").Do(t.Context(), build.TypeStake, payload); err != nil || p.Calls.Load() == 0 {
 		t.Errorf("after %d calls of the proxy: %v", p.Calls.Load(), err)
 	}
@@ -21,7 +21,7 @@ func TestAClientReachesTheFarmThroughAProxy(t *testing.T) {
 // A client tried for 30 s in silence, and then asked whether gavel up was running. With a patience of an
 // hour, this test ends only if Dial gives up by itself.
 func TestAProxyThatGivesNoConnectionIsNamedAtOnce(t *testing.T) {
-	p := proxytest.Start(t, nil)
+	p := httpfakes.StartProxy(t, nil)
 	dial := func(want string) {
 		_, err := Dial(t.Context(), Options{Endpoints: []string{"one.example:7300", deadEndpoint(t)}, Patience: time.Hour})
 		p.Blamed(t, err)
@@ -46,7 +46,7 @@ func TestAProxyThatGivesNoConnectionIsNamedAtOnce(t *testing.T) {
 // A proxy also refuses while a coordinator restarts, so a client that has reached the farm keeps trying.
 func TestAProxyThatFailsLaterIsTriedAgain(t *testing.T) {
 	farm := startFarm(t, 1)[0]
-	p := proxytest.Start(t, map[string]string{"one.example:7300": farm.address})
+	p := httpfakes.StartProxy(t, map[string]string{"one.example:7300": farm.address})
 	c, err := Dial(t.Context(), Options{Endpoints: []string{"one.example:7300"}, Patience: time.Second})
 	if err != nil {
 		t.Fatal(err)
@@ -62,8 +62,8 @@ func TestAProxyThatFailsLaterIsTriedAgain(t *testing.T) {
 }
 
 func TestNoProxyIgnoresTheEnvironment(t *testing.T) {
-	p := proxytest.Start(t, nil)
-	c, err := Dial(t.Context(), Options{Endpoints: []string{proxytest.Proxied(startFarm(t, 1)[0].address)}, NoProxy: true})
+	p := httpfakes.StartProxy(t, nil)
+	c, err := Dial(t.Context(), Options{Endpoints: []string{httpfakes.Proxied(startFarm(t, 1)[0].address)}, NoProxy: true})
 	if err != nil || p.Calls.Load() > 0 {
 		t.Fatalf("after %d calls of the proxy: %v", p.Calls.Load(), err)
 	}

@@ -21,9 +21,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/cas/scope"
+	"gavel/cas/compression"
 	"gavel/cas/server"
-	"gavel/cas/transit"
+	"gavel/cas/visibility"
 )
 
 // sharer is a coordinator that serves a store which it shares with others, and counts the bytes.
@@ -71,7 +71,7 @@ func (s *sharer) MayRead(context.Context, [32]byte, cas.Digest) (bool, error) {
 
 func (s *sharer) MayWrite(context.Context, [32]byte, cas.Digest) error {
 	if s.behind.Load() {
-		return scope.ErrDenied
+		return visibility.ErrDenied
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ type sharers struct {
 // withSharers runs a test in its own time.
 func withSharers(t *testing.T, test func(*testing.T, *sharers)) {
 	// The process has one zstd encoder. Its channel must not be made in one test's time.
-	if _, err := io.Copy(io.Discard, transit.Pack(strings.NewReader("no hole"))); err != nil {
+	if _, err := io.Copy(io.Discard, compression.Pack(strings.NewReader("no hole"))); err != nil {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) { test(t, newSharers(t)) })

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/testkit/sleeptest"
+	"gavel/internal/testkit/faults"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -149,7 +149,7 @@ func TestATokenIsRenewedAfterASleep(t *testing.T) {
 			if err != nil {
 				t.Errorf("after %v: %v", slept, err)
 			}
-			now = sleeptest.Add(t, now, slept)
+			now = faults.AddSleep(t, now, slept)
 		}
 	}
 }
@@ -192,7 +192,7 @@ func TestFarmTimeIsAskedAgainAfterASleep(t *testing.T) {
 	farm.mu.Lock()
 	farm.millis = 3_600_000
 	farm.mu.Unlock()
-	c.asked = sleeptest.Add(t, c.asked, -time.Hour)
+	c.asked = faults.AddSleep(t, c.asked, -time.Hour)
 	if millis, err := c.FarmMillis(t.Context()); err != nil || millis != 3_600_000 {
 		t.Errorf("the client thinks that it is %d: %v", millis, err)
 	}

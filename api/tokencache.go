@@ -1,7 +1,7 @@
 package api
 
 import (
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/raftfsm/wire"
 )
 
@@ -11,7 +11,7 @@ const maxGoodTokens = 1 << 14
 // goodTokens caches the tokens whose signatures this process has verified. The cache saves work because a client
 // sends the same token with each call for minutes. Expiry and audience are still checked at each call. The cache
 // key is the hash of the token's fields, followed by the signature.
-var goodTokens = lru.New[string, struct{}](maxGoodTokens)
+var goodTokens = caches.NewLRU[string, struct{}](maxGoodTokens)
 
 // verifySignature checks a token's signature, unless the token is in goodTokens.
 func (t *Token) verifySignature() error {

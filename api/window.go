@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 )
 
 // firstPatience is how long WindowLogin waits for the first endpoint before it tries the others.
@@ -23,7 +23,7 @@ func (c *Client) WindowLogin(ctx context.Context, in *gavelv1.WindowLoginRequest
 func (c *Client) Pages(ctx context.Context) (string, error) {
 	c.pickFirst(ctx)
 	info, err := c.Info(ctx)
-	return cmp.Or(info.GetPublicPages(), secure.Pages(info.GetLogUrl())), err
+	return cmp.Or(info.GetPublicPages(), farmtls.Pages(info.GetLogUrl())), err
 }
 
 func (c *Client) pickFirst(ctx context.Context) {

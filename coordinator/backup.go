@@ -20,12 +20,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/publish"
+	"gavel/coordinator/revokedstreams"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shortid"
+	"gavel/internal/farmdir"
 	"gavel/internal/node/backup"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -47,7 +47,7 @@ func (e *membershipServer) Backup(_ *gavelv1.BackupRequest, out grpc.ServerStrea
 	if err != nil {
 		return err
 	}
-	caller, err := cutoff.RequireKey(ctx, key, n.service.AccountOf)
+	caller, err := revokedstreams.RequireKey(ctx, key, n.service.AccountOf)
 	if err != nil {
 		return err
 	}

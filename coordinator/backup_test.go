@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/farmdir"
 	"gavel/internal/node/backup"
 	"gavel/internal/store/kv"
 	"gavel/raftfsm/build"
@@ -91,7 +91,7 @@ func TestAnotherCoordinatorGetsNoLocalKeysByABackup(t *testing.T) {
 func TestABackupRefusesADamagedEngine(t *testing.T) {
 	c, flip := filledCluster(t)
 	dir := c.configs[0].StoreDir()
-	db, err := kv.Open(format.Engine(dir), kv.Options{})
+	db, err := kv.Open(dataformat.Engine(dir), kv.Options{})
 	check(t, err)
 	defer db.Close()
 	flip(0)

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 
 	"gavel/cas/remote"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/node/backup"
-	"gavel/internal/node/budget"
+	"gavel/internal/node/diskbudget"
 	"gavel/internal/store/kv"
 )
 
@@ -20,7 +20,7 @@ const backupBatchRows = 1024
 
 // engines returns the directory for temporary copies of the engine, the store's key-value database. The
 // directory is on the same disk as the engine, so a copy can use hard links.
-func (w *backupWriter) engines() string { return filepath.Join(w.stores.dir, budget.BackupDir) }
+func (w *backupWriter) engines() string { return filepath.Join(w.stores.dir, diskbudget.BackupDir) }
 
 // saveActions makes a temporary copy of the action cache. Cache entries refer
 // to builds, so this copy must be taken before the farm state is copied.
@@ -49,14 +49,14 @@ func (w *backupWriter) addStore(ctx context.Context) error {
 	if err := w.copyEngine(ctx); err != nil {
 		return fmt.Errorf("copying the store's engine: %w", err)
 	}
-	if err := w.CopyTree(format.Engine(backup.Store)+"/", filepath.Join(w.engines(), "all"), nil); err != nil {
+	if err := w.CopyTree(dataformat.Engine(backup.Store)+"/", filepath.Join(w.engines(), "all"), nil); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(w.engines()); err != nil { // its links hold tables that the engine has replaced since
 		return err
 	}
 	return w.CopyTree(backup.Store, w.stores.dir, func(name string) bool {
-		return name == format.Engine("") || name == asideName || name == "images/pulls" || path.Base(name) == "incoming"
+		return name == dataformat.Engine("") || name == asideName || name == "images/pulls" || path.Base(name) == "incoming"
 	})
 }
 

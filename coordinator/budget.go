@@ -14,19 +14,17 @@ import (
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/remote"
-	"gavel/coordinator/internal/actioncache"
-	"gavel/coordinator/internal/keeping"
+	"gavel/coordinator/actioncache"
 	"gavel/coordinator/mirror"
-	"gavel/coordinator/retention"
 	"gavel/coordinator/service"
+	"gavel/coordinator/storage"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/durable"
-	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
+	"gavel/internal/base/typed"
 	"gavel/internal/base/uptime"
-	"gavel/internal/node/budget"
+	"gavel/internal/node/diskbudget"
 	"gavel/internal/store/kv"
-	"gavel/internal/store/lastuse"
-	"gavel/verify/typed"
 )
 
 const (
@@ -37,12 +35,12 @@ const (
 	indexPatience = time.Minute
 	indexWait     = time.Second
 	// knownName is the name of an empty file in the node's directory. The file's modification time is the last time at
-	// which the node knew all blobs that must stay in the store. That time becomes budget.Needs.Known.
+	// which the node knew all blobs that must stay in the store. That time becomes diskbudget.Needs.Known.
 	knownName = "needs-known"
 )
 
-func (c *Config) storeSize() (budget.Size, error) {
-	size, err := budget.ParseSize(c.StoreSize)
+func (c *Config) storeSize() (diskbudget.Size, error) {
+	size, err := diskbudget.ParseSize(c.StoreSize)
 	if err != nil {
 		return size, typed.At("store_size", "is invalid: %v", err)
 	}
@@ -50,7 +48,7 @@ func (c *Config) storeSize() (budget.Size, error) {
 }
 
 // reserves returns the space reserves on the node's disk and on the store's disk.
-func (c *Config) reserves() []budget.Reserve { return budget.Reserves(c.Dir, c.StoreDir()) }
+func (c *Config) reserves() []diskbudget.Reserve { return diskbudget.Reserves(c.Dir, c.StoreDir()) }
 
 // reserved returns the total size of the disk reserves.
 func (c *Config) reserved() (bytes int64) {
@@ -68,7 +66,7 @@ func (n *node) openBudget(s *stores) error {
 	if err != nil {
 		return err
 	}
-	c := budget.Config{Dir: s.dir, Lease: func() time.Duration { return s.retained().Lease }, KeepsLogs: func() bool { return n.config.keepsLogs(s.retained()) }}
+	c := diskbudget.Config{Dir: s.dir, Lease: func() time.Duration { return s.retained().Lease }, KeepsLogs: func() bool { return n.config.keepsLogs(s.retained()) }}
 	if c.Bytes, err = size.Bytes(s.dir); err != nil {
 		return err
 	}
@@ -80,25 +78,25 @@ func (n *node) openBudget(s *stores) error {
 	if n.config.sharedDir() != "" {
 		c.Sharers = len(n.config.Peers)
 	}
-	s.budget = budget.New(c)
-	s.evictor = &budget.Evictor{Budget: s.budget, Log: n.log}
+	s.budget = diskbudget.New(c)
+	s.evictor = &diskbudget.Evictor{Budget: s.budget, Log: n.log}
 	return nil
 }
 
 // keepsLogs reports whether build logs are kept forever, so that none may be evicted to free space. The farm's
 // retention periods decide. While they are unknown, as during an upgrade, this node's RetainLogs setting decides.
-func (c *Config) keepsLogs(farm keeping.Periods) bool {
+func (c *Config) keepsLogs(farm storage.Periods) bool {
 	if farm.Known {
 		return farm.Logs == 0
 	}
-	own, _ := retention.Parse(cmp.Or(strings.TrimSpace(c.RetainLogs), "forever")) // validate has checked it
+	own, _ := storage.ParseRetention(cmp.Or(strings.TrimSpace(c.RetainLogs), "forever")) // validate has checked it
 	return own == 0
 }
 
 // recordUseInterval returns the interval at which the store must update the last-use time of a blob that is in
 // use.
 func (s *stores) recordUseInterval() time.Duration {
-	return min(budget.UseEvery(s.retained().Lease), retention.UseEvery(cmp.Or(s.retained().Blobs, retention.Least)))
+	return min(diskbudget.UseEvery(s.retained().Lease), storage.UseEvery(cmp.Or(s.retained().Blobs, storage.MinRetention)))
 }
 
 // bounded reports whether the local store has a size limit and is the farm's real blob store. It returns
@@ -177,10 +175,10 @@ func (n *node) copyEvidence(ctx context.Context) error {
 
 // asMaintenance wraps a background loop so that its reads do not update the last-use time of blobs.
 func asMaintenance(loop func(context.Context)) func(context.Context) {
-	return func(ctx context.Context) { loop(lastuse.Routine(ctx, nil)) }
+	return func(ctx context.Context) { loop(cas.Routine(ctx, nil)) }
 }
 
-// evictedLogs adapts the store of build logs to budget.Logs, so that the evictor can delete logs.
+// evictedLogs adapts the store of build logs to diskbudget.Logs, so that the evictor can delete logs.
 type evictedLogs struct{ *service.Logs }
 
 func (l evictedLogs) Each(ctx context.Context, visit func(bytes int64, written time.Time)) error {
@@ -197,9 +195,9 @@ func (n *node) startEvictor(s *stores, results *actioncache.Server) {
 	s.here.blobs.SetRecordUse(s.recordUseInterval()) // the store was opened before the farm's retention was read
 	e.Store = hardLinkedStore{s.here.blobs, n.config.linkedBlobs()}
 	e.Rooms, e.Reclaim, e.Logs = s.diskUsage, s.here.db.ReclaimDead, evictedLogs{s.logs}
-	_ = os.RemoveAll(filepath.Join(s.dir, budget.BackupDir)) // of a backup that a crash has ended; the next one tries again
+	_ = os.RemoveAll(filepath.Join(s.dir, diskbudget.BackupDir)) // of a backup that a crash has ended; the next one tries again
 	if remote.Is(n.config.Store) {
-		e.Needs = func(context.Context) (budget.Needs, error) { return budget.Needs{Known: time.Now()}, nil }
+		e.Needs = func(context.Context) (diskbudget.Needs, error) { return diskbudget.Needs{Known: time.Now()}, nil }
 		e.Evidence = func(cas.Digest) bool { return false }
 		e.Tidy = func(context.Context, time.Time) error { return nil }
 	} else {
@@ -217,7 +215,7 @@ func (n *node) startEvictor(s *stores, results *actioncache.Server) {
 	}
 }
 
-// diskUsage returns disk usage in bytes for budget.Evictor.Rooms. `kept` is the size of the blobs that the
+// diskUsage returns disk usage in bytes for diskbudget.Evictor.Rooms. `kept` is the size of the blobs that the
 // transparency log needs, plus the recorded cache hits of CI jobs. `small` is the size of the small blobs
 // in the database.
 func (s *stores) diskUsage(ctx context.Context) (kept, small int64, err error) {
@@ -227,7 +225,7 @@ func (s *stores) diskUsage(ctx context.Context) (kept, small int64, err error) {
 		err = errors.Join(err, failed)
 		return size * sharers
 	}
-	kept, err = sizedDir(format.Files(s.dir, "kept")).Size(ctx)
+	kept, err = sizedDir(dataformat.Files(s.dir, "kept")).Size(ctx)
 	kept += rows(kv.KeptBlobs, kv.KeptBlobs+1) + rows(kv.JobHits, kv.JobHits)
 	small = rows(kv.Blobs, kv.Blobs+1)
 	return kept, small, err
@@ -239,13 +237,13 @@ func (s *stores) diskUsage(ctx context.Context) (kept, small int64, err error) {
 // The list may be incomplete while the node or its lineage index is catching up. That is safe because the result
 // includes Needs.Known, the last time at which the list was complete. A blob's age is measured up to that time, so no
 // further blob becomes old enough to evict meanwhile.
-func (n *node) needs(s *stores) func(context.Context) (budget.Needs, error) {
+func (n *node) needs(s *stores) func(context.Context) (diskbudget.Needs, error) {
 	k := &upToDateTime{path: filepath.Join(n.config.Dir, knownName), asked: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
 	n.startLoop(func(ctx context.Context) {
 		k.run(ctx, func() bool { return n.catchUp.reached.Load() && n.lineage.AwaitIndexed(ctx, indexPatience) == nil })
 	})
 	here := service.Store{Store: s.here.blobs, Kept: s.here.kept}
-	return func(ctx context.Context) (needs budget.Needs, err error) {
+	return func(ctx context.Context) (needs diskbudget.Needs, err error) {
 		if s.budget.Config().Lease() == 0 { // every blob stays forever
 			return needs, nil
 		}
@@ -266,7 +264,7 @@ type upToDateTime struct {
 	at time.Time // guarded by mu
 }
 
-// forgetKnown removes the file that stores budget.Needs.Known, the time at which the list of needed blobs was complete.
+// forgetKnown removes the file that stores diskbudget.Needs.Known, the time at which the list of needed blobs was complete.
 // Call it before an empty file index gets its first item. An empty index lists no blob as evidence, so no blob may be
 // evicted until the index has caught up.
 func (c *Config) forgetKnown() error {
@@ -330,7 +328,7 @@ func (c *Config) linkedBlobs() (dirs []string) {
 	}
 	for _, p := range c.Peers {
 		if p.Name != c.Name {
-			dirs = append(dirs, format.Files(c.storeOf(p.Name), "blobs"))
+			dirs = append(dirs, dataformat.Files(c.storeOf(p.Name), "blobs"))
 		}
 	}
 	return dirs
@@ -344,7 +342,7 @@ type hardLinkedStore struct {
 	others []string
 }
 
-// Evict implements budget.Store.
+// Evict implements diskbudget.Store.
 func (l hardLinkedStore) Evict(ctx context.Context, blobs []cas.Digest, before time.Time) ([]cas.Digest, error) {
 	gone, err := l.Store.Evict(ctx, blobs, before)
 	for _, dir := range l.others {

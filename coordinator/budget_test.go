@@ -8,15 +8,14 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/coordinator/internal/keeping"
-	"gavel/internal/store/lastuse"
-	"gavel/internal/testkit/part"
+	"gavel/coordinator/storage"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
 // The index was deleted, and the time at which it had been complete stayed. So a full store evicted its evidence.
 func TestAFullStoreEvictsNothingUntilANewIndexHasCaughtUp(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 2)
 	config := c.configs[0]
@@ -33,7 +32,7 @@ func TestAFullStoreEvictsNothingUntilANewIndexHasCaughtUp(t *testing.T) {
 	}
 	content := make([]byte, 30<<20)
 	d, s := cas.Of(content), n.stores
-	check(t, s.here.blobs.Put(lastuse.Routine(t.Context(), lastuse.Times{d.String(): time.Now().Add(-24 * time.Hour)}), d, bytes.NewReader(content)))
+	check(t, s.here.blobs.Put(cas.Routine(t.Context(), cas.LastUses{d.String(): time.Now().Add(-24 * time.Hour)}), d, bytes.NewReader(content)))
 	if _, err := s.evictor.Collect(t.Context(), true); err != nil || !s.here.blobs.Has(d) {
 		t.Fatalf("the blob is evicted before the node has caught up: %v", err)
 	}
@@ -48,12 +47,12 @@ func TestAFullStoreEvictsNothingUntilANewIndexHasCaughtUp(t *testing.T) {
 func TestLogsFollowTheOwnKeyWhileTheRetentionIsUnknown(t *testing.T) {
 	for key, want := range map[string]bool{"": true, "forever": true, "30d": false} {
 		n := &node{config: Config{RetainLogs: key}}
-		s := &stores{dir: t.TempDir(), keeper: keeping.New(build.ID{}, build.Periods{}, nil)}
+		s := &stores{dir: t.TempDir(), keeper: storage.NewKeeper(build.ID{}, build.Periods{}, nil)}
 		check(t, n.openBudget(s))
 		if got := s.budget.Config().KeepsLogs(); got != want {
 			t.Errorf("with the key %q logs stay: %v", key, got)
 		}
-		if !n.config.keepsLogs(keeping.Periods{Known: true}) {
+		if !n.config.keepsLogs(storage.Periods{Known: true}) {
 			t.Errorf("the key %q overrides the farm's", key)
 		}
 	}

@@ -12,15 +12,15 @@ import (
 	"os"
 	"path/filepath"
 
-	"gavel/api/secure"
+	"gavel/api/farmtls"
 	"gavel/cas/remote"
 	"gavel/coordinator/consensus"
-	"gavel/daemon"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/typed"
+	"gavel/internal/node/daemon"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
-	"gavel/verify/typed"
 )
 
 // Config is the configuration of a node, read from a JSON file. Unknown keys are refused,
@@ -305,7 +305,7 @@ func (c *Config) Addresses() build.Addresses {
 // Reachable reports whether other machines can reach the node, that is, whether its listen address or its address in
 // Peers is not a loopback address.
 func (c *Config) Reachable() bool {
-	return !secure.Loopback(c.self().Address) || c.Listen != "" && !secure.Loopback(c.Listen)
+	return !farmtls.Loopback(c.self().Address) || c.Listen != "" && !farmtls.Loopback(c.Listen)
 }
 
 // PrepareDir creates a new node's directory with an empty Raft log and an empty record of answers. Call it only

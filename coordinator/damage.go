@@ -9,14 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gavel/coordinator/boltcheck"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/internal/boltcheck"
-	"gavel/coordinator/internal/vitals"
 	"gavel/coordinator/publish"
+	"gavel/coordinator/selfcheck"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/durable"
-	"gavel/internal/base/format"
 	"gavel/internal/base/retry"
-	"gavel/internal/node/budget"
+	"gavel/internal/node/diskbudget"
 	"gavel/internal/store/kv"
 	"gavel/raftfsm"
 )
@@ -26,7 +26,7 @@ import (
 
 const (
 	// asideName is the directory for damaged files, in the node's directory and in its store.
-	asideName = budget.DamagedDir
+	asideName = diskbudget.DamagedDir
 	// incompleteName is an empty marker file in the directory for damaged files. It exists until the peers' copies of those
 	// files have arrived.
 	incompleteName = "incomplete"
@@ -75,18 +75,18 @@ func (n *node) noteDamage(damage error) {
 	n.log.Error("this coordinator has found damage", "what", damage)
 }
 
-func hasWholePeer(s vitals.Survey) bool { return s.Whole > 0 }
+func hasWholePeer(s selfcheck.Survey) bool { return s.Whole > 0 }
 
 // awaitPeers waits until there are enough healthy peers to repair the given damage. The callback `enough` decides that
 // from the peers' answers. If the node has no peers, or the wait exceeds peersPatience, awaitPeers returns an error,
 // and the node must not start.
-func (n *node) awaitPeers(ctx context.Context, damage error, enough func(vitals.Survey) bool) error {
+func (n *node) awaitPeers(ctx context.Context, damage error, enough func(selfcheck.Survey) bool) error {
 	n.noteDamage(damage)
 	if !n.hasOtherMember() {
 		return fmt.Errorf("%w. No other coordinator has a copy, and nothing was changed: %s", damage, restoreAdvice)
 	}
 	n.starting.setStep("it has found damage, and waits for the other coordinators")
-	for began := time.Now(); !enough(vitals.Ask(ctx, n.links.Set)); {
+	for began := time.Now(); !enough(selfcheck.Ask(ctx, n.links.Set)); {
 		if !retry.Pause(ctx, membersPause) || time.Since(began) > peersPatience {
 			return fmt.Errorf("%w. Too few other coordinators run and are whole, and nothing was changed: start them first, or %s", damage, restoreAdvice)
 		}
@@ -141,8 +141,8 @@ func (n *node) checkFiles(ctx context.Context) error {
 	if damage == nil {
 		return nil
 	}
-	var last vitals.Survey
-	if err := n.awaitPeers(ctx, damage, func(s vitals.Survey) bool { last = s; return s.Terms == s.Others }); err != nil {
+	var last selfcheck.Survey
+	if err := n.awaitPeers(ctx, damage, func(s selfcheck.Survey) bool { last = s; return s.Terms == s.Others }); err != nil {
 		return err
 	}
 	if last.Others < 2 {
@@ -177,11 +177,11 @@ func (n *node) copyRecords() {
 // openEngine opens a store's key-value database, the engine. If the database is damaged, openEngine replaces it with an
 // empty one, which repairStore fills from the peers.
 func (n *node) openEngine(ctx context.Context, store string) (db *kv.DB, err error) {
-	dir, aside := format.Engine(store), filepath.Join(store, asideName)
+	dir, aside := dataformat.Engine(store), filepath.Join(store, asideName)
 	n.starting.setStep("it checks its store")
 	defer func() { n.found.opened.Store(db) }()
 	damage := n.found.engine.Swap(nil)
-	if !exists(dir) && exists(format.Files(store, "kept")) && !exists(filepath.Join(aside, incompleteName)) {
+	if !exists(dir) && exists(dataformat.Files(store, "kept")) && !exists(filepath.Join(aside, incompleteName)) {
 		damage = &kv.Damage{Path: dir, Why: errors.New("it is missing")}
 	}
 	if damage == nil {
@@ -214,7 +214,7 @@ func (n *node) repairStore() {
 		trouble, noted := n.warner("the store is not copied from the other coordinators yet"), false
 		var next time.Time
 		for retry.Pause(ctx, membersRest) {
-			if damage := s.here.db.Damage(); damage != nil && hasWholePeer(vitals.Ask(ctx, n.links.Set)) {
+			if damage := s.here.db.Damage(); damage != nil && hasWholePeer(selfcheck.Ask(ctx, n.links.Set)) {
 				select {
 				case n.failed <- damage:
 				case <-ctx.Done():
@@ -241,7 +241,7 @@ func (n *node) repairStore() {
 // have evicted blobs that this node would have kept.
 func (n *node) refill(ctx context.Context, aside string) error {
 	s := n.stores
-	peers := vitals.Ask(ctx, n.links.Set)
+	peers := selfcheck.Ask(ctx, n.links.Set)
 	all, err := s.mirror.Refill(ctx)
 	if err != nil {
 		return err

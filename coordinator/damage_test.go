@@ -13,19 +13,19 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/daemon"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/node/daemon"
 	"gavel/internal/store/kv"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var keptBlob = []byte("a blob that every store has")
 
 // withKept opens the kept blobs of a stopped node.
 func withKept(t *testing.T, c *Config, use func(*disk.Store)) {
-	db, err := kv.Open(format.Engine(c.StoreDir()), kv.Options{})
+	db, err := kv.Open(dataformat.Engine(c.StoreDir()), kv.Options{})
 	check(t, err)
-	kept, err := disk.OpenIn(db, kv.KeptBlobs, format.Files(c.StoreDir(), "kept"), disk.Options{})
+	kept, err := disk.OpenIn(db, kv.KeptBlobs, dataformat.Files(c.StoreDir(), "kept"), disk.Options{})
 	check(t, err)
 	use(kept)
 	check(t, errors.Join(kept.Close(), db.Close()))
@@ -40,7 +40,7 @@ func filledCluster(t *testing.T) (c *cluster, flip func(node int) (table string)
 		withKept(t, &c.configs[i], func(s *disk.Store) { check(t, s.Put(t.Context(), cas.Of(keptBlob), bytes.NewReader(keptBlob))) })
 	}
 	return c, func(node int) string {
-		tables, _ := filepath.Glob(filepath.Join(format.Engine(c.configs[node].StoreDir()), "*.sst"))
+		tables, _ := filepath.Glob(filepath.Join(dataformat.Engine(c.configs[node].StoreDir()), "*.sst"))
 		f, err := os.OpenFile(tables[0], os.O_WRONLY, 0)
 		check(t, err)
 		_, err = f.WriteAt([]byte("rot"), 10)
@@ -50,7 +50,7 @@ func filledCluster(t *testing.T) (c *cluster, flip func(node int) (table string)
 }
 
 func TestAnEngineThatRotsWhileItRunsIsCopiedAgain(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	t.Parallel()
 	c, flip := filledCluster(t)
 	started := make(chan bool, 2)
@@ -105,7 +105,7 @@ func TestALoneNodeSaysToDeleteItsDamagedAnswers(t *testing.T) {
 }
 
 func TestTwoDamagedEnginesAreCopiedAndStay(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	t.Parallel()
 	c, flip := filledCluster(t)
 	flip(0)

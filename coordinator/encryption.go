@@ -13,10 +13,10 @@ import (
 	"google.golang.org/grpc"
 
 	"gavel/api"
-	"gavel/api/secure"
+	"gavel/api/farmtls"
 	"gavel/coordinator/members"
+	"gavel/internal/node/monitoring"
 	"gavel/internal/node/tlsfiles"
-	"gavel/internal/node/watch"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -38,14 +38,14 @@ func newEncryption(c *Config, g *raftfsm.Genesis, signer api.Signer, log *slog.L
 			return nil, err
 		}
 	}
-	e.certificate, err = secure.NewCertificate(e.cluster, signer)
+	e.certificate, err = farmtls.NewCertificate(e.cluster, signer)
 	return e, err
 }
 
 // mux returns a multiplexer for the incoming connections of a protocol. `accept`, if not nil,
 // decides which callers are admitted.
-func (e *encryption) mux(p secure.Protocol, accept secure.Accept) *secure.Door {
-	d := secure.NewDoor(p, e.certificate, accept)
+func (e *encryption) mux(p farmtls.Protocol, accept farmtls.Accept) *farmtls.Door {
+	d := farmtls.NewDoor(p, e.certificate, accept)
 	d.Refused = func(from net.Addr, why error) { e.log.Warn("refuses a connection", "from", from.String(), "why", why) }
 	return d
 }
@@ -70,13 +70,13 @@ func (e *encryption) warnings() []string {
 
 // addMetrics registers the expiry metrics of the operator's TLS certificate. The gauge for alerts, gavel_certificate_ending,
 // has a value even if no certificate is configured.
-func (e *encryption) addMetrics(r *watch.Registry) {
-	r.Gauge("gavel_certificate_left_seconds", "Time until the operator's TLS certificate expires; below 0 after that.", nil, func(set watch.Set) {
+func (e *encryption) addMetrics(r *monitoring.Registry) {
+	r.Gauge("gavel_certificate_left_seconds", "Time until the operator's TLS certificate expires; below 0 after that.", nil, func(set monitoring.Set) {
 		if e.operator != nil {
 			set(time.Until(e.operator.Current().Leaf.NotAfter).Seconds())
 		}
 	})
-	r.Gauge("gavel_certificate_ending", "1 while the operator's TLS certificate is not valid or expires soon, otherwise 0.", nil, func(set watch.Set) {
+	r.Gauge("gavel_certificate_ending", "1 while the operator's TLS certificate is not valid or expires soon, otherwise 0.", nil, func(set monitoring.Set) {
 		set(float64(len(e.warnings())))
 	})
 }
@@ -84,8 +84,8 @@ func (e *encryption) addMetrics(r *watch.Registry) {
 // grpcMux returns the multiplexer for incoming gRPC connections. It reads or makes the self-signed certificate
 // if the operator gave none. That certificate is not signed with the node's identity key, so stealing its key
 // file is not enough to impersonate the node to gavel.
-func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
-	d := e.mux(secure.GRPC, nil)
+func (e *encryption) grpcMux(c *Config) (*farmtls.Door, error) {
+	d := e.mux(farmtls.GRPC, nil)
 	d.Foreign = e.publicCertificate
 	if e.operator != nil {
 		return d, nil
@@ -99,5 +99,5 @@ func (e *encryption) grpcMux(c *Config) (*secure.Door, error) {
 
 // toPeer returns the option for gRPC connections to a coordinator.
 func (e *encryption) toPeer(m members.Member) grpc.DialOption {
-	return grpc.WithTransportCredentials(secure.Dialing(m.Address, secure.Only(e.cluster, m.ID)))
+	return grpc.WithTransportCredentials(farmtls.Dialing(m.Address, farmtls.Only(e.cluster, m.ID)))
 }

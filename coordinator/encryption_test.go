@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"gavel/api"
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 	"gavel/internal/node/tlsfiles"
 	"gavel/internal/testkit/ports"
 )
@@ -45,7 +45,7 @@ func (c *cluster) call(with credentials.TransportCredentials) error {
 
 // fromAfar is the TLS of gavel's own programs on another machine. The address is not dialled.
 func (c *cluster) fromAfar() credentials.TransportCredentials {
-	return secure.Dialing("192.0.2.1:7300", secure.Only(c.genesis.Digest(), c.genesis.Coordinators[0].ID))
+	return farmtls.Dialing("192.0.2.1:7300", farmtls.Only(c.genesis.Digest(), c.genesis.Coordinators[0].ID))
 }
 
 func TestBazelGetsTheOperatorsCertificate(t *testing.T) {

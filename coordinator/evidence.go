@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"gavel/coordinator/internal/standing"
 	"gavel/coordinator/publish"
+	"gavel/coordinator/workerlosses"
 	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
 	"gavel/verify/evidence"
@@ -65,7 +65,7 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 		n.metrics.queueSettled(&a)
 		n.in.Applied(n.fsm, a)
 	})
-	n.standings = standing.Open(filepath.Join(n.config.Dir, "standing.json"), n.log)
+	n.standings = workerlosses.Open(filepath.Join(n.config.Dir, "standing.json"), n.log)
 	n.fsm.Inspect(n.standings.Observe)
 	n.startLoop(func(ctx context.Context) { n.standings.Run(ctx, n.log) })
 	return n.serveWeb()

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"gavel/coordinator/duty"
-	"gavel/coordinator/internal/keeping"
 	"gavel/coordinator/members"
+	"gavel/coordinator/storage"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -20,7 +20,7 @@ const askRetentionEvery = 10 * time.Second
 
 // retentionKeys returns the retention periods that this node's configuration requests.
 func (c *Config) retentionKeys() (build.Periods, error) {
-	return keeping.ParseKeys(c.Retain, c.RetainProofs, c.RetainLogs, c.StoreLease)
+	return storage.ParseKeys(c.Retain, c.RetainProofs, c.RetainLogs, c.StoreLease)
 }
 
 // retentionFile returns the path of the node's copy of the farm's retention periods. The file is outside the store, so
@@ -29,7 +29,7 @@ func (c *Config) retentionFile() string { return filepath.Join(c.Dir, "retention
 
 // retained returns the farm's retention periods. They can change while the node runs, so call retained at each use. It
 // takes no lock.
-func (s *stores) retained() keeping.Periods { return s.keeper.Now() }
+func (s *stores) retained() storage.Periods { return s.keeper.Now() }
 
 // shelfRetained returns the retention period of the named mirrored store, such as "blobs" or "logs". It is used as
 // mirror.Mirror.Retain.
@@ -108,7 +108,7 @@ func (n *node) startRetentionLoop(duties *duty.Duties) {
 	n.startLoop(func(ctx context.Context) {
 		trouble := n.warner("cannot agree on the farm's retention yet")
 		var asked time.Time
-		var logged keeping.Periods
+		var logged storage.Periods
 		for wait := membersPause; retry.Pause(ctx, wait); {
 			if !n.catchUp.reached.Load() {
 				continue

@@ -20,7 +20,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/consensus"
 	"gavel/internal/base/retry"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -59,7 +59,7 @@ func sickCluster(t *testing.T, first Surroundings) (c *cluster, open func(name s
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), part.Patience(time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(time.Minute))
 	defer cancel()
 	for !holds() {
 		if !retry.Pause(ctx, 50*time.Millisecond) {

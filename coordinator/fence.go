@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/credentials"
 
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/internal/vitals"
-	"gavel/internal/node/watch"
+	"gavel/coordinator/selfcheck"
+	"gavel/internal/node/monitoring"
 )
 
 // syncBounds are the histogram bounds for disk syncs, in seconds. A sync as slow as the highest bounds
@@ -19,7 +19,7 @@ var syncBounds = []float64{0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1, 2, 5}
 
 // openVitals creates the monitor that checks the health of this node and its peers.
 func (n *node) openVitals(raft *consensus.Node) {
-	n.vitals.Store(vitals.New(vitals.Config{
+	n.vitals.Store(selfcheck.New(selfcheck.Config{
 		Members: n.links.Set, Raft: raft, Hashes: &n.hashes, Mismatches: &n.found.mismatches,
 		Dirs: []string{n.config.Dir, n.stores.dir}, Store: n.stores.Trouble, Started: n.catchUp.reached.Load,
 		Damaged: n.damaged, Fence: n.callers.cut, Log: n.log,
@@ -31,10 +31,10 @@ func (n *node) openVitals(raft *consensus.Node) {
 	n.catchUp.fenced = n.vitals.Load().Fenced
 	if r := n.metrics.registry; r != nil {
 		n.vitals.Load().Measure(r)
-		r.Total("gavel_damaged_blobs_total", "Blobs and other files that this coordinator has found damaged.", nil, func(set watch.Set) {
+		r.Total("gavel_damaged_blobs_total", "Blobs and other files that this coordinator has found damaged.", nil, func(set monitoring.Set) {
 			set(float64(n.found.damaged.Load() + raft.Damages()))
 		})
-		r.Gauge("gavel_damage_unmended", "1 while this coordinator has damage that is not repaired, otherwise 0.", nil, func(set watch.Set) {
+		r.Gauge("gavel_damage_unmended", "1 while this coordinator has damage that is not repaired, otherwise 0.", nil, func(set monitoring.Set) {
 			set(float64(min(1, len(n.damages()))))
 		})
 	}

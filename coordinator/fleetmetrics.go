@@ -4,10 +4,9 @@ import (
 	"context"
 	"time"
 
-	"gavel/coordinator/internal/ability"
-	"gavel/internal/node/watch"
-	"gavel/internal/protocol/poolsize"
-	"gavel/internal/protocol/sickness"
+	"gavel/coordinator/poolhealth"
+	"gavel/internal/display"
+	"gavel/internal/node/monitoring"
 	"gavel/raftfsm"
 )
 
@@ -22,14 +21,14 @@ func (n *node) watchFleet() {
 		return
 	}
 	n.watchInvitations(r)
-	r.Gauge("gavel_slots_wanted", "Slots that a pool could use now, for its builds and for the actions that wait at front ends, plus those of its sick workers. Every coordinator reports the value for the whole farm.", []string{"pool"}, func(set watch.Set) {
+	r.Gauge("gavel_slots_wanted", "Slots that a pool could use now, for its builds and for the actions that wait at front ends, plus those of its sick workers. Every coordinator reports the value for the whole farm.", []string{"pool"}, func(set monitoring.Set) {
 		for pool, slots := range n.service.SlotsWanted(context.Background()) {
 			set(float64(slots), pool)
 		}
 	})
 	r.Gauge("gavel_pool_can_build", "1 for the answer that holds for a default build in a pool, and 0 for the others: yes, waits (it is taken and cannot begin), no (it is refused) or closed.", []string{"pool", "answer"}, n.abilityByPool)
 	r.Gauge("gavel_sick_workers", "Sick workers, by pool and by the part that has failed: disk, engine, sandbox or unknown.", []string{"pool", "part"}, n.sickByPool)
-	r.Gauge("gavel_worker_twins", "Workers of which two processes ran with one key in the last hour, by pool.", []string{"pool"}, func(set watch.Set) {
+	r.Gauge("gavel_worker_twins", "Workers of which two processes ran with one key in the last hour, by pool.", []string{"pool"}, func(set monitoring.Set) {
 		n.fsm.Read(func(st *raftfsm.State) {
 			count := map[string]int{}
 			for _, w := range st.Workers() {
@@ -44,9 +43,9 @@ func (n *node) watchFleet() {
 	})
 }
 
-func (n *node) abilityByPool(set watch.Set) {
+func (n *node) abilityByPool(set monitoring.Set) {
 	for _, a := range n.service.Abilities("") {
-		for _, answer := range []string{poolsize.Yes, poolsize.Waits, poolsize.No, poolsize.Closed} {
+		for _, answer := range []string{display.AbilityYes, display.Waits, display.AbilityNo, display.Closed} {
 			if answer == a.CanBuild {
 				set(1, a.Pool, answer)
 			} else {
@@ -56,17 +55,17 @@ func (n *node) abilityByPool(set watch.Set) {
 	}
 }
 
-func (n *node) sickByPool(set watch.Set) {
+func (n *node) sickByPool(set monitoring.Set) {
 	n.fsm.Read(func(st *raftfsm.State) {
 		type kind struct{ pool, part string }
 		count := map[kind]int{}
 		for _, w := range st.Workers() {
 			if !w.Absent {
-				count[kind{w.Pool, ability.Sick(st, w)}]++
+				count[kind{w.Pool, poolhealth.Sick(st, w)}]++
 			}
 		}
 		for _, p := range st.Pools() {
-			for _, part := range sickness.Parts() {
+			for _, part := range display.SickParts() {
 				set(float64(count[kind{p.Name, part}]), p.Name, part)
 			}
 		}

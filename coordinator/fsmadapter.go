@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/internal/vitals"
+	"gavel/coordinator/selfcheck"
 	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -20,7 +20,7 @@ type machine struct {
 	// durable waits until everything that the Raft entries up to index added to the transparency log is on
 	// disk. It is called before each snapshot, because Raft deletes the entries that a snapshot covers.
 	durable func(index uint64) error
-	hashes  *vitals.Hashes
+	hashes  *selfcheck.Hashes
 	states  *monthstate.Keeper
 }
 

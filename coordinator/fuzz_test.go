@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"gavel/api"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // A call may have the whole process allocate callBytes, and perSentByte for each byte that its script has
@@ -139,7 +139,7 @@ func (s *script) send(method string, requests ...[]byte) {
 	} else if s.proxied {
 		conn = s.farm.proxy
 	}
-	ctx, cancel := context.WithTimeout(s.t.Context(), part.Patience(callPatience))
+	ctx, cancel := context.WithTimeout(s.t.Context(), longtest.Patience(callPatience))
 	defer cancel()
 	ctx = metadata.AppendToOutgoingContext(ctx, reapi+"requestmetadata-bin", string(s.encode(&repb.RequestMetadata{ToolInvocationId: "i"})))
 	s.last = nil

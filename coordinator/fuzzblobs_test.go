@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"gavel/cas"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 	"gavel/cas/tree"
 )
 
@@ -93,7 +93,7 @@ func (s *script) blob() []byte { return s.blobs[len(s.blobs)-1-s.next()%len(s.bl
 
 func digestBy(blake3 bool, raw []byte) *repb.Digest {
 	if blake3 {
-		return names.Proto(names.Of(raw))
+		return blake3names.Proto(blake3names.Of(raw))
 	}
 	return cas.Of(raw).Proto()
 }

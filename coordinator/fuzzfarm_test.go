@@ -23,12 +23,12 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/cas/flow"
-	"gavel/internal/protocol/annex"
-	"gavel/internal/protocol/salted"
+	"gavel/cas/grpctuning"
+	"gavel/internal/protocol/saltedhash"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
-	"gavel/internal/reapi/remote"
+	"gavel/internal/reapi/proxyserver"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -38,7 +38,7 @@ import (
 	"gavel/verify/keys"
 )
 
-func init() { flow.Install() } // as gavel does
+func init() { grpctuning.Install() } // as gavel does
 
 // fuzzFarm is a private farm in this process: a real coordinator, a real proxy, and two workers that
 // run no commands.
@@ -107,9 +107,9 @@ func startProxy(t testing.TB, farm *api.Client, logKeyFile string) string {
 			}, nil
 		},
 	}
-	parts, err := remote.Parts(farm, order, slog.New(slog.DiscardHandler))
+	parts, err := proxyserver.Parts(farm, order, slog.New(slog.DiscardHandler))
 	check(t, err)
-	s, err := remote.Serve(t.Context(), farm, parts, frontend.Session{Notes: notes}, func(context.Context) build.ID { return build.ID{} })
+	s, err := proxyserver.Serve(t.Context(), farm, parts, frontend.Session{Notes: notes}, func(context.Context) build.ID { return build.ID{} })
 	check(t, err)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
@@ -226,10 +226,10 @@ func (w *modelWorker) carryOut(ctx context.Context, l *gavelv1.Lease) (a *action
 	}
 	printed := []byte("printed\n")
 	var results []*build.Manifest
-	var x annex.Annex
+	var x sideoutputs.Annex
 	for i, r := range rows {
 		m, content := madeUp(r.Argv, r.Outputs)
-		run := annex.Run{Stdout: annex.Stream{Plain: annex.BlobOf(cas.Of(printed))}, TookMillis: 1}
+		run := sideoutputs.Run{Stdout: sideoutputs.Stream{Plain: sideoutputs.BlobOf(cas.Of(printed))}, TookMillis: 1}
 		if r.Test {
 			run.Files, m.Outputs = m.Outputs, nil
 		}
@@ -266,7 +266,7 @@ func (w *modelWorker) build(ctx context.Context, l *gavelv1.Lease) error {
 	m, o := out.manifest, &out.opening
 	o.Summary, o.StartedWallMillis, o.FinishedWallMillis = m.Summarise(), now, now
 	if l.Salts {
-		if o.Work.Salted, err = salted.Of(m, build.Salt(cluster, id, w.key.ID), out.blobs...); err != nil {
+		if o.Work.Salted, err = saltedhash.Of(m, build.Salt(cluster, id, w.key.ID), out.blobs...); err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/remote"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -41,14 +41,14 @@ func (n *node) lostBlobs(before time.Time) func(cas.Digest) bool {
 // A grant is never removed if the transparency log needs its blob. The coordinator reads such blobs with the
 // requester's rights when it derives a build's signed statements.
 func (s *stores) sweepGrants(ctx context.Context, stay map[build.ID]bool, lost func(cas.Digest) bool, before time.Time, retain time.Duration) error {
-	families := make(map[scope.Family]bool, len(stay)) // the users of an account keep their grants too
+	families := make(map[visibility.Family]bool, len(stay)) // the users of an account keep their grants too
 	for account := range stay {
-		families[scope.FamilyOf(account)] = true
+		families[visibility.FamilyOf(account)] = true
 	}
-	return s.here.accounts.Sweep(ctx, scope.Expiry{
+	return s.here.accounts.Sweep(ctx, visibility.Expiry{
 		Remove: before, Hide: before.Add(retain / 2),
 		Unneeded: func(account [32]byte, d cas.Digest) bool {
-			if families[scope.FamilyOf(account)] && !lost(d) {
+			if families[visibility.FamilyOf(account)] && !lost(d) {
 				return false
 			}
 			missing, err := s.here.kept.Missing(ctx, []cas.Digest{d})

@@ -8,7 +8,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm/build"
 )
@@ -25,10 +25,10 @@ func TestGrantsOfClosedAccountsAreSwept(t *testing.T) {
 	s.here.kept, err = disk.Open(t.TempDir(), disk.Options{})
 	must(err)
 	defer s.here.kept.Close()
-	s.here.accounts = scope.NewAccounts(kvtest.Open(t))
+	s.here.accounts = visibility.NewAccounts(kvtest.Open(t))
 	grants, open, closed, blobs := s.here.accounts, build.ID{1}, build.ID{2}, []cas.Digest{cas.Of([]byte("input")), cas.Of([]byte("action"))}
 	must(s.here.kept.Put(ctx, blobs[1], strings.NewReader("action")), grants.Grant(ctx, open, blobs), grants.Grant(ctx, closed, blobs))
-	user := new(scope.Users).Add(open, "machine", 1000) // its grant stays with the account
+	user := new(visibility.Users).Add(open, "machine", 1000) // its grant stays with the account
 	must(grants.Grant(ctx, user, blobs[:1]))
 	for _, want := range []struct {
 		age    time.Duration

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"gavel/cas/remote"
-	"gavel/coordinator/retention"
-	"gavel/internal/proof/history"
-	"gavel/verify/typed"
+	"gavel/coordinator/storage"
+	"gavel/internal/base/typed"
+	"gavel/internal/proof/logarchive"
 )
 
 // historyStore returns the bucket for old log bundles (nil if none is configured) and the age at which
@@ -24,15 +24,15 @@ func (c *Config) historyStore() (*remote.Address, time.Duration, error) {
 	if err != nil || at.Scheme != "s3" { // the error omits the value, which may contain a password
 		return nil, 0, typed.At("history_store", "is invalid: want s3://BUCKET[/PREFIX]?endpoint=https://HOST[&region=REGION], without credentials")
 	}
-	after, err := retention.Parse(c.HistoryAfter)
+	after, err := storage.ParseRetention(c.HistoryAfter)
 	if err != nil {
-		return nil, 0, typed.At("history_after", "is %q, want forever, days such as 30d, or hours such as 36h, at least %v", c.HistoryAfter, retention.Least)
+		return nil, 0, typed.At("history_after", "is %q, want forever, days such as 30d, or hours such as 36h, at least %v", c.HistoryAfter, storage.MinRetention)
 	}
 	return &at, after, nil
 }
 
 // openHistoryStore opens the bucket for old log bundles, if a bucket is configured.
-func (n *node) openHistoryStore() (history.Bucket, time.Duration, error) {
+func (n *node) openHistoryStore() (logarchive.Bucket, time.Duration, error) {
 	at, after, err := n.config.historyStore()
 	if at == nil {
 		return nil, 0, err
@@ -45,7 +45,7 @@ func (n *node) openHistoryStore() (history.Bucket, time.Duration, error) {
 		return nil, 0, fmt.Errorf("opening history_store %s: %w", at, err)
 	}
 	n.onStop(service.Close)
-	bucket, ok := service.(history.Bucket)
+	bucket, ok := service.(logarchive.Bucket)
 	if !ok {
 		return nil, 0, fmt.Errorf("opening history_store %s: Surroundings.OpenBucket returned a %T, which can store only blobs", at, service)
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"gavel/internal/node/watch"
+	"gavel/internal/node/monitoring"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -66,15 +66,15 @@ func (n *node) invitationWarnings() (warnings []string) {
 }
 
 // watchInvitations adds the metrics of reusable invitations. The gauge for alerts has a value for every pool.
-func (n *node) watchInvitations(r *watch.Registry) {
-	r.Gauge("gavel_invitation_left_seconds", "Time until the last reusable invitation of an operator for a pool expires; below 0 after that.", []string{"pool", "operator"}, func(set watch.Set) {
+func (n *node) watchInvitations(r *monitoring.Registry) {
+	r.Gauge("gavel_invitation_left_seconds", "Time until the last reusable invitation of an operator for a pool expires; below 0 after that.", []string{"pool", "operator"}, func(set monitoring.Set) {
 		n.fsm.Read(func(st *raftfsm.State) {
 			for _, e := range invitationEnds(st) {
 				set(time.Until(e.at).Seconds(), e.pool, e.operator)
 			}
 		})
 	})
-	r.Gauge("gavel_invitations_ending", "Operators whose last reusable invitation expires within a week or has just expired, by pool.", []string{"pool"}, func(set watch.Set) {
+	r.Gauge("gavel_invitations_ending", "Operators whose last reusable invitation expires within a week or has just expired, by pool.", []string{"pool"}, func(set monitoring.Set) {
 		n.fsm.Read(func(st *raftfsm.State) {
 			count := map[string]int{}
 			for _, e := range invitationEnds(st) {

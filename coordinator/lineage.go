@@ -8,10 +8,9 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/coordinator/internal/lineageindex"
+	"gavel/coordinator/lineageindex"
 	"gavel/coordinator/mirror"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/store/lastuse"
 	"gavel/raftfsm/build"
 )
 
@@ -47,12 +46,12 @@ type indexedBlobs struct{ *stores }
 // forever. So when a read for background work finds nothing, Open tries again with mirror.Certain. That lookup trusts
 // only coordinators whose stores are undamaged.
 func (s indexedBlobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
-	if !lastuse.IsRoutine(ctx) { // a user's question
+	if !cas.IsRoutine(ctx) { // a user's question
 		return s.served.Open(ctx, d)
 	}
 	// A copy must stay until the index has marked it. With a lease, all evidence would count against every member's
 	// budget after a join.
-	ctx = lastuse.Routine(ctx, lastuse.Times{d.String(): s.evictor.Unleased()})
+	ctx = cas.Routine(ctx, cas.LastUses{d.String(): s.evictor.Unleased()})
 	r, err := s.served.Open(ctx, d)
 	if errors.Is(err, cas.ErrNotFound) {
 		return s.served.Open(mirror.Certain(ctx), d)

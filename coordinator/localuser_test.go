@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 )
 
 // unknownUser is the last byte of the address of callers whose user cannot be found out.
@@ -81,7 +81,7 @@ func TestUsersOfTheMachineAreApart(t *testing.T) {
 	}
 	raw, err := proto.Marshal(secret)
 	check(t, err)
-	other := names.Proto(names.Of(raw))
+	other := blake3names.Proto(blake3names.Of(raw))
 	check(t, errOf(first.blobs.BatchUpdateBlobs(ctx, &repb.BatchUpdateBlobsRequest{
 		DigestFunction: repb.DigestFunction_BLAKE3, Requests: []*repb.BatchUpdateBlobsRequest_Request{{Digest: other, Data: raw}},
 	})))

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"gavel/api/client/farmdir"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/members"
 	"gavel/internal/base/retry"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

@@ -14,17 +14,17 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/internal/ability"
+	"gavel/coordinator/poolhealth"
 	"gavel/internal/base/retry"
-	"gavel/internal/node/watch"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/node/monitoring"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
 // metrics holds a coordinator's Prometheus metrics. The zero value records nothing.
 type metrics struct {
-	registry *watch.Registry
+	registry *monitoring.Registry
 	calls    *prometheus.CounterVec
 	took     *prometheus.HistogramVec
 	settled  *prometheus.CounterVec
@@ -54,7 +54,7 @@ func newMetrics(c *Config) *metrics {
 	if c.MetricsListen == "" {
 		return m
 	}
-	m.registry = new(watch.Registry)
+	m.registry = new(monitoring.Registry)
 	m.registry.Process()
 	m.registry.Version(c.Host.Version)
 	m.calls = m.registry.Counter("gavel_grpc_calls_total", "gRPC calls that have ended, by method and status code.", "method", "code")
@@ -80,8 +80,8 @@ func (m *metrics) unary(ctx context.Context, in any, call *grpc.UnaryServerInfo,
 	m.called(call.FullMethod, began, err)
 	if _, lookup := in.(*repb.GetActionResultRequest); lookup && m.registry != nil {
 		// A proxy repeats the lookup before it executes an action. Skip that lookup, so that a miss counts only once.
-		origin, _ := assured.OriginOf(ctx)
-		if result, counts := lookupResults[status.Code(err)]; counts && origin != assured.Execute {
+		origin, _ := assurancepb.OriginOf(ctx)
+		if result, counts := lookupResults[status.Code(err)]; counts && origin != assurancepb.Execute {
 			m.lookups.WithLabelValues(result).Inc()
 		}
 	}
@@ -160,18 +160,18 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	if r == nil {
 		return nil
 	}
-	r.Gauge("gavel_raft_leader", "1 on the coordinator that leads, otherwise 0.", nil, func(set watch.Set) {
+	r.Gauge("gavel_raft_leader", "1 on the coordinator that leads, otherwise 0.", nil, func(set monitoring.Set) {
 		if raft.Leads() {
 			set(1)
 		} else {
 			set(0)
 		}
 	})
-	r.Gauge("gavel_raft_applied_index", "The last entry of Raft's log that this coordinator has applied.", nil, func(set watch.Set) {
+	r.Gauge("gavel_raft_applied_index", "The last entry of Raft's log that this coordinator has applied.", nil, func(set monitoring.Set) {
 		index, _ := n.fsm.Applied()
 		set(float64(index))
 	})
-	r.Gauge("gavel_farm_time_seconds", "Farm time. It stands still while no coordinator leads, the store fails, or nothing waits for it.", nil, func(set watch.Set) {
+	r.Gauge("gavel_farm_time_seconds", "Farm time. It stands still while no coordinator leads, the store fails, or nothing waits for it.", nil, func(set monitoring.Set) {
 		n.fsm.Read(func(st *raftfsm.State) { set(float64(n.clock.Now(st)) / 1000) })
 	})
 	r.Gauge("gavel_builds", "Builds that have not settled, by state.", []string{"state"}, n.buildsByState)
@@ -181,7 +181,7 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	r.Gauge("gavel_workers", "Registered workers, by pool: present ones take work, draining and sick ones only end what they have, absent ones do not answer.", []string{"pool", "state"}, n.workersByPool)
 	r.Free("gavel_store_free_bytes", "Free space on the disk of the farm's store.", n.config.StoreDir())
 	r.Inodes("gavel_store", "the disk of the farm's store", n.config.StoreDir())
-	r.Gauge("gavel_store_failing", "1 while this coordinator's mirrored directory, bucket or CAS is full or gone, otherwise 0.", nil, func(set watch.Set) {
+	r.Gauge("gavel_store_failing", "1 while this coordinator's mirrored directory, bucket or CAS is full or gone, otherwise 0.", nil, func(set monitoring.Set) {
 		if n.stores.Trouble() != nil {
 			set(1)
 		} else {
@@ -192,7 +192,7 @@ func (n *node) watchRaft(raft *consensus.Node) error {
 	n.watchBudget(r)
 	n.watchCheckpoint(r)
 	n.encryption.addMetrics(r)
-	stop, err := watch.Serve(n.config.MetricsListen, r, func() error { return n.alive(raft) }, n.ready)
+	stop, err := monitoring.Serve(n.config.MetricsListen, r, func() error { return n.alive(raft) }, n.ready)
 	if err == nil {
 		n.onStop(stop)
 	}
@@ -209,7 +209,7 @@ func (n *node) alive(raft *consensus.Node) error {
 	return nil
 }
 
-func (n *node) buildsByState(set watch.Set) {
+func (n *node) buildsByState(set monitoring.Set) {
 	count := make(map[build.State]int)
 	n.fsm.Read(func(st *raftfsm.State) {
 		for _, b := range st.Live() {
@@ -223,7 +223,7 @@ func (n *node) buildsByState(set watch.Set) {
 	}
 }
 
-func (n *node) queuedByPool(set watch.Set) {
+func (n *node) queuedByPool(set monitoring.Set) {
 	n.fsm.Read(func(st *raftfsm.State) {
 		count := make(map[string]int)
 		for _, b := range st.Live() {
@@ -237,7 +237,7 @@ func (n *node) queuedByPool(set watch.Set) {
 	})
 }
 
-func (n *node) oldestByPool(set watch.Set) {
+func (n *node) oldestByPool(set monitoring.Set) {
 	n.fsm.Read(func(st *raftfsm.State) {
 		millis, now := make(map[string]int64), n.clock.Now(st)
 		for _, b := range st.Live() {
@@ -252,7 +252,7 @@ func (n *node) oldestByPool(set watch.Set) {
 	})
 }
 
-func (n *node) backlogByPool(set watch.Set) {
+func (n *node) backlogByPool(set monitoring.Set) {
 	n.fsm.Read(func(st *raftfsm.State) {
 		idle, due := make(map[string]int), make(map[string]int)
 		for _, w := range st.Workers() {
@@ -267,12 +267,12 @@ func (n *node) backlogByPool(set watch.Set) {
 	})
 }
 
-func (n *node) workersByPool(set watch.Set) {
+func (n *node) workersByPool(set monitoring.Set) {
 	n.fsm.Read(func(st *raftfsm.State) {
 		type kind struct{ pool, state string }
 		count := make(map[kind]int)
 		for _, w := range st.Workers() {
-			if !ability.Removed(st, w) {
+			if !poolhealth.Removed(st, w) {
 				count[kind{w.Pool, workerState(st, w)}]++
 			}
 		}
@@ -288,7 +288,7 @@ func workerState(st *raftfsm.State, w *build.Worker) string {
 	switch {
 	case w.Absent || st.Presence(w.ID).Gone:
 		return "absent"
-	case ability.Sick(st, w) != "":
+	case poolhealth.Sick(st, w) != "":
 		return "sick"
 	case w.Draining:
 		return "draining"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gavel/api"
-	"gavel/daemon"
+	"gavel/internal/node/daemon"
 	"gavel/internal/testkit/ports"
 	"gavel/internal/testkit/promtext"
 )

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"gavel/api/client/farmdir"
-	"gavel/coordinator/internal/oldshared"
 	"gavel/coordinator/service"
-	"gavel/daemon"
+	"gavel/coordinator/storage"
 	"gavel/internal/base/retry"
+	"gavel/internal/farmdir"
+	"gavel/internal/node/daemon"
 	"gavel/internal/store/oldstore"
 	"gavel/internal/store/oldstore/oldblobs"
 )
@@ -64,7 +64,7 @@ func (c *Config) needsSharedStore() bool {
 }
 
 func (n *node) linkSharedFiles() error {
-	if err := oldshared.LinkFiles(n.config.Store, n.config.StoreDir()); err != nil {
+	if err := storage.LinkFiles(n.config.Store, n.config.StoreDir()); err != nil {
 		return fmt.Errorf("migrating the logs and images in %s: %w", n.config.Store, err)
 	}
 	return nil
@@ -91,7 +91,7 @@ func (n *node) shareOldStore(s *stores) error {
 	}
 	packs := oldblobs.OpenPacks(filepath.Join(n.config.Store, oldblobs.PacksDir))
 	n.onStop(packs.Close)
-	shelves := oldshared.Shelves(n.config.Store, packs)
+	shelves := storage.Shelves(n.config.Store, packs)
 	shelves["logs"] = logs.Shelf()
 	s.mirror.Share(shelves)
 	return nil
@@ -142,5 +142,5 @@ func (n *node) advanceMigration(ctx context.Context) (awaited []string, err erro
 		return awaited, nil
 	}
 	n.log.Info("removes the old files of the store", "dir", c.Store)
-	return nil, oldshared.Remove(c.Store)
+	return nil, storage.RemoveShared(c.Store)
 }

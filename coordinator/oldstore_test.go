@@ -9,7 +9,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/retry"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/oldstore"
@@ -50,9 +50,9 @@ func TestTheSharedStoreGoesWhenAllHaveMoved(t *testing.T) {
 	for i := range c.configs {
 		c.stops[i]()
 		own := c.configs[i].StoreDir()
-		db, err := kv.Open(format.Engine(own), kv.Options{})
+		db, err := kv.Open(dataformat.Engine(own), kv.Options{})
 		check(t, err)
-		blobs, err := disk.OpenIn(db, kv.Blobs, format.Files(own, "blobs"), disk.Options{})
+		blobs, err := disk.OpenIn(db, kv.Blobs, dataformat.Files(own, "blobs"), disk.Options{})
 		check(t, err)
 		if !blobs.Has(early) || !blobs.Has(late) || !exists(filepath.Join(own, "logs/late")) {
 			t.Errorf("%s lacks a part of the old store", own)

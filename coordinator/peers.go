@@ -16,7 +16,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cas/flow"
+	"gavel/cas/grpctuning"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
@@ -36,7 +36,7 @@ func newPeers(c *Config, g *raftfsm.Genesis, signer api.Signer, e *encryption, d
 	id := build.AccountID(signer.PublicPKIX())
 	self := members.Member{ID: id, Name: c.Name, Address: c.self().Address, RaftID: members.RaftID(g.Coordinators, id), RaftAddress: c.self().RaftAddress}
 	return &peers{members.NewSet(self, func(m members.Member) (*grpc.ClientConn, error) {
-		return grpc.NewClient(m.Address, flow.Client(
+		return grpc.NewClient(m.Address, grpctuning.Client(
 			dialing,
 			e.toPeer(m),
 			grpc.WithPerRPCCredentials(api.NewCredentials(e.cluster, api.AudienceNode(m.ID), signer)),

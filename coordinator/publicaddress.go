@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"gavel/api/secure"
-	"gavel/verify/typed"
+	"gavel/api/farmtls"
+	"gavel/internal/base/typed"
 )
 
 // publicAddress is where a load balancer serves all coordinators. It is the zero value if the farm has none.
@@ -35,7 +35,7 @@ func (c *Config) public() (publicAddress, error) {
 	p := publicAddress{api: address, hosts: []string{host}}
 	if !hasPages {
 		if _, port, err := net.SplitHostPort(c.LogListen); err == nil {
-			p.pages = secure.Pages("http://" + net.JoinHostPort(host, port))
+			p.pages = farmtls.Pages("http://" + net.JoinHostPort(host, port))
 		}
 		return p, nil
 	}
@@ -56,7 +56,7 @@ func parsePages(text string) (*url.URL, error) {
 	if err != nil || strings.TrimSuffix(text, "/") != u.Scheme+"://"+u.Host || !isPublicHost(u.Hostname()) || u.Port() != "" && !isPort(u.Port()) {
 		return nil, errors.New("want https://HOST or https://HOST:PORT, without a path")
 	}
-	if u.Scheme != "https" && (u.Scheme != "http" || !secure.Loopback(net.JoinHostPort(u.Hostname(), "0"))) {
+	if u.Scheme != "https" && (u.Scheme != "http" || !farmtls.Loopback(net.JoinHostPort(u.Hostname(), "0"))) {
 		return nil, errors.New("a login needs https://, except at a loopback address")
 	}
 	return u, nil

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"gavel/api/secure"
+	"gavel/api/farmtls"
 	"gavel/coordinator/members"
 )
 
@@ -18,7 +18,7 @@ import (
 type raftStream struct {
 	net.Listener
 	address    net.Addr // the address at which the others reach this node
-	mux        *secure.Door
+	mux        *farmtls.Door
 	encryption *encryption
 	peers      *members.Set
 }
@@ -39,7 +39,7 @@ func listenRaft(c *Config, e *encryption, peers *members.Set) (*raftStream, erro
 		return nil, fmt.Errorf("others cannot reach this node at the raft_address %s: set raft_address to this machine's address, and raft_listen to the address to listen on", self)
 	}
 	s := &raftStream{address: advertised(self), encryption: e, peers: peers}
-	s.mux = e.mux(secure.Raft, s.accept)
+	s.mux = e.mux(farmtls.Raft, s.accept)
 	bind := firstOf(c.RaftListen, self)
 	if s.Listener, err = net.Listen("tcp", bind); err != nil {
 		return nil, fmt.Errorf("listening for raft on %s: %w; is another node running on this address?", bind, err)
@@ -68,13 +68,13 @@ func (s *raftStream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Con
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return secure.DialRaft(ctx, string(to), s.encryption.certificate, secure.Only(s.encryption.cluster, others[i].ID))
+	return farmtls.DialRaft(ctx, string(to), s.encryption.certificate, farmtls.Only(s.encryption.cluster, others[i].ID))
 }
 
 // accept returns an error unless the TLS caller is a coordinator of this cluster that this node currently knows.
-func (s *raftStream) accept(who secure.Identity) error {
+func (s *raftStream) accept(who farmtls.Identity) error {
 	if _, known := s.peers.Peer(who.Coordinator); !known || who.Cluster != s.encryption.cluster {
-		return fmt.Errorf("%w: the key %x does not belong to a current coordinator of this cluster", secure.ErrStranger, who.Coordinator[:4])
+		return fmt.Errorf("%w: the key %x does not belong to a current coordinator of this cluster", farmtls.ErrStranger, who.Coordinator[:4])
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"gavel/api/secure"
+	"gavel/api/farmtls"
 	"gavel/coordinator/members"
 	"gavel/verify/keys"
 )
@@ -51,7 +51,7 @@ func TestRaftAnswersOnlyCurrentCoordinators(t *testing.T) {
 	if try(net.Dial("tcp", address)) == nil {
 		t.Error("Raft answers plain text")
 	}
-	if err := try(secure.DialRaft(t.Context(), address, nil, nil)); err == nil || !strings.Contains(err.Error(), "certificate required") {
+	if err := try(farmtls.DialRaft(t.Context(), address, nil, nil)); err == nil || !strings.Contains(err.Error(), "certificate required") {
 		t.Errorf("without a certificate: %v", err)
 	}
 

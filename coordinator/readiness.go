@@ -12,8 +12,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/coordinator/members"
-	"gavel/daemon"
-	"gavel/internal/node/watch"
+	"gavel/internal/node/daemon"
+	"gavel/internal/node/monitoring"
 )
 
 // watchReadiness reports the node as healthy once key generation is done and the node has caught up, is
@@ -54,12 +54,12 @@ func (n *node) watchReadiness(ctx context.Context) {
 	}
 }
 
-// ready answers /readyz. The error is a watch.SharedFault if only the store keeps the node from being ready, and no
+// ready answers /readyz. The error is a monitoring.SharedFault if only the store keeps the node from being ready, and no
 // other coordinator has a working store.
 func (n *node) ready() error {
 	err := n.progress.Ready()
 	if err != nil && n.sharesFault.Load() {
-		return watch.SharedFault{Err: err}
+		return monitoring.SharedFault{Err: err}
 	}
 	return err
 }

@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"gavel/cas"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // keyless is a client of REAPI on the coordinators' machine, which has no key.
@@ -154,7 +154,7 @@ func TestRemoteExecutionRefusesWhatIsWrong(t *testing.T) {
 // An action that cannot be executed is answered by an operation that says why, and what the client
 // must upload is named as REAPI wants it.
 func TestActionsThatCannotBeExecuted(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	c := newCluster(t, 1)
 	c.start(0)
 	c.ready(0)

@@ -10,11 +10,11 @@ import (
 
 	"gavel/api/seal"
 	"gavel/cas"
-	"gavel/coordinator/internal/actioncache"
-	"gavel/coordinator/internal/answers"
-	"gavel/coordinator/internal/reapiserver"
-	"gavel/coordinator/internal/runtimes"
-	"gavel/internal/protocol/assured"
+	"gavel/coordinator/actioncache"
+	"gavel/coordinator/actiontimes"
+	"gavel/coordinator/answers"
+	"gavel/coordinator/reapiserver"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/verify/keys"
 )
 
@@ -62,7 +62,7 @@ func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 	for _, warning := range n.config.warnings() {
 		n.log.Warn("this coordinator has an unsafe setting", "why", warning)
 	}
-	times := runtimes.Open(filepath.Join(n.config.Dir, "run-times"), n.log)
+	times := actiontimes.Open(filepath.Join(n.config.Dir, "run-times"), n.log)
 	n.startLoop(func(ctx context.Context) { times.Run(ctx, n.log) })
 	d := reapiserver.New(reapiserver.Config{
 		Farm: n.service, Book: n.answers.Book, Note: n.answers.NoteAnswer, Local: local, Times: times, Pages: n.service.Pages(), Log: n.log,
@@ -88,7 +88,7 @@ func (n *node) openREAPI(files *stores) (*reapiserver.Service, error) {
 // each invocation with GetCapabilities, so the function also records the start of the invocation.
 func (n *node) capabilitiesHook(d *reapiserver.Service, files *stores) func(context.Context) bool {
 	return func(ctx context.Context) bool {
-		if assured.MetadataOf(ctx).GetToolInvocationId() != "" {
+		if assurancepb.MetadataOf(ctx).GetToolInvocationId() != "" {
 			if caller, err := d.Caller(ctx); err == nil && n.service.Known(files.access.AccountOf(caller)) {
 				n.answers.NoteStart(ctx, files.access.AccountOf(caller))
 			}

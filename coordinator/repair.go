@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"gavel/coordinator/internal/vitals"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
+	"gavel/coordinator/selfcheck"
 	"gavel/internal/base/durable"
 	"gavel/internal/store/kv"
 	"gavel/verify/tlog"
@@ -47,7 +47,7 @@ func runWithRepairs(ctx context.Context, c Config, in Surroundings) error {
 			found.engine.Store(db.Damage())
 			continue
 		}
-		if !errors.Is(err, vitals.ErrOdd) || ctx.Err() != nil || !exists(c.wrongStateMarker()) {
+		if !errors.Is(err, selfcheck.ErrOdd) || ctx.Err() != nil || !exists(c.wrongStateMarker()) {
 			return err
 		}
 		if time.Since(repaired) < minRepairGap {

@@ -19,29 +19,29 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"gavel/api"
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/api/secure"
-	"gavel/cas/flow"
+	"gavel/cas/grpctuning"
 	"gavel/cas/server"
+	"gavel/coordinator/answers"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
-	"gavel/coordinator/internal/answers"
-	"gavel/coordinator/internal/cutoff"
-	"gavel/coordinator/internal/explainer"
-	"gavel/coordinator/internal/farmclock"
-	"gavel/coordinator/internal/lineageindex"
-	"gavel/coordinator/internal/reapiserver"
-	provenance "gavel/coordinator/internal/signer"
-	"gavel/coordinator/internal/standing"
-	"gavel/coordinator/internal/storeowner"
-	"gavel/coordinator/internal/vitals"
+	"gavel/coordinator/explainer"
+	"gavel/coordinator/farmclock"
+	"gavel/coordinator/lineageindex"
 	"gavel/coordinator/publish"
+	"gavel/coordinator/reapiserver"
+	"gavel/coordinator/revokedstreams"
+	"gavel/coordinator/selfcheck"
 	"gavel/coordinator/service"
-	"gavel/coordinator/window"
-	"gavel/daemon"
+	provenance "gavel/coordinator/signer"
+	"gavel/coordinator/storage"
+	"gavel/coordinator/webui"
+	"gavel/coordinator/workerlosses"
 	"gavel/internal/base/shortid"
 	"gavel/internal/base/uptime"
+	"gavel/internal/node/daemon"
 	"gavel/internal/node/localuser"
 	"gavel/internal/proof/monthstate"
 	"gavel/internal/reapi/frontend"
@@ -84,7 +84,7 @@ func runOnce(ctx context.Context, c Config, in Surroundings, found *findings) er
 			n.log.Warn(err.Error())
 			return n.stop()
 		}
-		if errors.Is(err, vitals.ErrOdd) {
+		if errors.Is(err, selfcheck.ErrOdd) {
 			n.found.damaged.Add(n.members.raft.Load().Damages())
 			err = errors.Join(err, n.markStateWrong(err))
 		}
@@ -102,16 +102,16 @@ type node struct {
 	log        *slog.Logger
 	listener   net.Listener
 	encryption *encryption
-	grpcMux    *secure.Door
+	grpcMux    *farmtls.Door
 	service    *service.Server
 	answers    *answers.Server
 	lineage    *lineageindex.Server
 	provenance *provenance.Server
-	window     atomic.Pointer[window.Window] // nil while the node starts
+	window     atomic.Pointer[webui.Window] // nil while the node starts
 	uptime     *uptime.Clock
 	links      *peers
 	stores     *stores
-	bucketUse  *storeowner.Use // nil unless the blobs are in S3
+	bucketUse  *storage.Use // nil unless the blobs are in S3
 	members    *membership
 	archive    *duty.Archive
 	evidence   *publish.Publisher
@@ -119,8 +119,8 @@ type node struct {
 	clock      farmclock.Clock
 	health     *health.Server
 	catchUp    catchUp
-	vitals     atomic.Pointer[vitals.Monitor] // nil while the node starts
-	hashes     vitals.Hashes
+	vitals     atomic.Pointer[selfcheck.Monitor] // nil while the node starts
+	hashes     selfcheck.Hashes
 	callers    callerConns
 	scrubber   scrubber
 	found      *findings
@@ -138,7 +138,7 @@ type node struct {
 	// because of its age.
 	currentRetention func(context.Context) error
 
-	standings   *standing.Book
+	standings   *workerlosses.Book
 	states      *monthstate.Keeper
 	clusterKeys []*keys.Signer // the current key, followed by the next key if one is configured
 
@@ -444,11 +444,11 @@ func (n *node) startLoop(loop func(context.Context)) {
 
 // serve registers all gRPC services and answers calls until the node stops.
 func (n *node) serve(reapi *reapiserver.Service, storage *server.Server) {
-	n.callers.TransportCredentials = localuser.Credentials(secure.Serving(n.grpcMux), n.in.UserOf)
-	g := grpc.NewServer(slices.Concat(flow.Server(), n.admission, []grpc.ServerOption{
+	n.callers.TransportCredentials = localuser.Credentials(farmtls.Serving(n.grpcMux), n.in.UserOf)
+	g := grpc.NewServer(slices.Concat(grpctuning.Server(), n.admission, []grpc.ServerOption{
 		grpc.Creds(&n.callers),
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.ChainUnaryInterceptor(n.metrics.unary, n.catchUpBeforeInfo, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream, cutoff.Streams),
+		grpc.ChainUnaryInterceptor(n.metrics.unary, n.catchUpBeforeInfo, n.catchUp.unary), grpc.ChainStreamInterceptor(n.metrics.stream, n.catchUp.stream, revokedstreams.Streams),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: idlePing, Timeout: pingTimeout}),
 	}, frontend.Guard())...)
 	n.health = health.NewServer()

@@ -21,7 +21,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/coordinator/internal/storeowner"
+	"gavel/coordinator/storage"
 	"gavel/internal/testkit/ports"
 	"gavel/internal/testkit/typedtest"
 	"gavel/raftfsm"
@@ -103,7 +103,7 @@ func newCluster(t testing.TB, n int) *cluster {
 // own makes a directory the farm's, so that a test can fill it before the nodes have run.
 func (c *cluster) own(dir string) {
 	check(c.t, os.MkdirAll(dir, 0o700))
-	check(c.t, storeowner.Directory{Path: dir, Farm: c.genesis.Digest()}.Mark())
+	check(c.t, storage.OwnedDirectory{Path: dir, Farm: c.genesis.Digest()}.Mark())
 }
 
 // start runs a node until stop.

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"gavel/daemon"
 	"gavel/internal/base/retry"
+	"gavel/internal/node/daemon"
 )
 
 // startProgress holds a description of the startup step that the node is currently in.

@@ -4,21 +4,21 @@ import (
 	"context"
 
 	"gavel/cas"
-	"gavel/cas/scope"
-	"gavel/coordinator/internal/charge"
-	"gavel/internal/node/budget"
+	"gavel/cas/visibility"
+	"gavel/coordinator/storage"
+	"gavel/internal/node/diskbudget"
 	"gavel/raftfsm"
 	"gavel/raftfsm/escrow"
 )
 
 // holders returns the names of the accounts to which blobs are charged.
-func (n *node) holders() map[budget.Holder]string {
-	names := map[budget.Holder]string{}
+func (n *node) holders() map[diskbudget.Holder]string {
+	names := map[diskbudget.Holder]string{}
 	n.fsm.Read(func(st *raftfsm.State) {
 		for _, a := range st.Accounts() {
 			if _, job := st.Job(a.ID); !job && a.Role != escrow.Worker {
-				names[scope.FamilyOf(a.ID)] = a.Name
-				names[charge.Reports(scope.FamilyOf(a.ID))] = a.Name + " (reports)"
+				names[visibility.FamilyOf(a.ID)] = a.Name
+				names[storage.ChargeReports(visibility.FamilyOf(a.ID))] = a.Name + " (reports)"
 			}
 		}
 	})
@@ -26,12 +26,12 @@ func (n *node) holders() map[budget.Holder]string {
 }
 
 // holdings calls visit for each blob with the account to which the blob is charged. It is used as
-// budget.Evictor.Holdings.
-func (n *node) holdings(ctx context.Context, visit func(budget.Holder, cas.Digest)) error {
+// diskbudget.Evictor.Holdings.
+func (n *node) holdings(ctx context.Context, visit func(diskbudget.Holder, cas.Digest)) error {
 	names := n.holders()
-	count := charge.Count(visit)
+	count := storage.ChargeCount(visit)
 	return n.stores.here.accounts.Each(ctx, func(id [32]byte, d cas.Digest) error {
-		if names[scope.FamilyOf(id)] != "" {
+		if names[visibility.FamilyOf(id)] != "" {
 			count(id, d)
 		}
 		return nil

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"gavel/cas/remote"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 )
 
 // StoreDir returns the directory of the node's local store. No other process uses it.
@@ -22,7 +22,7 @@ func (c *Config) StoreDir() string {
 // none. If this node already has a store, its location decides, so that changing the "mirror" setting does
 // not move the store.
 func (c *Config) sharedDir() string {
-	if !remote.Is(c.Store) && (exists(c.storeOf(c.Name)) || !c.Mirror && !exists(format.Engine(c.Store))) {
+	if !remote.Is(c.Store) && (exists(c.storeOf(c.Name)) || !c.Mirror && !exists(dataformat.Engine(c.Store))) {
 		return c.Store
 	}
 	return ""
@@ -30,5 +30,5 @@ func (c *Config) sharedDir() string {
 
 // storeOf returns the path of a coordinator's store in a shared directory.
 func (c *Config) storeOf(name string) string {
-	return filepath.Join(format.Stores(c.Store), name)
+	return filepath.Join(dataformat.Stores(c.Store), name)
 }

@@ -14,8 +14,8 @@ import (
 	"gavel/cas/disk"
 	"gavel/coordinator/publish"
 	"gavel/internal/base/retry"
-	"gavel/internal/node/budget"
-	"gavel/internal/node/watch"
+	"gavel/internal/node/diskbudget"
+	"gavel/internal/node/monitoring"
 	"gavel/verify/tlog"
 )
 
@@ -49,7 +49,7 @@ func (d sizedDir) Size(ctx context.Context) (bytes int64, err error) {
 
 // watchStoreSize measures the store in the background. The metric omits a directory or bucket that
 // cannot be measured.
-func (n *node) watchStoreSize(r *watch.Registry) {
+func (n *node) watchStoreSize(r *monitoring.Registry) {
 	places := map[string]sized{"directory": sizedDir(n.stores.dir)}
 	if bucket, ok := n.stores.swept.(sized); ok {
 		places["bucket"] = bucket
@@ -70,7 +70,7 @@ func (n *node) watchStoreSize(r *watch.Registry) {
 			}
 		})
 	}
-	r.Gauge("gavel_store_bytes", "Size of the store's directory, and of the blobs in its bucket, when they were last measured.", []string{"place"}, func(set watch.Set) {
+	r.Gauge("gavel_store_bytes", "Size of the store's directory, and of the blobs in its bucket, when they were last measured.", []string{"place"}, func(set monitoring.Set) {
 		for name, bytes := range sizes.Range {
 			set(float64(bytes.(int64)), name.(string))
 		}
@@ -78,37 +78,37 @@ func (n *node) watchStoreSize(r *watch.Registry) {
 }
 
 // watchBudget adds the metrics of the store's budget.
-func (n *node) watchBudget(r *watch.Registry) {
+func (n *node) watchBudget(r *monitoring.Registry) {
 	b, e := n.stores.budget, n.stores.evictor
 	if size := b.Config().Bytes; size > 0 {
-		r.Gauge("gavel_store_budget_bytes", "Size that the store's directory may take.", nil, func(set watch.Set) { set(float64(size)) })
-		r.Gauge("gavel_store_used_bytes", "What counts against the store's budget.", nil, func(set watch.Set) { set(float64(b.Used())) })
-		r.Gauge("gavel_store_staying_bytes", "What counts against the store's budget and cannot be evicted.", nil, func(set watch.Set) { set(float64(b.Staying())) })
+		r.Gauge("gavel_store_budget_bytes", "Size that the store's directory may take.", nil, func(set monitoring.Set) { set(float64(size)) })
+		r.Gauge("gavel_store_used_bytes", "What counts against the store's budget.", nil, func(set monitoring.Set) { set(float64(b.Used())) })
+		r.Gauge("gavel_store_staying_bytes", "What counts against the store's budget and cannot be evicted.", nil, func(set monitoring.Set) { set(float64(b.Staying())) })
 	}
-	r.Gauge("gavel_store_held_bytes", "What the largest accounts hold of the store, while room is short.", []string{"account"}, func(set watch.Set) {
+	r.Gauge("gavel_store_held_bytes", "What the largest accounts hold of the store, while room is short.", []string{"account"}, func(set monitoring.Set) {
 		held, names := b.Held(), n.holders()
-		largest := slices.SortedFunc(maps.Keys(held), func(x, y budget.Holder) int { return cmp.Compare(held[y], held[x]) })
+		largest := slices.SortedFunc(maps.Keys(held), func(x, y diskbudget.Holder) int { return cmp.Compare(held[y], held[x]) })
 		for _, h := range largest[:min(len(largest), shownHolders)] {
 			set(float64(held[h]), names[h])
 		}
 	})
-	r.Total("gavel_store_evicted_blobs_total", "Blobs that were evicted from the store.", nil, func(set watch.Set) { set(float64(e.Evicted().Blobs)) })
-	r.Total("gavel_store_evicted_bytes_total", "Size of the blobs that were evicted from the store.", nil, func(set watch.Set) { set(float64(e.Evicted().Bytes)) })
-	r.Total("gavel_store_refused_writes_total", "Writes for which the store's budget or its disk had no room.", nil, func(set watch.Set) { set(float64(b.Refusals())) })
-	r.Gauge("gavel_store_reserve_bytes", "Room that is held back for a full disk.", nil, func(set watch.Set) { set(float64(n.config.reserved())) })
+	r.Total("gavel_store_evicted_blobs_total", "Blobs that were evicted from the store.", nil, func(set monitoring.Set) { set(float64(e.Evicted().Blobs)) })
+	r.Total("gavel_store_evicted_bytes_total", "Size of the blobs that were evicted from the store.", nil, func(set monitoring.Set) { set(float64(e.Evicted().Bytes)) })
+	r.Total("gavel_store_refused_writes_total", "Writes for which the store's budget or its disk had no room.", nil, func(set monitoring.Set) { set(float64(b.Refusals())) })
+	r.Gauge("gavel_store_reserve_bytes", "Room that is held back for a full disk.", nil, func(set monitoring.Set) { set(float64(n.config.reserved())) })
 }
 
 // watchCheckpoint adds the metrics of the transparency log.
-func (n *node) watchCheckpoint(r *watch.Registry) {
+func (n *node) watchCheckpoint(r *monitoring.Registry) {
 	file, began := filepath.Join(publish.LogDir(n.config.Dir), tlog.CheckpointPath), time.Now()
-	r.Gauge("gavel_checkpoint_age_seconds", "Time since this coordinator published a checkpoint of the log, or since its start if it has none.", nil, func(set watch.Set) {
+	r.Gauge("gavel_checkpoint_age_seconds", "Time since this coordinator published a checkpoint of the log, or since its start if it has none.", nil, func(set monitoring.Set) {
 		since := began
 		if info, err := os.Stat(file); err == nil {
 			since = info.ModTime()
 		}
 		set(max(0, time.Since(since).Seconds()))
 	})
-	r.Gauge("gavel_unsigned_leaves", "Leaves of this coordinator's log that no checkpoint covers yet.", nil, func(set watch.Set) {
+	r.Gauge("gavel_unsigned_leaves", "Leaves of this coordinator's log that no checkpoint covers yet.", nil, func(set monitoring.Set) {
 		set(float64(n.evidence.Unsigned()))
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/testkit/promtext"
 	"gavel/raftfsm/build"
 )
@@ -39,7 +39,7 @@ func TestLookupsCount(t *testing.T) {
 	for _, answer := range []codes.Code{codes.OK, codes.OK, codes.NotFound, codes.Unavailable} {
 		ask(t.Context(), answer)
 	}
-	headers, _ := metadata.FromOutgoingContext(assured.AsExecute(t.Context(), cas.Digest{}))
+	headers, _ := metadata.FromOutgoingContext(assurancepb.AsExecute(t.Context(), cas.Digest{}))
 	ask(metadata.NewIncomingContext(t.Context(), headers), codes.NotFound)
 	var text strings.Builder
 	_, err := m.registry.WriteTo(&text)

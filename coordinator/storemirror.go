@@ -14,11 +14,11 @@ import (
 	"gavel/cas/disk"
 	"gavel/cas/health"
 	"gavel/cas/remote"
-	"gavel/coordinator/internal/bucketstore"
 	"gavel/coordinator/mirror"
-	"gavel/internal/base/format"
+	"gavel/coordinator/storage"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/retry"
-	"gavel/internal/node/budget"
+	"gavel/internal/node/diskbudget"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -44,7 +44,7 @@ func (n *node) openMirror(s *stores) error {
 	blobs := func(name string, here *disk.Store, live func() (map[string]bool, error)) *mirror.Blobs {
 		b := m.Blobs(name, here, 0, live)
 		if n.config.sharedDir() != "" {
-			b.Beside(func(peer string) string { return format.Files(n.config.storeOf(peer), name) })
+			b.Beside(func(peer string) string { return dataformat.Files(n.config.storeOf(peer), name) })
 		}
 		return b
 	}
@@ -68,7 +68,7 @@ func (n *node) openMirror(s *stores) error {
 		s.served.Store, s.swept = all, s.evictor
 	}
 	if s.bucket != nil {
-		m.Add(bucketstore.ShelfName, s.bucket.Shelf(), 0)
+		m.Add(storage.ShelfName, s.bucket.Shelf(), 0)
 	}
 	s.names = m.Names(s.names, 0)
 	s.logs.Room = s.budget
@@ -95,7 +95,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 		err = errors.New("this program has no S3 client; see Surroundings.OpenBucket")
 	default:
 		c.Place = bucketPlace(at)
-		service, err = n.in.OpenBucket(at, bucketstore.NoUses)
+		service, err = n.in.OpenBucket(at, storage.NoUses)
 	}
 	if err != nil {
 		return fmt.Errorf("opening the store %s: %w", at, err)
@@ -109,9 +109,9 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	}
 	var probed cas.Store = service
 	direct := service
-	s.swept = s.here.blobs                              // the cache of a CAS
-	if bucket, ok := service.(bucketstore.Bucket); ok { // a CAS removes blobs by its own rules, so it is always asked
-		s.bucket = bucketstore.New(bucketstore.Config{
+	s.swept = s.here.blobs                          // the cache of a CAS
+	if bucket, ok := service.(storage.Bucket); ok { // a CAS removes blobs by its own rules, so it is always asked
+		s.bucket = storage.NewBucketStore(storage.BucketConfig{
 			Bucket: bucket, Owner: n.openPrefix(bucket, c.Place), Place: c.Place, DB: s.here.db, Retained: s.retained, Leads: func() bool { return n.members.raft.Load().Leads() },
 			Peers: func() map[build.ID]gavelv1.MirrorClient {
 				peers := map[build.ID]gavelv1.MirrorClient{}
@@ -127,7 +127,7 @@ func (n *node) openRemote(s *stores, c *mirror.Config) error {
 	n.startLoop(func(ctx context.Context) { s.removeBrokenUploads(ctx, direct, n.log) })
 	s.served.Store, s.readsAtOnce = remote.New(service, c.Service, s.dir), remote.AtOnce
 	if s.budget.Config().Bytes > 0 {
-		s.served.Store = budget.Cached{Store: s.served.Store, Here: s.here.blobs, Budget: s.budget}
+		s.served.Store = diskbudget.Cached{Store: s.served.Store, Here: s.here.blobs, Budget: s.budget}
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gavel/cas/remote"
-	"gavel/coordinator/internal/storeowner"
+	"gavel/coordinator/storage"
 	"gavel/internal/base/retry"
 )
 
@@ -17,12 +17,12 @@ import (
 func (n *node) ownStores(joined bool) error {
 	c := &n.config
 	used := joined || exists(c.raftDir())
-	own := storeowner.Directory{Path: c.StoreDir(), Farm: n.cluster, Used: used}
-	dirs := []storeowner.Directory{own}
-	if shared := (storeowner.Directory{Path: c.sharedDir(), Farm: n.cluster, Used: used}); shared.Path != "" {
+	own := storage.OwnedDirectory{Path: c.StoreDir(), Farm: n.cluster, Used: used}
+	dirs := []storage.OwnedDirectory{own}
+	if shared := (storage.OwnedDirectory{Path: c.sharedDir(), Farm: n.cluster, Used: used}); shared.Path != "" {
 		// Farms of earlier releases may have their stores side by side in one directory. Each removes only its own files.
 		if !used || shared.Check() == nil {
-			dirs = []storeowner.Directory{shared, own}
+			dirs = []storage.OwnedDirectory{shared, own}
 		}
 	}
 	for _, d := range dirs {
@@ -55,7 +55,7 @@ func (n *node) openBucketUse(inherited bool) error {
 	if inherited {
 		place = bucketPlace(at)
 	}
-	n.bucketUse, err = storeowner.OpenUse(filepath.Join(n.config.Dir, "bucket-used"), place)
+	n.bucketUse, err = storage.OpenUse(filepath.Join(n.config.Dir, "bucket-used"), place)
 	return err
 }
 
@@ -64,15 +64,15 @@ func bucketPlace(at remote.Address) string { return "s3://" + path.Join(at.Host,
 
 // openPrefix returns the mark of the bucket's prefix. It reads that mark as soon as the bucket answers, and stops the
 // node if the prefix belongs to another farm.
-func (n *node) openPrefix(objects storeowner.Objects, place string) *storeowner.Prefix {
-	prefix := storeowner.NewPrefix(storeowner.PrefixConfig{
+func (n *node) openPrefix(objects storage.Objects, place string) *storage.Prefix {
+	prefix := storage.NewPrefix(storage.PrefixConfig{
 		Objects: objects, Place: place, Farm: n.cluster, Use: n.bucketUse,
 		Recovery: func() [32]byte { return n.members.chain.Rosters().RecoveryID(n.cluster) },
 	})
 	n.startLoop(func(ctx context.Context) {
 		pauses := retry.Backoff{First: time.Second, Most: time.Minute}
 		owner, err := prefix.Check(ctx)
-		for err != nil && !errors.Is(err, storeowner.ErrRefused) {
+		for err != nil && !errors.Is(err, storage.ErrRefused) {
 			if !pauses.Pause(ctx) {
 				return
 			}
@@ -97,7 +97,7 @@ func (s *stores) ownerWarning() string {
 		return ""
 	}
 	owner := s.bucket.Owner.Last()
-	if p := s.retained(); p.Known && p.Blobs == 0 && owner.Ownership == storeowner.Unconfirmed {
+	if p := s.retained(); p.Known && p.Blobs == 0 && owner.Ownership == storage.Unconfirmed {
 		return ""
 	}
 	return owner.Warning

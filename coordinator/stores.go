@@ -9,29 +9,27 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/cas/blake3names"
 	"gavel/cas/disk"
-	"gavel/cas/names"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
+	"gavel/coordinator/actioncache"
+	"gavel/coordinator/bazelruns"
+	"gavel/coordinator/ciruns"
 	"gavel/coordinator/images"
-	"gavel/coordinator/internal/actioncache"
-	"gavel/coordinator/internal/asset"
-	"gavel/coordinator/internal/bucketstore"
-	"gavel/coordinator/internal/invocation"
-	"gavel/coordinator/internal/keeping"
-	"gavel/coordinator/internal/runstore"
 	"gavel/coordinator/mirror"
-	"gavel/coordinator/retention"
+	"gavel/coordinator/remoteasset"
 	"gavel/coordinator/service"
-	"gavel/internal/base/format"
+	"gavel/coordinator/storage"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/uptime"
-	"gavel/internal/node/budget"
+	"gavel/internal/node/diskbudget"
 	"gavel/internal/store/kv"
 )
 
 // stores holds the farm's blobs, images and logs, and the rules about who may read and write them.
 type stores struct {
 	dir    string
-	keeper *keeping.Keeper
+	keeper *storage.Keeper
 	uptime *uptime.Clock
 	here   directory
 
@@ -39,18 +37,18 @@ type stores struct {
 	// fields, is mirrored between the coordinators or kept in a storage service.
 	served     service.Store
 	imageBlobs service.ImageStore
-	accounts   scope.Access
-	swept      retention.Store
-	bucket     *bucketstore.Store // nil unless the blobs are in S3
-	names      *names.Table
-	assets     *asset.Records
-	hits       *runstore.Hits
-	bazel      *invocation.Store
+	accounts   visibility.Access
+	swept      storage.Sweepable
+	bucket     *storage.BucketStore // nil unless the blobs are in S3
+	names      *blake3names.Table
+	assets     *remoteasset.Records
+	hits       *ciruns.Hits
+	bazel      *bazelruns.Store
 	registry   *images.Registry
 	logs       *service.Logs
 
-	budget  *budget.Budget
-	evictor *budget.Evictor
+	budget  *diskbudget.Budget
+	evictor *diskbudget.Evictor
 	// sweep deletes the blobs and records that have been unused for longer than the farm's retention period.
 	sweep     func(context.Context) (blobs int, bytes int64, err error)
 	rowsSwept atomic.Int64 // the last sweep of records has removed those from before this time, in Unix milliseconds
@@ -67,7 +65,7 @@ type directory struct {
 	blobs      *disk.Store // all blobs except those in kept
 	kept       *disk.Store // the blobs that the transparency log needs
 	imageBlobs *disk.Store
-	accounts   *scope.Accounts
+	accounts   *visibility.Accounts
 }
 
 // have reports whether any store has a blob, without recording a use.
@@ -80,7 +78,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if err != nil {
 		return nil, err
 	}
-	s := &stores{dir: n.config.StoreDir(), keeper: keeping.New(self, keys, n.everyMember)}
+	s := &stores{dir: n.config.StoreDir(), keeper: storage.NewKeeper(self, keys, n.everyMember)}
 	if err := n.openBudget(s); err != nil {
 		return nil, err
 	}
@@ -107,18 +105,18 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	}
 	n.startLoop(func(ctx context.Context) { s.logs.RunJournal(ctx, n.log) })
 	s.served = service.Store{Store: s.here.blobs, Kept: s.here.kept}
-	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, names.New(s.here.db, s.dir)
+	s.imageBlobs, s.accounts, s.names = s.here.imageBlobs, s.here.accounts, blake3names.New(s.here.db, s.dir)
 	if err := n.openMirror(s); err != nil {
 		return nil, err
 	}
 	s.results = actioncache.OpenEntries(s.here.db, s.mirror)
-	s.assets = asset.OpenRecords(s.here.db, s.mirror)
-	s.hits = runstore.OpenHits(runstore.HitsConfig{
-		DB: s.here.db, Mirror: s.mirror, Runs: runstore.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
-		Writers: func() [][32]byte { return runstore.Coordinators(n.fsm) },
+	s.assets = remoteasset.OpenRecords(s.here.db, s.mirror)
+	s.hits = ciruns.OpenHits(ciruns.HitsConfig{
+		DB: s.here.db, Mirror: s.mirror, Runs: ciruns.Runs{Kept: s.served.Kept}, Self: self, Log: n.log,
+		Writers: func() [][32]byte { return ciruns.Coordinators(n.fsm) },
 	})
 	room := s.budget.Config()
-	s.bazel = invocation.Open(invocation.Config{DB: s.here.db, Mirror: s.mirror, BudgetBytes: room.Bytes / int64(room.Sharers), Retain: func() time.Duration { return s.uptime.Age(s.retained().Blobs) }})
+	s.bazel = bazelruns.Open(bazelruns.Config{DB: s.here.db, Mirror: s.mirror, BudgetBytes: room.Bytes / int64(room.Sharers), Retain: func() time.Duration { return s.uptime.Age(s.retained().Blobs) }})
 	s.access = service.NewBlobs(s.served, s.accounts, s.registry, s.imageBlobs, n.fsm)
 	s.access.Convicted = func(manifest [32]byte) ([32]byte, bool) { return n.standings.Convicted(manifest) }
 	n.stores = s
@@ -136,7 +134,7 @@ func (n *node) openDirectory(ctx context.Context, dir string, use time.Duration,
 	n.onStop(d.db.Close)
 	open := func(t kv.Table, name string, o disk.Options) (s *disk.Store) {
 		if err == nil {
-			if s, err = disk.OpenIn(d.db, t, format.Files(dir, name), o); err == nil {
+			if s, err = disk.OpenIn(d.db, t, dataformat.Files(dir, name), o); err == nil {
 				n.onStop(s.Close)
 			}
 		}
@@ -145,6 +143,6 @@ func (n *node) openDirectory(ctx context.Context, dir string, use time.Duration,
 	d.blobs = open(kv.Blobs, "blobs", disk.Options{RecordUse: use, Gate: gate})
 	d.kept = open(kv.KeptBlobs, "kept", disk.Options{})
 	d.imageBlobs = open(kv.ImageLayers, "layers", disk.Options{RecordUse: tidyImagesEvery, Gate: gate}) // record uses, so that a layer is not removed just after an upload skipped it as already present
-	d.accounts = scope.NewAccounts(d.db)
+	d.accounts = visibility.NewAccounts(d.db)
 	return d, err
 }

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"time"
 
+	"gavel/cas"
+	"gavel/coordinator/actioncache"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/internal/actioncache"
-	"gavel/coordinator/retention"
-	"gavel/internal/store/lastuse"
+	"gavel/coordinator/storage"
 )
 
 // rowSweepsPerRetain limits how often database records are swept in one retention period. Each sweep reads all records,
@@ -21,7 +21,7 @@ const rowSweepsPerRetain = 32
 func (n *node) startSweeper(s *stores, results *actioncache.Server, raft *consensus.Node) {
 	s.sweep = func(ctx context.Context) (int, int64, error) { return n.sweep(ctx, s, results, raft) }
 	n.startLoop(func(ctx context.Context) {
-		retention.Repeat(ctx, n.log, func() time.Duration { return s.retained().Blobs }, s.sweep)
+		storage.RepeatSweep(ctx, n.log, func() time.Duration { return s.retained().Blobs }, s.sweep)
 	})
 }
 
@@ -44,7 +44,7 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 	if p.Blobs == 0 {
 		return 0, 0, err
 	}
-	sweeper, invalid := retention.New(retention.Config{
+	sweeper, invalid := storage.NewSweeper(storage.SweeperConfig{
 		Retain: p.Blobs, Now: func() time.Time { return s.expiryCutoff(p.Blobs).Add(p.Blobs) }, Dir: s.dir, Store: unlessChanged{s, p.Blobs}, Log: n.log,
 		Also: func(ctx context.Context, before time.Time) error {
 			if before.Sub(time.UnixMilli(s.rowsSwept.Load())).Abs() < p.Blobs/rowSweepsPerRetain {
@@ -68,7 +68,7 @@ func (n *node) sweep(ctx context.Context, s *stores, results *actioncache.Server
 			if err := n.currentRetention(ctx); err != nil || s.retained().Blobs != p.Blobs {
 				return nil, cmp.Or(err, errors.New("the farm's retention has just changed"))
 			}
-			return n.neededBlobs(lastuse.Routine(ctx, nil))
+			return n.neededBlobs(cas.Routine(ctx, nil))
 		},
 	})
 	if invalid != nil {
@@ -85,7 +85,7 @@ type unlessChanged struct {
 	retain time.Duration
 }
 
-// Sweep implements retention.Store.
+// Sweep implements storage.Store.
 func (u unlessChanged) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (int, int64, error) {
 	return u.swept.Sweep(ctx, before, func(hash string) bool { return keep(hash) || u.retained().Blobs != u.retain })
 }

@@ -12,14 +12,14 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/node/localuser"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/raftfsm"
 )
 
 // ownerOnlyOptions returns the gRPC server options for a farm that uses the weak sandbox. They restrict the farm to the
 // user who started it. For any other farm it returns nil.
 func ownerOnlyOptions(g *raftfsm.Genesis) []grpc.ServerOption {
-	if !trial.Founded(g) {
+	if !trialfarm.Founded(g) {
 		return nil
 	}
 	return append(localuser.OnlyOwner("this farm has the weaker sandbox, so it serves only the user who started it", "Start your own with gavel up"),

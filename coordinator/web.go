@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/net/netutil"
 
-	"gavel/api/secure"
-	"gavel/coordinator/internal/buildindex"
-	"gavel/coordinator/internal/signer"
-	"gavel/coordinator/window"
+	"gavel/api/farmtls"
+	"gavel/coordinator/buildindex"
+	"gavel/coordinator/signer"
+	"gavel/coordinator/webui"
 	"gavel/verify/tlog"
 )
 
@@ -31,7 +31,7 @@ func (n *node) serveWeb() error {
 	}
 	serve := func(out http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(r.Context()) // copy r to set r.TLS; net/http leaves it nil, because the mux handles TLS
-		r.TLS = secure.TLSState(r.Context().Value(connectionKey{}).(net.Conn))
+		r.TLS = farmtls.TLSState(r.Context().Value(connectionKey{}).(net.Conn))
 		switch w := n.window.Load(); {
 		case w != nil:
 			w.ServeHTTP(out, r.WithContext(signer.With(r.Context(), n.provenance)))
@@ -48,7 +48,7 @@ func (n *node) serveWeb() error {
 			return context.WithValue(ctx, connectionKey{}, c)
 		},
 	}
-	mux := secure.NewDoor(secure.HTTP, n.encryption.certificate, nil)
+	mux := farmtls.NewDoor(farmtls.HTTP, n.encryption.certificate, nil)
 	mux.Foreign = n.encryption.publicCertificate
 	go func() {
 		if err := web.Serve(mux.Listener(netutil.LimitListener(listener, maxHTTPConnections))); !errors.Is(err, http.ErrServerClosed) {
@@ -67,7 +67,7 @@ func (n *node) openWindow() {
 		BudgetBytes: room.Bytes / int64(room.Sharers), Full: n.vitals.Load().Full,
 	})
 	n.startLoop(asMaintenance(func(ctx context.Context) { builds.Run(ctx, n.log) }))
-	n.window.Store(window.New(window.Config{
+	n.window.Store(webui.New(webui.Config{
 		Farm:  n.service,
 		Files: n.evidence.Files(),
 		Log:   n.log,

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
@@ -25,8 +25,8 @@ func timeless(a Assignments) string {
 // many random entries everything is compared with what it was before. Nobody may be forgotten,
 // because a worker that is not told would wait for ever.
 func TestEveryEntryWakesThoseItConcerns(t *testing.T) {
-	part.Slow(t)
-	seed := part.Seed(t)
+	longtest.Slow(t)
+	seed := longtest.Seed(t)
 	for i, lane := range []build.Lane{build.LaneSpot, build.LaneHouse, build.LaneBatch, build.LaneLease, build.LaneLottery, build.LaneRate} {
 		t.Run(lane.String(), func(t *testing.T) {
 			t.Parallel()
@@ -41,7 +41,7 @@ func TestEveryEntryWakesThoseItConcerns(t *testing.T) {
 				asked[build.AccountID(k)] = timeless(f.state.Assignments(build.AccountID(k)))
 			}
 			spared := 0
-			for c.applied < part.Runs(20_000, 1_000) {
+			for c.applied < longtest.Runs(20_000, 1_000) {
 				before := f.state.index
 				c.step()
 				known := f.state.index == before+1 // of several entries only the last one's concerns are

@@ -3,7 +3,7 @@ package raftfsm
 import (
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -11,7 +11,7 @@ import (
 // Of many workers, few are invited to bid, each as often as any other, and every domain before one
 // has two. Others are not asked, and their bids are refused. Every record is judged besides.
 func TestFewAreInvited(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	const builds = 60
 	for _, c := range []struct {
 		workers, operators int

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"gavel/internal/assurance"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
@@ -36,8 +36,8 @@ func naiveOdds(n, c, asked, least int) float64 {
 
 // Random private farms, whose workers have random tools, drain and give up. The oracle counts from what the test has done.
 func TestVerdictsFollowTheNaiveOdds(t *testing.T) {
-	seed, seen := part.Seed(t), map[string]int{}
-	for round := range uint64(part.Runs(600, 60)) {
+	seed, seen := longtest.Seed(t), map[string]int{}
+	for round := range uint64(longtest.Runs(600, 60)) {
 		rng := rand.New(rand.NewPCG(seed, round))
 		n, k, classes := 3+rng.IntN(14), 1+rng.IntN(2), 1+rng.IntN(4)
 		p, tools := newPlot(t, build.LaneHouse, n, 0, 0), ""

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -19,7 +19,7 @@ import (
 // without free stake, and only colluders were left. The decoy was then cancelled, and 60 of
 // 60 forged results ended Agreed. That must be at most p_max of all trials.
 func TestDecoyBuildDoesNotChooseValidators(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	const trials = 60
 	forged, plain := 0, 0
 	var cost, gain escrow.Credits

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -164,7 +164,7 @@ func (m *ticketModel) balances(rule auction.TicketRule, builds map[int][]ID) {
 // Accounts with more tickets get slots sooner, by draws that anyone can repeat. Each
 // ticket is paid once, by the pool's rule, and each slot serves one build.
 func TestLotteryDraws(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for _, rule := range []auction.TicketRule{auction.TicketAllPay, auction.TicketWinnerPays} {
 		for seed := range uint64(5) {
 			t.Run(fmt.Sprint(rule, seed), func(t *testing.T) { lotteryRun(t, rule, seed) })
@@ -392,7 +392,7 @@ func TestLeaseBidOfARequestIDUsedTwice(t *testing.T) {
 // A buyer who saw a draw's signature before it was applied could buy just as many
 // tickets as made one of them win. Now such tickets wait for the next draw.
 func TestTicketsBoughtWhileADrawIsMade(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for count := uint64(1); count <= 40; count++ {
 		f := lotteryFarm(t, auction.TicketAllPay, 0, 33)
 		f.must(f.ticketCommand(0, 7))

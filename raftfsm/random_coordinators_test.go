@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
 )
@@ -13,11 +13,11 @@ import (
 // Members join, die, are removed and go on alone at random while builds of all lanes are in every state. Each
 // build keeps the key that it began with, ends, and is certified once. The judge recomputes each.
 func TestMembersChangeAtRandom(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for i, lane := range []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneHouse} {
 		t.Run(fmt.Sprint(lane), func(t *testing.T) {
 			t.Parallel()
-			seed := 100*part.Seed(t) + uint64(i)
+			seed := 100*longtest.Seed(t) + uint64(i)
 			c := &churn{oddities: newOddities(t, lane, seed, false), began: map[ID]beacon.GroupKey{}, crossed: map[build.State]int{}, lost: map[beacon.GroupKey]bool{}}
 			c.bindKeys()
 			recent := c.replicas[0].observe // keeps only the newest items
@@ -27,7 +27,7 @@ func TestMembersChangeAtRandom(t *testing.T) {
 			if lane == build.LaneSpot {
 				c.sharePools(seed)
 			}
-			for turn := range part.Runs(1_500, 200) {
+			for turn := range longtest.Runs(1_500, 200) {
 				c.change()
 				c.turn()
 				c.follow()
@@ -173,7 +173,7 @@ func (c *churn) finish() {
 		c.t.Errorf("the log has %d of %d builds and %d of %d rosters", certified, s.builds.submitted(), rosters, s.RosterVersion())
 	}
 	c.t.Logf("%d rosters, %d lost groups, %d builds, %d stranded; under old keys: %v", rosters, len(c.lost), certified, stranded, c.crossed)
-	if part.Whole() && stranded == 0 {
+	if longtest.Whole() && stranded == 0 {
 		c.t.Error("no build was stranded: the test does not reach it")
 	}
 }

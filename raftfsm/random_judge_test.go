@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -15,13 +15,13 @@ import (
 func TestJudgeAgreesWithRandomBuilds(t *testing.T) {
 	for i, lane := range []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneLottery, build.LaneHouse, build.LaneSpot, build.LaneHouse} {
 		t.Run(fmt.Sprint(i+1, lane), func(t *testing.T) {
-			part.Slow(t)
+			longtest.Slow(t)
 			t.Parallel()
-			c := newOddities(t, lane, 100*part.Seed(t)+uint64(i), i > 0 && i < 6) // the last has the usual γ, and so adds most seats
+			c := newOddities(t, lane, 100*longtest.Seed(t)+uint64(i), i > 0 && i < 6) // the last has the usual γ, and so adds most seats
 			if i == 5 {
 				c.sharePools(uint64(i))
 			}
-			for turns := part.Runs(40_000, 2_000); turns > 0 && !t.Failed(); turns-- {
+			for turns := longtest.Runs(40_000, 2_000); turns > 0 && !t.Failed(); turns-- {
 				c.turn()
 			}
 			if lane == build.LaneSpot && c.answered == 0 {

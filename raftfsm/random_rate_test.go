@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -16,13 +16,13 @@ import (
 func TestRandomRateBuilds(t *testing.T) {
 	for i := range uint64(2) {
 		t.Run(fmt.Sprint(i+1), func(t *testing.T) {
-			part.Slow(t)
+			longtest.Slow(t)
 			t.Parallel()
-			c := newOddities(t, build.LaneRate, 100*part.Seed(t)+i, i > 0)
+			c := newOddities(t, build.LaneRate, 100*longtest.Seed(t)+i, i > 0)
 			c.replicas = append(c.replicas, c.replicas[0])
 			c.snapshotRestore(1)
 			before, paid := c.allCredits(), 0
-			for turn := range part.Runs(20_000, 1_500) {
+			for turn := range longtest.Runs(20_000, 1_500) {
 				seen := c.seen
 				c.turn()
 				settled := c.state().builds.settled

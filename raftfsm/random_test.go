@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
 
-var randomCommands = flag.Int("commands", part.Runs(1_000_000, 20_000), "random commands of TestRandomCommands, over all its farms")
+var randomCommands = flag.Int("commands", longtest.Runs(1_000_000, 20_000), "random commands of TestRandomCommands, over all its farms")
 
 // TestRandomCommands drives farms of three replicas with honest, dishonest,
 // late, repeated and malformed commands. Replicas are replaced by ones restored
@@ -19,11 +19,11 @@ var randomCommands = flag.Int("commands", part.Runs(1_000_000, 20_000), "random 
 // hashes, the ledger in balance, every build with a way out, and every settled
 // build paid as the naive oracle says.
 func TestRandomCommands(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	lanes := []build.Lane{build.LaneSpot, build.LaneBatch, build.LaneLease, build.LaneHouse, build.LaneSpot, build.LaneLottery}
 	first := uint64(1) // seed
-	if !part.Whole() {
-		first += part.Seed(t) * uint64(len(lanes)+1)
+	if !longtest.Whole() {
+		first += longtest.Seed(t) * uint64(len(lanes)+1)
 	}
 	for i, lane := range lanes {
 		t.Run(fmt.Sprint(i+1, lane), func(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -20,7 +20,7 @@ const mostTimesBill = 16
 // raised fines for free. Here honest workers of speeds 1 to 4 stall and run flaky tests, under any declaration.
 func TestNoDeclarationRaisesAFineForFree(t *testing.T) {
 	for _, lane := range []build.Lane{build.LaneSpot, build.LaneRate} {
-		if worst := worstLoss(t, lane, build.NewestRules, part.Runs(2_000, 60)); worst > mostTimesBill || worst < 1 {
+		if worst := worstLoss(t, lane, build.NewestRules, longtest.Runs(2_000, 60)); worst > mostTimesBill || worst < 1 {
 			t.Errorf("%v: a worker lost %d times the bill, want 1 to %d", lane, worst, mostTimesBill)
 		}
 		if worst := worstLoss(t, lane, build.RulesAssured, 30); worst <= mostTimesBill {
@@ -32,7 +32,7 @@ func TestNoDeclarationRaisesAFineForFree(t *testing.T) {
 // worstLoss plays builds, and returns the largest loss of a worker as a multiple of the bill, rounded up.
 func worstLoss(t *testing.T, lane build.Lane, rules build.Rules, builds int) (worst escrow.Credits) {
 	const workers = 10
-	rng := rand.New(rand.NewPCG(part.Seed(t), uint64(lane)))
+	rng := rand.New(rand.NewPCG(longtest.Seed(t), uint64(lane)))
 	o := farmOptions{lane: lane, workers: workers, replicas: 1, drop: 1 << 50, stake: 1 << 49, under: rules}
 	var f *farm
 	if lane == build.LaneRate {

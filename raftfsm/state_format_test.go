@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 )
 
 // Operators look up in docs/guides/operating/UPGRADING.md what gavel version prints, so the newest format
@@ -24,8 +24,8 @@ func TestDataFormatIsDocumented(t *testing.T) {
 	if newest, _ := strconv.Atoi(string(rows[len(rows)-1][1])); newest != DataFormat {
 		t.Errorf("docs/guides/operating/UPGRADING.md ends with data format %d, this release writes %d", newest, DataFormat)
 	}
-	if format.Current != DataFormat {
-		t.Errorf("directories are marked with data format %d, this release writes %d", format.Current, DataFormat)
+	if dataformat.Current != DataFormat {
+		t.Errorf("directories are marked with data format %d, this release writes %d", dataformat.Current, DataFormat)
 	}
 	const beside = 8 // formats without a snapshot version of their own: 7 to 14
 	if formats := snapshotVersionGuarded - snapshotVersion + 1; formats+beside != DataFormat {

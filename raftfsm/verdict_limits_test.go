@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -103,7 +103,7 @@ func chosen(n, step int, seed uint64) bool { return (uint64(n)+seed)%uint64(step
 func TestHonestEndsCostNothing(t *testing.T) {
 	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 20, replicas: 1, drop: 1_000_000 * credit, stake: 100_000 * credit, seed: 3})
 	builds, verdicts := 0, map[build.State]int{}
-	step, seed := part.Runs(1, 23), part.Seed(t)
+	step, seed := longtest.Runs(1, 23), longtest.Seed(t)
 	panels := [][]int{{0}, {1}, {2}, {1, 2}, {0, 1}, {0, 0, 2}, {0, 1, 3}, {1, 1, 0, 0}, {1, 0}}
 	all := []int{0, 1, 2, 3}
 	combinations(3, all, func(first []int) {
@@ -169,7 +169,7 @@ func (f *farm) honestBuild(first, second, panel []int, verdicts map[build.State]
 func TestForgerHidesBehindNoEnd(t *testing.T) {
 	f := newFarm(t, farmOptions{lane: build.LaneSpot, workers: 20, replicas: 1, drop: 1_000_000 * credit, stake: 100_000 * credit, seed: 4})
 	caught, builds, tried := 0, 0, 0
-	step, seed := part.Runs(1, 11), part.Seed(t)
+	step, seed := longtest.Runs(1, 11), longtest.Seed(t)
 	panels := [][]int{{0}, {0, 0, 1}, {0, 2}, {0, 0, 3}, {1}}
 	all := []int{0, 1, 2, 3}
 	combinations(2, all, func(validators []int) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -147,11 +147,11 @@ func TestSuspendedWorkerKeepsItsPlace(t *testing.T) {
 // Workers come, leave and are removed at any moment of any lane's builds. The judge agrees with every transcript, no
 // invitation has too many workers, and at the end no record and no credit of theirs is left.
 func TestChurnAtRandom(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for _, lane := range []build.Lane{build.LaneHouse, build.LaneSpot, build.LaneBatch, build.LaneRate, build.LaneLease, build.LaneLottery} {
 		t.Run(lane.String(), func(t *testing.T) {
 			t.Parallel()
-			comeAndGo(t, lane, part.Seed(t), part.Runs(30_000, 1500))
+			comeAndGo(t, lane, longtest.Seed(t), longtest.Runs(30_000, 1500))
 		})
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var missingHere = regexp.MustCompile(`gavel: the command prints more [^\n]*\ngavel: ([0-9]+) bytes of the log are missing here\n`)
@@ -60,7 +60,7 @@ func TestEndedLogKeepsBothEnds(t *testing.T) {
 
 // Lines beside the gap are complete.
 func TestEndedLogCutsBetweenLines(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	var out bytes.Buffer
 	const limit = 16 << 20
 	l := NewEndedLog(&out, limit)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // Earlier, if one of three outputs was not made, neither the result nor the log said which
@@ -62,7 +62,7 @@ func TestMissingOutputsAreNamed(t *testing.T) {
 }
 
 func TestTheSearchForOutputsIsBounded(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	dir := manyFiles(t, maxLooked+500) // out/N/…, a thousand in each
 	if err := os.MkdirAll(filepath.Join(dir.Name(), "out", "0", "z", "y", "late"), 0o755); err != nil {
 		t.Fatal(err)

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/symlinks"
-	"gavel/sandbox/internal/reached"
+	"gavel/sandbox/limithit"
 )
 
 // CollectOutputs copies the declared outputs of s from `work` to s.OutputDir. `work` is the open WorkRoot
@@ -314,7 +314,7 @@ func (c *collector) file(parent, dst int, name, rel string, srcMode uint32) erro
 	// A copied file counts against the limit even if its output is refused and removed later. So the limit
 	// caps the total bytes copied, and not only the bytes kept.
 	if st.Size > c.bytesLeft {
-		return refusal{rel, "exceeds the disk limit together with the outputs before it: " + reached.Advice("disk")}
+		return refusal{rel, "exceeds the disk limit together with the outputs before it: " + limithit.Advice("disk")}
 	}
 	c.bytesLeft -= st.Size
 	if dst == toInline {

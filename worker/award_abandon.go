@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
-	"gavel/internal/protocol/gaveup"
+	"gavel/internal/display"
+	"gavel/internal/logins"
 	"gavel/raftfsm/build"
 )
 
@@ -90,7 +90,7 @@ func publicReason(why error, workDir string, env []string) string {
 			text = strings.ReplaceAll(text, dir, "/private")
 		}
 	}
-	text = secretSyntax.ReplaceAllString(invitation.Hide(access.Hide(text)), "${1}[secret]")
+	text = secretSyntax.ReplaceAllString(invitation.Hide(logins.Hide(text)), "${1}[secret]")
 	text = urlPattern.ReplaceAllString(text, "[address]")
 	text = pathPattern.ReplaceAllStringFunc(text, func(found string) string {
 		before := pathPattern.FindStringSubmatch(found)[1]
@@ -101,5 +101,5 @@ func publicReason(why error, workDir string, env []string) string {
 	})
 	text = addressPattern.ReplaceAllString(text, "[address]")
 	text = lookupPattern.ReplaceAllString(text, "lookup [address]")
-	return gaveup.Line(strings.ReplaceAll(text, "\n", "; ")) // errors.Join writes a line for each error
+	return display.GaveUpLine(strings.ReplaceAll(text, "\n", "; ")) // errors.Join writes a line for each error
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/joint"
+	"gavel/internal/protocol/bidbatch"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -21,7 +21,7 @@ type bidder struct {
 	id        build.ID
 	farm      build.ID // the cluster's id
 	cluster   Farm
-	answers   *joint.Sender // of bids, passes and reveals
+	answers   *bidbatch.Sender // of bids, passes and reveals
 	stateDB   records
 	kept      *keptResults
 	estimates *estimator

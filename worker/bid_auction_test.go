@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -161,7 +161,7 @@ func TestRevealAfterRestart(t *testing.T) {
 // With random crashes, failing writes and refusals in many auctions, no commitment is lost
 // or contradicted.
 func TestBidsSurviveAnything(t *testing.T) {
-	rng := mathrand.New(mathrand.NewPCG(part.Seed(t), 0))
+	rng := mathrand.New(mathrand.NewPCG(longtest.Seed(t), 0))
 	b := newBench(t, nil)
 	b.wrap = func(r records) records {
 		return &faulty{records: r, next: func(bucket) fault { return [...]fault{{false, true}, {true, false}, {true, true}}[rng.IntN(3)] }}

@@ -6,11 +6,11 @@ import (
 	"runtime"
 	"time"
 
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/base/typed"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
-	"gavel/verify/typed"
 )
 
 // priceAndTime returns a bid's price, and the milliseconds that the worker expects to need from winning to committing.
@@ -60,7 +60,7 @@ type ratePrice escrow.Credits
 
 // Price implements pricer; it rounds up, so that a bid covers its cost.
 func (p ratePrice) Price(millis int64, cpuMillis uint32) (escrow.Credits, error) {
-	c, err := escrow.Credits(p).MulDivCeil(sizing.CoreMillis(millis, cpuMillis), 1_000_000)
+	c, err := escrow.Credits(p).MulDivCeil(buildsize.CoreMillis(millis, cpuMillis), 1_000_000)
 	if err != nil {
 		return 0, fmt.Errorf("pricing %d ms at %s credits a core-second: %w", millis, escrow.Credits(p), err)
 	}
@@ -72,7 +72,7 @@ func (p ratePrice) Price(millis int64, cpuMillis uint32) (escrow.Credits, error)
 // declared time: see noteOverrun.
 func guessedMillis(p pricer) int64 {
 	if _, ok := p.(ratePrice); ok {
-		return sizing.FirstGuess.Milliseconds()
+		return buildsize.FirstGuess.Milliseconds()
 	}
 	return 0
 }
@@ -138,7 +138,7 @@ func (c *Config) rate() *escrow.Credits {
 		return (*escrow.Credits)(own)
 	}
 	if c.Price != nil || c.Ask != nil {
-		return new(sizing.DefaultRate)
+		return new(buildsize.DefaultRate)
 	}
 	return nil
 }

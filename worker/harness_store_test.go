@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"gavel/cas"
-	"gavel/cas/inputs"
+	"gavel/cas/inputcache"
 	"gavel/raftfsm/build"
 )
 
@@ -78,7 +78,7 @@ type lateCache struct {
 // open opens the cache, unless it is open. The caller holds l.mu.
 func (l *lateCache) open() (err error) {
 	if l.b.cache == nil {
-		l.b.cache, err = inputs.Open(filepath.Join(l.b.dir, "cache"), inputs.Config{})
+		l.b.cache, err = inputcache.Open(filepath.Join(l.b.dir, "cache"), inputcache.Config{})
 		l.cache = l.b.cache
 	}
 	return err

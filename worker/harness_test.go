@@ -22,10 +22,10 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/cas"
-	"gavel/cas/inputs"
+	"gavel/cas/inputcache"
 	"gavel/cas/tree"
 	"gavel/internal/base/retry"
-	"gavel/internal/store/held"
+	"gavel/internal/store/memcache"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -215,7 +215,7 @@ type bench struct {
 	wrap       func(records) records // around the state database
 	replace    func(*Parts) error
 	stateDB    *stateDB
-	cache      *inputs.Cache
+	cache      *inputcache.Cache
 	w          *worker
 	cancelLoop context.CancelFunc
 	loopEnded  chan struct{}
@@ -308,7 +308,7 @@ func (b *bench) open() {
 	counts := newMetrics(&b.config)
 	b.w = &worker{
 		config: b.config, key: b.signer.Public, runner: timedRunner{b.runner, counts}, records: b.stateDB, log: log, wake: make(chan struct{}, 1),
-		metrics: counts, pushed: held.New(),
+		metrics: counts, pushed: memcache.New(),
 	}
 	b.w.toolbox = &toolbox{
 		stamp: func() string { return b.tools.Load().stamp }, fingerprint: func() (string, error) { return b.tools.Load().fingerprint, nil },
@@ -327,7 +327,7 @@ func (b *bench) open() {
 		b.t.Fatal(err)
 	}
 	local := cas.InProcess{Store: b.store}
-	from := &lateCache{content: &content{Uploader: local, fetcher: b.w.pushed.Before(countedFetcher{local, &b.fetches}), layout: inputs.Options{UID: -1, GID: -1}}, b: b}
+	from := &lateCache{content: &content{Uploader: local, fetcher: b.w.pushed.Before(countedFetcher{local, &b.fetches}), layout: inputcache.Options{UID: -1, GID: -1}}, b: b}
 	lodge := func(l assignment, commitment build.ID, o *build.Opening) ([]byte, error) {
 		return seal.Lodgement(b.members, b.cluster, l.build, l.id, commitment, o)
 	}

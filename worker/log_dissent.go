@@ -10,7 +10,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/cas"
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -23,7 +23,7 @@ func (w *workshop) execute(ctx context.Context, j *Job) (*Product, error) {
 		return w.executor.Execute(ctx, j)
 	}
 	printed := new(bytes.Buffer)
-	log := sandbox.NewEndedLog(printed, dissent.MaxLogBytes)
+	log := sandbox.NewEndedLog(printed, buildlog.MaxLogBytes)
 	j.Log = log
 	p, err := w.executor.Execute(ctx, j)
 	log.End()
@@ -87,7 +87,7 @@ func (w *workshop) sendReports(ctx context.Context, l wantedLog, p localResult) 
 	if p.annex != nil && len(p.annex.Runs) == 1 {
 		files = p.annex.Runs[0].Files
 	}
-	reports, err := dissent.Pack(files, cmp.Or(l.bytes, dissent.MaxReportBytes), func(f build.Output) ([]byte, error) {
+	reports, err := buildlog.Pack(files, cmp.Or(l.bytes, buildlog.MaxReportBytes), func(f build.Output) ([]byte, error) {
 		if f.Size == 0 {
 			return nil, nil
 		}
@@ -96,7 +96,7 @@ func (w *workshop) sendReports(ctx context.Context, l wantedLog, p localResult) 
 	if err != nil {
 		return errors.Join(errUnsendable, err)
 	}
-	return w.sendWhole(ctx, l, dissent.ReportsID(l.assignment), wire.Encode(reports))
+	return w.sendWhole(ctx, l, buildlog.ReportsID(l.assignment), wire.Encode(reports))
 }
 
 // shortened returns the beginning and the end of a log that is longer than limit. A limit of 0 keeps the whole log.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -44,8 +44,8 @@ func TestAValidatorSendsItsLogAndReportsOnlyWhenAsked(t *testing.T) {
 		if got := b.printed(l); got != printed || len(b.farm.chunks[l.id]) < 2 {
 			t.Errorf("the requester reads %d bytes, want %d between two marks", len(got), len(printed))
 		}
-		l.id = dissent.ReportsID(l.id)
-		reports, err := dissent.Unpack([]byte(b.printed(l)))
+		l.id = buildlog.ReportsID(l.id)
+		reports, err := buildlog.Unpack([]byte(b.printed(l)))
 		if err != nil || len(reports.Files) == 0 || !bytes.HasPrefix(reports.Files[0].Content, []byte("report ")) {
 			t.Errorf("the reports are %+v, %v", reports, err)
 		}
@@ -53,8 +53,8 @@ func TestAValidatorSendsItsLogAndReportsOnlyWhenAsked(t *testing.T) {
 }
 
 func TestAValidatorKeepsBothEndsOfALongLog(t *testing.T) {
-	printed := "first\n" + strings.Repeat("line\n", dissent.MaxLogBytes/4) + "last\n"
-	for limit, most := range map[int64]int{0: dissent.MaxLogBytes, 1 << 20: 1 << 20} {
+	printed := "first\n" + strings.Repeat("line\n", buildlog.MaxLogBytes/4) + "last\n"
+	for limit, most := range map[int64]int{0: buildlog.MaxLogBytes, 1 << 20: 1 << 20} {
 		b, l, wanted := validated(t, printed)
 		wanted.bytes = limit
 		b.put(b.w.workshop.sendWanted(t.Context(), wanted))

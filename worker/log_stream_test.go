@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
@@ -156,7 +156,7 @@ func TestLogEndsAtOnce(t *testing.T) {
 // When 48 MB were printed quickly, the end with the error was once missing, because
 // everything beyond 4 MiB that the farm had not accepted was dropped.
 func TestSlowFarmCostsNothingOfALog(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newPlainLogs(t)
 		l := p.open()
@@ -353,7 +353,7 @@ func TestLogEndsWhereTheFarmClosesIt(t *testing.T) {
 // All tries of an assignment together print no more than the farm accepts, and the end of
 // the last one is always there.
 func TestLogOfManyTriesIsBounded(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newPlainLogs(t)
 		flood := strings.Repeat(strings.Repeat("y", 1023)+"\n", 1024)

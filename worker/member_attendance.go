@@ -11,8 +11,8 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/daemon"
 	"gavel/internal/base/retry"
+	"gavel/internal/node/daemon"
 	"gavel/raftfsm/build"
 )
 

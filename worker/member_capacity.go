@@ -7,7 +7,7 @@ import (
 
 	"gavel/internal/base/hostos"
 	"gavel/raftfsm/build"
-	"gavel/worker/load"
+	"gavel/worker/machineload"
 )
 
 // machineSize returns the processors, in thousandths, and the memory that the worker's builds can have. The memory is 0
@@ -37,9 +37,9 @@ func stopBytes(limit, machine int64) int64 {
 // measureMachine is like machineSize, but ignores the memory that the configuration states.
 func (c *Config) measureMachine() (cpuMillis, memoryBytes int64) {
 	cpuMillis = min(int64(runtime.NumCPU())*1000, build.MaxCPUMillis) // NumCPU follows the affinity
-	memoryBytes, _ = load.Machine{}.TotalBytes()
+	memoryBytes, _ = machineload.Machine{}.TotalBytes()
 	if c.Sandbox != SandboxDocker { // an engine runs the builds in control groups of its own
-		groupMillis, groupBytes := load.Machine{}.GroupLimits()
+		groupMillis, groupBytes := machineload.Machine{}.GroupLimits()
 		cpuMillis = min(cpuMillis, groupMillis)
 		memoryBytes = min(memoryBytes, groupBytes)
 	}

@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"gavel/api"
-	"gavel/internal/protocol/profiles"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -101,7 +101,7 @@ func (w *worker) declare(ctx context.Context, class string) error {
 	}
 	states := w.rules().Has(build.RuleOneProfile)
 	if states {
-		m.Sandbox = profiles.Under(w.rules(), w.sandbox)
+		m.Sandbox = display.SandboxUnder(w.rules(), w.sandbox)
 		m.Sandbox.Room = w.roomToState()
 	}
 	_, err := w.cluster.Do(ctx, build.TypeRegister, m)

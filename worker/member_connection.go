@@ -13,14 +13,14 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"gavel/api"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/daemon"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shortid"
 	"gavel/internal/base/webproxy"
-	"gavel/internal/protocol/profiles"
+	"gavel/internal/display"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
+	"gavel/internal/node/daemon"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/keys"
@@ -114,14 +114,14 @@ func dialAndTell(ctx context.Context, o api.Options, progress *daemon.Progress) 
 
 // dial connects to the farm. It retries until a coordinator answers or ctx ends.
 func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, signer *keys.Signer, log *slog.Logger, progress *daemon.Progress) (*api.Client, error) {
-	stated = profiles.Under(build.RuleOneProfile.Since(), stated) // only a farm that has no profiles yet reads these
-	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true, Sandbox: profiles.Show(stated)}
+	stated = display.SandboxUnder(build.RuleOneProfile.Since(), stated) // only a farm that has no profiles yet reads these
+	o := api.Options{Endpoints: c.Endpoints, Signer: commandKey{signer}, Dial: in.Dial, TakesInputs: true, Sandbox: display.ShowSandbox(stated)}
 	if c.Cluster != "" {
 		var err error
-		if o.Cluster, err = access.ParseCluster(c.Cluster); err != nil {
+		if o.Cluster, err = logins.ParseCluster(c.Cluster); err != nil {
 			return nil, err
 		}
-		o.ReadGenesis = access.ReadGenesis
+		o.ReadGenesis = logins.ReadGenesis
 	}
 	dir := farmdir.Dir(c.Dir)
 	dir.Follow(&o, func(err error) { log.Warn("the present coordinators will not be known after a restart", "why", err) })

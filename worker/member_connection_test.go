@@ -11,13 +11,13 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/daemon"
-	"gavel/internal/testkit/proxytest"
+	"gavel/internal/node/daemon"
+	"gavel/internal/testkit/httpfakes"
 	"gavel/raftfsm/build"
 )
 
 func TestAWorkerTellsThatItsProxyRefuses(t *testing.T) {
-	p, dir := proxytest.Start(t, nil), t.TempDir()
+	p, dir := httpfakes.StartProxy(t, nil), t.TempDir()
 	ctx, cancel := context.WithCancelCause(t.Context())
 	progress := daemon.NewProgress(daemon.Host{Tell: func(_ daemon.Condition, sentence string) { cancel(errors.New(sentence)) }})
 	_, err := dial(ctx, Config{Dir: dir, Endpoints: []string{"one.example:7300"}}, Surroundings{}, build.Sandbox{}, nil, slog.New(slog.DiscardHandler), progress)

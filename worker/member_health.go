@@ -10,8 +10,8 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/daemon"
 	"gavel/internal/base/retry"
+	"gavel/internal/node/daemon"
 	"gavel/internal/node/diskprobe"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

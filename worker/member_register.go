@@ -7,8 +7,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
+	"gavel/internal/display"
 	"gavel/internal/protocol/hostid"
-	"gavel/internal/protocol/profiles"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -138,7 +138,7 @@ func (w *worker) watchRoots(ctx context.Context) {
 func (w *worker) mustReportSandbox() bool {
 	asked := w.rules().Has(build.RuleOneProfile)
 	room := w.roomToState()
-	given := profiles.Under(w.rules(), w.sandbox).Profiles
+	given := display.SandboxUnder(w.rules(), w.sandbox).Profiles
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stated = w.stated && asked // a recovery may take the farm back to older rules
@@ -148,8 +148,8 @@ func (w *worker) mustReportSandbox() bool {
 // logLeftOut logs a warning for each new reason why the farm gives this worker no work. It logs nothing until the farm
 // has this process's sandbox profiles, because earlier reasons may be about a previous process.
 func (w *worker) logLeftOut(a *gavelv1.Assignments) {
-	own := profiles.Under(build.Rules(a.Rules), w.sandbox)
-	if !slices.Equal(a.Sandbox.GetProfiles(), profiles.Show(own).GetProfiles()) {
+	own := display.SandboxUnder(build.Rules(a.Rules), w.sandbox)
+	if !slices.Equal(a.Sandbox.GetProfiles(), display.ShowSandbox(own).GetProfiles()) {
 		return
 	}
 	for _, why := range a.LeftOut {

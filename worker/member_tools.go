@@ -8,15 +8,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 	"gavel/sandbox/native"
 	"gavel/worker/engine"
-	"gavel/worker/internal/toolstamp"
+	"gavel/worker/toolstamp"
 )
 
 // tools is a snapshot of the machine's tools.
@@ -88,7 +88,7 @@ func (w *worker) openToolbox(ctx context.Context, runner sandbox.Runner) (closeI
 		stamp: func() string { return "" }, wait: func(context.Context) bool { return false }, walk: func(context.Context) {},
 		changed: w.nudge, log: w.log,
 		fingerprint: func() (string, error) {
-			return engine.Fingerprint(context.WithoutCancel(ctx), w.config.Sandbox, shown || w.config.Sandbox == trial.Sandbox)
+			return engine.Fingerprint(context.WithoutCancel(ctx), w.config.Sandbox, shown || w.config.Sandbox == trialfarm.Sandbox)
 		},
 	}
 	closeIt = func() error { return nil }
@@ -138,7 +138,7 @@ func (w *worker) watchTools(host *native.Runner) (*toolstamp.Watcher, error) {
 			"/var/lib/dpkg/status": 0, "/lib/apk/db/installed": 0, "/var/lib/pacman/local": 1,
 			"/var/lib/rpm/rpmdb.sqlite": 0, "/var/lib/rpm/Packages": 0, "/var/lib/rpm/Packages.db": 0,
 		},
-		Marks: []string{format.Name, "genesis.bin"}, // files that mark a node's directory and a farm's directory
+		Marks: []string{dataformat.Name, "genesis.bin"}, // files that mark a node's directory and a farm's directory
 		Skip:  []string{logFile, logFile + ".1"},
 		Save:  func(t toolstamp.Times) error { return w.records.Put(bucketTools, build.ID{}, (*toolsRecord)(&t)) },
 	}

@@ -10,15 +10,15 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/api/client/access"
-	"gavel/daemon"
-	"gavel/internal/node/budget"
+	"gavel/internal/base/typed"
+	"gavel/internal/logins"
+	"gavel/internal/node/daemon"
+	"gavel/internal/node/diskbudget"
 	"gavel/internal/protocol/amount"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
-	"gavel/verify/typed"
 	"gavel/worker/engine"
 )
 
@@ -228,7 +228,7 @@ func (c Config) withDefaults() Config {
 
 // storeBytes returns StoreSize in bytes, or 0 if it is not set.
 func (c Config) storeBytes() (int64, error) {
-	size, err := budget.ParseSize(c.StoreSize)
+	size, err := diskbudget.ParseSize(c.StoreSize)
 	if err != nil {
 		return 0, err
 	}
@@ -254,7 +254,7 @@ func (c Config) validate() error {
 	switch {
 	case len(c.Endpoints) == 0:
 		return typed.At("endpoints", "names no coordinator; write HOST:PORT of at least one")
-	case !slices.Contains(Sandboxes, c.Sandbox) && c.Sandbox != trial.Sandbox:
+	case !slices.Contains(Sandboxes, c.Sandbox) && c.Sandbox != trialfarm.Sandbox:
 		return typed.At("sandbox", "is %q, want one of %s%s", c.Sandbox, strings.Join(Sandboxes, ", "), typed.Meant(c.Sandbox, Sandboxes))
 	case c.Runtime != "" && engine.ShowsTools(c.Sandbox):
 		return typed.At("runtime", "is %q, which needs the sandbox %q or %q", c.Runtime, SandboxDocker, SandboxOCI)
@@ -282,7 +282,7 @@ func (c Config) validate() error {
 		return typed.At("cache_bytes", "is %d, which is too small for a cache; want at least 1 MiB, %d", c.CacheBytes, 1<<20)
 	}
 	if c.Cluster != "" {
-		if _, err := access.ParseCluster(c.Cluster); err != nil {
+		if _, err := logins.ParseCluster(c.Cluster); err != nil {
 			return typed.At("cluster", "is wrong: %v", err)
 		}
 	}

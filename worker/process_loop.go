@@ -10,15 +10,15 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cas/inputs"
-	"gavel/daemon"
+	"gavel/cas/inputcache"
 	"gavel/internal/base/retry"
+	"gavel/internal/node/daemon"
 	"gavel/internal/node/diskprobe"
-	"gavel/internal/store/held"
+	"gavel/internal/store/memcache"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
-	"gavel/worker/internal/warm"
+	"gavel/worker/warmdirs"
 )
 
 // worker carries out the farm's requests.
@@ -30,16 +30,16 @@ type worker struct {
 	account  build.ID // stays when the key is replaced
 	cluster  Farm
 	runner   sandbox.Runner
-	sandbox  build.Sandbox // what this process states
-	caches   *warm.Store   // nil if builds are always cold
-	images   *imageFetcher // nil if the runner does not accept images
+	sandbox  build.Sandbox   // what this process states
+	caches   *warmdirs.Store // nil if builds are always cold
+	images   *imageFetcher   // nil if the runner does not accept images
 	bidder   *bidder
 	workshop *workshop
 	direct   *answerer // nil if the farm is not reached through an api.Client
 	uploader uploader
 	kept     *keptResults
-	inputs   *inputs.Cache // nil in tests
-	pushed   *held.Blobs   // the inputs that came with assignments and direct calls
+	inputs   *inputcache.Cache // nil in tests
+	pushed   *memcache.Blobs   // the inputs that came with assignments and direct calls
 	records  records
 	duties   *duties
 	log      *slog.Logger

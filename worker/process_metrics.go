@@ -6,15 +6,15 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"gavel/daemon"
-	"gavel/internal/node/watch"
+	"gavel/internal/node/daemon"
+	"gavel/internal/node/monitoring"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
 
 // metrics holds a worker's Prometheus metrics. The zero value counts nothing.
 type metrics struct {
-	registry *watch.Registry
+	registry *monitoring.Registry
 	built    *prometheus.CounterVec
 	setup    prometheus.Observer
 }
@@ -27,12 +27,12 @@ func newMetrics(c *Config) (m metrics) {
 	if c.MetricsListen == "" {
 		return m
 	}
-	r := new(watch.Registry)
+	r := new(monitoring.Registry)
 	r.Process()
 	r.Version(c.Host.Version)
 	r.Free("gavel_worker_disk_free_bytes", "Free space on the disk of the worker's directory.", c.Dir)
 	r.Inodes("gavel_worker_disk", "the disk of the worker's directory", c.Dir)
-	r.Gauge("gavel_worker_slots", "Builds that the worker runs at once.", nil, func(set watch.Set) { set(float64(c.Slots)) })
+	r.Gauge("gavel_worker_slots", "Builds that the worker runs at once.", nil, func(set monitoring.Set) { set(float64(c.Slots)) })
 	m = metrics{
 		registry: r,
 		built:    r.Counter("gavel_worker_builds_total", "Assignments that the worker has finished, by how the command ended.", "outcome"),
@@ -59,15 +59,15 @@ func (m metrics) watch(w *worker, inputs func() int64) {
 	if r == nil {
 		return
 	}
-	r.Gauge("gavel_worker_busy_slots", "Slots in which a build runs.", nil, func(set watch.Set) { set(float64(w.workshop.slots.busy.Load())) })
-	r.Gauge("gavel_worker_connected", "1 while the farm tells the worker what to do, otherwise 0.", nil, func(set watch.Set) {
+	r.Gauge("gavel_worker_busy_slots", "Slots in which a build runs.", nil, func(set monitoring.Set) { set(float64(w.workshop.slots.busy.Load())) })
+	r.Gauge("gavel_worker_connected", "1 while the farm tells the worker what to do, otherwise 0.", nil, func(set monitoring.Set) {
 		if w.connected.Load() {
 			set(1)
 		} else {
 			set(0)
 		}
 	})
-	r.Gauge("gavel_worker_sick", "1 for the part whose failure keeps the worker from taking work, otherwise 0.", []string{"part"}, func(set watch.Set) {
+	r.Gauge("gavel_worker_sick", "1 for the part whose failure keeps the worker from taking work, otherwise 0.", []string{"part"}, func(set monitoring.Set) {
 		failed := w.health().sickness
 		for part := build.SickDisk; part <= build.SickSandbox; part++ {
 			if part == failed {
@@ -77,7 +77,7 @@ func (m metrics) watch(w *worker, inputs func() int64) {
 			}
 		}
 	})
-	r.Gauge("gavel_worker_cache_bytes", "Size of what the worker keeps: inputs of builds, and outputs that may still be asked for.", []string{"kind"}, func(set watch.Set) {
+	r.Gauge("gavel_worker_cache_bytes", "Size of what the worker keeps: inputs of builds, and outputs that may still be asked for.", []string{"kind"}, func(set monitoring.Set) {
 		set(float64(inputs()), "inputs")
 		set(float64(w.kept.used.Load()), "outputs")
 	})
@@ -124,5 +124,5 @@ func (m metrics) serve(c *Config, p *daemon.Progress) (stop func() error, err er
 	if c.MetricsListen == "" {
 		return func() error { return nil }, nil
 	}
-	return watch.Serve(c.MetricsListen, m.registry, func() error { return nil }, p.Ready)
+	return monitoring.Serve(c.MetricsListen, m.registry, func() error { return nil }, p.Ready)
 }

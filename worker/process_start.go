@@ -15,18 +15,18 @@ import (
 	"google.golang.org/grpc"
 
 	"gavel/api"
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 	"gavel/cas/client"
-	"gavel/cas/inputs"
-	"gavel/daemon"
-	"gavel/internal/base/format"
+	"gavel/cas/inputcache"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/nodedir"
 	"gavel/internal/base/uptime"
-	"gavel/internal/protocol/joint"
-	"gavel/internal/protocol/profiles"
-	"gavel/internal/protocol/trial"
-	"gavel/internal/store/held"
+	"gavel/internal/display"
+	"gavel/internal/node/daemon"
+	"gavel/internal/protocol/bidbatch"
+	"gavel/internal/protocol/trialfarm"
+	"gavel/internal/store/memcache"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -61,7 +61,7 @@ func RunIn(ctx context.Context, c Config, in Surroundings) (err error) {
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return fmt.Errorf("resolving the worker's directory: %w", err)
 	}
-	if err := format.Check(format.Worker(c.Dir)...); err != nil {
+	if err := dataformat.Check(dataformat.Worker(c.Dir)...); err != nil {
 		return err
 	}
 	if in.Runner == nil {
@@ -83,7 +83,7 @@ func RunIn(ctx context.Context, c Config, in Surroundings) (err error) {
 		return err
 	}
 	closers = append(closers, lock.Close)
-	if err := format.Mark(format.Worker(c.Dir)...); err != nil {
+	if err := dataformat.Mark(dataformat.Worker(c.Dir)...); err != nil {
 		return err
 	}
 	_ = nodedir.HideFromGit(c.Dir) // a worker with a full disk must start, and the next start tries again
@@ -134,7 +134,7 @@ func RunIn(ctx context.Context, c Config, in Surroundings) (err error) {
 // CheckPrivate returns an error if builds could read the worker's directory, its key, one of the other files, or
 // its owner's home.
 func (c *Config) CheckPrivate(others ...string) error {
-	return engine.CheckPrivate(c.withDefaults().Sandbox, format.Worker(c.Dir), append(others, c.KeyFile)...)
+	return engine.CheckPrivate(c.withDefaults().Sandbox, dataformat.Worker(c.Dir), append(others, c.KeyFile)...)
 }
 
 // open creates the parts of a worker. It starts the sandbox first, because the sandbox
@@ -161,15 +161,15 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	if err := errors.Join(forgetPromises(rs, time.Now().Add(-ran.Doubt(bidAge))), newEstimator(rs).prune()); err != nil {
 		return nil, err
 	}
-	layout := inputs.Options{UID: runner.Describe().InputUID, GID: runner.Describe().InputGID}
+	layout := inputcache.Options{UID: runner.Describe().InputUID, GID: runner.Describe().InputGID}
 	volumes := engine.Volumes(ctx, runner, func(note string) { log.Info(note) })
-	cache, err := inputs.Open(filepath.Join(c.Dir, "cache"), inputs.Config{TreeBytes: c.CacheBytes, BlobBytes: c.CacheBytes, Volumes: volumes})
+	cache, err := inputcache.Open(filepath.Join(c.Dir, "cache"), inputcache.Config{TreeBytes: c.CacheBytes, BlobBytes: c.CacheBytes, Volumes: volumes})
 	if err != nil {
 		return nil, err
 	}
 	*closers = append(*closers, cache.Close)
 	progress.Set(daemon.Waiting, "it waits for a coordinator that answers")
-	stated := profiles.Of(runner.Describe(), c.Host.Version)
+	stated := display.SandboxOf(runner.Describe(), c.Host.Version)
 	farm, err := dial(ctx, c, in, stated, signer, log, progress)
 	if err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	if err != nil {
 		return nil, err
 	}
-	pushed := held.New()
+	pushed := memcache.New()
 	from := &content{Uploader: store, fetcher: pushed.Before(store), cache: cache, layout: layout}
 	var images *imageFetcher
 	if taker, ok := runner.(sandbox.ImageTaker); ok {
@@ -306,7 +306,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		standing: standingAsks{action: (*escrow.Credits)(c.Ask), second: (*escrow.Credits)(c.AskPerSecond), rate: c.rate(), capacity: c.AskCapacity, slots: c.Slots},
 		finished: (*escrow.Credits)(c.FinishedPrice),
 		promises: c.PromiseSpeed,
-		answers:  joint.NewSender(p.Farm, w.rules),
+		answers:  bidbatch.NewSender(p.Farm, w.rules),
 		id:       id, farm: farm, cluster: p.Farm, stateDB: rs, kept: w.kept, estimates: estimates, price: price, offers: w.offers, room: w.room, log: w.log,
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
 		class:   func() string { return w.toolbox.current().class(w.rules()) },
@@ -325,12 +325,12 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 // unless the farm is local and was created for that sandbox. The coordinators of such a farm serve only their owner.
 func checkPool(info *gavelv1.InfoResponse, c *Config) error {
 	var names []string
-	name, remote := c.Pool, slices.ContainsFunc(c.Endpoints, func(address string) bool { return !secure.Loopback(address) })
+	name, remote := c.Pool, slices.ContainsFunc(c.Endpoints, func(address string) bool { return !farmtls.Loopback(address) })
 	for _, p := range info.Pools {
 		switch {
 		case p.Name != name:
 			names = append(names, p.Name)
-		case c.Sandbox == trial.Sandbox && (!trial.Farm(info) || remote):
+		case c.Sandbox == trialfarm.Sandbox && (!trialfarm.Farm(info) || remote):
 			return errors.New("the sandbox process is too weak for other people's builds, so it serves only a farm that gavel up has made for it on this machine. gavel doctor says how to get a full sandbox")
 		default:
 			return nil

@@ -15,7 +15,7 @@ import (
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 	"gavel/worker/engine"
-	"gavel/worker/load"
+	"gavel/worker/machineload"
 )
 
 // These are the smallest limits that a sandbox runs with. A smaller declared
@@ -92,7 +92,7 @@ func (r *sizedRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, 
 		s.Limits.MachineBytes = r.machineBytes(s.Limits.MemoryBytes)
 	}
 	before := r.delays()
-	var watch *load.Stopwatch
+	var watch *machineload.Stopwatch
 	if r.allowance.millis > 0 {
 		watch = r.discountWaiting(&s)
 	}
@@ -131,7 +131,7 @@ func (r *sizedRunner) delays() time.Duration {
 // discountWaiting adjusts a command's time limit so that waiting for a processor does not count. It is for pools that
 // charge by the core-second. The farm does not extend its own deadline for such waiting. So the job may exceed its
 // allowed time only by the duration lostMost.
-func (r *sizedRunner) discountWaiting(s *sandbox.Spec) *load.Stopwatch {
+func (r *sizedRunner) discountWaiting(s *sandbox.Spec) *machineload.Stopwatch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now().Add(-r.delays()) // the farm does give time for builds in extra slots
@@ -142,7 +142,7 @@ func (r *sizedRunner) discountWaiting(s *sandbox.Spec) *load.Stopwatch {
 	if r.heldUp != nil {
 		s.Limits.TimeMillis = min(s.Limits.TimeMillis, r.allowance.millis-r.spent.Milliseconds(), left.Milliseconds())
 	}
-	watch, spare := &load.Stopwatch{Cores: float64(cmp.Or(s.Limits.Quota(), 1000)) / 1000}, max(0, left-s.Limits.Timeout())
+	watch, spare := &machineload.Stopwatch{Cores: float64(cmp.Or(s.Limits.Quota(), 1000)) / 1000}, max(0, left-s.Limits.Timeout())
 	s.Started, s.Lost = watch.Start, func() time.Duration { return min(watch.Waited(), spare) }
 	return watch
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"gavel/sandbox"
-	"gavel/worker/load"
+	"gavel/worker/machineload"
 )
 
 // neighbourTracker tracks the commands that run on this worker at the same time. It measures how long
@@ -43,7 +43,7 @@ type machine interface {
 }
 
 func newNeighbours(slots, extraSlots int) *neighbourTracker {
-	return &neighbourTracker{slots: slots, extraSlots: extraSlots, machine: load.Machine{}, running: make(map[*turn]sandbox.Limits)}
+	return &neighbourTracker{slots: slots, extraSlots: extraSlots, machine: machineload.Machine{}, running: make(map[*turn]sandbox.Limits)}
 }
 
 // A turn is the record of one running command. It tracks how long the command has been delayed by builds that run

@@ -18,7 +18,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/internal/base/retry"
-	"gavel/internal/store/held"
+	"gavel/internal/store/memcache"
 	"gavel/raftfsm/build"
 )
 
@@ -39,7 +39,7 @@ type answerer struct {
 	farm     *api.Client
 	workshop *workshop
 	content  content
-	pushed   *held.Blobs
+	pushed   *memcache.Blobs
 }
 
 type directStream = grpc.BidiStreamingClient[gavelv1.DirectAnswer, gavelv1.DirectCall]

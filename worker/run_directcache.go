@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/internal/store/du"
 	"gavel/worker/engine"
 )
@@ -55,7 +55,7 @@ type answer struct {
 // answers holds the direct answers that the worker keeps.
 type answers struct {
 	mu           sync.Mutex
-	byKey        lru.Cache[answerKey, *answer] // oldest first; a lookup does not change the order
+	byKey        caches.LRU[answerKey, *answer] // oldest first; a lookup does not change the order
 	bytes, limit int64
 }
 
@@ -65,7 +65,7 @@ func (c *Config) answerBytes() int64 { return min(maxAnswerBytes, c.CacheBytes/8
 
 func newAnswers(limit int64) *answers {
 	k := &answers{limit: limit}
-	k.byKey = lru.NewUnlocked(maxAnswers+1, func(_ answerKey, a *answer) { k.bytes -= a.bytes })
+	k.byKey = caches.NewUnlockedLRU(maxAnswers+1, func(_ answerKey, a *answer) { k.bytes -= a.bytes })
 	return k
 }
 

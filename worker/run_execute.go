@@ -14,11 +14,11 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/worker/engine"
-	"gavel/worker/internal/warm"
+	"gavel/worker/warmdirs"
 )
 
 // errUnfit is wrapped by errors that a retry on this worker cannot fix. The worker then abandons the assignment.
@@ -96,7 +96,7 @@ type Product struct {
 	Manifest *build.Manifest
 	// Annex lists the outputs that workers do not compare, such as printed text and reports, if the action asks for them.
 	// Their content is in the directory Job.Spool, and is not encrypted yet.
-	Annex *annex.Annex
+	Annex *sideoutputs.Annex
 	// Started and Finished are the wall-clock times before and after the command.
 	Started, Finished time.Time
 	// Findings are the results of rebuilding in varied environments. Varying is how long those builds took.
@@ -129,8 +129,8 @@ type Executor interface {
 type sandboxExecutor struct {
 	blobs        blobs
 	runner       sandbox.Runner
-	images       *imageFetcher // nil if the runner does not accept images
-	caches       *warm.Store   // nil if builds are always cold
+	images       *imageFetcher   // nil if the runner does not accept images
+	caches       *warmdirs.Store // nil if builds are always cold
 	log          *slog.Logger
 	neighbours   *neighbourTracker
 	memory       *memory
@@ -232,7 +232,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 		_, _ = j.Log.Write(res.Remarks()) // a failed log write does not fail the build
 	}
 	if spool != "" {
-		p.Annex = &annex.Annex{Runs: []annex.Run{res.Run}}
+		p.Annex = &sideoutputs.Annex{Runs: []sideoutputs.Run{res.Run}}
 	}
 	if j.Vary == 0 {
 		return p, nil

@@ -6,7 +6,7 @@ import (
 	"io"
 
 	"gavel/cas"
-	"gavel/cas/inputs"
+	"gavel/cas/inputcache"
 	"gavel/cas/tree"
 	"gavel/internal/base/inputcopy"
 	"gavel/raftfsm/build"
@@ -17,8 +17,8 @@ import (
 type content struct {
 	cas.Uploader
 	fetcher cas.Fetcher
-	cache   *inputs.Cache
-	layout  inputs.Options
+	cache   *inputcache.Cache
+	layout  inputcache.Options
 }
 
 // Read implements blobs.

@@ -10,7 +10,7 @@ import (
 
 	"gavel/internal/base/retry"
 	"gavel/sandbox"
-	"gavel/worker/load"
+	"gavel/worker/machineload"
 )
 
 // memory is the memory budget that all commands of this worker share. Each command reserves its memory limit. If its
@@ -38,12 +38,12 @@ func newMemory(total int64, slots int) (*memory, error) {
 	mostCopy := total
 	if total == 0 {
 		var err error
-		if total, err = (load.Machine{}).FreeBytes(); err != nil {
+		if total, err = (machineload.Machine{}).FreeBytes(); err != nil {
 			return nil, fmt.Errorf("determining the memory available for builds: %w. Set memory_bytes in the worker's configuration", err)
 		}
 		total = max(total, int64(slots)*sandbox.DefaultLimits.MemoryBytes)
 		// A default budget may exceed the machine. Linux, too, gives a tmpfs half of the memory.
-		machine, _ := load.Machine{}.TotalBytes() // 0 means unknown
+		machine, _ := machineload.Machine{}.TotalBytes() // 0 means unknown
 		mostCopy = min(total, cmp.Or(machine/2, total))
 	}
 	return &memory{sem: semaphore.NewWeighted(total), total: total, slots: int64(slots), mostCopy: mostCopy, rebuilds: map[*idleTurn]bool{}}, nil

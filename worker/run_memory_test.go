@@ -13,13 +13,13 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/cas/inputs"
+	"gavel/cas/inputcache"
 	"gavel/cas/tree"
 	"gavel/internal/base/inputcopy"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/worker/engine"
-	"gavel/worker/load"
+	"gavel/worker/machineload"
 )
 
 // Large commands wait for memory and are not passed by small ones, and one that is larger than
@@ -101,7 +101,7 @@ func TestCopiedInputsAreReserved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cache, err := inputs.Open(t.TempDir(), inputs.Config{})
+	cache, err := inputcache.Open(t.TempDir(), inputcache.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestNoCopyBeyondTheBudget(t *testing.T) {
 }
 
 func TestDefaultCopyFitsTheMachine(t *testing.T) {
-	machine, err := load.Machine{}.TotalBytes()
+	machine, err := machineload.Machine{}.TotalBytes()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,20 +7,20 @@ import (
 	"path/filepath"
 
 	"gavel/api/action"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
 // Spool returns the directory for those outputs of the job that workers do not compare, such as printed text and
 // reports.
-func (j *Job) Spool() annex.Spool { return spoolIn(j.Dir) }
+func (j *Job) Spool() sideoutputs.Spool { return spoolIn(j.Dir) }
 
-func spoolIn(dir string) annex.Spool { return annex.Spool(filepath.Join(dir, spoolName)) }
+func spoolIn(dir string) sideoutputs.Spool { return sideoutputs.Spool(filepath.Join(dir, spoolName)) }
 
 // emptySpool empties and returns the directory for the job's side outputs. Side outputs are printed text and reports,
 // which workers do not compare. An earlier try may have left files there. emptySpool returns "" if the job produces no
 // side outputs.
-func (j *Job) emptySpool(a *action.Action) (annex.Spool, error) {
+func (j *Job) emptySpool(a *action.Action) (sideoutputs.Spool, error) {
 	if !a.Annexed || !j.Direct && !j.Rules.Has(build.RuleAnnex) {
 		return "", nil
 	}
@@ -43,7 +43,7 @@ func closeAnnex(l assignment, j *Job, p *Product, results []*build.Manifest) (bu
 	} else {
 		actions = p.shift.actions
 		if results == nil {
-			results = annex.Failed(len(actions))
+			results = sideoutputs.Failed(len(actions))
 		}
 	}
 	var err error
@@ -53,13 +53,13 @@ func closeAnnex(l assignment, j *Job, p *Product, results []*build.Manifest) (bu
 	// ErrKey means that the encryption key is unusable: the requester chose a bad one, or the build is a
 	// challenge and has no key. The worker must still commit to a result, so it leaves the console output out
 	// of the annex.
-	keptBack := errors.Is(err, annex.ErrKey)
+	keptBack := errors.Is(err, sideoutputs.ErrKey)
 	if err != nil && !keptBack {
 		return build.Annexed{}, fmt.Errorf("encrypting the command's console output: %w", err)
 	}
 	for i := 0; keptBack && i < len(p.Annex.Runs); i++ {
 		for _, s := range p.Annex.Runs[i].Streams() {
-			*s = annex.Stream{}
+			*s = sideoutputs.Stream{}
 		}
 	}
 	return p.Annex.Claim(actions, results, func(int) bool { return keptBack }), nil

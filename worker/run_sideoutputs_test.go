@@ -8,7 +8,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -36,7 +36,7 @@ func annexing(t *testing.T, end sandbox.Result) *answering {
 }
 
 // delivered has the worker build an action, restart and upload. It returns the opening and the annex in the store.
-func (b *answering) delivered(a *action.Action, change func(*assignment)) (*build.Opening, *annex.Annex) {
+func (b *answering) delivered(a *action.Action, change func(*assignment)) (*build.Opening, *sideoutputs.Annex) {
 	b.t.Helper()
 	l := b.parsed(b.assignment("l", true))
 	l.action, l.account, l.rules = a.Digest, "a", build.RulesAssured
@@ -49,7 +49,7 @@ func (b *answering) delivered(a *action.Action, change func(*assignment)) (*buil
 	w := b.w.workshop
 	d := deliverer{cluster: w.cluster, stateDB: w.stateDB, blobs: w.blobs, kept: w.kept, slots: w.slots, log: w.log}
 	b.put(d.Upload(b.t.Context(), upload{assignment: l.id, build: l.build, result: o.Summary.Digest()}))
-	x, err := annex.Decode(b.stored(annex.Digest(&o.Annex)))
+	x, err := sideoutputs.Decode(b.stored(sideoutputs.Digest(&o.Annex)))
 	b.put(err)
 	for _, d := range x.Blobs() {
 		b.stored(d)
@@ -64,7 +64,7 @@ func (b *answering) stored(d cas.Digest) []byte {
 	return raw
 }
 
-func (b *answering) text(s annex.Stream) string {
+func (b *answering) text(s sideoutputs.Stream) string {
 	b.t.Helper()
 	plain, err := s.Open(b.sealKeys[0], b.stored(s.Stored().Digest()))
 	b.put(err)
@@ -120,7 +120,7 @@ func TestAShiftThatFailsHasAnAnnex(t *testing.T) {
 	if o.Summary.Status != build.StatusTimeout || !x.Runs[0].EndedShift || b.text(x.Runs[0].Stderr) != "err of row0" || x.Runs[2].TookMillis != 0 {
 		t.Errorf("%v: %+v", o.Summary.Status, x)
 	}
-	b.put(x.Check(&o.Annex, b.rows, annex.Failed(3), false))
+	b.put(x.Check(&o.Annex, b.rows, sideoutputs.Failed(3), false))
 }
 
 func TestStreamsLeaveAPricedWorkerEncrypted(t *testing.T) {

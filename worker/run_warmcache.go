@@ -8,7 +8,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/sandbox"
-	"gavel/worker/internal/warm"
+	"gavel/worker/warmdirs"
 )
 
 // warmDirs lists the cache directories that an assignment lets the worker keep between builds, and their
@@ -19,18 +19,18 @@ type warmDirs struct {
 }
 
 // openWarm returns the worker's warm caches, or nil if the worker always builds cold.
-func (w *worker) openWarm() (*warm.Store, error) {
+func (w *worker) openWarm() (*warmdirs.Store, error) {
 	c, d := &w.config, w.runner.Describe()
 	if !d.Warm {
 		w.log.Info("builds with --warm run cold here: warm directories need the sandbox " + SandboxNative)
 		return nil, nil
 	}
-	return warm.Open(filepath.Join(c.Dir, "warm"), *c.WarmBytes, d.InputUID)
+	return warmdirs.Open(filepath.Join(c.Dir, "warm"), *c.WarmBytes, d.InputUID)
 }
 
 // warmKey returns the key of a job's cache. A copy in memory must also fit the command's memory limit, as its outputs must.
-func (s *sandboxExecutor) warmKey(j *Job, a *action.Action, spec *sandbox.Spec) warm.Key {
-	key := warm.Key{Owner: j.warm.owner, Image: spec.Root, Dirs: j.warm.dirs, Bytes: spec.Limits.WithDefaults().DiskBytes}
+func (s *sandboxExecutor) warmKey(j *Job, a *action.Action, spec *sandbox.Spec) warmdirs.Key {
+	key := warmdirs.Key{Owner: j.warm.owner, Image: spec.Root, Dirs: j.warm.dirs, Bytes: spec.Limits.WithDefaults().DiskBytes}
 	if s.caches.Copies() {
 		key.Bytes = min(key.Bytes, j.allowance.limits(a).MemoryBytes, s.memory.mostCopy)
 	}
@@ -38,7 +38,7 @@ func (s *sandboxExecutor) warmKey(j *Job, a *action.Action, spec *sandbox.Spec) 
 }
 
 // reserveMemory waits until the budget has room for a command that needs so many bytes, and for the copy of its cache.
-func (s *sandboxExecutor) reserveMemory(ctx context.Context, j *Job, key warm.Key, bytes int64) (release func(), err error) {
+func (s *sandboxExecutor) reserveMemory(ctx context.Context, j *Job, key warmdirs.Key, bytes int64) (release func(), err error) {
 	if len(j.warm.dirs) == 0 || j.Again {
 		return s.memory.takeFor(ctx, j.idle, bytes)
 	}
@@ -58,7 +58,7 @@ func (s *sandboxExecutor) reserveMemory(ctx context.Context, j *Job, key warm.Ke
 //
 // If the job repeats a build because the workers' results differed, the cache may have been the cause. warmUp then
 // deletes the cache, and the command runs without one.
-func (s *sandboxExecutor) warmUp(ctx context.Context, j *Job, key warm.Key, spec *sandbox.Spec) (done func(ran bool)) {
+func (s *sandboxExecutor) warmUp(ctx context.Context, j *Job, key warmdirs.Key, spec *sandbox.Spec) (done func(ran bool)) {
 	nothing := func(bool) {}
 	if len(j.warm.dirs) == 0 {
 		return nothing

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
-	"gavel/internal/protocol/salted"
+	"gavel/internal/protocol/saltedhash"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -19,8 +19,8 @@ import (
 // contents.
 type localResult struct {
 	manifest *build.Manifest
-	annex    *annex.Annex // nil if there is none
-	times    rowTimes     // nil unless the action is a shift
+	annex    *sideoutputs.Annex // nil if there is none
+	times    rowTimes           // nil unless the action is a shift
 	small    contents
 	dir      string // has the outputs and the spool for what small lacks; empty if it lacks nothing
 	log      []byte
@@ -76,7 +76,7 @@ func (p localResult) blobs() (out []resultBlob) {
 	return out
 }
 
-// open opens one of the result's blobs. It implements salted.Source.
+// open opens one of the result's blobs. It implements saltedhash.Source.
 func (p localResult) open(path string, d cas.Digest) (io.ReadCloser, error) {
 	switch raw, has := p.small[d]; {
 	case has:
@@ -86,7 +86,7 @@ func (p localResult) open(path string, d cas.Digest) (io.ReadCloser, error) {
 	case path == "":
 		return spoolIn(p.dir).Open(d)
 	}
-	return salted.InDir(filepath.Join(p.dir, outputsName))(path, d)
+	return saltedhash.InDir(filepath.Join(p.dir, outputsName))(path, d)
 }
 
 // read returns the content of one of the result's blobs.

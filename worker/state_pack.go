@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -108,7 +108,7 @@ func (r *pack) localResult(dir string) (p localResult, err error) {
 		return p, fmt.Errorf("reading the kept manifest: %w", err)
 	}
 	if len(r.Annex) > 0 {
-		p.annex, err = annex.Decode(r.Annex)
+		p.annex, err = sideoutputs.Decode(r.Annex)
 	}
 	return p, err
 }

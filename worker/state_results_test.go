@@ -14,7 +14,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/store/du"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -96,11 +96,11 @@ func TestAResultOfTheLastReleaseIsDelivered(t *testing.T) {
 	l, app := b.parsed(b.assignment("old", true)), cas.Of([]byte("app"))
 	dir := b.w.kept.path(l.id)
 	m := &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{{Path: "bin/app", Type: build.OutputFile, Digest: app.Sum(), Size: 3}}}
-	printed, err := annex.Spool(dir + "/spool").Put([]byte("printed"))
+	printed, err := sideoutputs.Spool(dir + "/spool").Put([]byte("printed"))
 	b.put(errors.Join(err, os.MkdirAll(dir+"/outputs/bin", 0o755)))
 	for name, raw := range map[string][]byte{
 		"outputs/bin/app": []byte("app"), "manifest": m.Bytes(), "times": wire.Encode(&rowTimesRecord{[]int64{7}}),
-		"annex": wire.Encode(&annex.Annex{Runs: []annex.Run{{Stdout: printed}}}),
+		"annex": wire.Encode(&sideoutputs.Annex{Runs: []sideoutputs.Run{{Stdout: printed}}}),
 	} {
 		b.put(os.WriteFile(filepath.Join(dir, name), raw, 0o600))
 	}

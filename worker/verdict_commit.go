@@ -9,7 +9,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/internal/protocol/salted"
+	"gavel/internal/protocol/saltedhash"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -110,7 +110,7 @@ func lodgerFor(ctx context.Context, cluster build.ID, founders []build.Coordinat
 // salted returns a digest of the result's output files and the given salt, which proves that the worker has the files.
 // It fails if a file does not match the manifest, because the farm fines a worker for a wrong digest.
 func (p localResult) salted(ctx context.Context, salt build.ID) (build.ID, error) {
-	sums, err := salted.Sums(ctx, p.manifest, p.open, salt)
+	sums, err := saltedhash.Sums(ctx, p.manifest, p.open, salt)
 	if err != nil {
 		return build.ID{}, err
 	}

@@ -6,8 +6,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/farmdir"
 )
 
 // listingFarm lists some builds, and counts the calls.

@@ -11,9 +11,9 @@ import (
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/stored"
+	"gavel/api/storedaction"
 	"gavel/cas"
-	"gavel/internal/protocol/overview"
+	"gavel/internal/display"
 	"gavel/verify/diff"
 	"gavel/verify/result"
 )
@@ -89,20 +89,20 @@ type flakyRow struct {
 func (l *flakyList) add(b *gavelv1.Build, actions []numberedAction) (added []flakyRow) {
 	counted := map[*Flaky]bool{}
 	for _, a := range actions {
-		how, _ := overview.Rejected(b, a.number)
+		how, _ := display.Rejected(b, a.number)
 		x := &Flaky{
 			Action: a.Digest.Hash, Command: a.Argv, Outputs: a.Outputs, Build: hex.EncodeToString(b.Id), Verdict: b.Verdict, Causes: []diff.Cause{},
 			Test: a.Test, Convicted: true,
 		}
 		if a.Test {
-			x.Target = overview.TestTarget(a.Action)
+			x.Target = display.TestTarget(a.Action)
 		}
 		if i := slices.IndexFunc(*l, func(o *Flaky) bool { return o.Action == x.Action || x.Target != "" && o.Target == x.Target }); i >= 0 {
 			x = (*l)[i]
 		} else {
 			*l, added = append(*l, x), append(added, flakyRow{x, a.number})
 		}
-		x.Convicted = x.Convicted && how == overview.ForgerCaught
+		x.Convicted = x.Convicted && how == display.ForgerCaught
 		if !counted[x] {
 			x.Builds, counted[x] = x.Builds+1, true
 		}
@@ -126,7 +126,7 @@ func differingActions(ctx context.Context, store blobSource, b *gavelv1.Build) (
 		}
 	}
 	digest := cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes))
-	a, err := stored.Action(ctx, storedReader{store}, digest)
+	a, err := storedaction.Action(ctx, storedReader{store}, digest)
 	if errors.Is(err, cas.ErrNotFound) {
 		a, err = &action.Action{Digest: digest, Argv: []string{}, Outputs: []string{}}, nil
 	}

@@ -8,7 +8,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/protocol/overview"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 )
 
@@ -35,7 +35,7 @@ type Listed struct {
 
 // OverviewOf returns the overview of a build that List has returned: whether the command succeeded, and how well
 // other machines checked the result. The overview includes the command only if this account may read the command.
-func (f *Farm) OverviewOf(ctx context.Context, l *Listed) *overview.Overview {
+func (f *Farm) OverviewOf(ctx context.Context, l *Listed) *display.Overview {
 	return f.overviewOf(ctx, l.view)
 }
 

@@ -9,8 +9,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/protocol/overview"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/display"
+	"gavel/internal/protocol/buildsize"
 )
 
 // Recent is one entry in the list that Farm.Recent returns.
@@ -28,7 +28,7 @@ type Recent struct {
 	Command []string `json:"command"`
 	Outputs []string `json:"outputs"`
 	// Overview says how the build ended and how well its result was checked, as on the farm's web pages.
-	Overview *overview.Overview `json:"overview"`
+	Overview *display.Overview `json:"overview"`
 	// Submitted is an estimate, because it is computed from the farm's clock, which stops while the farm is down.
 	Submitted time.Time `json:"-"`
 }
@@ -51,10 +51,10 @@ func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 	out := []*Recent{}
 	for _, b := range own[:min(n, len(own))] {
 		r := &Recent{Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Submitted: submittedAt(b, info.FarmMillis)}
-		if r.Stopped = b.Status == sizing.Stopped; b.Delivered && !r.Stopped {
+		if r.Stopped = b.Status == buildsize.Stopped; b.Delivered && !r.Stopped {
 			r.ExitCode = &b.ExitCode
 		}
-		facts, err := overview.Read(ctx, storedReader{store}, b)
+		facts, err := display.ReadOverview(ctx, storedReader{store}, b)
 		if err != nil {
 			return nil, err
 		}
@@ -69,10 +69,10 @@ func (f *Farm) Recent(ctx context.Context, n int) ([]*Recent, error) {
 
 // overviewOf returns the overview of a build for a display. If the store cannot be read, the overview lacks the build's
 // name and command, and how a shift's actions ended.
-func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *overview.Overview {
-	facts := &overview.Facts{Build: b}
+func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *display.Overview {
+	facts := &display.Facts{Build: b}
 	if store, err := f.blobs(); err == nil {
-		facts, _ = overview.Read(ctx, storedReader{store}, b)
+		facts, _ = display.ReadOverview(ctx, storedReader{store}, b)
 	}
 	return facts.Whole()
 }

@@ -13,13 +13,13 @@ import (
 	"strings"
 	"time"
 
-	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/openid"
 	"gavel/api/refusal"
 	"gavel/api/seal"
 	"gavel/internal/base/httpretry"
 	"gavel/internal/base/webproxy"
+	"gavel/internal/logins"
 	"gavel/raftfsm/build"
 )
 
@@ -43,7 +43,7 @@ func NewJobKey(cluster [32]byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return access.Line(private, cluster, log)
+	return logins.Line(private, cluster, log)
 }
 
 // StartJob sends the current CI job's OpenID token to the farm. In exchange, the farm creates an account for this

@@ -6,20 +6,20 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"gavel/internal/testkit/unfriendly"
+	"gavel/internal/testkit/httpfakes"
 )
 
 // One 503 of GitHub's token service failed the job.
 func TestGitHubIsAskedAgain(t *testing.T) {
 	for name, tc := range map[string]struct {
-		service *unfriendly.Handler
+		service *httpfakes.Unfriendly
 		token   string
 	}{
-		"503":      {&unfriendly.Handler{Refuse: 1, Status: http.StatusServiceUnavailable}, "token"},
-		"429":      {&unfriendly.Handler{Refuse: 1}, "token"},
-		"dropped":  {&unfriendly.Handler{Drop: 1}, "token"},
-		"cut":      {&unfriendly.Handler{CutAfter: 5, Cuts: 1}, "token"},
-		"a denial": {&unfriendly.Handler{Refuse: 1, Status: http.StatusForbidden}, ""},
+		"503":      {&httpfakes.Unfriendly{Refuse: 1, Status: http.StatusServiceUnavailable}, "token"},
+		"429":      {&httpfakes.Unfriendly{Refuse: 1}, "token"},
+		"dropped":  {&httpfakes.Unfriendly{Drop: 1}, "token"},
+		"cut":      {&httpfakes.Unfriendly{CutAfter: 5, Cuts: 1}, "token"},
+		"a denial": {&httpfakes.Unfriendly{Refuse: 1, Status: http.StatusForbidden}, ""},
 	} {
 		answers := 0
 		tc.service.Next = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -15,7 +15,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/diff"
 )
@@ -66,7 +66,7 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 	if err == nil && len(answer.Missing) > 0 && !me.owns(b) {
 		return nil, f.explainHiddenBlob(ctx, b, cas.ErrNotFound)
 	}
-	if err == nil && me.owns(b) && len(dissent.Failing(b)) > 0 {
+	if err == nil && me.owns(b) && len(buildlog.Failing(b)) > 0 {
 		patience, cancel := context.WithTimeout(ctx, shownPatience)
 		defer cancel()
 		s := runSource{build: b, read: f.runReader(ctx, b), declaresReports: len(storedAction(ctx, store, b).NotCompared()) > 0}

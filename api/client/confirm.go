@@ -13,11 +13,11 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/proof/bar"
-	"gavel/internal/proof/gate"
+	"gavel/internal/bazel/gate"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/proof/requirement"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/raftfsm/build"
 )
 
@@ -64,12 +64,12 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 	if err != nil {
 		return nil, err
 	}
-	hits, err := remote.Steps(list.Hits)
+	hits, err := lineageclient.Steps(list.Hits)
 	if err != nil {
 		return nil, fmt.Errorf("invalid response from the farm: %w", err)
 	}
 	out.Hits = countDistinct(hits)
-	l := &checkList{Question: gate.Question{UnlistedDirect: answers.GetDirect(), Bar: bar.Bar{Validators: validators}}}
+	l := &checkList{Question: gate.Question{UnlistedDirect: answers.GetDirect(), Bar: requirement.Bar{Validators: validators}}}
 	if list.Some && !list.AllHits {
 		l.omit(errors.New("a coordinator cannot list the results that came from its cache, because that coordinator runs an earlier release, or did so during the checked period. Upgrade all coordinators, and build again"))
 	}
@@ -125,7 +125,7 @@ func (f *Farm) awaitVerdicts(ctx context.Context, list []*gavelv1.GivenBuild, un
 		if b, err = f.awaitVerdict(ctx, b); err != nil {
 			return nil, err
 		}
-		out = append(out, &givenBuild{Build: b, assurance: assured.Of(b), recorded: g.Early, early: early, withheld: g.Withheld})
+		out = append(out, &givenBuild{Build: b, assurance: assurancepb.Of(b), recorded: g.Early, early: early, withheld: g.Withheld})
 	}
 	slices.SortStableFunc(out, func(a, b *givenBuild) int { return cmp.Compare(a.SubmittedMillis, b.SubmittedMillis) })
 	return out, nil

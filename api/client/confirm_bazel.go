@@ -15,9 +15,9 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/internal/base/retry"
-	"gavel/internal/proof/bar"
-	"gavel/internal/proof/gate"
+	"gavel/internal/bazel/gate"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
 )
 
@@ -88,7 +88,7 @@ func (f *Farm) ConfirmBazel(ctx context.Context, b BazelBuild) (*Confirmed, erro
 	if out.Nothing = len(out.Invocations) == 0; out.Nothing {
 		return out, nil
 	}
-	l := &checkList{Question: gate.Question{Provisional: info.Early, Bar: bar.Bar{Validators: b.Validators}, Read: f.readOutputs}, ofInvocation: true}
+	l := &checkList{Question: gate.Question{Provisional: info.Early, Bar: requirement.Bar{Validators: b.Validators}, Read: f.readOutputs}, ofInvocation: true}
 	if l.Shipment, err = b.readShipment(); err != nil {
 		return nil, err
 	}

@@ -10,16 +10,16 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/stored"
+	"gavel/api/storedaction"
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/assurance"
-	"gavel/internal/base/shared"
+	"gavel/internal/base/caches"
 	"gavel/internal/base/shortid"
+	"gavel/internal/display"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/gaveup"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/raftfsm/build"
 )
 
@@ -41,7 +41,7 @@ type answer struct {
 type verdictFinder struct {
 	farm   *Farm
 	store  blobSource
-	builds sync.Map // build.ID → func() (*givenBuild, error), a shared.Once, so that each build is fetched only once
+	builds sync.Map // build.ID → func() (*givenBuild, error), a caches.Once, so that each build is fetched only once
 }
 
 // verdictsOn waits until each answer has a verdict, or is known never to get one.
@@ -63,7 +63,7 @@ func (v *verdictFinder) awaitVerdict(ctx context.Context, a *answer) (err error)
 	var b *givenBuild
 	a.worker = idOf(a.Worker)
 	if a.Step != nil {
-		if a.step, err = remote.Step(a.Step); err != nil || a.Plain {
+		if a.step, err = lineageclient.Step(a.Step); err != nil || a.Plain {
 			return err
 		}
 		if b, err = v.awaitBuild(ctx, a.step.Build); err != nil {
@@ -107,12 +107,12 @@ func (b *givenBuild) hasFinalResult(row int) bool {
 
 // awaitBuild waits for a build's verdict, and returns the build with its actions and results loaded.
 func (v *verdictFinder) awaitBuild(ctx context.Context, id build.ID) (*givenBuild, error) {
-	once, _ := v.builds.LoadOrStore(id, shared.Once(func() (*givenBuild, error) {
+	once, _ := v.builds.LoadOrStore(id, caches.Once(func() (*givenBuild, error) {
 		view, err := v.farm.awaitVerdict(ctx, &gavelv1.Build{Id: id[:]})
 		if err != nil {
 			return nil, err
 		}
-		b := &givenBuild{Build: view, assurance: assured.Of(view)}
+		b := &givenBuild{Build: view, assurance: assurancepb.Of(view)}
 		if err := b.loadActionsAndResults(ctx, v.store); err != nil {
 			return nil, fmt.Errorf("checking build %s: %w", shortid.Of(id), refusal.Plain(err))
 		}
@@ -130,7 +130,7 @@ func (v *verdictFinder) rebuild(ctx context.Context, a *answer, earlier *givenBu
 		of = earlier.actions[row].Action
 	} else if len(a.Action) != len(build.ID{}) {
 		return nil, errors.New("the farm's record of the answer has no action digest")
-	} else if of, err = stored.Action(ctx, storedReader{v.store}, cas.OfSum(build.ID(a.Action), int64(a.ActionBytes))); err != nil {
+	} else if of, err = storedaction.Action(ctx, storedReader{v.store}, cas.OfSum(build.ID(a.Action), int64(a.ActionBytes))); err != nil {
 		return nil, err
 	}
 	for tries := 0; ; tries++ {
@@ -142,8 +142,8 @@ func (v *verdictFinder) rebuild(ctx context.Context, a *answer, earlier *givenBu
 		if err != nil || b.hasFinalResult(wholeBuild) {
 			return b, err
 		}
-		if tries == assured.MaxResubmissions {
-			return nil, fmt.Errorf("build %s ended with the verdict %s: %s", shortid.Of(id), b.Verdict, gaveup.Reason(b.Build))
+		if tries == assurancepb.MaxResubmissions {
+			return nil, fmt.Errorf("build %s ended with the verdict %s: %s", shortid.Of(id), b.Verdict, display.GaveUpReason(b.Build))
 		}
 	}
 }
@@ -194,5 +194,5 @@ func (v *verdictFinder) submit(ctx context.Context, a action.Action, pool, kind 
 	if err != nil {
 		return id, err
 	}
-	return remote.Sum(receipt.Subject)
+	return lineageclient.Sum(receipt.Subject)
 }

@@ -12,11 +12,11 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/assurance"
+	"gavel/internal/bazel/gate"
 	"gavel/internal/proof/check"
-	"gavel/internal/proof/gate"
+	"gavel/internal/proof/gather"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/walk"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -67,10 +67,12 @@ func (l *checkList) omitIfUnpriced(b *givenBuild) {
 	}
 }
 
-func (f *Farm) evidence() gate.Farm { return &remote.Farm{Client: f.Client, Patience: inputPatience} }
+func (f *Farm) evidence() gate.Farm {
+	return &lineageclient.Farm{Client: f.Client, Patience: inputPatience}
+}
 
 // checker returns a function that checks the farm's evidence in the same way as gavel verify FILE.
-func (f *Farm) checker() walk.Checker {
+func (f *Farm) checker() gather.Checker {
 	cluster := build.ID(f.Cluster())
 	o := check.Options{Cluster: &cluster, Trust: dossier.Trust{Recoveries: []build.ID{f.Rosters().RecoveryID(cluster)}}} // the user has accepted this recovery
 	o.Trust.AllowTrial = f.usersTrust().AcceptsTrial(cluster)
@@ -84,7 +86,7 @@ func (f *Farm) newConfirmed(info *gavelv1.InfoResponse) *Confirmed {
 }
 
 // judge checks the listed results with gate.Judge, and adds the findings to out.
-func (l *checkList) judge(ctx context.Context, farm gate.Farm, checker walk.Checker, out *Confirmed) error {
+func (l *checkList) judge(ctx context.Context, farm gate.Farm, checker gather.Checker, out *Confirmed) error {
 	l.Runfiles = check.RunfilesOfWorkspace()
 	report, err := gate.Judge(ctx, farm, checker, &l.Question)
 	if err != nil {

@@ -7,12 +7,12 @@ import (
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/stored"
+	"gavel/api/storedaction"
 	"gavel/cas"
 	"gavel/internal/assurance"
+	"gavel/internal/proof/gather"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/walk"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
 )
 
@@ -36,7 +36,7 @@ func (b *givenBuild) assuranceOf(row int) assurance.Assurance {
 	if row == wholeBuild || b.RowChecks == nil {
 		return b.assurance
 	}
-	return assured.OfRow(b.Build, row)
+	return assurancepb.OfRow(b.Build, row)
 }
 
 // refuted reports whether the farm delivered a result for the row (action) that must not be used, because the result is
@@ -90,7 +90,7 @@ func (b *givenBuild) isInLog(row int) bool {
 }
 
 // reportedStep returns one action of the build as a step, with the result and the verdict that the farm reports for it.
-func (b *givenBuild) reportedStep(a numberedAction) *walk.Step {
+func (b *givenBuild) reportedStep(a numberedAction) *gather.Step {
 	s := undecidedStep(lineage.Step{Build: build.ID(b.Id), Row: a.number}, a.Action)
 	s.Checked = lineage.Checked{Assurance: b.assuranceOf(a.number), Result: b.resultOf(a.number), Verdict: b.Verdict, Once: b.Once}
 	if !b.Delivered {
@@ -104,9 +104,9 @@ func (b *givenBuild) reportedStep(a numberedAction) *walk.Step {
 	return s
 }
 
-// undecidedStep returns a walk.Step that describes action a and has no verdict.
-func undecidedStep(step lineage.Step, a *action.Action) *walk.Step {
-	s := &walk.Step{Step: step, Recipe: &lineage.Recipe{Argv: a.Argv, Outputs: a.Outputs, Reports: a.Reports, Test: a.Test}}
+// undecidedStep returns a gather.Step that describes action a and has no verdict.
+func undecidedStep(step lineage.Step, a *action.Action) *gather.Step {
+	s := &gather.Step{Step: step, Recipe: &lineage.Recipe{Argv: a.Argv, Outputs: a.Outputs, Reports: a.Reports, Test: a.Test}}
 	s.Assurance.Verdict = assurance.Undecided
 	if a.Digest != (cas.Digest{}) {
 		s.Action = a.Digest.Sum()
@@ -146,7 +146,7 @@ type numberedAction struct {
 var unknownAction = numberedAction{&action.Action{Argv: []string{}, Outputs: []string{}}, -1}
 
 func actionsOf(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numberedAction, error) {
-	a, err := stored.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
+	a, err := storedaction.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	if err != nil || a.Rows() == 0 {
 		return []numberedAction{{a, -1}}, err
 	}

@@ -10,9 +10,9 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/stored"
+	"gavel/api/storedaction"
 	"gavel/cas"
-	"gavel/internal/proof/gate"
+	"gavel/internal/bazel/gate"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 )
@@ -128,7 +128,7 @@ func (l *checkList) addDirect(ctx context.Context, store blobSource, a *gavelv1.
 		return fmt.Errorf("the action digest has %d bytes, want 32", len(a.ActionDigest))
 	}
 	digest := cas.OfSum(build.ID(a.ActionDigest), int64(a.ActionBytes))
-	of, err := stored.Action(ctx, storedReader{store}, digest)
+	of, err := storedaction.Action(ctx, storedReader{store}, digest)
 	if errors.Is(err, cas.ErrNotFound) {
 		of = &action.Action{Digest: digest}
 	} else if err != nil {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"gavel/internal/assurance"
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 	"gavel/verify/dossier"
 )
 
@@ -204,11 +204,11 @@ func (c *Confirmed) Failed(strict bool) bool {
 func (c *Confirmed) Verdict(strict bool) dossier.Verdict {
 	switch {
 	case c.Failed(false):
-		return bar.Failed
+		return requirement.Failed
 	case !c.Holds(strict):
-		return bar.Unconfirmed
+		return requirement.Unconfirmed
 	}
-	return bar.Verified
+	return requirement.Verified
 }
 
 // Holds reports whether the check passes: no result has failed, and everything that was requested could be checked. If

@@ -8,7 +8,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
 )
 
@@ -50,9 +50,9 @@ func (h heap) shift(t *testing.T, marks string) *givenBuild {
 	sum, manifest := a.Digest.Sum(), h.add(m.Bytes()).Sum()
 	b.ActionDigest, b.ActionBytes, b.Manifest, b.ManifestBytes = sum[:], uint64(a.Digest.Size), manifest[:], uint64(len(m.Bytes()))
 	b.Attempts[0].Manifest, b.Attempts[0].ManifestBytes = b.Manifest, b.ManifestBytes
-	b.RowChecks, b.DifferingRows = assured.RowChecks(record), assured.DifferingRows(record)
+	b.RowChecks, b.DifferingRows = assurancepb.RowChecks(record), assurancepb.DifferingRows(record)
 	for row := range len(rows) + 1 {
-		got, want := assured.OfRow(b.Build, row), record.RowAssurance(row)
+		got, want := assurancepb.OfRow(b.Build, row), record.RowAssurance(row)
 		if got.Verdict != want.Verdict || got.Confirmations != want.Confirmations || got.Contradictions != want.Contradictions || (row == 0) != (got.Meets(assurance.Strict()) == nil) {
 			t.Errorf("row %d: the view says %+v, the record %+v", row, got, want)
 		}

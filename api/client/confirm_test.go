@@ -14,9 +14,9 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/proof/gate"
+	"gavel/internal/bazel/gate"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
 )
 
@@ -95,7 +95,7 @@ func (h heap) build(t *testing.T, number int, x told) *givenBuild {
 	if marked("gone") {
 		delete(h, cas.Of(raw))
 	}
-	return &givenBuild{Build: b, assurance: assured.Of(b), withheld: marked("withheld"), recorded: marked("recorded"), early: marked("early") || marked("recorded")}
+	return &givenBuild{Build: b, assurance: assurancepb.Of(b), withheld: marked("withheld"), recorded: marked("recorded"), early: marked("early") || marked("recorded")}
 }
 
 var errNoEvidence = errors.New("this farm gives no evidence")

@@ -8,7 +8,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/proof/gate"
+	"gavel/internal/bazel/gate"
 	"gavel/internal/proof/lineage"
 )
 

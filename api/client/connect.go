@@ -16,9 +16,6 @@ import (
 	"google.golang.org/grpc"
 
 	"gavel/api"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
-	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/seal"
@@ -28,10 +25,13 @@ import (
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/webproxy"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
+	"gavel/internal/project/upload"
 )
 
 // Signer adapts a key from a file or a KMS to api.Signer.
-type Signer = access.Signer
+type Signer = logins.Signer
 
 // Farm is a connection to a farm, with the account for which it sends commands.
 type Farm struct {
@@ -44,7 +44,7 @@ type Farm struct {
 	logKey     string
 	lineLogKey *seal.PrivateKey
 	again      string // the command-line flags that Farm.Again returns
-	chosen     bool   // see access.Place.Chosen
+	chosen     bool   // see logins.Place.Chosen
 	hasDir     bool   // the farm was given by its directory
 	atWorker   bool   // the user named a worker's directory instead of the farm's
 	self       identity
@@ -78,17 +78,17 @@ func Connect(ctx context.Context, farm string) (*Farm, error) {
 // Connect. If the farm is given by its address, the key comes from $GAVEL_KEY or gavel login. $GAVEL_KEY is also
 // used if the directory lacks the key, as on a coordinator that joined later.
 func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	if err != nil {
 		return nil, err
 	}
 	if name != "" && at.Dir == "" && at.WorkerKey != "" { // a worker's directory: prefer $GAVEL_KEY, since the worker's key is unlikely to be `name`
-		return ConnectAt(ctx, at, os.Getenv(access.KeyVariable))
+		return ConnectAt(ctx, at, os.Getenv(logins.KeyVariable))
 	}
 	if name == "" || at.Dir == "" {
 		return ConnectKey(ctx, farm, "")
 	}
-	if _, err := os.Stat(at.Dir.Key(name)); err != nil && os.Getenv(access.KeyVariable) != "" {
+	if _, err := os.Stat(at.Dir.Key(name)); err != nil && os.Getenv(logins.KeyVariable) != "" {
 		return ConnectKey(ctx, farm, "")
 	}
 	return ConnectKey(ctx, farm, at.Dir.Key(name))
@@ -97,20 +97,20 @@ func ConnectAs(ctx context.Context, farm, name string) (*Farm, error) {
 // ConnectKey connects with a key, which is a file, a line from gavel keys export, or a key in a KMS. If key is empty, it uses the first
 // of: the worker's key if `farm` is a worker's directory, $GAVEL_KEY, and the key that gavel login saved or the farm's requester key.
 func ConnectKey(ctx context.Context, farm, key string) (*Farm, error) {
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	if err != nil {
 		return nil, err
 	}
 	return ConnectAt(ctx, at, key)
 }
 
-// ConnectAt is like ConnectKey, but takes the farm's location as access.Locate returned it.
-func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error) {
+// ConnectAt is like ConnectKey, but takes the farm's location as logins.Locate returned it.
+func ConnectAt(ctx context.Context, at *logins.Place, key string) (*Farm, error) {
 	connect := connectToDir
 	if at.Dir == "" {
 		connect = connectToAddress
 	}
-	f, err := connect(ctx, at, cmp.Or(key, at.WorkerKey, os.Getenv(access.KeyVariable)))
+	f, err := connect(ctx, at, cmp.Or(key, at.WorkerKey, os.Getenv(logins.KeyVariable)))
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func ConnectAt(ctx context.Context, at *access.Place, key string) (*Farm, error)
 		f.again = " --farm " + shellquote.Join(at.String())
 	}
 	if key != "" {
-		f.again += " --key " + shellquote.Join(access.Shown(key))
+		f.again += " --key " + shellquote.Join(logins.Shown(key))
 	}
 	return f, nil
 }
@@ -140,7 +140,7 @@ func ConnectAdmin(ctx context.Context, farm, key string) (*Farm, error) {
 }
 
 // connectToDir connects to a farm that is given by its directory. `named` is the key to use; "" means the farm's requester key.
-func connectToDir(ctx context.Context, at *access.Place, named string) (*Farm, error) {
+func connectToDir(ctx context.Context, at *logins.Place, named string) (*Farm, error) {
 	dir := at.Dir
 	file, err := dir.Read()
 	if err != nil {
@@ -149,7 +149,7 @@ func connectToDir(ctx context.Context, at *access.Place, named string) (*Farm, e
 	if named == "" && file.Requester.Key == "" {
 		return nil, refusal.Because(fmt.Errorf("%s has no requester key: nothing was sent. Give a key with --key or in GAVEL_KEY", dir))
 	}
-	key, err := access.LoadKey(ctx, cmp.Or(named, file.Requester.Key))
+	key, err := logins.LoadKey(ctx, cmp.Or(named, file.Requester.Key))
 	if errors.Is(err, fs.ErrPermission) && (named == "" || named == file.Requester.Key) {
 		return nil, refusal.Because(requesterKeyError(dir, file.Requester.Key))
 	}
@@ -181,7 +181,7 @@ func connectToDir(ctx context.Context, at *access.Place, named string) (*Farm, e
 	}
 	f := &Farm{Client: c, Dir: dir, File: file, logKey: file.Requester.LogKey, lineLogKey: key.LogKey, self: identity{key.ID, c.Account}, signer: key}
 	if named != "" && !strings.Contains(key.File, "://") {
-		f.logKey = key.File + access.LogKeySuffix
+		f.logKey = key.File + logins.LogKeySuffix
 	}
 	return f, nil
 }

@@ -9,15 +9,15 @@ import (
 	"strings"
 
 	"gavel/api"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/internal/base/recoveryids"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 )
 
 // connectToAddress connects to a farm by its address, without a farm directory. `named` is the key to use; "" means the key that gavel login
 // saved. The server must prove that it belongs to the expected farm, whose id comes from the key, from gavel login or from the environment.
-func connectToAddress(ctx context.Context, at *access.Place, named string) (*Farm, error) {
+func connectToAddress(ctx context.Context, at *logins.Place, named string) (*Farm, error) {
 	text := named
 	if text == "" {
 		text = at.Key
@@ -28,11 +28,11 @@ func connectToAddress(ctx context.Context, at *access.Place, named string) (*Far
 	if text == "" {
 		return nil, refusal.Malformed("no key is set for the farm at %s. Set GAVEL_KEY to a line that `gavel keys export` printed, or log in with `gavel login %s`", at, at)
 	}
-	key, err := access.LoadKey(ctx, text)
+	key, err := logins.LoadKey(ctx, text)
 	if err != nil {
 		return nil, refusal.Because(fmt.Errorf("%w. Nothing was sent", err))
 	}
-	cluster := cmp.Or(key.Cluster, at.Cluster, access.ClusterOfVariable())
+	cluster := cmp.Or(key.Cluster, at.Cluster, logins.ClusterOfVariable())
 	if cluster == [32]byte{} && at.LoginErr != nil {
 		return nil, refusal.Because(at.LoginErr)
 	}
@@ -40,8 +40,8 @@ func connectToAddress(ctx context.Context, at *access.Place, named string) (*Far
 		return nil, refusal.Because(fmt.Errorf("the key in %s has no farm id, so gavel cannot check the identity of the server at %s. Nothing was sent. Run `gavel "+
 			"login %s --key %s --cluster ID`. To find the ID, run `gavel cluster status` on the farm's machine", key.File, at, at, key.File))
 	}
-	o := api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: access.ReadGenesis, NoProxy: at.NoProxy}
-	kept := access.Keep(cluster)
+	o := api.Options{Endpoints: at.Addresses, Signer: key, Cluster: cluster, ReadGenesis: logins.ReadGenesis, NoProxy: at.NoProxy}
+	kept := logins.Keep(cluster)
 	kept.Follow(&o, nil) // if the rosters cannot be saved, the client asks the farm for them each time
 	o.Recoveries = func() [][32]byte { return append(recoveryids.Accepted(), at.Recoveries...) }
 	if err := awaitReachable(ctx, &o); err != nil {
@@ -55,7 +55,7 @@ func connectToAddress(ctx context.Context, at *access.Place, named string) (*Far
 		return nil, refusal.NoFarm(kept.Advise(refusal.Plain(err)))
 	}
 	f := &Farm{Client: c, Dir: kept, File: &farmdir.File{Endpoints: at.Addresses}, lineLogKey: key.LogKey, self: identity{key.ID, c.Account}, signer: key}
-	f.logKey = key.File + access.LogKeySuffix
+	f.logKey = key.File + logins.LogKeySuffix
 	if strings.Contains(key.File, "://") {
 		f.logKey = kmsLogKey(kept, key.ID)
 		if err := os.MkdirAll(string(f.Dir), 0o700); err != nil {

@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"gavel/api"
-	"gavel/internal/testkit/proxytest"
+	"gavel/internal/testkit/httpfakes"
 )
 
 // A client first tried the farm's port without the proxy, and gave up where only the proxy reaches the farm.
 func TestAFarmBehindAProxyIsNotProbedWithoutIt(t *testing.T) {
-	proxytest.Start(t, nil)
-	if err := awaitReachable(t.Context(), &api.Options{Endpoints: []string{proxytest.Proxied("127.0.0.1:0")}}); err != nil {
+	httpfakes.StartProxy(t, nil)
+	if err := awaitReachable(t.Context(), &api.Options{Endpoints: []string{httpfakes.Proxied("127.0.0.1:0")}}); err != nil {
 		t.Error(err)
 	}
 }

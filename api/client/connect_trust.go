@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"gavel/api/client/access"
+	"gavel/internal/logins"
 	"gavel/verify/dossier"
 )
 
@@ -30,7 +30,7 @@ func (f *Farm) Pin(r *dossier.Request) {
 // usersTrust returns the farms that the user trusts.
 func (f *Farm) usersTrust() *dossier.Trust {
 	var r dossier.Request
-	access.ReadTrust(&r, "")
+	logins.ReadTrust(&r, "")
 	f.Trust(&r)
 	return &dossier.Trust{Known: r.Known, Own: r.Own, AllowTrial: r.AllowTrial}
 }

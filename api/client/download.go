@@ -9,17 +9,17 @@ import (
 	"os"
 	"path/filepath"
 
-	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/base/newfolder"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/annex"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/gaveup"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
+	"gavel/internal/project/upload"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -89,9 +89,9 @@ func (f *Farm) DownloadUnchecked(ctx context.Context, id [32]byte, to string) er
 	case b.State != build.Settled.String() && b.State != build.Pricing.String():
 		return fmt.Errorf("build %s is %s, so there is nothing to download yet. To see its progress, run `gavel status`", shortid.Of(id), b.State)
 	case !b.Delivered:
-		return fmt.Errorf("build %s ended with the verdict %s and delivered nothing: %s", shortid.Of(id), b.Verdict, gaveup.Reason(b))
+		return fmt.Errorf("build %s ended with the verdict %s and delivered nothing: %s", shortid.Of(id), b.Verdict, display.GaveUpReason(b))
 	}
-	if err := assured.Contradicted(b); err != nil {
+	if err := assurancepb.Contradicted(b); err != nil {
 		return fmt.Errorf("build %s cannot be downloaded: %w. Submit the build again", shortid.Of(id), err)
 	}
 	store, err := f.blobs()
@@ -106,7 +106,7 @@ func (f *Farm) DownloadUnchecked(ctx context.Context, id [32]byte, to string) er
 	if err != nil {
 		return f.explainHiddenBlob(ctx, b, err)
 	}
-	entries := annex.Entries(withNotCompared(m, notCompared).Outputs)
+	entries := sideoutputs.Entries(withNotCompared(m, notCompared).Outputs)
 	var bytes int64
 	for _, e := range entries {
 		bytes += e.Digest.Size

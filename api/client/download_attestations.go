@@ -13,15 +13,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/machinefault"
 	"gavel/internal/base/retry"
+	"gavel/internal/farmdir"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -88,7 +88,7 @@ type savedEvidence struct {
 func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*savedEvidence, error) {
 	// Only the owner may read the directory, because attestations show environment variables. An error here shows up again when they are saved.
 	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700)
-	return saveAttestationsTo(ctx, patience, f, &remote.Farm{Client: f.Client}, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
+	return saveAttestationsTo(ctx, patience, f, &lineageclient.Farm{Client: f.Client}, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
 }
 
 // saveAttestationsTo fetches a build's attestations and writes them into dir, so that they can be verified without the

@@ -11,12 +11,12 @@ import (
 	"path/filepath"
 	"time"
 
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/shortid"
+	"gavel/internal/farmdir"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -44,7 +44,7 @@ func (f *Farm) RefreshAttestations(ctx context.Context, id [32]byte) error {
 
 // waitingSteps returns the source of steps for a caller who can wait for their verdicts.
 func (f *Farm) waitingSteps() lineage.Farm {
-	return remote.Waiting(f.Client, func(sentence string) { f.Tell("%s", sentence) })
+	return lineageclient.Waiting(f.Client, func(sentence string) { f.Tell("%s", sentence) })
 }
 
 // saveGraph writes the steps that led to a build into dir, or removes the graph of a build that needs none. It must run
@@ -54,7 +54,7 @@ func saveGraph(ctx context.Context, steps lineage.Farm, b *gavelv1.Build, got *g
 		return nil
 	}
 	name := filepath.Join(dir, lineage.GraphFile)
-	graph, err := remote.Graph(ctx, steps, build.ID(b.Id), got.Manifest)
+	graph, err := lineageclient.Graph(ctx, steps, build.ID(b.Id), got.Manifest)
 	if graph != nil {
 		return farmdir.WriteFile(name, graph, 0o600) // it has the steps' commands and environments
 	}

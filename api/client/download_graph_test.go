@@ -12,8 +12,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
+	"gavel/internal/proof/gather"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/walk"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
@@ -104,9 +104,9 @@ func TestOnlyTheGraphOfAnotherBuildIsRemoved(t *testing.T) {
 		fails          error
 		hasGraph       bool
 	}{
-		{saved: app, pending: lib, fails: walk.ErrPending},
+		{saved: app, pending: lib, fails: gather.ErrPending},
 		{saved: app, hasGraph: true},
-		{saved: app, pending: lib, fails: walk.ErrPending, hasGraph: true},
+		{saved: app, pending: lib, fails: gather.ErrPending, hasGraph: true},
 		{saved: lib},
 	} {
 		err := stepsOf{all, c.pending}.save(t, c.saved, dir)

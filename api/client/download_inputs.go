@@ -13,13 +13,13 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/stored"
-	"gavel/api/words"
+	"gavel/api/storedaction"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/cas/layout"
+	"gavel/cas/plaindir"
 	"gavel/cas/tree"
 	"gavel/internal/base/shortid"
+	"gavel/internal/display/words"
 	"gavel/internal/ociimage"
 	"gavel/sandbox"
 )
@@ -29,7 +29,7 @@ const AttestationsDir = "attestations"
 
 type storedReader struct{ from cas.Opener }
 
-// Read implements stored.Reader.
+// Read implements storedaction.Reader.
 func (r storedReader) Read(ctx context.Context, d cas.Digest) ([]byte, error) {
 	in, err := r.from.Open(ctx, d)
 	if err != nil {
@@ -54,12 +54,12 @@ func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) erro
 	if err != nil {
 		return err
 	}
-	in, err := layout.Create(dir)
+	in, err := plaindir.Create(dir)
 	if err != nil {
 		return refusal.Because(err)
 	}
 	defer in.Close()
-	a, err := stored.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
+	a, err := storedaction.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	var files int
 	if err == nil {
 		if a.Withheld() != nil { // before the command is written, because a later step may fail
@@ -101,7 +101,7 @@ func explainMissingInput(err error) error {
 
 // fetchInputs copies a build's action, inputs and delivered manifest into `in`, skipping blobs that are there. It
 // returns the number of distinct input files.
-func fetchInputs(ctx context.Context, store *client.Client, in *layout.Dir, a *action.Action, b *gavelv1.Build) (files int, err error) {
+func fetchInputs(ctx context.Context, store *client.Client, in *plaindir.Dir, a *action.Action, b *gavelv1.Build) (files int, err error) {
 	loaded, err := tree.Load(ctx, store, a.InputRoot, tree.Limits{})
 	if err != nil {
 		return 0, err
@@ -173,5 +173,5 @@ func imageIn(ctx context.Context, store cas.Store, found *gavelv1.Image) (sandbo
 		}
 		layers = append(layers, cas.OfSum([32]byte(l.Digest), int64(l.Bytes)))
 	}
-	return stored.Image(ctx, store, config, layers)
+	return storedaction.Image(ctx, store, config, layers)
 }

@@ -8,11 +8,11 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/stored"
+	"gavel/api/storedaction"
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 )
 
 // ListInputs returns the entries that a build got in its working directory. Their paths are relative to that directory,
@@ -29,7 +29,7 @@ func (f *Farm) ListInputs(ctx context.Context, id [32]byte) ([]tree.Entry, error
 	if err != nil {
 		return nil, err
 	}
-	a, err := stored.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
+	a, err := storedaction.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	if err != nil {
 		return nil, explainMissingInput(err)
 	}
@@ -70,5 +70,5 @@ func (f *Farm) ListResult(ctx context.Context, id [32]byte) ([]tree.Entry, error
 	if err != nil {
 		return nil, f.explainHiddenBlob(ctx, b, err)
 	}
-	return annex.Entries(withNotCompared(m, notCompared).Outputs), nil
+	return sideoutputs.Entries(withNotCompared(m, notCompared).Outputs), nil
 }

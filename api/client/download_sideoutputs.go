@@ -9,7 +9,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -35,14 +35,14 @@ func readAnnex(ctx context.Context, from *client.Client, b *gavelv1.Build) (stre
 	if len(b.Annex) == 0 {
 		return nil, nil, nil
 	}
-	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > annex.MaxBytes {
+	if len(b.Annex) != len(build.ID{}) || b.AnnexBytes > sideoutputs.MaxBytes {
 		return nil, nil, fmt.Errorf("reading the result: its list of side outputs is invalid (digest length %d, size %d bytes)", len(b.Annex), b.AnnexBytes)
 	}
 	raw, err := cas.ReadAll(ctx, from, cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)))
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading the result's side outputs: %w", err)
 	}
-	x, err := annex.Decode(raw)
+	x, err := sideoutputs.Decode(raw)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -12,13 +12,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/base/shortid"
 	"gavel/internal/ociimage"
+	"gavel/internal/project/upload"
 	"gavel/sandbox"
 )
 

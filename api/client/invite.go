@@ -11,8 +11,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/api/refusal"
-	"gavel/internal/protocol/sizing"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -50,8 +50,8 @@ func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, e
 	if err != nil {
 		return nil, err
 	}
-	if trial.Farm(info) {
-		return nil, refusal.Because(trial.Lacks("other machines"))
+	if trialfarm.Farm(info) {
+		return nil, refusal.Because(trialfarm.Lacks("other machines"))
 	}
 	v := build.JoinInvitation{Cluster: f.Cluster(), Role: o.Role, Operator: o.Operator, ExpiresWallMillis: time.Now().Add(o.Life).UnixMilli()}
 	if o.Role == escrow.Worker {
@@ -137,7 +137,7 @@ func (f *Farm) requireAdmin(ctx context.Context, what string) (*gavelv1.InfoResp
 // fillWorkerInvitation copies the pool, stake and sponsor from o into the worker invitation v. If o leaves one of them unset, it
 // stores a default in both o and v.
 func (o *Invite) fillWorkerInvitation(v *build.JoinInvitation, pools []*gavelv1.Pool, accounts []*gavelv1.Account) error {
-	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == cmp.Or(o.Pool, sizing.WorkersPool(pools)) })
+	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == cmp.Or(o.Pool, buildsize.WorkersPool(pools)) })
 	if i < 0 {
 		return refusal.Because(fmt.Errorf("there is no pool %q. To see the pools, run `gavel pool list`", o.Pool))
 	}

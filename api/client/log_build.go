@@ -12,7 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/seal"
-	"gavel/internal/protocol/logkey"
+	"gavel/internal/protocol/buildlog"
 )
 
 // LogPart is a decrypted piece of a log.
@@ -52,12 +52,12 @@ func (f *Farm) decryptLog(id [32]byte, chunks iter.Seq2[*gavelv1.LogChunk, error
 			}
 			if assignment == nil { // the first chunk
 				for i := range keys {
-					if keys[i], err = logkey.Of(keys[i], chunk.Order); err != nil {
+					if keys[i], err = buildlog.KeyOf(keys[i], chunk.Order); err != nil {
 						yield(LogPart{}, err)
 						return
 					}
 				}
-				keys = append(keys, logkey.Team())
+				keys = append(keys, buildlog.TeamKey())
 			}
 			assignment = chunk.Lease
 			var opened error

@@ -10,10 +10,10 @@ import (
 
 	"github.com/kballard/go-shellquote"
 
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/api/seal"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 )
 
 // requesterKeyError returns the error for a user who may not read the key of the farm's requester.
@@ -49,7 +49,7 @@ func (f *Farm) LogKey() (*seal.PrivateKey, error) {
 			k, err = seal.ReadKey(f.File.Requester.LogKey)
 		}
 		if f.File.Requester.LogKey == "" || errors.Is(err, fs.ErrPermission) {
-			k, err = access.LogKeyAt(f.logKey)
+			k, err = logins.LogKeyAt(f.logKey)
 		}
 	}
 	if err != nil {
@@ -77,9 +77,9 @@ func (f *Farm) PassLogKey(next string, id [32]byte) error {
 			return err
 		}
 	}
-	path := next + access.LogKeySuffix
+	path := next + logins.LogKeySuffix
 	if strings.Contains(next, "://") {
-		kept := access.Keep(f.Cluster())
+		kept := logins.Keep(f.Cluster())
 		if err := os.MkdirAll(string(kept), 0o700); err != nil {
 			return err
 		}

@@ -7,7 +7,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm/build"
 )
 
@@ -16,7 +16,7 @@ const runReadTimeout = 30 * time.Second
 
 // RunLog returns the log of one of the given runs of b, and the run that it belongs to. It waits up to `wait` for a log
 // that has not arrived yet. The builder's first run is read with OpenLog instead.
-func (f *Farm) RunLog(ctx context.Context, b *gavelv1.Build, runs dissent.Runs, wait time.Duration) (dissent.Run, []byte, error) {
+func (f *Farm) RunLog(ctx context.Context, b *gavelv1.Build, runs buildlog.Runs, wait time.Duration) (buildlog.Run, []byte, error) {
 	patience, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	read := f.runReader(ctx, b)
@@ -25,7 +25,7 @@ func (f *Farm) RunLog(ctx context.Context, b *gavelv1.Build, runs dissent.Runs, 
 		switch {
 		case err == nil:
 			return run, text, nil
-		case errors.Is(err, dissent.ErrMissing) && len(runs.Asked()) > 0 && retry.Pause(patience, evidenceEvery):
+		case errors.Is(err, buildlog.ErrMissing) && len(runs.Asked()) > 0 && retry.Pause(patience, evidenceEvery):
 		case ctx.Err() != nil:
 			return run, nil, ctx.Err()
 		default:
@@ -35,16 +35,16 @@ func (f *Farm) RunLog(ctx context.Context, b *gavelv1.Build, runs dissent.Runs, 
 }
 
 // runReader returns a reader of the logs of b's runs. It fetches no whole log twice, and is not safe for concurrent use.
-func (f *Farm) runReader(ctx context.Context, b *gavelv1.Build) dissent.Reader {
+func (f *Farm) runReader(ctx context.Context, b *gavelv1.Build) buildlog.Reader {
 	id := build.ID(b.Id)
-	whole := map[build.ID]*dissent.Text{}
+	whole := map[build.ID]*buildlog.Text{}
 	return func(log build.ID) ([]byte, error) {
 		if text := whole[log]; text != nil {
 			return text.Whole()
 		}
 		ctx, cancel := context.WithTimeout(ctx, runReadTimeout)
 		defer cancel()
-		text := &dissent.Text{ID: log}
+		text := &buildlog.Text{ID: log}
 		for part, err := range f.decryptLog(id, f.ReadRunLog(ctx, id, log)) {
 			if err == nil {
 				err = text.Add(part.Assignment, part.Offset, part.Text)

@@ -15,17 +15,17 @@ import (
 
 	"gavel/api"
 	reapi "gavel/api/action"
-	"gavel/api/client/deps"
-	"gavel/api/client/farmdir"
-	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/cas/tree/ignore"
-	"gavel/internal/protocol/sizing"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/deps"
+	"gavel/internal/display/words"
+	"gavel/internal/farmdir"
+	"gavel/internal/project/upload"
+	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -36,7 +36,7 @@ import (
 
 const (
 	// DefaultMaxPrice is the maximum payment to a builder, unless the order sets one.
-	DefaultMaxPrice = sizing.FlatPrice
+	DefaultMaxPrice = buildsize.FlatPrice
 	// DefaultTimeout is the command's time limit, unless the order sets one.
 	DefaultTimeout = 10 * time.Minute
 	// DefaultValidators is the number of validators, unless the order sets one.
@@ -157,11 +157,11 @@ func (o *Order) check() error {
 // checkSandboxSupport returns an error if the order needs a full sandbox, but the farm has only the weak one (sandbox/process).
 func (o *Order) checkSandboxSupport(info *gavelv1.InfoResponse) error {
 	switch {
-	case !trial.Farm(info):
+	case !trialfarm.Farm(info):
 	case o.Action.Root != sandbox.HostRoot:
-		return refusal.OfOption("image", refusal.Because(trial.Lacks("images")))
+		return refusal.OfOption("image", refusal.Because(trialfarm.Lacks("images")))
 	case o.Vary != 0:
-		return refusal.OfOption("vary", refusal.Because(trial.Lacks("variation")))
+		return refusal.OfOption("vary", refusal.Because(trialfarm.Lacks("variation")))
 	}
 	return nil
 }
@@ -277,9 +277,9 @@ func exitedWithZero(b *gavelv1.Build) bool {
 func (f *Farm) submitDraft(ctx context.Context, d *draft) (_ *Placed, earlier *gavelv1.Build, _ error) {
 	o := d.order
 	receipt, err := f.submitFunded(ctx, d)
-	if lacksFunds(err) && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && sizing.DefaultPool(d.info.Pools) != "" {
+	if lacksFunds(err) && o.MaxPrice == nil && o.Budget == nil && d.rules.Lane.Auctions() && buildsize.DefaultPool(d.info.Pools) != "" {
 		fees := d.terms.Budget - d.terms.Reserve
-		err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, give --pool %s", err, fees, sizing.DefaultPool(d.info.Pools))
+		err = fmt.Errorf("%w. The fees alone may be %s credits. To pay for the run time instead, give --pool %s", err, fees, buildsize.DefaultPool(d.info.Pools))
 	}
 	if err != nil {
 		return nil, nil, f.withoutWorkers(ctx, refusal.OfOption(d.refusedOption(err), err))
@@ -306,7 +306,7 @@ func (d *draft) refusedOption(err error) string {
 		return "validators"
 	case invalid && t.Vary != 0 && t.TimeoutMillis > build.MaxTimeoutMillis/build.VariedBuilds:
 		return "timeout"
-	case refused.Code == build.CodeFunds && d.order.Budget != nil, invalid && t.Budget < d.rules.LeastBudget(sizing.Params(d.info), t):
+	case refused.Code == build.CodeFunds && d.order.Budget != nil, invalid && t.Budget < d.rules.LeastBudget(buildsize.Params(d.info), t):
 		return "budget"
 	case refused.Code == build.CodeFunds && d.rules.Lane != build.LaneRate: // rate pools are left out, because the build's size sets their least escrow
 		return "max-price"
@@ -375,7 +375,7 @@ func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms
 		return nil, nil, err
 	}
 	// In a rate pool, do not mark the time as a guess, because the pool would then always rebuild and ignore SamplePPM.
-	e := sizing.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()}
+	e := buildsize.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()}
 	t, err := o.terms(info, pool, o.estimateOr(e))
 	if t != nil {
 		t.LogKey = logKey
@@ -383,7 +383,7 @@ func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms
 	return t, pool, err
 }
 
-func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.Estimate) (*build.Terms, error) {
+func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e buildsize.Estimate) (*build.Terms, error) {
 	t := &build.Terms{
 		Pool: pool.Name, Kind: o.Kind, Platform: o.Action.Root, TimeoutMillis: o.Action.TimeoutMillis, Validators: o.Validators,
 		SamplePPM: o.SamplePPM, DeadlineMillis: info.FarmMillis + deadlineMillis, Cached: o.Cached, Vary: o.Vary, Expect: o.Expect,
@@ -410,12 +410,12 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 		return nil, refusal.OfOption("warm", err)
 	}
 	t.ValueAtRisk, t.Priority = amountOrZero(o.ValueAtRisk), amountOrZero(o.Priority)
-	rules, caps := sizing.Rules(pool), sizing.Caps{Price: o.MaxPrice, Budget: o.Budget}
+	rules, caps := buildsize.Rules(pool), buildsize.Caps{Price: o.MaxPrice, Budget: o.Budget}
 	if rules.Lane.Auctions() {
 		e = o.guessForBidders(e)
 	}
 	if build.Rules(info.Rules).Has(build.RuleDeclaredSize) {
-		if err := sizing.Declare(t, rules, sizing.Of(&o.Action, nil), e, caps); err != nil {
+		if err := buildsize.Declare(t, rules, buildsize.Of(&o.Action, nil), e, caps); err != nil {
 			return nil, refusal.Because(tooLow{err})
 		}
 	}
@@ -431,7 +431,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 		return nil, err
 	}
 	t.Reserve, t.Value = price, auction.Constant(price)
-	t.Budget = rules.LeastBudget(sizing.Params(info), t)
+	t.Budget = rules.LeastBudget(buildsize.Params(info), t)
 	if o.Budget != nil {
 		t.Budget = *o.Budget
 	}
@@ -442,7 +442,7 @@ func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e sizing.E
 // coverRisk raises the budget in t to the amount that the order's ValueAtRisk calls for, unless the user has set a
 // budget. It applies only if the farm's rules include build.RuleFinesFollowPay. Under that rule, a smaller budget would
 // mean a smaller fine for a worker that forges the result.
-func coverRisk(t *build.Terms, info *gavelv1.InfoResponse, caps sizing.Caps) {
+func coverRisk(t *build.Terms, info *gavelv1.InfoResponse, caps buildsize.Caps) {
 	if caps.Budget == nil && build.Rules(info.Rules).Has(build.RuleFinesFollowPay) {
 		t.Budget = max(t.Budget, t.RiskBudget())
 	}

@@ -5,11 +5,11 @@ import (
 	"errors"
 
 	reapi "gavel/api/action"
-	"gavel/api/client/upload"
 	"gavel/api/refusal"
 	"gavel/cas"
-	"gavel/internal/protocol/poolsize"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/display"
+	"gavel/internal/project/upload"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -36,12 +36,12 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 	if o.Upload != nil {
 		return o.Upload(ctx, store)
 	}
-	brought, err := f.fetchPackages(ctx, o, rules, poolsize.Processor(d.info, o.Pool))
+	brought, err := f.fetchPackages(ctx, o, rules, display.Processor(d.info, o.Pool))
 	if err != nil {
 		return 0, err
 	}
-	if brought != nil && !brought.set.Empty() && trial.Farm(d.info) {
-		return 0, refusal.OfOption("lock", refusal.Because(trial.Lacks("packages (vendor them, and give --lock none)")))
+	if brought != nil && !brought.set.Empty() && trialfarm.Farm(d.info) {
+		return 0, refusal.OfOption("lock", refusal.Because(trialfarm.Lacks("packages (vendor them, and give --lock none)")))
 	}
 	in := &upload.Inputs{Dir: o.Dir, Whole: o.Whole, Git: o.Git, Action: &o.Action, Added: brought.added(), Products: o.Products, Made: o.Made, Listed: o.Listed, Observer: f.Observer}
 	if in.Scope, err = o.scope(); err != nil {

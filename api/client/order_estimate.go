@@ -7,16 +7,16 @@ import (
 	"slices"
 	"time"
 
-	"gavel/api/client/upload"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/display/words"
+	"gavel/internal/project/upload"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 )
 
 const (
-	firstGuess = sizing.FirstGuess
+	firstGuess = buildsize.FirstGuess
 	// shortGuess is the expected run time that Order.Terms declares by default. It is short because callers of Order.Terms
 	// build many small actions.
 	shortGuess = time.Second
@@ -42,7 +42,7 @@ type draft struct {
 	inputs     *upload.Inputs // nil until the directory is uploaded
 
 	earlier  []*gavelv1.Build // earlier builds of the same command, newest first
-	estimate sizing.Estimate
+	estimate buildsize.Estimate
 	basis    string
 }
 
@@ -79,7 +79,7 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if d.pool, err = choosePool(d.info.Pools, o.Pool); err != nil {
 		return nil, err
 	}
-	d.rules = sizing.Rules(d.pool)
+	d.rules = buildsize.Rules(d.pool)
 	if err := f.estimate(ctx, d); err != nil {
 		return nil, err
 	}
@@ -90,35 +90,35 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 }
 
 // estimateOr returns the order's ExpectTime as an estimate. If ExpectTime is not set, it returns `otherwise`.
-func (o *Order) estimateOr(otherwise sizing.Estimate) sizing.Estimate {
+func (o *Order) estimateOr(otherwise buildsize.Estimate) buildsize.Estimate {
 	if o.ExpectTime > 0 {
-		return sizing.Estimate{Millis: max(1, o.ExpectTime.Milliseconds())}
+		return buildsize.Estimate{Millis: max(1, o.ExpectTime.Milliseconds())}
 	}
 	return otherwise
 }
 
 // guessForBidders returns the estimate to declare in a pool with auctions. A guess is normally not declared there, and
 // sellers with a rate then bid for firstGuess. A longer guess is declared, unless the requester pays for speed, because
-// sellers would promise that time. sizing.Declare itself declares the guess for a build that is larger than a slot.
-func (o *Order) guessForBidders(e sizing.Estimate) sizing.Estimate {
+// sellers would promise that time. buildsize.Declare itself declares the guess for a build that is larger than a slot.
+func (o *Order) guessForBidders(e buildsize.Estimate) buildsize.Estimate {
 	if !e.Guess || e.Millis <= firstGuess.Milliseconds() || o.WorthPerMinute != nil {
 		return e
 	}
-	return sizing.ForBidders(e, sizing.Of(&o.Action, nil))
+	return buildsize.ForBidders(e, buildsize.Of(&o.Action, nil))
 }
 
 // estimate predicts how long a draft's command will run. It uses only the farm's record of earlier builds, so all
 // machines of an account get the same estimate.
 func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	a := &d.order.Action
-	d.estimate, d.basis = d.order.estimateOr(sizing.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}), basisGuess
+	d.estimate, d.basis = d.order.estimateOr(buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}), basisGuess
 	if !d.estimate.Guess {
 		d.basis = basisGiven
 	}
 	if d.basis == basisGiven || !build.Rules(d.info.Rules).Has(build.RuleDeclaredSize) {
 		return nil
 	}
-	key := sizing.Key(a)
+	key := buildsize.Key(a)
 	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: earlierAsked, Command: key[:]})
 	if err != nil {
 		return fmt.Errorf("asking for earlier builds of the command: %w", refusal.Plain(err))
@@ -127,7 +127,7 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	// other core counts.
 	d.earlier = slices.DeleteFunc(slices.Clone(list.Builds), func(b *gavelv1.Build) bool { return b.Pool != d.pool.Name })
 	for _, builds := range [][]*gavelv1.Build{d.earlier, list.Builds} {
-		if e, known := sizing.Expect(builds, sizing.Of(a, nil).CPUMillis); known {
+		if e, known := buildsize.Expect(builds, buildsize.Of(a, nil).CPUMillis); known {
 			d.estimate = e
 			if !e.Guess {
 				d.basis = basisEarlier

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sort"
 
-	"gavel/api/words"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/display/words"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -19,9 +19,9 @@ func (f *Farm) fitToBalance(ctx context.Context, d *draft, balance escrow.Credit
 	}
 	fitted := *d
 	t := fitted.termsWithin(balance)
-	if other := sizing.DefaultPool(d.info.Pools); t == nil && d.order.Pool == "" && other != "" && other != d.pool.Name {
+	if other := buildsize.DefaultPool(d.info.Pools); t == nil && d.order.Pool == "" && other != "" && other != d.pool.Name {
 		fitted.pool, _ = choosePool(d.info.Pools, other)
-		fitted.rules = sizing.Rules(fitted.pool)
+		fitted.rules = buildsize.Rules(fitted.pool)
 		if f.estimate(ctx, &fitted) != nil {
 			return false
 		}
@@ -53,13 +53,13 @@ func (d *draft) termsWithin(balance escrow.Credits) *build.Terms {
 		return nil
 	}
 	switch {
-	case d.rules.Lane == build.LaneRate && e == sizing.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}:
+	case d.rules.Lane == build.LaneRate && e == buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}:
 		step := shortGuess.Milliseconds()
 		steps := sort.Search(int(firstGuess/shortGuess), func(i int) bool { e.Millis = int64(i+1) * step; return fits() == nil })
 		e.Millis = int64(max(1, steps)) * step
 	case d.rules.Lane.Auctions():
 		price := balance - d.terms.Priority - (d.terms.Budget - d.terms.Reserve)
-		o.MaxPrice = new(min(d.terms.Reserve, max(1, price, sizing.Params(d.info).In(d.rules).ValidatorFee)))
+		o.MaxPrice = new(min(d.terms.Reserve, max(1, price, buildsize.Params(d.info).In(d.rules).ValidatorFee)))
 	}
 	return fits()
 }

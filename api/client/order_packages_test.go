@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/api/client/upload"
+	"gavel/internal/project/upload"
 	"gavel/internal/testkit/registry"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"

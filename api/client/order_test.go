@@ -11,7 +11,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -120,7 +120,7 @@ func TestRefusalsOfTheFarmNameTheirOption(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := &draft{order: &c.order, info: info, rules: sizing.Rules(pool), terms: terms}
+		d := &draft{order: &c.order, info: info, rules: buildsize.Rules(pool), terms: terms}
 		if got := d.refusedOption(&api.RefusedError{Code: c.code}); got != c.want {
 			t.Errorf("code %d names %q, want %q", c.code, got, c.want)
 		}

@@ -7,7 +7,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 )
@@ -66,7 +66,7 @@ func (r *Report) noteWarm(b *gavelv1.Build) {
 			r.Poisoned = append(r.Poisoned, a.Worker)
 		}
 	}
-	r.WarmOnly = assured.Of(b).Warm
+	r.WarmOnly = assurancepb.Of(b).Warm
 }
 
 // ranCold reports whether the order asked for warm directories, but no worker used them.

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"gavel/api/client/farmdir"
+	"gavel/internal/farmdir"
 )
 
 // Withhold keeps the order's command and environment out of the attestations, which then show only a salted hash of

@@ -8,7 +8,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
@@ -63,7 +63,7 @@ func (f *Farm) Quote(ctx context.Context, order *Order) (*Quote, error) {
 		return nil, refusal.Because(fmt.Errorf("pool %s is closed, so it takes no builds: choose another pool with --pool", d.pool.Name))
 	}
 	t := d.terms
-	if err := t.Validate(sizing.Params(d.info), d.rules); err != nil {
+	if err := t.Validate(buildsize.Params(d.info), d.rules); err != nil {
 		return nil, refusal.Because(err)
 	}
 	pools, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{Name: d.pool.Name, ReadsRules: uint32(build.NewestRules), Terms: wire.Encode(t)})
@@ -164,9 +164,9 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, large []*gavelv1.Worker,
 		if q.PriceKnown = len(all) > 0; !q.PriceKnown {
 			return most
 		}
-		return min(most, escrow.Credits(sizing.Median(all)))
+		return min(most, escrow.Credits(buildsize.Median(all)))
 	}
-	t, params := d.terms, sizing.Params(d.info).In(d.rules)
+	t, params := d.terms, buildsize.Params(d.info).In(d.rules)
 	switch {
 	case d.rules.Lane == build.LaneBatch && d.rules.Batch.Metered:
 		q.Builder = int64((&build.BatchRules{Metered: true, Reserve: usual((*gavelv1.Build).GetShare, d.rules.Batch.Reserve)}).Most(q.ExpectedMillis))

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -41,17 +41,17 @@ type workMeasure func(s build.Size, timeoutMillis int64) int64
 
 // coreTime is the measure of a seller with a rate.
 func coreTime(s build.Size, timeoutMillis int64) int64 {
-	return sizing.CoreMillis(cmp.Or(s.Millis, min(firstGuess.Milliseconds(), timeoutMillis)), s.CPUMillis)
+	return buildsize.CoreMillis(cmp.Or(s.Millis, min(firstGuess.Milliseconds(), timeoutMillis)), s.CPUMillis)
 }
 
 // wallTime is the measure of a seller with a price for each second.
 func wallTime(s build.Size, timeoutMillis int64) int64 {
-	return sizing.CoreMillis(cmp.Or(s.Millis, timeoutMillis), 0)
+	return buildsize.CoreMillis(cmp.Or(s.Millis, timeoutMillis), 0)
 }
 
 // limitTime is the measure of a wary seller with a rate.
 func limitTime(s build.Size, timeoutMillis int64) int64 {
-	return sizing.CoreMillis(timeoutMillis, s.CPUMillis)
+	return buildsize.CoreMillis(timeoutMillis, s.CPUMillis)
 }
 
 // explains reports whether a bid is the seller's rate times a measure.

@@ -18,11 +18,10 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/dissent"
-	"gavel/internal/protocol/gaveup"
-	"gavel/internal/protocol/overview"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/display"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/buildlog"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -145,7 +144,7 @@ type Report struct {
 	DependsOn []Dependence `json:"depends_on,omitempty"`
 
 	// Overview summarises the build's outcome and how well it was checked, as the farm's web pages do. [NewReport] leaves it nil.
-	Overview *overview.Overview `json:"overview,omitempty"`
+	Overview *display.Overview `json:"overview,omitempty"`
 
 	// Passes counts the invited workers that declined to bid in the last auction.
 	Passes uint32 `json:"passes,omitempty"`
@@ -161,9 +160,9 @@ type Report struct {
 	Reused    bool     `json:"-"` // an earlier build's result was reused; Run sets it
 	Doing     string   `json:"-"` // what an unfinished build is doing now, and for how long
 
-	MaxPrice    int64                `json:"-"` // the most that the builder could be paid
-	Chance      uint32               `json:"-"` // if above 1, the builder is drawn among so many of the best bids
-	Commitments overview.Commitments `json:"-"` // set after the verdict
+	MaxPrice    int64               `json:"-"` // the most that the builder could be paid
+	Chance      uint32              `json:"-"` // if above 1, the builder is drawn among so many of the best bids
+	Commitments display.Commitments `json:"-"` // set after the verdict
 
 	flaky      bool // the command succeeded in one run and failed in another
 	onlyCopied bool // every worker that agreed with the builder had only the result's digest
@@ -249,13 +248,13 @@ type Output struct {
 // NewReport makes a report from the farm's record of a build. It fetches nothing, so the report lists no outputs; see Gather.
 func NewReport(b *gavelv1.Build) *Report {
 	r := &Report{
-		Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Reason: gaveup.Reason(b), Status: b.Status, Winner: b.Winner,
+		Build: hex.EncodeToString(b.Id), State: b.State, Verdict: b.Verdict, Reason: display.GaveUpReason(b), Status: b.Status, Winner: b.Winner,
 		Undrawn:    len(b.Attempts) > 0 && b.Attempts[0].Undrawn && b.Attempts[0].Worker == b.Winner,
 		Validators: Seats(b, build.RoundFirst), Panel: Seats(b, build.RoundPanel), Outputs: []Output{}, ExitCode: exitCode(b), Signal: endingSignal(b),
 		Attestations: []string{}, Slashed: b.Slashed, Delivered: b.Delivered, Pool: b.Pool, Lane: b.Lane, Token: hex.EncodeToString(b.Order),
 		Priority: b.Priority, PriorityCharge: b.PriorityCharge, Epoch: b.Epoch, Seal: b.Seal, Slot: b.Slot,
 		Varied: b.Vary, DependsOn: dependences(b), WithdrawnBy: hex.EncodeToString(b.WithdrawnBy), Fined: fines(b), KindsLeftOut: b.KindsLeftOut, Finish: finishOf(b),
-		Passes: b.Passes, Ceiling: b.Ceiling, MaxPrice: b.MaximumPrice, Chance: b.GetScoring().GetChance(), Commitments: overview.CommitmentsOf(b),
+		Passes: b.Passes, Ceiling: b.Ceiling, MaxPrice: b.MaximumPrice, Chance: b.GetScoring().GetChance(), Commitments: display.CommitmentsOf(b),
 	}
 	for _, t := range b.Transfers {
 		if t.Purpose == "silence" || t.Purpose == "default" || t.Purpose == "forfeit" {
@@ -269,20 +268,20 @@ func NewReport(b *gavelv1.Build) *Report {
 	if r.Verdict == build.TooFew.String() {
 		r.Verdict = build.Unverified.String()
 	}
-	if err := assured.Contradicted(b); err != nil {
+	if err := assurancepb.Contradicted(b); err != nil {
 		r.Contradicted, r.Delivered, r.Reason = true, false, sentences(r.Reason, err.Error()+". The farm does not hand out this result")
 	}
 	r.ExpectedMillis, r.Bill = b.Size.GetMillis(), NewBill(b)
 	if r.Stopped() {
 		r.Contradicted, r.Delivered, r.Reason = false, false, stopReason(b)
 	}
-	r.flaky = len(dissent.Failing(b)) > 0 && slices.ContainsFunc(dissent.RunsOf(b), func(run dissent.Run) bool { return !run.Failed() })
-	r.onlyCopied = b.Verdict != build.Unsampled.String() && assured.Of(b).Verdict == assurance.Unsampled
+	r.flaky = len(buildlog.Failing(b)) > 0 && slices.ContainsFunc(buildlog.RunsOf(b), func(run buildlog.Run) bool { return !run.Failed() })
+	r.onlyCopied = b.Verdict != build.Unsampled.String() && assurancepb.Of(b).Verdict == assurance.Unsampled
 	if r.onlyCopied {
 		r.Reason = sentences(r.Reason, "No other machine rebuilt the result: the other workers had only its digest, not its files")
 	}
 	r.noteWarm(b)
-	if a := assured.Of(b); a.Verdict == assurance.Reproduced && a.Narrowed() {
+	if a := assurancepb.Of(b); a.Verdict == assurance.Reproduced && a.Narrowed() {
 		r.Narrowed = a.Draw.Describe()
 	}
 	if !b.House {
@@ -338,7 +337,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	if err != nil || onlyWorker {
 		return r, err
 	}
-	disputed := len(dissent.Failing(b)) > 0 && !r.Stopped()
+	disputed := len(buildlog.Failing(b)) > 0 && !r.Stopped()
 	if (r.Failed() || r.hasFailedTest()) && !disputed {
 		r.explainLog(ctx, f, b, b.Status)
 	}
@@ -355,7 +354,7 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	if difference != "" && !r.Stopped() {
 		r.Reason = sentences(r.Reason, difference)
 	}
-	if sizing.DiffersByMachine(b) {
+	if buildsize.DiffersByMachine(b) {
 		r.Reason = sentences(r.Reason, processorAdvice(b, storedAction(ctx, store, b)))
 	}
 	if slowUnderDefaultCPUs(b) {
@@ -401,7 +400,7 @@ func exitCode(b *gavelv1.Build) uint32 {
 	switch b.Status {
 	case build.StatusTimeout.String():
 		return 124
-	case build.StatusOOM.String(), sizing.Stopped:
+	case build.StatusOOM.String(), buildsize.Stopped:
 		return 137
 	case build.StatusSignaled.String():
 		return 128 + b.Signal

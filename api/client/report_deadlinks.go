@@ -5,7 +5,7 @@ import (
 	"path"
 	"strings"
 
-	"gavel/api/words"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/verify/diff"
 )

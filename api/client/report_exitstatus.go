@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"gavel/internal/proof/bar"
-	"gavel/internal/protocol/overview"
+	"gavel/internal/display"
+	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
 )
 
@@ -23,13 +23,13 @@ const (
 )
 
 // Conclusion tells a result that is wrong from one that has too little evidence. It is the verdict that a check gives.
-type Conclusion = bar.Verdict
+type Conclusion = requirement.Verdict
 
 // These are the values of Conclusion.
 const (
-	ConclusionVerified    = bar.Verified
-	ConclusionUnconfirmed = bar.Unconfirmed // too little evidence
-	ConclusionFailed      = bar.Failed      // something is wrong
+	ConclusionVerified    = requirement.Verified
+	ConclusionUnconfirmed = requirement.Unconfirmed // too little evidence
+	ConclusionFailed      = requirement.Failed      // something is wrong
 )
 
 // Outcome says how a build has ended for its requester. It decides the exit status of gavel submit, wait, run, release
@@ -141,7 +141,7 @@ func (r *Report) confirmed() bool {
 
 // hasFailedRow reports whether an action of a shift has failed. The shift's own command succeeds all the same.
 func (r *Report) hasFailedRow() bool {
-	return r.Overview != nil && r.Overview.Outcome == overview.Failed && len(r.Expected) == 0
+	return r.Overview != nil && r.Overview.Outcome == display.Failed && len(r.Expected) == 0
 }
 
 // hasFailedTest reports whether a JUnit report has a failed test. A report can fail a build, and never pass it.

@@ -10,17 +10,17 @@ import (
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/cas"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/display/words"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm/build"
 )
 
 // FailingRun describes the run that explains a red build whose runs have different results. Its log and its reports
 // come from one worker, and nobody verifies them.
 type FailingRun struct {
-	dissent.Run
+	buildlog.Run
 	// LogMissing says why the run's log cannot be shown. It is empty if the farm has that log.
 	LogMissing string `json:"log_missing,omitempty"`
 	// ReportsMissing says that the action declares reports, and that the farm lacks those of this result.
@@ -33,7 +33,7 @@ type FailingRun struct {
 	// Delivered says that the farm has delivered the run's result, so Farm.DownloadUnchecked gets the reports.
 	Delivered bool `json:"-"`
 	// Files has the run's reports, unless Delivered is true.
-	Files []dissent.File `json:"-"`
+	Files []buildlog.File `json:"-"`
 	// Text is the run's log, unless the run is the builder's first.
 	Text []byte `json:"-"`
 
@@ -80,9 +80,9 @@ func onlyOn(tests []string, failed, other string) string {
 	return fmt.Sprintf("%s failed on %s, but not on %s: %s", words.Count(len(tests), "test"), failed, other, names)
 }
 
-// ReadFailingRun returns the failing run of a build, or nil if dissent.Failing finds none. It is for a caller that
+// ReadFailingRun returns the failing run of a build, or nil if buildlog.Failing finds none. It is for a caller that
 // decrypts logs itself, and it waits for nothing. [Gather] sets Report.FailingRun for all other callers.
-func ReadFailingRun(ctx context.Context, b *gavelv1.Build, read dissent.Reader) *FailingRun {
+func ReadFailingRun(ctx context.Context, b *gavelv1.Build, read buildlog.Reader) *FailingRun {
 	s := runSource{build: b, read: read, declaresReports: true}
 	x, _ := s.failingRun(ctx)
 	return x
@@ -91,7 +91,7 @@ func ReadFailingRun(ctx context.Context, b *gavelv1.Build, read dissent.Reader) 
 // runSource reads the logs and reports of a build's runs.
 type runSource struct {
 	build           *gavelv1.Build
-	read            dissent.Reader
+	read            buildlog.Reader
 	declaresReports bool
 	delivered       bool   // the delivered result's reports are read, so they need not be asked for
 	deliveredTests  *Tests // what these reports say
@@ -99,13 +99,13 @@ type runSource struct {
 
 // failingRun returns what the farm has of the failing run. pending is true if a later call may find more.
 func (s runSource) failingRun(ctx context.Context) (x *FailingRun, pending bool) {
-	runs := dissent.Failing(s.build)
+	runs := buildlog.Failing(s.build)
 	if len(runs) == 0 {
 		return nil, false
 	}
 	x = &FailingRun{Run: runs[0], Delivered: s.isDelivered(runs[0])}
-	note := func(runs dissent.Runs, err error) {
-		pending = pending || errors.Is(err, dissent.ErrMissing) && len(runs.Asked()) > 0
+	note := func(runs buildlog.Runs, err error) {
+		pending = pending || errors.Is(err, buildlog.ErrMissing) && len(runs.Asked()) > 0
 	}
 	var err error
 	if builder, failed := runs.Builder(); failed {
@@ -117,14 +117,14 @@ func (s runSource) failingRun(ctx context.Context) (x *FailingRun, pending bool)
 	if !s.declaresReports {
 		return x, pending
 	}
-	own, err := s.reportsOf(ctx, append(dissent.Runs{x.Run}, runs...)) // prefer the run whose log is shown
+	own, err := s.reportsOf(ctx, append(buildlog.Runs{x.Run}, runs...)) // prefer the run whose log is shown
 	if err != nil {
 		x.ReportsMissing = true
 		note(runs, err)
 		return x, pending
 	}
 	x.Files, x.ReportsLeftOut, x.tests = own.Files, own.LeftOut, own.tests
-	others := dissent.Contrast(s.build, x.Run)
+	others := buildlog.Contrast(s.build, x.Run)
 	if own.tests == nil {
 		return x, pending
 	}
@@ -136,27 +136,27 @@ func (s runSource) failingRun(ctx context.Context) (x *FailingRun, pending bool)
 	return x, pending
 }
 
-func (s runSource) isDelivered(r dissent.Run) bool {
+func (s runSource) isDelivered(r buildlog.Run) bool {
 	return s.delivered && bytes.Equal(r.Result, s.build.Result)
 }
 
 // noLogError explains the error from reading a run's log.
-func noLogError(r dissent.Run, err error) error {
-	if errors.Is(err, dissent.ErrMissing) {
-		return errors.New(dissent.Missing(r))
+func noLogError(r buildlog.Run, err error) error {
+	if errors.Is(err, buildlog.ErrMissing) {
+		return errors.New(buildlog.Missing(r))
 	}
 	return fmt.Errorf("the log of %s cannot be read: %w", r.Name(), err)
 }
 
 // runReports holds the reports of one run, and their counts.
 type runReports struct {
-	dissent.Reports
-	run   dissent.Run
+	buildlog.Reports
+	run   buildlog.Run
 	tests *Tests // nil without a JUnit report
 }
 
 // reportsOf returns the reports of one of the given runs, which share a result.
-func (s runSource) reportsOf(ctx context.Context, runs dissent.Runs) (*runReports, error) {
+func (s runSource) reportsOf(ctx context.Context, runs buildlog.Runs) (*runReports, error) {
 	if s.isDelivered(runs[0]) {
 		return &runReports{run: runs[0], tests: s.deliveredTests}, nil
 	}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -38,7 +38,7 @@ func (f *flakyFarm) send(seat int, log string, failed ...string) {
 	}
 	id := build.ID(f.build.Attempts[seat].Log)
 	f.texts[id] = []byte(log)
-	f.texts[dissent.ReportsID(id)] = wire.Encode(&dissent.Reports{Files: []dissent.File{{Path: "junit.xml", Content: []byte(report + "</testsuite>")}}})
+	f.texts[buildlog.ReportsID(id)] = wire.Encode(&buildlog.Reports{Files: []buildlog.File{{Path: "junit.xml", Content: []byte(report + "</testsuite>")}}})
 }
 
 func (f *flakyFarm) failingRun(t *testing.T) (*FailingRun, bool) {
@@ -49,7 +49,7 @@ func (f *flakyFarm) failingRun(t *testing.T) (*FailingRun, bool) {
 		case found:
 			return text, nil
 		}
-		return nil, dissent.ErrMissing
+		return nil, buildlog.ErrMissing
 	}
 	return runSource{build: f.build, read: read, declaresReports: true}.failingRun(t.Context())
 }

@@ -10,11 +10,11 @@ import (
 
 	reapi "gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/stored"
-	"gavel/api/words"
+	"gavel/api/storedaction"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/display/words"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/diff"
@@ -164,7 +164,7 @@ func storedAction(ctx context.Context, store *client.Client, b *gavelv1.Build) *
 	if len(b.ActionDigest) != 32 {
 		return &reapi.Action{}
 	}
-	a, err := stored.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
+	a, err := storedaction.Action(ctx, storedReader{store}, cas.OfSum([32]byte(b.ActionDigest), int64(b.ActionBytes)))
 	if err != nil {
 		return &reapi.Action{}
 	}
@@ -178,9 +178,9 @@ func processorAdvice(b *gavelv1.Build, a *reapi.Action) string {
 	case len(a.Argv) == 0:
 		return ""
 	case a.Rows() > 0: // each row has a limit of its own
-		return sizing.ProcessorAdvice(b, 0, sizing.CureByProperty)
+		return buildsize.ProcessorAdvice(b, 0, buildsize.CureByProperty)
 	}
-	return sizing.ProcessorAdvice(b, a.Limits.CPUMillis, sizing.CureByFlag)
+	return buildsize.ProcessorAdvice(b, a.Limits.CPUMillis, buildsize.CureByFlag)
 }
 
 func undelivered(declared []string, m *build.Manifest) (missing []string) {

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	reapi "gavel/api/action"
-	"gavel/api/client/internal/junit"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cas"
+	"gavel/internal/display/words"
+	"gavel/internal/project/junit"
 	"gavel/raftfsm/build"
 	"gavel/verify/diff"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"gavel/api/client/internal/jvm"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/client"
+	"gavel/internal/project/jvm"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )

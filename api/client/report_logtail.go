@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"gavel/api/client/internal/submodules"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/cas/client"
 	"gavel/internal/base/checkout"
 	"gavel/internal/base/errorlines"
+	"gavel/internal/display/words"
+	"gavel/internal/project/submodules"
 	"gavel/raftfsm/build"
 )
 

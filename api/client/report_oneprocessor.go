@@ -6,7 +6,7 @@ import (
 
 	reapi "gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 )
 
@@ -16,7 +16,7 @@ const slowRun = time.Minute
 // slowUnderDefaultCPUs reports whether a delivered build ran long or hit its timeout, under a sandbox profile that
 // limits a command without --cpus.
 func slowUnderDefaultCPUs(b *gavelv1.Build) bool {
-	if !b.Delivered || sizing.DefaultCPUMillis(b.SandboxProfile) == 0 {
+	if !b.Delivered || buildsize.DefaultCPUMillis(b.SandboxProfile) == 0 {
 		return false
 	}
 	long := func(a *gavelv1.Attempt) bool { return a.Seat == 0 && a.WorkedMillis >= slowRun.Milliseconds() }

@@ -16,7 +16,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/overview"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 )
 
@@ -74,10 +74,10 @@ func (f *Farm) testsOf(ctx context.Context, id [32]byte) (*Tests, error) {
 
 // readOverview returns the overview of a build. With an error it returns an incomplete one, which may hide a failed
 // action of a shift.
-func readOverview(ctx context.Context, from cas.Opener, b *gavelv1.Build) (*overview.Overview, error) {
-	facts, err := overview.Read(ctx, storedReader{from}, b)
+func readOverview(ctx context.Context, from cas.Opener, b *gavelv1.Build) (*display.Overview, error) {
+	facts, err := display.ReadOverview(ctx, storedReader{from}, b)
 	o := facts.Whole()
-	if err == nil && facts.RowCount() > 0 && o.Outcome == overview.Ended {
+	if err == nil && facts.RowCount() > 0 && o.Outcome == display.Ended {
 		err = fmt.Errorf("reading how the actions of build %s ended: %w", shortBuild(b), cas.ErrNotFound)
 	}
 	return o, err

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"gavel/api/action"
-	"gavel/api/client/internal/junit"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
+	"gavel/internal/project/junit"
 	"gavel/internal/testkit/samples"
 	"gavel/raftfsm/build"
 )

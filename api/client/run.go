@@ -10,15 +10,15 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/overview"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/buildsize"
 )
 
 // Stopped reports whether a rate pool ended the command before its timeout, because the command ran far longer
 // than declared. The requester paid for the build but got no result.
-func (r *Report) Stopped() bool { return r.Status == sizing.Stopped }
+func (r *Report) Stopped() bool { return r.Status == buildsize.Stopped }
 
 func stopReason(b *gavelv1.Build) string {
 	return fmt.Sprintf("pool %s stopped the command after %s, because the command was expected to take only %s", b.Pool, words.LastingMillis(b.LimitMillis), words.LastingMillis(b.Size.GetMillis()))
@@ -138,7 +138,7 @@ func (t *tries) next(b *gavelv1.Build, r *Report, own bool) retryReason {
 		return notAgain
 	case len(t.order.Warm) > 0 && r.NeedsCold():
 		return againCold
-	case r.Contradicted && t.placements < assured.MaxResubmissions:
+	case r.Contradicted && t.placements < assurancepb.MaxResubmissions:
 		return againContradicted
 	}
 	return notAgain
@@ -178,7 +178,7 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 		if err != nil {
 			return nil, notAgain, err
 		}
-		cost := overview.Cost(last)
+		cost := display.Cost(last)
 		if why == againStopped {
 			f.Tell("%s. That run cost %s credits; build %x gets more time", r.Reason, cost, id)
 		} else if cost > 0 {

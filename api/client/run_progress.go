@@ -6,7 +6,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 )
 

@@ -11,12 +11,11 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/overview"
-	"gavel/internal/protocol/poolsize"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -36,7 +35,7 @@ const startPatience = 15 * time.Second
 func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, send func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
 	absent := func() bool {
 		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
-		return err == nil && poolsize.AwaitsAbsent(all.Workers, pool, t)
+		return err == nil && display.AwaitsAbsent(all.Workers, pool, t)
 	}
 	for begun, told := time.Now(), false; ; {
 		receipt, err := send()
@@ -64,13 +63,13 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 // resultEvicted reports whether the farm refused a build because its cached result is gone. It compares the refusal's
 // text, because coordinators of published releases have no separate error code for this case.
 func resultEvicted(refused *api.RefusedError) bool {
-	return strings.HasPrefix(refused.Detail, assured.ResultEvicted)
+	return strings.HasPrefix(refused.Detail, assurancepb.ResultEvicted)
 }
 
 // resubmit returns the id of the build that replaces a stopped or interrupted build. It submits the replacement if none
 // exists yet. The inputs are already uploaded.
 func (f *Farm) resubmit(ctx context.Context, ended *gavelv1.Build) (id [32]byte, err error) {
-	if ended.Status == sizing.Stopped {
+	if ended.Status == buildsize.Stopped {
 		own, err := f.ownBuilds(ctx)
 		if err != nil {
 			return id, err
@@ -119,18 +118,18 @@ func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, 
 	if err != nil {
 		return nil, nil, err
 	}
-	rules, cost := sizing.Rules(pool), overview.Cost(ended)-escrow.Credits(ended.PriorityCharge)
-	if ended.Status == sizing.Stopped {
-		caps := sizing.CapsOf(t, rules)
+	rules, cost := buildsize.Rules(pool), display.Cost(ended)-escrow.Credits(ended.PriorityCharge)
+	if ended.Status == buildsize.Stopped {
+		caps := buildsize.CapsOf(t, rules)
 		if caps.Budget != nil {
 			*caps.Budget -= cost
 		}
-		if err := sizing.Declare(t, rules, t.Size, sizing.After(ended.LimitMillis), caps); err != nil {
+		if err := buildsize.Declare(t, rules, t.Size, buildsize.After(ended.LimitMillis), caps); err != nil {
 			return nil, nil, tooLow{err}
 		}
 		caps.Mark(t, rules)
 		coverRisk(t, info, caps)
-	} else if t.Budget > rules.LeastBudget(sizing.Params(info), t) && t.Budget != t.RiskBudget() {
+	} else if t.Budget > rules.LeastBudget(buildsize.Params(info), t) && t.Budget != t.RiskBudget() {
 		t.Budget -= cost
 	}
 	const step = deadlineMillis / 4 // the deadline is rounded, so that two concurrent callers sign the same terms

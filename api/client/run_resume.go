@@ -10,8 +10,8 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 )
@@ -51,7 +51,7 @@ func (d *draft) canResume(account [32]byte, b *gavelv1.Build) bool {
 		return false
 	case b.Verdict == "":
 		return true
-	case len(b.WithdrawnBy) > 0 || b.Status == sizing.Stopped || assured.Contradicted(b) != nil:
+	case len(b.WithdrawnBy) > 0 || b.Status == buildsize.Stopped || assurancepb.Contradicted(b) != nil:
 		return false
 	}
 	rebuilt := slices.Contains([]string{build.Agreed.String(), build.Judged.String()}, b.Verdict)

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
@@ -42,7 +42,7 @@ func TestABuildIsResumedOnlyIfTheFarmShowsThatItFits(t *testing.T) {
 			d.terms.SamplePPM, d.terms.Cached = draw.PPM/2, true
 		}, true},
 		"it was withdrawn": {func(_ *draft, b *gavelv1.Build) { ended(b, build.Agreed); b.WithdrawnBy = []byte{1} }, false},
-		"it was too slow":  {func(_ *draft, b *gavelv1.Build) { ended(b, build.Agreed); b.Status = sizing.Stopped }, false},
+		"it was too slow":  {func(_ *draft, b *gavelv1.Build) { ended(b, build.Agreed); b.Status = buildsize.Stopped }, false},
 		"it is old": {func(d *draft, b *gavelv1.Build) {
 			ended(b, build.Agreed)
 			d.info.FarmMillis += resumeWithin.Milliseconds()

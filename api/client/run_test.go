@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -14,7 +14,7 @@ import (
 func TestABudgetLimitsAllTriesTogether(t *testing.T) {
 	info := &gavelv1.InfoResponse{Pools: []*gavelv1.Pool{{Name: "spot", Lane: build.LaneSpot.String()}}, AuctioneerFee: 100_000, ValidatorFee: 1_000_000}
 	terms := build.Terms{Pool: "spot", Reserve: 10 * escrow.One, Validators: 2, SamplePPM: 1_000_000}
-	least := sizing.Rules(info.Pools[0]).LeastBudget(sizing.Params(info), &terms)
+	least := buildsize.Rules(info.Pools[0]).LeastBudget(buildsize.Params(info), &terms)
 	const cost = 2 * escrow.One
 	for budget, want := range map[escrow.Credits]escrow.Credits{least: least, least + 5*escrow.One: least + 5*escrow.One - cost} {
 		terms.Budget = budget
@@ -36,7 +36,7 @@ func TestAnInterruptedBuildGetsThreeFurtherTries(t *testing.T) {
 
 func TestWhetherABuildRunsAgain(t *testing.T) {
 	silent, plain, warm := &gavelv1.Build{Interrupted: true}, &Order{}, &Order{Warm: []string{"/tmp/c"}}
-	stopped, contradicted, poisoned := Report{Status: sizing.Stopped}, Report{Contradicted: true}, Report{Poisoned: []string{"w"}}
+	stopped, contradicted, poisoned := Report{Status: buildsize.Stopped}, Report{Contradicted: true}, Report{Poisoned: []string{"w"}}
 	for name, c := range map[string]struct {
 		tries   tries
 		build   *gavelv1.Build

@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"gavel/api"
-	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shortid"
+	"gavel/internal/logins"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/gather"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/walk"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -129,15 +129,15 @@ func (f *Farm) Verify(ctx context.Context, r *Report, file string) (*dossier.Rep
 	}
 	cluster := f.Cluster()
 	request := dossier.Request{Bundle: r.Summary, File: file, Recoveries: [][32]byte{f.Rosters().RecoveryID(cluster)}}
-	access.ReadTrust(&request, "")
+	logins.ReadTrust(&request, "")
 	f.Pin(&request)
 	var id build.ID
 	if raw, err := hex.DecodeString(r.Build); err == nil {
 		copy(id[:], raw)
 	}
 	today := func(ctx context.Context, _ *check.Request, file lineage.Sum) (*lineage.Proof, string, error) {
-		p, _, err := walk.File(ctx, &remote.Farm{Client: f.Client}, file, remote.OptionsOf(id))
-		return remote.Shown(p, err)
+		p, _, err := gather.File(ctx, &lineageclient.Farm{Client: f.Client}, file, lineageclient.OptionsOf(id))
+		return lineageclient.Shown(p, err)
 	}
 	report, err := (&check.Request{Request: request, WithdrawnBy: r.WithdrawnBy}).CheckBundle(ctx, today)
 	if err == nil && report.Genuine() && r.FailedTests() != nil {

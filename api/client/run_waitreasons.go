@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/internal/base/plural"
+	"gavel/internal/display/words"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"

@@ -14,7 +14,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/internal/protocol/sickness"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -102,13 +102,13 @@ const (
 )
 
 // failedPart returns the value for Worker.Sick: the part of the worker that has failed, or "". Coordinators of earlier
-// releases do not report failures, so a worker that offers no platform and is not draining counts as sickness.Unknown.
+// releases do not report failures, so a worker that offers no platform and is not draining counts as display.Unknown.
 func failedPart(w *gavelv1.Worker) string {
 	switch {
 	case w.Absent:
 		return ""
 	case w.Sick == "" && !w.Draining && len(w.Platforms) == 0:
-		return sickness.Unknown
+		return display.UnknownSickPart
 	}
 	return w.Sick
 }

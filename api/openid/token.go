@@ -1,5 +1,5 @@
 // Package openid parses the OpenID tokens of GitHub and GitLab CI jobs, and finds the admin's rule that applies to a
-// job. It checks no signature and contacts no issuer; package coordinator/issuers does that. A job counts as isolated
+// job. It checks no signature and contacts no issuer; package coordinator/citokens does that. A job counts as isolated
 // (possibly running outside code) unless its token names an event that only the repository's own members can trigger.
 package openid
 

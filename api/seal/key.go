@@ -14,7 +14,7 @@ import (
 	"os"
 
 	"gavel/internal/base/durable"
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
 )
 
 // kem is DHKEM(X25519, HKDF-SHA256).

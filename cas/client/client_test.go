@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"gavel/cas"
-	"gavel/cas/transit"
+	"gavel/cas/compression"
 )
 
 // fake is a server that holds blobs in memory and misbehaves as told.
@@ -142,7 +142,7 @@ func (f *fake) Read(q *bspb.ReadRequest, s bspb.ByteStream_ReadServer) error {
 	}
 	b = b[q.ReadOffset:]
 	if zstd {
-		b, _ = io.ReadAll(transit.Pack(bytes.NewReader(b))) // the source cannot fail
+		b, _ = io.ReadAll(compression.Pack(bytes.NewReader(b))) // the source cannot fail
 	}
 	broken := f.cut > 0 && len(b) > f.cut
 	if broken {

@@ -1,6 +1,6 @@
 package client
 
-import "gavel/cas/flow"
+import "gavel/cas/grpctuning"
 
 // The tests run with the buffers that the program has, which are used again.
-func init() { flow.Install() }
+func init() { grpctuning.Install() }

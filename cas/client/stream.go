@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/cas/flow"
-	"gavel/cas/transit"
+	"gavel/cas/compression"
+	"gavel/cas/grpctuning"
 )
 
 // deliver verifies a blob and hands it to sink.
@@ -116,7 +116,7 @@ func (s *download) open(conn grpc.ClientConnInterface, zstd bool) error {
 	}
 	s.from = &messageReader{stream: stream}
 	if zstd {
-		if s.decoder, err = transit.Unpack(s.from); err != nil {
+		if s.decoder, err = compression.Unpack(s.from); err != nil {
 			return fmt.Errorf("unpacking a blob: %w", err)
 		}
 	}
@@ -152,7 +152,7 @@ func (s *download) closeDecoder() {
 // messageReader reads the data in the messages of one download stream, without decompressing it.
 type messageReader struct {
 	stream bspb.ByteStream_ReadClient
-	parts  flow.Receiver
+	parts  grpctuning.Receiver
 	data   []byte // received and not yet read
 	err    error  // of the stream, as it was
 }
@@ -229,7 +229,7 @@ func (c *Client) sendFrom(ctx context.Context, conn grpc.ClientConnInterface, as
 	}
 	name, chunk := as.String(), make([]byte, writeChunkBytes)
 	if zstd {
-		name, content = as.ZstdName(), transit.Pack(content)
+		name, content = as.ZstdName(), compression.Pack(content)
 	}
 	for last := false; !last; name = "" {
 		var n int

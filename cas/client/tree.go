@@ -13,19 +13,19 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
-	"gavel/internal/store/held"
+	"gavel/internal/store/memcache"
 )
 
 // Tree returns a fetcher for one walk over the directories under root. Its first Fetch downloads all these directories
 // in one call.
 func (c *Client) Tree(root cas.Digest) cas.Fetcher {
-	return &wholeTree{client: c, root: root, got: held.New()}
+	return &wholeTree{client: c, root: root, got: memcache.New()}
 }
 
 type wholeTree struct {
 	client *Client
 	root   cas.Digest
-	got    *held.Blobs
+	got    *memcache.Blobs
 	asked  sync.Once
 }
 

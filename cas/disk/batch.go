@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/store/lastuse"
 	"gavel/internal/store/smallblobs"
 )
 
@@ -66,7 +65,7 @@ func (s *Store) putSmall(ctx context.Context, blobs []cas.Content) (taken bool, 
 
 // addSmall writes small blobs. A blob that is copied for maintenance keeps the last-use time that it had at its source.
 func (s *Store) addSmall(ctx context.Context, blobs []cas.Content) (taken bool, err error) {
-	times, routine := lastuse.From(ctx)
+	times, routine := cas.LastUsesFrom(ctx)
 	if !routine || s.rows == nil {
 		return s.small.Add(blobs)
 	}
@@ -90,7 +89,7 @@ func check(b cas.Content) error {
 
 // ReadMany implements bulk.Reader for the small blobs that are stored in the database engine.
 func (s *Store) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
-	if s.rows == nil || lastuse.IsRoutine(ctx) {
+	if s.rows == nil || cas.IsRoutine(ctx) {
 		return nil
 	}
 	return s.rows.GetMany(ds)

@@ -10,13 +10,13 @@ import (
 
 	"gavel/cas"
 	"gavel/internal/store/smallblobs"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // PutAll stores what Put would, and refuses what Put would, however many blobs there are, of whatever
 // sizes, with and without an engine.
 func TestPutAllIsPutOfEach(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	sizes := []int{0, 1, 10, 100, 700, 700, 5000, smallblobs.MaxBytes, smallblobs.MaxBytes + 1, chunkBytes + 1}
 	r := rand.New(rand.NewPCG(1, 2))
 	for name, open := range map[string]func() (*Store, error){

@@ -5,17 +5,17 @@ import (
 	"io"
 
 	"gavel/cas"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // checksums caches the CRC-32C of large blobs whose SHA-256 this process has verified. Large blobs such as compilers
 // are read often, and the CRC detects a damaged file in a tenth of the time.
-type checksums struct{ lru.Cache[cas.Digest, uint32] }
+type checksums struct{ caches.LRU[cas.Digest, uint32] }
 
 func newChecksums() checksums {
-	c := lru.New[cas.Digest, uint32](maxChecksums)
+	c := caches.NewLRU[cas.Digest, uint32](maxChecksums)
 	return checksums{c}
 }
 

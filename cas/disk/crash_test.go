@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var errCrash = errors.New("crash")
@@ -129,7 +129,7 @@ func (c *crashing) powerCut(t *testing.T, keepNames bool) {
 }
 
 func TestCrashAtEveryStepOfPut(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	type way struct {
 		bytes    int
 		memory   bool // whether the content comes as a bytes.Buffer
@@ -146,7 +146,7 @@ func TestCrashAtEveryStepOfPut(t *testing.T) {
 			}
 		}
 	}
-	for _, w := range part.Some(t, 6, ways) {
+	for _, w := range longtest.Some(t, 6, ways) {
 		for at := 1; ; at++ {
 			name := fmt.Sprintf("%d bytes, in memory %v, step %d, done %v, power cut %s", w.bytes, w.memory, at, w.did, w.powerCut)
 			if finished := crashOnce(t, name, w.bytes, w.memory, at, w.did, w.powerCut); finished {

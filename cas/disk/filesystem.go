@@ -6,7 +6,7 @@ import (
 	"os"
 	"syscall"
 
-	"gavel/cas/small"
+	"gavel/cas/smallfile"
 	"gavel/cas/sparse"
 )
 
@@ -46,7 +46,7 @@ func (osFiles) Remove(path string) error { return os.Remove(path) }
 func (osFiles) SyncDir(path string) error { return SyncDir(path) }
 
 // SyncDir fsyncs a directory, so that its entries survive a crash.
-func SyncDir(path string) error { return small.SyncDir(path) }
+func SyncDir(path string) error { return smallfile.SyncDir(path) }
 
 // osFile writes long runs of zeros as holes, which take no space on the disk.
 type osFile struct {

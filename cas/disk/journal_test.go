@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/cas/small"
+	"gavel/cas/smallfile"
 )
 
 func must(t testing.TB, err error) {
@@ -32,7 +32,7 @@ func TestAJournalRestoresTheSegmentsOfDeadProcesses(t *testing.T) {
 	must(t, err)
 	defer j.Close()
 
-	process, err := small.Lock(segment, os.O_RDONLY, syscall.LOCK_EX)
+	process, err := smallfile.Lock(segment, os.O_RDONLY, syscall.LOCK_EX)
 	must(t, err)
 	j.Restore()
 	if _, err := os.Stat(segment); err != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/cas/small"
+	"gavel/cas/smallfile"
 	"gavel/internal/base/hostos"
 )
 
@@ -31,7 +31,7 @@ func (s *Store) SetRecordUse(every time.Duration) {
 
 // useFile reports whether a blob is stored as a file, and updates its last-use time with recordUse.
 func (s *Store) useFile(d cas.Digest, at time.Time) (there bool, err error) {
-	about, err := small.Stat(s.path(d))
+	about, err := smallfile.Stat(s.path(d))
 	if err == nil && about.Size == d.Size {
 		return s.recordUse(d, time.Unix(about.Mtim.Unix()), at), nil
 	}

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 
 	"gavel/cas"
-	"gavel/internal/store/lastuse"
 )
 
 // Put implements cas.Store. It always writes the blob, even if it exists. So its duration does not
@@ -138,7 +137,7 @@ func (s *Store) commit(ctx context.Context, d cas.Digest, fill func(file) error,
 	if err == nil {
 		err = cerr
 	}
-	if times, routine := lastuse.From(ctx); err == nil && routine {
+	if times, routine := cas.LastUsesFrom(ctx); err == nil && routine {
 		used := times.Of(d.String())
 		if own, err := os.Lstat(s.path(d)); err == nil && own.ModTime().After(used) {
 			used = own.ModTime()

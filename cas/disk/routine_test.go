@@ -8,7 +8,6 @@ import (
 
 	"gavel/cas"
 	"gavel/internal/store/kv"
-	"gavel/internal/store/lastuse"
 	"gavel/internal/testkit/kvtest"
 )
 
@@ -23,7 +22,7 @@ func TestRoutineWorkIsNoUse(t *testing.T) {
 		data := bytes.Repeat([]byte{1}, size)
 		d := cas.Of(data)
 		for _, used := range []time.Time{source, source.Add(-time.Hour)} { // the later use stays
-			ctx := lastuse.Routine(t.Context(), lastuse.Times{d.String(): used})
+			ctx := cas.Routine(t.Context(), cas.LastUses{d.String(): used})
 			err := errors.Join(s.Put(ctx, d, bytes.NewReader(data)), s.PutAll(ctx, []cas.Content{{Digest: d, Data: data}})[0])
 			r, failed := s.Open(ctx, d)
 			if err = errors.Join(err, failed); err != nil {

@@ -5,7 +5,7 @@ import (
 	"io/fs"
 
 	"gavel/cas"
-	"gavel/cas/small"
+	"gavel/cas/smallfile"
 )
 
 // SizeOf returns the size of the blob with a hash, if the store has it. It records no use.
@@ -14,7 +14,7 @@ func (s *Store) SizeOf(hash string) (size int64, found bool, err error) {
 	if err != nil {
 		return 0, false, err
 	}
-	about, err := small.Stat(s.path(d))
+	about, err := smallfile.Stat(s.path(d))
 	if !errors.Is(err, fs.ErrNotExist) {
 		return about.Size, err == nil, err
 	}

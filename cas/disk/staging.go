@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"gavel/cas/small"
+	"gavel/cas/smallfile"
 )
 
 // staging is this process's directory for unfinished uploads. The process holds a lock on it until
@@ -80,7 +80,7 @@ func removeAbandoned(parent string) error {
 
 // lockFile opens and locks a file. Closing it, or the end of the process, unlocks it.
 func lockFile(path string, how int) (*os.File, error) {
-	return small.Lock(path, os.O_RDWR|os.O_CREATE, how)
+	return smallfile.Lock(path, os.O_RDWR|os.O_CREATE, how)
 }
 
 func (s *staging) newPath() string {

@@ -16,7 +16,6 @@ import (
 	"gavel/cas"
 	"gavel/cas/pack"
 	"gavel/internal/store/kv"
-	"gavel/internal/store/lastuse"
 	"gavel/internal/store/smallblobs"
 )
 
@@ -200,7 +199,7 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if d == cas.Empty {
 		return io.NopCloser(bytes.NewReader(nil)), nil
 	}
-	routine := lastuse.IsRoutine(ctx)
+	routine := cas.IsRoutine(ctx)
 	if s.small != nil && smallblobs.Takes(d.Size) {
 		get := s.small.Get
 		if routine && s.rows != nil {

@@ -28,7 +28,7 @@ func image(t *testing.T, fill func(*Writer)) (cas.Digest, error) {
 	return cas.Of(raw), err
 }
 
-// Linux 6.18 has mounted this image. The tests of cas/inputs compare what the kernel shows of others, where it can.
+// Linux 6.18 has mounted this image. The tests of cas/inputcache compare what the kernel shows of others, where it can.
 func TestAnImageStaysTheSame(t *testing.T) {
 	got, err := image(t, func(w *Writer) {
 		w.File("empty", 0o644, 1, 0, nil)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 func openCache(t *testing.T, dir string) *Cache {
@@ -110,7 +110,7 @@ func TestCacheIsAMapThatMayForget(t *testing.T) {
 
 // Packs have a size, and the least recently used go first, also after the process has ended.
 func TestTrimLeavesWhatIsUsed(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	r, dir := rand.New(rand.NewPCG(5, 6)), t.TempDir()
 	c := openCache(t, dir)
 	var first []cas.Digest // of each pack

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/cas/small"
+	"gavel/cas/smallfile"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/oldstore/oldblobs"
 	"gavel/internal/store/smallblobs"
@@ -50,7 +50,7 @@ func OpenStore(dir string, o StoreOptions) (*Store, error) {
 // does not exist. The lock keeps other processes from taking over the database meanwhile. Otherwise one could use a
 // blob after this process has found the blob unused, and before it removes the blob.
 func (s *Store) withLock(lock int, use func(*smallblobs.Store) error) error {
-	held, err := small.Lock(s.dir, os.O_RDONLY, lock)
+	held, err := smallfile.Lock(s.dir, os.O_RDONLY, lock)
 	if err != nil {
 		return ignoreAbsent(err)
 	}

@@ -21,8 +21,8 @@ import (
 	"gavel/cas/client"
 	"gavel/cas/disk"
 	"gavel/cas/health"
-	"gavel/cas/scope"
 	"gavel/cas/server"
+	"gavel/cas/visibility"
 	"gavel/internal/testkit/kvtest"
 )
 
@@ -63,7 +63,7 @@ func newFaulty(t *testing.T) *faulty {
 
 // serve serves a store by REAPI, and connects to it.
 func serve(t *testing.T, store cas.Store) (_ Service, stop func()) {
-	accounts := scope.NewAccounts(kvtest.Open(t))
+	accounts := visibility.NewAccounts(kvtest.Open(t))
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	g, s := grpc.NewServer(), server.New(server.Config{

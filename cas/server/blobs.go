@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
-	"gavel/internal/store/bulk"
 )
 
 // FindMissingBlobs implements REAPI. A blob that the account may not read counts as missing.
@@ -118,7 +117,7 @@ func (s *Server) BatchReadBlobs(ctx context.Context, q *repb.BatchReadBlobsReque
 			return nil, invalid("the batch has more than %d bytes; use ByteStream", cas.MaxBatchBytes)
 		}
 	}
-	packs, read := slices.Contains(q.AcceptableCompressors, repb.Compressor_ZSTD), bulk.Read(ctx, view.Store, ds)
+	packs, read := slices.Contains(q.AcceptableCompressors, repb.Compressor_ZSTD), cas.ReadBulk(ctx, view.Store, ds)
 	err = cas.Parallel(ctx, max(s.config.ReadsAtOnce, 1), answers, func(ctx context.Context, a *repb.BatchReadBlobsResponse_Response) error {
 		d, err := view.digest(a.Digest)
 		if a.Data = read[d]; err == nil && a.Data == nil {

@@ -15,7 +15,6 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/store/bulk"
 	"gavel/internal/store/kv"
 	"gavel/internal/testkit/kvtest"
 )
@@ -46,7 +45,7 @@ func TestABatchHasTheAnswersOfSingleReads(t *testing.T) {
 		}
 		return d
 	}
-	small, largest, damaged := put("a", []byte("small")), put("a", make([]byte, bulk.MaxBytes)), put("a", []byte("damaged"))
+	small, largest, damaged := put("a", []byte("small")), put("a", make([]byte, cas.MaxBulkBytes)), put("a", []byte("damaged"))
 	var b kv.Batch
 	sum := damaged.Sum()
 	b.Set(kv.Blobs+1, sum[:], []byte("DAMAGED"))
@@ -58,7 +57,7 @@ func TestABatchHasTheAnswersOfSingleReads(t *testing.T) {
 		want   codes.Code
 	}{
 		{small.Proto(), codes.OK}, {small.Proto(), codes.OK}, {largest.Proto(), codes.OK}, {cas.Empty.Proto(), codes.OK},
-		{put("a", make([]byte, bulk.MaxBytes+1)).Proto(), codes.OK},
+		{put("a", make([]byte, cas.MaxBulkBytes+1)).Proto(), codes.OK},
 		{put("b", []byte("of another account")).Proto(), codes.NotFound},
 		{cas.Of([]byte("absent")).Proto(), codes.NotFound},
 		{&repb.Digest{Hash: small.Hash, SizeBytes: small.Size + 1}, codes.NotFound},

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/cas/transit"
+	"gavel/cas/compression"
 )
 
 // memory is a store that is quick with very many blobs, and an Access that allows everything.
@@ -148,7 +148,7 @@ func TestCompressedBatches(t *testing.T) {
 		}
 		var content io.Reader = bytes.NewReader(a.Responses[0].Data)
 		if form == repb.Compressor_ZSTD {
-			content, _ = transit.Unpack(content)
+			content, _ = compression.Unpack(content)
 		}
 		if got, err := io.ReadAll(content); a.Responses[0].Compressor != form || !bytes.Equal(got, text) {
 			t.Errorf("as %v: %v, %d bytes, %v", form, a.Responses[0].Compressor, len(got), err)

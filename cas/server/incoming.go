@@ -6,13 +6,13 @@ import (
 
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 
-	"gavel/cas/flow"
+	"gavel/cas/grpctuning"
 )
 
 // incoming reads the data in the messages of one upload stream, without decompressing it.
 type incoming struct {
 	stream   bspb.ByteStream_WriteServer
-	messages flow.Receiver
+	messages grpctuning.Receiver
 	name     string
 	data     []byte // received and not yet read; valid until the next message comes
 	offset   int64  // of the next message: where the stream began, and the bytes received since

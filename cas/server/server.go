@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/cas/names"
-	"gavel/cas/scope"
+	"gavel/cas/blake3names"
+	"gavel/cas/visibility"
 )
 
 // Config sets the stores that a Server serves, and how it identifies callers.
@@ -32,7 +32,7 @@ type Config struct {
 	// server announces the answer in GetCapabilities. The field may be nil.
 	Uploads func(context.Context) bool
 	// Names maps between BLAKE3 and SHA-256 digests. If it is nil, BLAKE3 is not supported.
-	Names *names.Table
+	Names *blake3names.Table
 	// ReadsAtOnce is how many blobs of a batch are read at the same time. 0 means one, which is
 	// best for a disk of this machine.
 	ReadsAtOnce int
@@ -45,7 +45,7 @@ type Config struct {
 // Instance is a store together with the access rules for its accounts.
 type Instance struct {
 	Store  cas.Store
-	Access scope.Access
+	Access visibility.Access
 }
 
 // Server implements REAPI's ContentAddressableStorage and ByteStream services.
@@ -110,7 +110,7 @@ func (s *Server) viewOf(account [32]byte, instance string, blake3 bool) (view, e
 	if !own {
 		of = s.config.Instance
 	}
-	plain := scope.NewView(of.Store, of.Access, account)
+	plain := visibility.NewView(of.Store, of.Access, account)
 	if !blake3 {
 		return view{Store: plain}, nil
 	}
@@ -125,7 +125,7 @@ func (s *Server) viewOf(account [32]byte, instance string, blake3 bool) (view, e
 // blob's SHA-256 is not known yet, so the check asks whether the account may upload arbitrary blobs. Workers may not:
 // they may upload only the SHA-256 digests that a manifest lists.
 type byBlake3 struct {
-	names.View
+	blake3names.View
 	may func(context.Context, cas.Digest) error
 }
 
@@ -147,7 +147,7 @@ type view struct {
 func (v view) digest(p *repb.Digest) (cas.Digest, error) {
 	read := cas.FromProto
 	if v.blake3 {
-		read = names.FromProto
+		read = blake3names.FromProto
 	}
 	d, err := read(p)
 	if err != nil {

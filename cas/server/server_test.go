@@ -29,13 +29,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
+	"gavel/cas/blake3names"
 	"gavel/cas/client"
 	"gavel/cas/disk"
-	"gavel/cas/names"
-	"gavel/cas/scope"
 	"gavel/cas/tree"
+	"gavel/cas/visibility"
 	"gavel/internal/testkit/kvtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // farm is a server over a disk store, and connections of accounts to it.
@@ -72,12 +72,12 @@ func newFarm(t testing.TB, wrap func(cas.Store) cas.Store) *farm {
 	if err != nil {
 		t.Fatal(err)
 	}
-	accounts := scope.NewAccounts(kvtest.Open(t))
+	accounts := visibility.NewAccounts(kvtest.Open(t))
 	f := &farm{TB: t, listener: bufconn.Listen(1 << 20), log: &bytes.Buffer{}, store: s}
 	if wrap != nil {
 		f.store = wrap(s)
 	}
-	f.server = New(Config{Instance: Instance{Store: f.store, Access: accounts}, AccountFrom: accountOf, Names: names.New(kvtest.Open(t), t.TempDir()), Log: slog.New(slog.NewTextHandler(f.log, nil))})
+	f.server = New(Config{Instance: Instance{Store: f.store, Access: accounts}, AccountFrom: accountOf, Names: blake3names.New(kvtest.Open(t), t.TempDir()), Log: slog.New(slog.NewTextHandler(f.log, nil))})
 	g := grpc.NewServer()
 	f.server.Register(g)
 	served := make(chan error, 1)
@@ -182,7 +182,7 @@ func TestPutAndOpenOverTheWire(t *testing.T) {
 }
 
 func TestUploadAndFetchInBulk(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t, nil)
 	a := f.client("a")
 	var blobs []cas.Blob
@@ -270,7 +270,7 @@ func TestTreeOverTheWire(t *testing.T) {
 // What b can send about a's blob must be answered as for a blob that nobody has.
 func TestNoAnswerTellsOfAnotherAccount(t *testing.T) {
 	t.Run("by SHA-256", func(t *testing.T) { noAnswerTells(t, repb.DigestFunction_SHA256, cas.Of) })
-	t.Run("by BLAKE3", func(t *testing.T) { noAnswerTells(t, repb.DigestFunction_BLAKE3, names.Of) })
+	t.Run("by BLAKE3", func(t *testing.T) { noAnswerTells(t, repb.DigestFunction_BLAKE3, blake3names.Of) })
 }
 
 func noAnswerTells(t *testing.T, by repb.DigestFunction_Value, of func([]byte) cas.Digest) {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 )
 
 // toStatus converts an error of the store to a gRPC status. An error about the caller's request keeps its text. Other
@@ -28,7 +28,7 @@ func (s *Server) toStatus(ctx context.Context, err error) error {
 		code = codes.NotFound
 	case errors.Is(err, cas.ErrDigestMismatch), errors.Is(err, cas.ErrTooLarge), errors.Is(err, cas.ErrMalformed):
 		code = codes.InvalidArgument
-	case errors.Is(err, scope.ErrDenied):
+	case errors.Is(err, visibility.ErrDenied):
 		code = codes.PermissionDenied
 	}
 	if code != codes.OK {

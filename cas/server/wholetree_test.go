@@ -18,7 +18,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/cas/inputs"
+	"gavel/cas/inputcache"
 	"gavel/cas/tree"
 )
 
@@ -49,7 +49,7 @@ func TestADeepTreeComesInOneCall(t *testing.T) {
 	conn := &tallied{ClientConnInterface: f.as("a")}
 	a, err := client.New([]grpc.ClientConnInterface{conn}, client.Options{})
 	check(err)
-	cache, err := inputs.Open(t.TempDir(), inputs.Config{})
+	cache, err := inputcache.Open(t.TempDir(), inputcache.Config{})
 	check(err)
 	defer cache.Close()
 	put := func(raw []byte) cas.Digest {

@@ -9,7 +9,7 @@ import (
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 
 	"gavel/cas"
-	"gavel/cas/transit"
+	"gavel/cas/compression"
 )
 
 // These are the zstd encoder and decoder for blobs that are completely in memory. Each allows one concurrent call per
@@ -36,7 +36,7 @@ func unpackWhole(packed []byte, d cas.Digest) ([]byte, error) {
 
 // sendPacked sends all of r in zstd.
 func (s *Server) sendPacked(stream bspb.ByteStream_ReadServer, r io.Reader) error {
-	packed, buffer := transit.Pack(r), make([]byte, readChunkBytes)
+	packed, buffer := compression.Pack(r), make([]byte, readChunkBytes)
 	for {
 		n, err := packed.Read(buffer)
 		if err == io.EOF {
@@ -54,7 +54,7 @@ func (s *Server) sendPacked(stream bspb.ByteStream_ReadServer, r io.Reader) erro
 // receivePacked is like receive, for an upload that is compressed with zstd. offset counts uncompressed bytes, so the
 // upload can resume where an earlier stream was interrupted, whether that was compressed or not.
 func receivePacked(u *upload, offset int64, from *incoming) error {
-	content, err := transit.Unpack(from)
+	content, err := compression.Unpack(from)
 	if err != nil {
 		return fmt.Errorf("unpacking an upload: %w", err)
 	}

@@ -18,13 +18,13 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/cas/transit"
-	"gavel/internal/testkit/part"
+	"gavel/cas/compression"
+	"gavel/internal/testkit/longtest"
 )
 
 func packed(t testing.TB, content []byte) []byte {
 	t.Helper()
-	b, err := io.ReadAll(transit.Pack(bytes.NewReader(content)))
+	b, err := io.ReadAll(compression.Pack(bytes.NewReader(content)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func packed(t testing.TB, content []byte) []byte {
 
 // The holes of a disk's image once travelled as zeros, for minutes.
 func TestHolesTakeNoTimeOnTheWay(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t, nil)
 	content := make([]byte, 100<<20)
 	copy(content[50<<20:], randomBytes(1<<20))
@@ -114,7 +114,7 @@ func TestBadPackedUploadsAreRefused(t *testing.T) {
 		if _, err := sendPacked(t, c, name(strings.ReplaceAll(what, " ", "-")), 0, data, true); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("%s: %v", what, err)
 		}
-		if took := time.Since(begun); took > part.Patience(time.Minute) {
+		if took := time.Since(begun); took > longtest.Patience(time.Minute) {
 			t.Errorf("%s took %v", what, took)
 		}
 	}
@@ -149,7 +149,7 @@ func TestPackedDownloads(t *testing.T) {
 			}
 			all = append(all, m.Data...)
 		}
-		r, err := transit.Unpack(bytes.NewReader(all))
+		r, err := compression.Unpack(bytes.NewReader(all))
 		if err != nil {
 			return nil, err
 		}

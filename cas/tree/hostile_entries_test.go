@@ -23,12 +23,12 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/cas/disk"
-	"gavel/cas/inputs"
-	"gavel/cas/scope"
+	"gavel/cas/inputcache"
 	"gavel/cas/server"
 	"gavel/cas/tree"
+	"gavel/cas/visibility"
 	"gavel/internal/testkit/kvtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // patience limits the time for a hostile tree, which has a few hundred messages at most.
@@ -41,7 +41,7 @@ func serve(t *testing.T) (*client.Client, repb.ContentAddressableStorageClient) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	accounts := scope.NewAccounts(kvtest.Open(t))
+	accounts := visibility.NewAccounts(kvtest.Open(t))
 	s := server.New(server.Config{Instance: server.Instance{Store: store, Access: accounts}, Log: slog.New(slog.DiscardHandler),
 		AccountFrom: func(context.Context) ([32]byte, error) { return [32]byte{1}, nil }})
 	g := grpc.NewServer()
@@ -73,10 +73,10 @@ func serve(t *testing.T) (*client.Client, repb.ContentAddressableStorageClient) 
 // through its cache. Both must refuse them and leave nothing but blobs. The server, when it lists
 // such a tree, must end in time.
 func TestHostileTreesAtEveryEntryPoint(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	c, raw := serve(t)
 	dir := t.TempDir()
-	caches := map[tree.Limits]*inputs.Cache{}
+	caches := map[tree.Limits]*inputcache.Cache{}
 	defer func() {
 		for _, cache := range caches {
 			cache.Close()
@@ -98,12 +98,12 @@ func TestHostileTreesAtEveryEntryPoint(t *testing.T) {
 		cache := caches[h.Limits]
 		if cache == nil {
 			var err error
-			if cache, err = inputs.Open(filepath.Join(dir, "cache", string(rune('a'+i%26))+h.Name[:1]), inputs.Config{Limits: h.Limits}); err != nil {
+			if cache, err = inputcache.Open(filepath.Join(dir, "cache", string(rune('a'+i%26))+h.Name[:1]), inputcache.Config{Limits: h.Limits}); err != nil {
 				t.Fatal(err)
 			}
 			caches[h.Limits] = cache
 		}
-		out, err := cache.Materialise(ctx, h.Root, c, inputs.Options{UID: -1, GID: -1})
+		out, err := cache.Materialise(ctx, h.Root, c, inputcache.Options{UID: -1, GID: -1})
 		if err == nil {
 			out.Release()
 			t.Errorf("%s: laid out at %s", h.Name, out.Dir)

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"gavel/cas"
-	"gavel/internal/store/held"
+	"gavel/internal/store/memcache"
 )
 
 // ErrTooDeep says that a tree has more than MaxDepth levels. It wraps cas.ErrTooLarge.
@@ -38,7 +38,7 @@ type Tree struct {
 func Load(ctx context.Context, from cas.Fetcher, root cas.Digest, l Limits) (*Tree, error) {
 	t := &Tree{Root: root, dirs: map[cas.Digest]*Directory{}}
 	l = l.orDefault()
-	if err := t.fetch(ctx, held.ForTree(from, root), l, nil); err != nil {
+	if err := t.fetch(ctx, memcache.ForTree(from, root), l, nil); err != nil {
 		return nil, fmt.Errorf("loading tree %s: %w", root, err)
 	}
 	if err := t.check(l); err != nil {

@@ -22,7 +22,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 func newStore(t testing.TB) cas.InProcess {
@@ -301,7 +301,7 @@ func TestDownloadNeverWritesThroughLinks(t *testing.T) {
 // TestLinksStayInside builds random trees of directories and links that the
 // checks accept and asks the kernel where each link leads: never outside.
 func TestLinksStayInside(t *testing.T) {
-	seed := part.Seed(t)
+	seed := longtest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	names := []string{"a", "b", "c"}
 	followed := 0

@@ -1,10 +1,10 @@
 package main
 
 import (
-	"gavel/cas/flow"
+	"gavel/cas/grpctuning"
 	"gavel/cmd/gavel/commands"
 )
 
-func init() { flow.Install() }
+func init() { grpctuning.Install() }
 
 func main() { commands.Main() }

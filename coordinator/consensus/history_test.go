@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"gavel/internal/testkit/descriptors"
+	"gavel/internal/testkit/faults"
 	"gavel/internal/testkit/files"
 )
 
@@ -46,7 +46,7 @@ func TestOnlyAChangedDescriptionConfirmsThatASnapshotIsDamaged(t *testing.T) {
 		t.Error("a whole snapshot is damaged")
 	}
 	files.Write(t, c.dir, map[string]string{"a/" + metaName: "{]"})
-	descriptors.Exhausted(t, func() {
+	faults.WithoutDescriptors(t, func() {
 		if err := c.confirmDamage("a"); !errors.Is(err, syscall.EMFILE) {
 			t.Errorf("without descriptors: %v", err)
 		}

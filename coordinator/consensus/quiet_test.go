@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/coordinator/internal/farmclock"
+	"gavel/coordinator/farmclock"
 	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"gavel/coordinator/internal/farmclock"
+	"gavel/coordinator/farmclock"
 	"gavel/raftfsm/build"
 )
 

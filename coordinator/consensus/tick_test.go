@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gavel/internal/testkit/sleeptest"
+	"gavel/internal/testkit/faults"
 	"gavel/raftfsm/build"
 )
 
@@ -218,7 +218,7 @@ func TestTicksAddUp(t *testing.T) {
 
 // Otherwise the first commands after a sleep see the wall time of before, and an expired invitation is accepted.
 func TestTheLastTickIsStaleAfterASleep(t *testing.T) {
-	woken := &ticker{sent: sleeptest.Add(t, time.Now(), -time.Hour)}
+	woken := &ticker{sent: faults.AddSleep(t, time.Now(), -time.Hour)}
 	if stale, age := woken.stale(); !stale || age < time.Hour {
 		t.Errorf("stale is %v, and the age %v", stale, age)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -36,7 +36,7 @@ func wordyBuild(n int, version uint64) *build.Build {
 // Versions come in any order, over several blocks and over the single records of an earlier format.
 func TestArchiveKeepsTheNewestVersions(t *testing.T) {
 	const builds = 1200
-	a, random, want := emptyArchive(t), rand.New(rand.NewPCG(part.Seed(t), 0)), map[int]*build.Build{}
+	a, random, want := emptyArchive(t), rand.New(rand.NewPCG(longtest.Seed(t), 0)), map[int]*build.Build{}
 	err := a.db.Update(func(tx *bbolt.Tx) (err error) {
 		for n := 0; n < builds && err == nil; n += 7 {
 			b := wordyBuild(n, 3)

@@ -10,7 +10,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"go.etcd.io/bbolt"
 
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -37,7 +37,7 @@ func (b block) full() bool {
 type blocks struct {
 	encoder *zstd.Encoder
 	decoder *zstd.Decoder
-	recent  lru.Cache[uint64, unpacked]
+	recent  caches.LRU[uint64, unpacked]
 }
 
 // unpacked is a decoded block together with the stored bytes from which it was decoded. Both are read-only.
@@ -53,7 +53,7 @@ func newBlocks() (s blocks, err error) {
 	if s.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxArchiveBlockBytes)); err != nil {
 		return s, err
 	}
-	s.recent = lru.New[uint64, unpacked](cachedArchiveBlocks)
+	s.recent = caches.NewLRU[uint64, unpacked](cachedArchiveBlocks)
 	return s, nil
 }
 

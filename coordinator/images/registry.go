@@ -17,7 +17,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/internal/base/printable"
 	"gavel/internal/base/retry"
 	"gavel/internal/ociimage"
@@ -120,8 +120,8 @@ type Registry struct {
 	mirrored *mirrored // nil in a shared directory
 
 	changing sync.Mutex // held together with the lock file, which only excludes other processes
-	known    lru.Cache[string, knownImage]
-	roots    lru.Cache[string, string] // by the digests of manifests
+	known    caches.LRU[string, knownImage]
+	roots    caches.LRU[string, string] // by the digests of manifests
 }
 
 // knownImage is a record that was read, with the size of its file.
@@ -137,8 +137,8 @@ func Open(dir string) (*Registry, error) {
 			return nil, fmt.Errorf("opening the image registry: %w", err)
 		}
 	}
-	known := lru.New[string, knownImage](maxImages)
-	roots := lru.New[string, string](maxImages)
+	known := caches.NewLRU[string, knownImage](maxImages)
+	roots := caches.NewLRU[string, string](maxImages)
 	return &Registry{dir: dir, known: known, roots: roots}, nil
 }
 

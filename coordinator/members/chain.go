@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"gavel/api/client/farmdir"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

@@ -14,7 +14,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/store/lastuse"
 )
 
 // Blobs is a blob store that is mirrored on all coordinators.
@@ -44,14 +43,14 @@ func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, err
 
 // Open implements cas.Store. If a blob is absent or damaged here, Open first copies it from a peer.
 //
-// A read for background work (lastuse.Routine) normally does not count as a use of the blob. But a new copy needs a
+// A read for background work (cas.Routine) normally does not count as a use of the blob. But a new copy needs a
 // time of last use, and the peer does not send one. The copy gets the time that ctx carries for the blob, or else the
 // current time.
 func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
-	times, routine := lastuse.From(ctx)
+	times, routine := cas.LastUsesFrom(ctx)
 	r, err := b.here.Open(ctx, d)
 	if errors.Is(err, cas.ErrNotFound) && routine && times[d.String()].IsZero() {
-		ctx = lastuse.Routine(ctx, lastuse.Times{d.String(): time.Now()})
+		ctx = cas.Routine(ctx, cas.LastUses{d.String(): time.Now()})
 	}
 	if errors.Is(err, cas.ErrNotFound) && routine && b.shelf.copyUnused(ctx, d.String()) {
 		r, err = b.here.Open(ctx, d)
@@ -165,7 +164,7 @@ func (l localBlobs) Open(ctx context.Context, key string, _ uint64) (io.ReadClos
 	if err != nil {
 		return nil, 0, err
 	}
-	r, err := l.store.Open(lastuse.Routine(ctx, nil), d)
+	r, err := l.store.Open(cas.Routine(ctx, nil), d)
 	return r, d.Size, err
 }
 

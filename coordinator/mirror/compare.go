@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/majority"
+	"gavel/cas"
+	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
 	"gavel/internal/base/retry"
-	"gavel/internal/store/lastuse"
 )
 
 // extent says which missing items a coordinator copies when it compares its store with a peer's. The items' times of
@@ -70,7 +70,7 @@ func (s *Shelf) copyFrom(ctx context.Context, with members.Peer, copies extent, 
 func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*gavelv1.MirrorStamp, began time.Time, copies extent, chosen func(Stamp) bool) error {
 	var lacking []string
 	var highest uint64
-	retain, times, wanted := s.retained(), lastuse.Times{}, func(Stamp) bool { return true }
+	retain, times, wanted := s.retained(), cas.LastUses{}, func(Stamp) bool { return true }
 	if s.mirror.Wanted != nil {
 		wanted = s.mirror.Wanted(s.name)
 	}
@@ -92,7 +92,7 @@ func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*ga
 			lacking, highest, times[of.Key] = append(lacking, of.Key), max(highest, of.Version), of.Used
 		}
 	}
-	return s.pull(lastuse.Routine(ctx, times), with, lacking, highest)
+	return s.pull(cas.Routine(ctx, times), with, lacking, highest)
 }
 
 // compareAll compares all shelves with each peer that answers, one peer at a time, so that nothing is copied twice. It

@@ -10,17 +10,17 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/cas/scope"
-	"gavel/internal/base/later"
+	"gavel/cas/visibility"
+	"gavel/internal/base/deferwait"
 )
 
 // Grants mirrors the records that say which blobs each account may read.
-func (m *Mirror) Grants(here *scope.Accounts) scope.ManyAccess {
+func (m *Mirror) Grants(here *visibility.Accounts) visibility.ManyAccess {
 	return grants{here, m.Add("grants", localGrants{here}, 0)}
 }
 
 type grants struct {
-	*scope.Accounts
+	*visibility.Accounts
 	shelf *Shelf
 }
 
@@ -55,18 +55,18 @@ func (g grants) Unreadable(ctx context.Context, account [32]byte, ds []cas.Diges
 }
 
 func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
-	here, synced := later.Collect(ctx)
+	here, synced := deferwait.Collect(ctx)
 	if err := g.Accounts.Grant(here, account, ds); err != nil {
 		return g.shelf.wrapLocalError(err)
 	}
 	spread := make(chan error, 1)
 	go func() { spread <- g.shelf.Spread(ctx, keysOf(ds, grantKey(account))...) }()
-	return later.Do(ctx, func() error { return cmp.Or(g.shelf.wrapLocalError(synced()), <-spread) })
+	return deferwait.Do(ctx, func() error { return cmp.Or(g.shelf.wrapLocalError(synced()), <-spread) })
 }
 
 // localGrants implements Local for this machine's grants, the records that say which account may read which blob. An
 // item's key holds the whole grant, so the items have no content.
-type localGrants struct{ accounts *scope.Accounts }
+type localGrants struct{ accounts *visibility.Accounts }
 
 func (l localGrants) Version(key string, _ time.Time) (uint64, error) {
 	account, d, err := parseGrant(key)
@@ -94,7 +94,7 @@ func (l localGrants) Put(ctx context.Context, items []Item) error {
 		}
 		of[account] = append(of[account], d)
 	}
-	ctx, synced := later.Collect(ctx)
+	ctx, synced := deferwait.Collect(ctx)
 	for account, ds := range of {
 		if err := l.accounts.Grant(ctx, account, ds); err != nil {
 			return err

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/cas/names"
-	"gavel/cas/scope"
+	"gavel/cas/blake3names"
+	"gavel/cas/visibility"
 	"gavel/internal/testkit/kvtest"
 )
 
@@ -17,12 +17,12 @@ import (
 func FuzzItems(f *testing.F) {
 	d := cas.Of([]byte("blob"))
 	f.Add(grantKey([32]byte{1})(d), []byte(nil))
-	f.Add(names.Of([]byte("blob")).String(), []byte(d.Hash))
+	f.Add(blake3names.Of([]byte("blob")).String(), []byte(d.Hash))
 	f.Add(d.String(), []byte(strings.Repeat("../", 21)+"x"))
 	f.Add("../"+d.String(), []byte(nil))
 	f.Fuzz(func(t *testing.T, key string, sent []byte) {
-		accounts := scope.NewAccounts(kvtest.Open(t))
-		for _, l := range []Local{localGrants{accounts}, localNames{names.New(kvtest.Open(t), t.TempDir())}} {
+		accounts := visibility.NewAccounts(kvtest.Open(t))
+		for _, l := range []Local{localGrants{accounts}, localNames{blake3names.New(kvtest.Open(t), t.TempDir())}} {
 			refused := l.Put(t.Context(), []Item{{Key: key, Content: bytes.NewReader(sent)}})
 			listed := 0
 			err := l.List(t.Context(), func(s Stamp) error {

@@ -16,14 +16,14 @@ import (
 	"time"
 
 	"gavel/cas"
+	"gavel/cas/blake3names"
 	"gavel/cas/disk"
-	"gavel/cas/names"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 	"gavel/coordinator/members"
 	"gavel/coordinator/mirror"
 	"gavel/internal/testkit/kvtest"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/mirrortest"
-	"gavel/internal/testkit/part"
 )
 
 const (
@@ -43,12 +43,12 @@ type store struct {
 	dir    string
 	here   *disk.Store
 	blobs  *mirror.Blobs
-	grants scope.Access
-	names  *names.Table
+	grants visibility.Access
+	names  *blake3names.Table
 }
 
-func (s store) as(account byte) scope.View {
-	return scope.NewView(s.blobs, s.grants, [32]byte{account})
+func (s store) as(account byte) visibility.View {
+	return visibility.NewView(s.blobs, s.grants, [32]byte{account})
 }
 
 func (s store) file(d cas.Digest) string { return filepath.Join(s.dir, "blobs", d.Hash[:2], d.Hash) }
@@ -63,8 +63,8 @@ func play(t *testing.T, n int, test func(*testing.T, []*mirrortest.Node, []store
 			dir := filepath.Join(dir, fmt.Sprint(i))
 			here, err := disk.Open(dir, disk.Options{RecordUse: time.Hour, Cache: true})
 			check(t, err)
-			accounts := scope.NewAccounts(kvtest.Open(t))
-			stores[i] = store{dir, here, m.Blobs("blobs", here, retain, nil), m.Grants(accounts), m.Names(names.New(kvtest.Open(t), dir+"-names"), retain)}
+			accounts := visibility.NewAccounts(kvtest.Open(t))
+			stores[i] = store{dir, here, m.Blobs("blobs", here, retain, nil), m.Grants(accounts), m.Names(blake3names.New(kvtest.Open(t), dir+"-names"), retain)}
 		}
 		test(t, nodes, stores)
 	})
@@ -101,10 +101,10 @@ var large = strings.Repeat("large ", 100_000)
 
 // The oracle is one set of what each account has uploaded. Another node has vanished at every step.
 func TestAnyMajorityIsOneStoreAndWaitsForNobody(t *testing.T) {
-	random := rand.New(rand.NewPCG(part.Seed(t), 0))
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	play(t, 3, func(t *testing.T, nodes []*mirrortest.Node, stores []store) {
 		began, uploaded := time.Now(), map[string]bool{}
-		for step := range part.Runs(3000, 150) {
+		for step := range longtest.Runs(3000, 150) {
 			gone, account, which := random.IntN(3), byte(random.IntN(2)), step/10+random.IntN(2)
 			mirrortest.Without(nodes, gone)
 			s, content := stores[(gone+1+random.IntN(2))%3], fmt.Sprint("blob ", which)
@@ -114,7 +114,7 @@ func TestAnyMajorityIsOneStoreAndWaitsForNobody(t *testing.T) {
 			own, key := cas.Of([]byte(content)), fmt.Sprint(account, which)
 			view, d := cas.Store(s.as(account)), own
 			if which%2 == 0 {
-				view, d = s.names.View(view), names.Of([]byte(content))
+				view, d = s.names.View(view), blake3names.Of([]byte(content))
 			}
 			switch random.IntN(3) {
 			case 0:
@@ -248,7 +248,7 @@ func TestNewMemberHasEverything(t *testing.T) {
 			mirrortest.Without(nodes, gone)
 			all = append(all, put(t, stores[(gone+1)%3].as(1), content))
 		}
-		named := names.Of([]byte("named"))
+		named := blake3names.Of([]byte("named"))
 		check(t, stores[0].names.View(stores[0].as(1)).Put(t.Context(), named, bytes.NewBufferString("named")))
 		time.Sleep(2 * retain) // a build of the farm state may still need them
 		mirrortest.Stand(t, nodes, member, member, member, candidate)

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 )
 
 // Names mirrors the table that maps a blob's BLAKE3 digest to its SHA-256 digest.
-func (m *Mirror) Names(here *names.Table, retain time.Duration) *names.Table {
+func (m *Mirror) Names(here *blake3names.Table, retain time.Duration) *blake3names.Table {
 	return here.WithCopies(nameCopies{m.Add("names", localNames{here}, retain)})
 }
 
@@ -26,7 +26,7 @@ func (c nameCopies) Spread(ctx context.Context, other cas.Digest) error {
 }
 
 // localNames is the Local of the name table. An item's key is a blob's BLAKE3 digest, and its content is the blob's SHA-256 in hex.
-type localNames struct{ table *names.Table }
+type localNames struct{ table *blake3names.Table }
 
 func (l localNames) own(key string) (cas.Digest, bool, error) {
 	other, err := cas.ParseDigest(key)

@@ -11,7 +11,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/coordinator/internal/majority"
+	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
 )
 

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/majority"
+	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/scope"
-	"gavel/coordinator/internal/majority"
+	"gavel/cas/visibility"
+	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
 )
 
@@ -287,14 +287,14 @@ func (s *Shelf) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.D
 	if err != nil {
 		return nil, s.wrapLocalError(err)
 	}
-	known = scope.Without(known, lost)
+	known = visibility.Without(known, lost)
 	if s.uses != nil && s.uses.every() < confirmedFor { // report the use, or the peers might evict the items meanwhile
 		s.used(known...)
 	}
 	if len(known) == len(ds) {
 		return nil, nil
 	}
-	return scope.Without(ds, known), nil
+	return visibility.Without(ds, known), nil
 }
 
 func keysOf(ds []cas.Digest, key func(cas.Digest) string) []string {

@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/internal/base/retry"
 )
 
 // uses tracks the blobs that were read on this machine, so that the peers can be told about them.
 type uses struct {
 	every func() time.Duration
-	told  lru.Cache[cas.Digest, time.Time]
+	told  caches.LRU[cas.Digest, time.Time]
 	wake  chan struct{}
 
 	mu     sync.Mutex
@@ -27,7 +27,7 @@ type uses struct {
 // The callback `every` returns the shortest time between two reports of one blob. Call ShareUses before the first read.
 func (b *Blobs) ShareUses(every func() time.Duration) (run func(context.Context)) {
 	u := &uses{every: every, wake: make(chan struct{}, 1), untold: map[cas.Digest]struct{}{}}
-	u.told = lru.New[cas.Digest, time.Time](maxUses)
+	u.told = caches.NewLRU[cas.Digest, time.Time](maxUses)
 	b.shelf.uses = u
 	return func(ctx context.Context) {
 		for retry.Pause(ctx, usesPause) && retry.PauseOr(ctx, compareEvery, u.wake) {

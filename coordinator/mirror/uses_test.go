@@ -10,7 +10,6 @@ import (
 
 	"gavel/cas"
 	"gavel/coordinator/mirror"
-	"gavel/internal/store/lastuse"
 	"gavel/internal/testkit/mirrortest"
 )
 
@@ -28,7 +27,7 @@ func TestCopiesAreNoUses(t *testing.T) {
 		const age = 2 * time.Hour
 		small, big := put(t, stores[0].here, "small"), put(t, stores[0].here, large)
 		time.Sleep(age)
-		indexed, err := stores[1].blobs.Open(lastuse.Routine(t.Context(), lastuse.Times{small.String(): time.Now().Add(-2 * age)}), small)
+		indexed, err := stores[1].blobs.Open(cas.Routine(t.Context(), cas.LastUses{small.String(): time.Now().Add(-2 * age)}), small)
 		check(t, err)
 		_, err = io.Copy(io.Discard, indexed)
 		check(t, err)
@@ -89,7 +88,7 @@ func TestAMendedBlobIsNotTheOldest(t *testing.T) {
 	play(t, 2, func(t *testing.T, _ []*mirrortest.Node, stores []store) {
 		for _, content := range []string{"small", large} {
 			d := put(t, stores[0].here, content)
-			r, err := stores[1].blobs.Open(lastuse.Routine(t.Context(), nil), d)
+			r, err := stores[1].blobs.Open(cas.Routine(t.Context(), nil), d)
 			check(t, err)
 			check(t, r.Close())
 			if age := stores[1].unused(t, d); age > 0 {

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"gavel/internal/node/backup"
-	"gavel/internal/proof/history"
+	"gavel/internal/proof/logarchive"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"
@@ -83,8 +83,8 @@ func (f *Frozen) Save(w *backup.Writer, h *backup.Head, scratch string) error {
 	return w.CopyTree(backup.Node+"tlog/", LogDir(f.p.config.Dir), func(path string) bool {
 		switch dir, name, below := strings.Cut(path, "/"); {
 		case !below:
-			return dir != "epoch" && dir != "manifest" && dir != "transcript" && dir != "vsa" && dir != history.DirName
-		case dir == history.DirName:
+			return dir != "epoch" && dir != "manifest" && dir != "transcript" && dir != "vsa" && dir != logarchive.DirName
+		case dir == logarchive.DirName:
 			return false
 		case dir == "epoch":
 			n, err := strconv.ParseUint(name, 10, 64)

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
@@ -64,7 +64,7 @@ func flipped(raw []byte) []byte { raw[len(raw)/2] ^= 1; return raw }
 // A node that missed a part of the log checks what a peer sends against the leaves, and
 // waits for files that the peer does not publish yet.
 func TestNothingIsTakenOverOnAPeersWord(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	a, b := f.start(0, t.TempDir()), f.start(1, t.TempDir())
@@ -144,7 +144,7 @@ func swapAuthors(list []LoggedBuild) {
 
 // If the store is lost, a node takes the leaves from the logs of the others.
 func TestANodeWithoutTheBlobsTakesOver(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	nodes := []*node{f.start(0, t.TempDir()), f.start(1, t.TempDir())}
@@ -164,7 +164,7 @@ func TestANodeWithoutTheBlobsTakesOver(t *testing.T) {
 // A coordinator that quickly sends a wrong signature must not keep the signatures of the
 // others from counting.
 func TestAFalseCosignatureIsPassedOver(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	honest := f.start(1, t.TempDir())

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/audit"
@@ -19,7 +19,7 @@ import (
 // Each newcomer gets a snapshot in the middle of an epoch. In the end the
 // last one has the whole log, although the founder left before it came.
 func TestTheLogOutlivesItsFounder(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w, err := audittest.NewChanging()
 	check(t, err)
 	f := newFarmOf(t, w)
@@ -85,7 +85,7 @@ func TestTheLogOutlivesItsFounder(t *testing.T) {
 
 // A node that got a snapshot does not wait until a build has no secrets any more, and keeps them.
 func TestHeldEpochsAreTakenOverAndStaySecret(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	a, b := f.start(0, t.TempDir()), f.start(1, t.TempDir())

@@ -15,7 +15,7 @@ import (
 
 	"gavel/internal/base/machinefault"
 	"gavel/internal/base/retry"
-	"gavel/internal/proof/history"
+	"gavel/internal/proof/logarchive"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"
 )
@@ -23,7 +23,7 @@ import (
 // packer holds the state for packing the transparency log's files into compressed bundles, one for each range of
 // leaves. The leaves determine which files belong in a bundle. So a lost bundle is simply packed again, like a new one.
 type packer struct {
-	bundles *history.Dir
+	bundles *logarchive.Dir
 	writing chan struct{} // full while bundles change. A mutex would stop the simulator's clock while a peer is asked
 	backups atomic.Int32  // that are being written; no range is packed meanwhile
 	whole   atomic.Uint64 // all ranges before this one were packed to their end
@@ -78,10 +78,10 @@ func (p *Publisher) tidy(ctx context.Context, size uint64) error {
 func (p *Publisher) packRanges(ctx context.Context, partly bool) (failed error) {
 	leaves := p.outbox.position().Leaves
 	if !partly {
-		leaves -= leaves % history.RangeLeaves
+		leaves -= leaves % logarchive.RangeLeaves
 	}
-	for n := p.packer.whole.Load(); n*history.RangeLeaves < leaves && ctx.Err() == nil; n++ {
-		full, packed := (n+1)*history.RangeLeaves, p.packer.bundles.End(n)
+	for n := p.packer.whole.Load(); n*logarchive.RangeLeaves < leaves && ctx.Err() == nil; n++ {
+		full, packed := (n+1)*logarchive.RangeLeaves, p.packer.bundles.End(n)
 		if packed < min(leaves, full) {
 			least := full
 			if partly {
@@ -101,15 +101,15 @@ func (p *Publisher) packRanges(ctx context.Context, partly bool) (failed error) 
 }
 
 // pack packs the published files of range n of the transparency log into one compressed bundle. A range is
-// history.RangeLeaves consecutive leaves. pack checks each file against the log, and replaces a damaged or missing file
+// logarchive.RangeLeaves consecutive leaves. pack checks each file against the log, and replaces a damaged or missing file
 // with a peer's copy.
 //
 // The argument `least` is the smallest log size that the bundle must cover. pack returns errLater if the published
 // files do not reach that far, or while a backup is being written.
 func (p *Publisher) pack(ctx context.Context, n, least uint64) error {
 	return p.packer.change(func() error {
-		first := n * history.RangeLeaves
-		end := min(first+history.RangeLeaves, p.outbox.position().Leaves)
+		first := n * logarchive.RangeLeaves
+		end := min(first+logarchive.RangeLeaves, p.outbox.position().Leaves)
 		if p.packer.backups.Load() > 0 || end < least { // after the position is read; see Freeze
 			return errLater
 		}

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"gavel/internal/node/backup"
-	"gavel/internal/proof/history"
-	"gavel/internal/testkit/part"
+	"gavel/internal/proof/logarchive"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/verify/audit"
 	"gavel/verify/evidence"
@@ -83,14 +83,14 @@ func serves(t *testing.T, n *node, want map[string]string) {
 // loose returns the files of epochs and builds that are not packed.
 func loose(t *testing.T, n *node) map[string]string {
 	all := contents(t, n)
-	maps.DeleteFunc(all, func(path, _ string) bool { return path == "genesis" || strings.HasPrefix(path, history.DirName) })
+	maps.DeleteFunc(all, func(path, _ string) bool { return path == "genesis" || strings.HasPrefix(path, logarchive.DirName) })
 	return all
 }
 
 func unpaced(int64) bool { return true }
 
 func TestAPackedLogIsReadAuditedAndMended(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f, ctx := newFarm(t), t.Context()
 	n, peer := f.finished(0)
 	want, dir := loose(t, n), LogDir(n.config.Dir)
@@ -122,15 +122,15 @@ func TestAPackedLogIsReadAuditedAndMended(t *testing.T) {
 		}
 	}
 
-	path := filepath.Join(dir, history.Path(0))
+	path := filepath.Join(dir, logarchive.Path(0))
 	whole, err := os.ReadFile(path)
 	check(t, err)
 	for _, damaged := range [][]byte{append([]byte{^whole[0]}, whole[1:]...), whole[:len(whole)/2]} {
 		check(t, os.WriteFile(path, damaged, 0o644))
-		n.packer.bundles = history.Open(dir, nil) // without what the caches have
+		n.packer.bundles = logarchive.Open(dir, nil) // without what the caches have
 		n.files = tlog.NewDir(dir, n.packer.bundles)
 		f.reach(peer, false)
-		if mended, err := n.Scrub(ctx, unpaced); mended != 0 || !errors.Is(err, history.ErrDamaged) {
+		if mended, err := n.Scrub(ctx, unpaced); mended != 0 || !errors.Is(err, logarchive.ErrDamaged) {
 			t.Errorf("without a peer: %d, %v", mended, err)
 		}
 		f.reach(peer, true)
@@ -142,7 +142,7 @@ func TestAPackedLogIsReadAuditedAndMended(t *testing.T) {
 }
 
 func TestAHeldEpochEndsTheBundle(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f, ctx := newFarm(t), t.Context()
 	n, _ := f.finished(0)
 	want := loose(t, n)
@@ -166,7 +166,7 @@ func TestAHeldEpochEndsTheBundle(t *testing.T) {
 	}
 }
 
-// bucket is a history.Bucket in memory.
+// bucket is a logarchive.Bucket in memory.
 type bucket map[string][]byte
 
 func (b bucket) PutFile(_ context.Context, name string, content io.Reader, _ int64) (err error) {
@@ -182,7 +182,7 @@ func (b bucket) ReadFile(_ context.Context, name string, offset, n int64) ([]byt
 }
 
 func TestFullRangesArePackedBackedUpAndMoved(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f, w, ctx, old := newFarm(t), world(t), t.Context(), bucket{}
 	served, err := w.Serve()
 	check(t, err)
@@ -190,7 +190,7 @@ func TestFullRangesArePackedBackedUpAndMoved(t *testing.T) {
 	for served.Of[split-1] != served.Of[split] { // the first range ends between the leaves of one build
 		split++
 	}
-	n, _ := f.finished(history.RangeLeaves - split)
+	n, _ := f.finished(logarchive.RangeLeaves - split)
 	want, dir := loose(t, n), LogDir(n.config.Dir)
 	n.apply(w, 0, len(w.Entries))
 	freeze := func() (frozen *Frozen) {
@@ -227,7 +227,7 @@ func TestFullRangesArePackedBackedUpAndMoved(t *testing.T) {
 
 	scrub := func(step string, wantMended int, wantMoved bool) {
 		t.Helper()
-		n.packer.bundles = history.Open(dir, old) // without what the caches have
+		n.packer.bundles = logarchive.Open(dir, old) // without what the caches have
 		n.files = tlog.NewDir(dir, n.packer.bundles)
 		if mended, err := n.Scrub(ctx, unpaced); mended != wantMended || err != nil || n.packer.bundles.Moved(0) != wantMoved {
 			t.Fatalf("%s: %d mended, moved %v: %v", step, mended, n.packer.bundles.Moved(0), err)
@@ -236,13 +236,13 @@ func TestFullRangesArePackedBackedUpAndMoved(t *testing.T) {
 	}
 	n.config.MoveAfter = 24 * time.Hour
 	scrub("young", 0, false)
-	check(t, os.Chtimes(filepath.Join(dir, history.Path(0)), time.Time{}, time.Now().Add(-25*time.Hour)))
+	check(t, os.Chtimes(filepath.Join(dir, logarchive.Path(0)), time.Time{}, time.Now().Add(-25*time.Hour)))
 	scrub("old", 0, true)
 	if _, err := tlog.DirSource(dir).Read(ctx, evidence.EpochPath(1), evidence.MaxEpochBytes); !strings.Contains(fmt.Sprint(err), "history_store") {
 		t.Errorf("a reader without the bucket: %v", err)
 	}
 	clear(old)
 	scrub("lost in the bucket", 1, false)
-	check(t, os.Remove(filepath.Join(dir, history.Path(0))))
+	check(t, os.Remove(filepath.Join(dir, logarchive.Path(0))))
 	scrub("lost on the disk", 1, false)
 }

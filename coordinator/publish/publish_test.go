@@ -18,7 +18,7 @@ import (
 
 	"gavel/internal/base/retry"
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -104,7 +104,7 @@ func TestCoordinatorsWriteOneLog(t *testing.T) {
 // The trusted root contains all keys that the cluster has had according to the log. It is
 // the same on every coordinator and after every restart.
 func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w, err := audittest.New(audittest.Options{Builds: 60, Seed: 5, Keys: true})
 	check(t, err)
 	s, err := w.Serve()
@@ -173,7 +173,7 @@ func TestTrustedRootFollowsTheClustersKey(t *testing.T) {
 
 // The log is the same however often and whenever nodes are restarted.
 func TestRestartsLoseAndRepeatNothing(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	steady := f.start(0, t.TempDir())
@@ -246,7 +246,7 @@ func TestAFullDiskLosesNothing(t *testing.T) {
 // A node that got a snapshot instead of entries still gets the whole log and all files
 // beside it.
 func TestANodeThatWasAwayTakesOver(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	a, b := f.start(0, t.TempDir()), f.start(1, t.TempDir())
@@ -312,7 +312,7 @@ func TestWitnessesCosign(t *testing.T) {
 }
 
 func TestCosignRefusesWhatIsNotItsLog(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	n := f.start(0, t.TempDir())
@@ -357,7 +357,7 @@ func TestCosignRefusesWhatIsNotItsLog(t *testing.T) {
 // No published file reveals a price or a result of a build without a verdict, or an ask in
 // an epoch that is not priced yet.
 func TestNothingSecretIsShown(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	f := newFarm(t)
 	w := f.world
 	fsm, err := raftfsm.New(w.Genesis)

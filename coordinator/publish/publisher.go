@@ -13,9 +13,9 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/retry"
-	"gavel/internal/proof/history"
+	"gavel/internal/proof/logarchive"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -69,7 +69,7 @@ type Config struct {
 	Witnesses []*tlog.WitnessClient
 	// Bucket stores old bundles, and may be nil. A bundle moves there once it was packed more than MoveAfter ago. If
 	// MoveAfter is 0, no further bundles move.
-	Bucket    history.Bucket
+	Bucket    logarchive.Bucket
 	MoveAfter time.Duration
 	Log       *slog.Logger
 }
@@ -102,14 +102,14 @@ type Publisher struct {
 
 // LogDir returns the directory of the published log of a coordinator whose own directory is
 // dir.
-func LogDir(dir string) string { return format.Log(dir) }
+func LogDir(dir string) string { return dataformat.Log(dir) }
 
 // Open opens the outbox and the log, and writes the files beside the log that never
 // change. The caller must pass every applied entry to Take, from the first on.
 func Open(c Config) (_ *Publisher, err error) {
 	p := &Publisher{config: c, origin: tlog.Origin(c.Genesis.Digest()), grown: make(chan struct{}, 1), shown: make(chan struct{}, 1), wanted: make(chan struct{})}
 	p.membership.known = evidence.Founders(c.Genesis)
-	p.packer.bundles, p.packer.writing = history.Open(LogDir(c.Dir), c.Bucket), make(chan struct{}, 1)
+	p.packer.bundles, p.packer.writing = logarchive.Open(LogDir(c.Dir), c.Bucket), make(chan struct{}, 1)
 	p.files = tlog.NewDir(LogDir(c.Dir), p.packer.bundles)
 	if err := p.openLog(); errors.Is(err, tlog.ErrDamaged) {
 		return nil, fmt.Errorf("%w (the file sealed must agree with the last files below tile/)", err)

@@ -12,7 +12,7 @@ import (
 
 	"gavel/internal/base/machinefault"
 	"gavel/internal/base/retry"
-	"gavel/internal/proof/history"
+	"gavel/internal/proof/logarchive"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"
@@ -53,7 +53,7 @@ type bundleScrub struct {
 func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
 	bundles, going := s.packer.bundles, true
 	paced := func(bytes int64) bool { going = going && pace(bytes); return going }
-	for n := uint64(0); n*history.RangeLeaves < s.outbox.position().Leaves && going && ctx.Err() == nil; n++ {
+	for n := uint64(0); n*logarchive.RangeLeaves < s.outbox.position().Leaves && going && ctx.Err() == nil; n++ {
 		if n >= s.packer.whole.Load() && !bundles.Has(n) || s.bucket != nil && bundles.Moved(n) {
 			s.checkUnpacked(ctx, n, paced)
 			continue
@@ -62,12 +62,12 @@ func (s *bundleScrub) run(ctx context.Context, pace func(int64) bool) {
 		if err == nil {
 			s.checkUnpacked(ctx, n, paced)
 		}
-		if errors.Is(err, history.ErrDamaged) {
+		if errors.Is(err, logarchive.ErrDamaged) {
 			err = s.repair(ctx, n, err)
 		} else if err == nil && s.bucket == nil {
 			err = s.move(ctx, n)
 		}
-		if errors.Is(err, history.ErrBucket) {
+		if errors.Is(err, logarchive.ErrBucket) {
 			s.bucket = cmp.Or(s.bucket, err)
 		} else {
 			s.damage = cmp.Or(s.damage, err)
@@ -85,7 +85,7 @@ func (s *bundleScrub) checkUnpacked(ctx context.Context, n uint64, pace func(int
 	var bytes int64
 	err := s.packer.change(func() error {
 		first := s.packer.bundles.End(n)
-		leaves, err := s.leaves(first, min((n+1)*history.RangeLeaves, s.outbox.position().Leaves))
+		leaves, err := s.leaves(first, min((n+1)*logarchive.RangeLeaves, s.outbox.position().Leaves))
 		if err != nil || len(leaves) == 0 {
 			return err
 		}
@@ -158,14 +158,14 @@ func (p *Publisher) openLog() (err error) {
 // repair replaces the damaged bundle n, which holds the files of one range of the transparency log, by packing that
 // range again. Files that are still intact are taken from the old bundle.
 func (s *bundleScrub) repair(ctx context.Context, n uint64, damage error) error {
-	least := max(s.packer.bundles.End(n), n*history.RangeLeaves+1)
+	least := max(s.packer.bundles.End(n), n*logarchive.RangeLeaves+1)
 	if n < s.packer.whole.Load() {
-		least = (n + 1) * history.RangeLeaves
+		least = (n + 1) * logarchive.RangeLeaves
 	}
 	if err := s.pack(ctx, n, least); err != nil {
 		return fmt.Errorf("%w; repacking the bundle failed: %v", damage, err)
 	}
-	s.repaired = append(s.repaired, history.Path(n))
+	s.repaired = append(s.repaired, logarchive.Path(n))
 	return nil
 }
 

@@ -8,15 +8,15 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/internal/testkit/descriptors"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/faults"
+	"gavel/internal/testkit/longtest"
 )
 
 // gavel cluster status said "its transparency log is damaged" about a coordinator with too many open files.
 func TestAScrubWithoutDescriptorsFindsNoDamage(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	n, _ := newFarm(t).finished(0)
-	descriptors.Exhausted(t, func() {
+	faults.WithoutDescriptors(t, func() {
 		if mended, err := n.Scrub(t.Context(), unpaced); mended != 0 || !errors.Is(err, syscall.EMFILE) || strings.Contains(err.Error(), "damaged") {
 			t.Errorf("it mended %d files: %v", mended, err)
 		}

@@ -15,7 +15,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/issuers"
+	"gavel/coordinator/citokens"
 	"gavel/internal/proof/cirun"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -123,7 +123,7 @@ func (s *Server) checkToken(ctx context.Context, token string, key []byte) (*bui
 	switch {
 	case ctx.Err() != nil: // the call was cancelled, usually because enough other coordinators have answered
 		return nil, status.FromContextError(ctx.Err()).Err()
-	case errors.Is(err, issuers.ErrUnreachable):
+	case errors.Is(err, citokens.ErrUnreachable):
 		s.Log.Warn("a CI job's token cannot be checked", "error", err)
 		return nil, api.IssuerError(err)
 	case errors.Is(err, errPins):

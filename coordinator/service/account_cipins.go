@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/coordinator/internal/runstore"
+	"gavel/coordinator/ciruns"
 	"gavel/internal/proof/cirun"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -20,7 +20,7 @@ import (
 // errPins marks a failure of the store that has the pins. It is no refusal, so the job may try again.
 var errPins = errors.New("the coordinator cannot check the repository's id")
 
-func (s *Server) pins() runstore.Pins { return runstore.Pins{Kept: s.Runs.Kept} }
+func (s *Server) pins() ciruns.Pins { return ciruns.Pins{Kept: s.Runs.Kept} }
 
 // checkPin refuses a job whose repository has only the name of the repository to which a rule is pinned.
 func (s *Server) checkPin(ctx context.Context, rule *build.CIRule, run *cirun.Run) error {

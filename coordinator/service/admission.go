@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/cutoff"
+	"gavel/coordinator/revokedstreams"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -68,7 +68,7 @@ func (s *Server) RequireAdmission(ctx context.Context, account build.ID) error {
 	if err := s.awaitAdmission(ctx, account); err != nil {
 		return err
 	}
-	cutoff.Require(ctx, cutoff.Admission, account, func() error { return s.refuseStranger(account) })
+	revokedstreams.Require(ctx, revokedstreams.Admission, account, func() error { return s.refuseStranger(account) })
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/invocation"
+	"gavel/coordinator/bazelruns"
 	"gavel/internal/reapi/frontend"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -81,7 +81,7 @@ func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, i
 			bounded.Notes = append(bounded.Notes, frontend.Bounded(n))
 		}
 	}
-	if err := s.Bazel.Take(ctx, invocation.Teller{Account: account, Name: who.Name, Rule: who.Rule}, coordinator, bounded, s.now()); err != nil {
+	if err := s.Bazel.Take(ctx, bazelruns.Teller{Account: account, Name: who.Name, Rule: who.Rule}, coordinator, bounded, s.now()); err != nil {
 		s.Log.Debug("notes are lost", "why", err) // the storage engine already logs a warning about a failing disk
 		return status.Error(codes.Unavailable, "this coordinator cannot store notes at the moment")
 	}
@@ -89,7 +89,7 @@ func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, i
 }
 
 // Invocation is one run of Bazel.
-type Invocation = invocation.Run
+type Invocation = bazelruns.Run
 
 // TeamInvocations returns the runs with the given id that the caller or its team has reported, newest first. If
 // id is empty, it returns all runs of the caller and the team. It does not load each run's action lists. An

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/overview"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 )
 
@@ -112,7 +112,7 @@ func namesByBuild(r *Invocation) map[string][]*gavelv1.InvocationNote {
 			names[id] = append(names[id], &gavelv1.InvocationNote{Build: []byte(id), Kind: gavelv1.InvocationNote_KIND_COMMIT, Detail: r.Commit})
 		}
 		if r.Project != "" {
-			names[id] = append(names[id], &gavelv1.InvocationNote{Build: []byte(id), Mnemonic: overview.ProjectMnemonic, Output: r.Project})
+			names[id] = append(names[id], &gavelv1.InvocationNote{Build: []byte(id), Mnemonic: display.ProjectMnemonic, Output: r.Project})
 		}
 	}
 	return names

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"gavel/cas"
-	"gavel/cas/scope"
 	"gavel/cas/tree"
+	"gavel/cas/visibility"
 	"gavel/coordinator/images"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -27,14 +27,14 @@ type Blobs struct {
 	images     *images.Registry
 	imageBlobs ImageStore // the store of the images' blobs
 	fsm        *raftfsm.FSM
-	reaches    *scope.Reaches
+	reaches    *visibility.Reaches
 
 	// Room, unless nil, returns an error if the store has no room for a client's
 	// upload. Set it before the first upload.
 	Room func(context.Context, cas.Digest) error
 	// RoomFor, if set, is used instead of Room. It also receives the account that is charged, and is called for the outputs
 	// of builds too.
-	RoomFor func(ctx context.Context, payer scope.Family, d cas.Digest, output bool) error
+	RoomFor func(ctx context.Context, payer visibility.Family, d cas.Digest, output bool) error
 
 	// Convicted, if set, returns the worker that was slashed for the result with this manifest. The admin may read such a
 	// manifest, to judge whether the slash was right.
@@ -44,11 +44,11 @@ type Blobs struct {
 	errands errands
 	salts   saltPasses
 
-	rights lru.Cache[build.ID, *rights]         // by account
-	sets   lru.Cache[listing, map[blobKey]bool] // the blobs that each manifest or annex names, cached during uploads
+	rights caches.LRU[build.ID, *rights]         // by account
+	sets   caches.LRU[listing, map[blobKey]bool] // the blobs that each manifest or annex names, cached during uploads
 
-	commands lru.Cache[cas.Digest, command]        // by action
-	visited  lru.Cache[build.ID, []assignedAction] // each worker's last actions, the newest first; a list never changes
+	commands caches.LRU[cas.Digest, command]        // by action
+	visited  caches.LRU[build.ID, []assignedAction] // each worker's last actions, the newest first; a list never changes
 }
 
 // rights holds an account's permissions, derived from the farm state at one Raft index.
@@ -93,14 +93,14 @@ type ImageStore interface {
 
 // NewBlobs adds the access rules to a store. accounts records on disk which blobs each account
 // uploaded or was granted. registry lists the images, whose blobs are in imageBlobs.
-func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
-	users := &scope.Users{Access: accounts}
-	derived := lru.New[build.ID, *rights](maxRights)
-	sets := lru.New[listing, map[blobKey]bool](maxUploadSets)
-	commands := lru.New[cas.Digest, command](maxCommands)
-	visited := lru.New[build.ID, []assignedAction](maxRights)
+func NewBlobs(store Store, accounts visibility.Access, registry *images.Registry, imageBlobs ImageStore, fsm *raftfsm.FSM) *Blobs {
+	users := &visibility.Users{Access: accounts}
+	derived := caches.NewLRU[build.ID, *rights](maxRights)
+	sets := caches.NewLRU[listing, map[blobKey]bool](maxUploadSets)
+	commands := caches.NewLRU[cas.Digest, command](maxCommands)
+	visited := caches.NewLRU[build.ID, []assignedAction](maxRights)
 	b := &Blobs{
-		store: store, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: scope.NewReaches(store, users, tree.DefaultLimits),
+		store: store, images: registry, imageBlobs: imageBlobs, fsm: fsm, reaches: visibility.NewReaches(store, users, tree.DefaultLimits),
 		rights: derived, sets: sets, commands: commands, visited: visited,
 	}
 	b.accounts = chargingAccess{users, b}
@@ -111,8 +111,8 @@ func NewBlobs(store Store, accounts scope.Access, registry *images.Registry, ima
 }
 
 // Access returns the access rules for the blob store's gRPC server.
-func (b *Blobs) Access() scope.Access {
-	return scope.WithLeases(uploadAccess{b.accounts}, b.mayRead, b.mayWrite)
+func (b *Blobs) Access() visibility.Access {
+	return visibility.WithLeases(uploadAccess{b.accounts}, b.mayRead, b.mayWrite)
 }
 
 // mayRead reports whether d belongs to an action that is assigned to the account. For the admin it also returns true if
@@ -148,7 +148,7 @@ func (b *Blobs) mayWrite(ctx context.Context, account [32]byte, d cas.Digest) (e
 func (b *Blobs) recipients(ctx context.Context, account [32]byte, d cas.Digest) (all []recipient, err error) {
 	r := b.rightsOf(account)
 	if !r.worker {
-		return nil, fmt.Errorf("%w: this key may not store blobs. Only requesters, and workers that must deliver a result, may store them: open an account first", scope.ErrDenied)
+		return nil, fmt.Errorf("%w: this key may not store blobs. Only requesters, and workers that must deliver a result, may store them: open an account first", visibility.ErrDenied)
 	}
 	uploads := slices.Concat(b.errands.uploadsOf(account), b.earlyUploads(account), r.uploads)
 	for _, u := range uploads {
@@ -173,7 +173,7 @@ func (b *Blobs) recipients(ctx context.Context, account [32]byte, d cas.Digest) 
 		}
 	}
 	if all == nil {
-		err = fmt.Errorf("%w: blob %s does not belong to a result that this worker must upload (upload the manifest before its blobs)", scope.ErrDenied, d)
+		err = fmt.Errorf("%w: blob %s does not belong to a result that this worker must upload (upload the manifest before its blobs)", visibility.ErrDenied, d)
 	}
 	return all, err
 }

@@ -8,10 +8,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/cas/scope"
-	"gavel/coordinator/internal/charge"
-	"gavel/internal/base/later"
-	"gavel/internal/protocol/annex"
+	"gavel/cas/visibility"
+	"gavel/coordinator/storage"
+	"gavel/internal/base/deferwait"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -64,9 +64,9 @@ func annexSizeUnconfirmed(b *build.Build, a *build.Attempt) bool {
 // checkRoom returns an error if the store has no room for a blob of a recipient.
 func (b *Blobs) checkRoom(ctx context.Context, to recipient, d cas.Digest, output bool) error {
 	if b.RoomFor != nil {
-		holder := scope.FamilyOf(b.rightsOf(to.requester).payer)
+		holder := visibility.FamilyOf(b.rightsOf(to.requester).payer)
 		if to.reports {
-			holder = charge.Reports(holder)
+			holder = storage.ChargeReports(holder)
 		}
 		return b.RoomFor(ctx, holder, d, output)
 	}
@@ -101,43 +101,43 @@ func (b *Blobs) checkRoomForOutput(ctx context.Context, to recipient, d cas.Dige
 // It is for side outputs whose size no second worker has confirmed, which are counted separately as "reports". Blobs
 // that the requester can already read are not charged.
 func (b *Blobs) chargeReports(ctx context.Context, of *build.Build, x *build.Annexed, u *uploadedResult) error {
-	ds, err := b.accounts.Unreadable(ctx, of.Requester, scope.Without(append(u.annex.Blobs(), annex.Digest(x)), filesOf(u.manifest)))
+	ds, err := b.accounts.Unreadable(ctx, of.Requester, visibility.Without(append(u.annex.Blobs(), sideoutputs.Digest(x)), filesOf(u.manifest)))
 	if err != nil || len(ds) == 0 {
 		return err
 	}
-	return b.accounts.Grant(ctx, charge.OnlyReport.ID(b.rightsOf(of.Requester).payer), ds)
+	return b.accounts.Grant(ctx, storage.OnlyReport.ID(b.rightsOf(of.Requester).payer), ds)
 }
 
 // chargingAccess wraps the farm's grants (rights to read blobs). It charges the blobs that are granted to a CI job to the
 // job's payer, because the job's own account is temporary.
 type chargingAccess struct {
-	*scope.Users
+	*visibility.Users
 	blobs *Blobs
 }
 
-// Grant implements scope.Access.
+// Grant implements visibility.Access.
 func (c chargingAccess) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
 	r := c.blobs.rightsOf(account)
 	if !r.job {
 		return c.Users.Grant(ctx, account, ds)
 	}
-	return c.grantAll(ctx, map[build.ID][]cas.Digest{account: ds, charge.Own.ID(r.payer): ds})
+	return c.grantAll(ctx, map[build.ID][]cas.Digest{account: ds, storage.ChargeOwn.ID(r.payer): ds})
 }
 
 // grantAll makes several grants with a single disk sync.
 func (c chargingAccess) grantAll(ctx context.Context, grants map[build.ID][]cas.Digest) (err error) {
-	granting, granted := later.Collect(ctx)
+	granting, granted := deferwait.Collect(ctx)
 	for id, ds := range grants {
 		err = cmp.Or(err, c.Users.Grant(granting, id, ds))
 	}
-	return cmp.Or(later.Do(ctx, granted), err)
+	return cmp.Or(deferwait.Do(ctx, granted), err)
 }
 
 // uploadAccess implements the access rules of the blob store's gRPC server. It checks that the store has room. It charges
 // a worker's uploads to their requesters, even if the delivery never completes.
 type uploadAccess struct{ chargingAccess }
 
-// MayWrite implements scope.Access.
+// MayWrite implements visibility.Access.
 func (u uploadAccess) MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
 	if u.blobs.rightsOf(account).writes {
 		return u.blobs.checkRoom(ctx, recipient{requester: account}, d, false)
@@ -151,7 +151,7 @@ func (u uploadAccess) MayWrite(ctx context.Context, account [32]byte, d cas.Dige
 	return err
 }
 
-// Grant implements scope.Access.
+// Grant implements visibility.Access.
 func (u uploadAccess) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
 	if !u.blobs.rightsOf(account).worker {
 		return u.chargingAccess.Grant(ctx, account, ds)
@@ -160,9 +160,9 @@ func (u uploadAccess) Grant(ctx context.Context, account [32]byte, ds []cas.Dige
 	for _, d := range ds {
 		all, _ := u.blobs.recipients(ctx, account, d) // none if the build has ended meanwhile
 		for _, to := range all {
-			id := charge.Own.ID(u.blobs.rightsOf(to.requester).payer)
+			id := storage.ChargeOwn.ID(u.blobs.rightsOf(to.requester).payer)
 			if to.reports {
-				id = charge.Report.ID(id)
+				id = storage.ChargeReport.ID(id)
 			}
 			grants[id] = append(grants[id], d)
 		}
@@ -176,12 +176,12 @@ type deliveryAccess struct {
 	to recipient
 }
 
-// MayWrite implements scope.Access.
+// MayWrite implements visibility.Access.
 func (a deliveryAccess) MayWrite(ctx context.Context, _ [32]byte, d cas.Digest) error {
 	return a.blobs.checkRoomForOutput(ctx, a.to, d)
 }
 
 // putOutputs stores outputs for a recipient, and grants them to an account.
 func (b *Blobs) putOutputs(ctx context.Context, account build.ID, to recipient, blobs []cas.Content) error {
-	return cmp.Or(scope.NewView(b.store, deliveryAccess{b.accounts, to}, account).PutAll(ctx, blobs)...)
+	return cmp.Or(visibility.NewView(b.store, deliveryAccess{b.accounts, to}, account).PutAll(ctx, blobs)...)
 }

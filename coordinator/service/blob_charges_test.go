@@ -13,9 +13,9 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/scope"
-	"gavel/coordinator/internal/charge"
-	"gavel/internal/protocol/annex"
+	"gavel/cas/visibility"
+	"gavel/coordinator/storage"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
@@ -23,15 +23,15 @@ import (
 
 // charged reports whether a blob is charged to the requester.
 func (f *farm) charged(raw []byte) bool {
-	ok, err := f.server.Blobs.accounts.MayRead(f.t.Context(), charge.Own.ID(keyOf("requester").id()), cas.Of(raw))
+	ok, err := f.server.Blobs.accounts.MayRead(f.t.Context(), storage.ChargeOwn.ID(keyOf("requester").id()), cas.Of(raw))
 	check(f.t, err)
 	return ok
 }
 
 // limitRoom lets the store have room while *fits, and wants all blobs charged to the requester.
 func (f *farm) limitRoom(fits *atomic.Bool) {
-	f.server.Blobs.RoomFor = func(_ context.Context, payer scope.Family, d cas.Digest, _ bool) error {
-		if payer != scope.FamilyOf(keyOf("requester").id()) {
+	f.server.Blobs.RoomFor = func(_ context.Context, payer visibility.Family, d cas.Digest, _ bool) error {
+		if payer != visibility.FamilyOf(keyOf("requester").id()) {
 			f.t.Errorf("%v is charged to %x", d, payer)
 		}
 		if !fits.Load() {
@@ -107,8 +107,8 @@ func reported(t *testing.T, sizes [3]int, change func(*build.Annexed)) (f *farm,
 	f, p, id := awardedFor(t, annexedProject(t, false))
 	for i, size := range sizes {
 		r := reporter{stream: bytes.Repeat([]byte{byte(i)}, size)}
-		sealed := annex.BlobOf(cas.Of(r.stream))
-		x := &annex.Annex{Runs: []annex.Run{{Stdout: annex.Stream{Plain: annex.Blob{Sum: build.ID{1}, Size: sealed.Size - 48}, Sealed: sealed}, TookMillis: 1}}}
+		sealed := sideoutputs.BlobOf(cas.Of(r.stream))
+		x := &sideoutputs.Annex{Runs: []sideoutputs.Run{{Stdout: sideoutputs.Stream{Plain: sideoutputs.Blob{Sum: build.ID{1}, Size: sealed.Size - 48}, Sealed: sealed}, TookMillis: 1}}}
 		r.annex, p.annex = wire.Encode(x), x.Claim([]*action.Action{&p.action}, []*build.Manifest{result(reportedOutput)}, func(int) bool { return true })
 		if i == 0 && change != nil {
 			change(&p.annex)
@@ -143,7 +143,7 @@ func TestABuilderCannotBlockDeliveryWithItsAnnex(t *testing.T) {
 		"the builder conceals its size": {[3]int{large, 100, 100}, func(x *build.Annexed) { x.BlobBytes = 100 }, true},
 	} {
 		f, id, all := reported(t, c.sizes, c.change)
-		f.server.Blobs.RoomFor = func(_ context.Context, _ scope.Family, d cas.Digest, _ bool) error {
+		f.server.Blobs.RoomFor = func(_ context.Context, _ visibility.Family, d cas.Digest, _ bool) error {
 			if d == cas.Of(all[0].stream) {
 				return status.Error(codes.ResourceExhausted, "no room")
 			}
@@ -164,25 +164,25 @@ func TestABuilderCannotBlockDeliveryWithItsAnnex(t *testing.T) {
 
 func TestOnlyAConfirmedAnnexCountsAgainstItsRequester(t *testing.T) {
 	const large = 400 << 10
-	own := scope.FamilyOf(keyOf("requester").id())
-	for sizes, want := range map[[3]int]scope.Family{{large, 100, 100}: charge.Reports(own), {large, 100, large / 2}: own, {1000, 100, 100}: own} {
+	own := visibility.FamilyOf(keyOf("requester").id())
+	for sizes, want := range map[[3]int]visibility.Family{{large, 100, 100}: storage.ChargeReports(own), {large, 100, large / 2}: own, {1000, 100, 100}: own} {
 		f, id, all := reported(t, sizes, nil)
 		stream, output := cas.Of(all[0].stream), cas.Of([]byte(reportedOutput))
-		f.server.Blobs.RoomFor = func(_ context.Context, holder scope.Family, d cas.Digest, _ bool) error {
+		f.server.Blobs.RoomFor = func(_ context.Context, holder visibility.Family, d cas.Digest, _ bool) error {
 			if d == stream && holder != want || d == output && holder != own {
 				t.Errorf("%v: %v takes the room of %x", sizes, d, holder)
 			}
 			return nil
 		}
-		holds := func(when string, d cas.Digest, want scope.Family) {
-			var got []scope.Family
-			count := charge.Count(func(h scope.Family, held cas.Digest) {
-				if held == d && (h == own || h == charge.Reports(own)) {
+		holds := func(when string, d cas.Digest, want visibility.Family) {
+			var got []visibility.Family
+			count := storage.ChargeCount(func(h visibility.Family, held cas.Digest) {
+				if held == d && (h == own || h == storage.ChargeReports(own)) {
 					got = append(got, h)
 				}
 			})
-			check(t, f.server.Blobs.accounts.Access.(*scope.Accounts).Each(t.Context(), func(id [32]byte, d cas.Digest) error { count(id, d); return nil }))
-			if !slices.Equal(slices.Compact(got), []scope.Family{want}) {
+			check(t, f.server.Blobs.accounts.Access.(*visibility.Accounts).Each(t.Context(), func(id [32]byte, d cas.Digest) error { count(id, d); return nil }))
+			if !slices.Equal(slices.Compact(got), []visibility.Family{want}) {
 				t.Errorf("%v, %s: %x hold %v, want %x", sizes, when, got, d, want)
 			}
 		}

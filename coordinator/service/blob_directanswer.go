@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -89,7 +89,7 @@ func (x *Errand) Deliver(ctx context.Context, m *build.Manifest, files [][]byte,
 
 // DeliverAnnexed is like Deliver, for a result that may have side outputs, such as what the command printed. The
 // argument `beside` lists them, and may be nil. They are stored and shared in the same way as the outputs.
-func (x *Errand) DeliverAnnexed(ctx context.Context, m *build.Manifest, beside *annex.Annex, files [][]byte, upload func() error) error {
+func (x *Errand) DeliverAnnexed(ctx context.Context, m *build.Manifest, beside *sideoutputs.Annex, files [][]byte, upload func() error) error {
 	b := x.blobs
 	contents, whole, err := contentsOf(m, beside, files)
 	if err != nil {

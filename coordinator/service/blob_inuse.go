@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"gavel/cas"
-	"gavel/cas/scope"
 	"gavel/cas/tree"
-	"gavel/internal/protocol/assured"
+	"gavel/cas/visibility"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -19,7 +19,7 @@ import (
 // it needs for this list, because with an incomplete list the garbage collector would delete blobs that are in
 // use.
 func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
-	blobs, err := b.inUse(ctx, b.store, true, func(a assignedAction) (*scope.Set, error) { return b.reaches.Of(ctx, a.requester, a.action) })
+	blobs, err := b.inUse(ctx, b.store, true, func(a assignedAction) (*visibility.Set, error) { return b.reaches.Of(ctx, a.requester, a.action) })
 	if err != nil {
 		return nil, err
 	}
@@ -35,16 +35,16 @@ func (b *Blobs) Needed(ctx context.Context) (map[string]bool, error) {
 // one missing blob cannot stop eviction and fill the disk. If `settled` is false, InUse omits the results of
 // settled builds.
 func (b *Blobs) InUse(ctx context.Context, here cas.Store, settled bool) (map[cas.Digest]bool, error) {
-	return b.inUse(ctx, here, settled, func(a assignedAction) (*scope.Set, error) {
-		set, err := scope.Named(ctx, here, a.action, tree.DefaultLimits)
+	return b.inUse(ctx, here, settled, func(a assignedAction) (*visibility.Set, error) {
+		set, err := visibility.Named(ctx, here, a.action, tree.DefaultLimits)
 		if errors.Is(err, cas.ErrNotFound) {
-			return new(scope.Set), nil
+			return new(visibility.Set), nil
 		}
 		return set, err
 	})
 }
 
-func (b *Blobs) inUse(ctx context.Context, from cas.Store, settled bool, inputs func(assignedAction) (*scope.Set, error)) (map[cas.Digest]bool, error) {
+func (b *Blobs) inUse(ctx context.Context, from cas.Store, settled bool, inputs func(assignedAction) (*visibility.Set, error)) (map[cas.Digest]bool, error) {
 	var actions []assignedAction
 	var listings []listing
 	b.fsm.Read(func(st *raftfsm.State) {
@@ -115,7 +115,7 @@ func (s *Server) leaseResult(ctx context.Context, id build.ID) (build.Outcome, e
 		missing, err = s.Blobs.store.Missing(ctx, blobs)
 	}
 	if len(missing) > 0 || errors.Is(err, cas.ErrNotFound) {
-		return build.Refuse(build.CodeRefused, "%s: submit without --cache", assured.ResultEvicted), nil
+		return build.Refuse(build.CodeRefused, "%s: submit without --cache", assurancepb.ResultEvicted), nil
 	}
 	if err != nil {
 		return submissionError(ctx, err)

@@ -11,8 +11,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/cas/scope"
-	"gavel/internal/store/bulk"
+	"gavel/cas/visibility"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
@@ -38,9 +37,9 @@ func (s Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return r, missing
 }
 
-// ReadMany implements bulk.Reader.
+// ReadMany implements cas.Reader.
 func (s Store) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
-	return bulk.Forward(ctx, s.Store, ds)
+	return cas.ForwardBulk(ctx, s.Store, ds)
 }
 
 // PutAll implements cas.Batcher.
@@ -113,5 +112,5 @@ func (b *Blobs) actionOf(ctx context.Context, of *build.Build) (a *action.Action
 // Ends reads a shift's exit status file, which says how each row ended. The account must have read
 // access to the file.
 func (b *Blobs) Ends(ctx context.Context, account build.ID, d cas.Digest) ([]byte, error) {
-	return readBlob(ctx, scope.NewView(b.store, b.accounts, account), d, attest.MaxEndsBytes)
+	return readBlob(ctx, visibility.NewView(b.store, b.accounts, account), d, attest.MaxEndsBytes)
 }

@@ -18,7 +18,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/coordinator/publish"
-	"gavel/coordinator/retention"
+	"gavel/coordinator/storage"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
@@ -131,9 +131,9 @@ func TestNothingWaitsForWhatWasSwept(t *testing.T) {
 	f.mu.Unlock()
 	before := f.statements(id)
 
-	sweeper, err := retention.New(retention.Config{
-		Retain: retention.Default, Dir: t.TempDir(), Store: f.store, Needed: f.server.Blobs.Needed,
-		Now: func() time.Time { return time.Now().Add(2 * retention.Default) },
+	sweeper, err := storage.NewSweeper(storage.SweeperConfig{
+		Retain: storage.DefaultRetention, Dir: t.TempDir(), Store: f.store, Needed: f.server.Blobs.Needed,
+		Now: func() time.Time { return time.Now().Add(2 * storage.DefaultRetention) },
 	})
 	check(t, err)
 	if blobs, _, err := sweeper.Sweep(t.Context()); err != nil || blobs != len(p.blobs) {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"gavel/cas"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 	"gavel/raftfsm/build"
 )
 
@@ -18,7 +18,9 @@ func (b *Blobs) User(account build.ID, machine string, uid uint32) build.ID {
 func (b *Blobs) AccountOf(id build.ID) build.ID { return b.accounts.AccountOf(id) }
 
 // View returns the store restricted to the blobs that an account may read.
-func (b *Blobs) View(account build.ID) cas.Store { return scope.NewView(b.store, b.accounts, account) }
+func (b *Blobs) View(account build.ID) cas.Store {
+	return visibility.NewView(b.store, b.accounts, account)
+}
 
 // Holds returns nil if an account can read an action and all its inputs, and the store has all these blobs.
 func (b *Blobs) Holds(ctx context.Context, account build.ID, action cas.Digest) error {
@@ -29,7 +31,7 @@ func (b *Blobs) Holds(ctx context.Context, account build.ID, action cas.Digest) 
 // Share lets an account read blobs, if the store has all of them. The caller must check that the
 // account is entitled to them.
 func (b *Blobs) Share(ctx context.Context, account build.ID, ds []cas.Digest) error {
-	closed, err := scope.NewView(b.store, b.accounts, account).Missing(ctx, ds)
+	closed, err := visibility.NewView(b.store, b.accounts, account).Missing(ctx, ds)
 	if err != nil || len(closed) == 0 {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"testing"
 
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
 )
 
@@ -36,10 +36,10 @@ func TestAViewHasTheAssuranceOfItsBuild(t *testing.T) {
 			b.Odds = build.Odds{Parties: 12, Accomplices: 2, AllowedPPM: 100_000, Others: 2 + rng.Uint32N(10), Seats: 2, Asked: 2}
 		}
 		v := view(b, phonebook{build.LaneHouse}, outsider)
-		if got, want := assured.Of(v), b.Assurance(); !reflect.DeepEqual(got, want) {
+		if got, want := assurancepb.Of(v), b.Assurance(); !reflect.DeepEqual(got, want) {
 			t.Fatalf("the view has %+v, and the record %+v", got, want)
 		}
-		if assured.Contradicted(v) != nil {
+		if assurancepb.Contradicted(v) != nil {
 			contradicted++
 		}
 	}

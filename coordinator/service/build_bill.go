@@ -2,7 +2,7 @@ package service
 
 import (
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -20,7 +20,7 @@ func showSize(v *gavelv1.Build, b *build.Build, pool *build.Pool) {
 	v.Rate, v.ValidatorRate = v.Share, int64(pool.Rate.ValidatorRate)
 	v.FixedMillis, v.PaidCpuMillis = pool.Rate.FixedMillis, pool.Rate.PaidCPUMillis(s)
 	if b.Stopped(pool) {
-		v.Status, v.Terms = sizing.Stopped, wire.Encode(&b.Terms)
+		v.Status, v.Terms = buildsize.Stopped, wire.Encode(&b.Terms)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/gaveup"
+	"gavel/internal/display"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -44,7 +44,7 @@ func (s *Server) GiveReason(ctx context.Context, in *gavelv1.GiveReasonRequest) 
 	case !a.Active():
 		return nil, status.Error(codes.FailedPrecondition, "the assignment has ended")
 	}
-	if text := gaveup.Line(in.Text); text != "" {
+	if text := display.GaveUpLine(in.Text); text != "" {
 		err = s.Logs.putReason(ctx, b.ID, assignment, text)
 	}
 	return &gavelv1.GiveReasonResponse{}, err
@@ -73,7 +73,7 @@ func (l *Logs) reason(ctx context.Context, id, assignment build.ID) string {
 		}
 		defer r.close()
 		_, text, _ := r.next()
-		return gaveup.Line(string(text))
+		return display.GaveUpLine(string(text))
 	}
 	text := here()
 	if text == "" && l.fetch(ctx, id, reasonLog(assignment)) == nil {

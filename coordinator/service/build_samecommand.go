@@ -6,7 +6,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -14,7 +14,7 @@ import (
 // command holds the facts about an action that are needed to find earlier
 // builds of the same command.
 type command struct {
-	key      build.ID // sizing.Key; zero if the store has lost the action
+	key      build.ID // buildsize.Key; zero if the store has lost the action
 	withheld bool
 }
 
@@ -93,7 +93,7 @@ func (b *Blobs) commandOf(ctx context.Context, d cas.Digest) (c command) {
 		a, err = action.Decode(raw, encoded)
 	}
 	if err == nil {
-		c = command{sizing.Key(a), a.Salt != nil}
+		c = command{buildsize.Key(a), a.Salt != nil}
 	}
 	if err == nil || ctx.Err() == nil && !cas.StoreFailed(err) {
 		b.commands.Add(d, c)
@@ -111,7 +111,7 @@ func (b *Blobs) checkSize(ctx context.Context, t *build.Terms, a *action.Action,
 	if err != nil {
 		return build.Refuse(build.CodeRefused, "the build's inputs cannot be used: %v", err)
 	}
-	if err := sizing.Check(t.Size, a, rows, lane); err != nil {
+	if err := buildsize.Check(t.Size, a, rows, lane); err != nil {
 		return build.Refuse(build.CodeRefused, "%v", err)
 	}
 	return build.Outcome{}

@@ -5,8 +5,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -163,7 +163,7 @@ func showAward(v *gavelv1.Build, b *build.Build) {
 }
 
 func showAttempts(v *gavelv1.Build, b *build.Build, d directory, who accessLevel) {
-	senders := dissent.Senders(b)
+	senders := buildlog.Senders(b)
 	for i := range b.Attempts {
 		a := &b.Attempts[i]
 		if who == outsider && hidden(b, a) {
@@ -230,7 +230,7 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 		v.Dependences = append(v.Dependences, &gavelv1.Dependence{Dimension: x.Dimension.String(), Found: x.Found, Tried: x.Tried})
 	}
 	showBids(v, b, d)
-	v.DifferingRows = assured.DifferingRows(b)
+	v.DifferingRows = assurancepb.DifferingRows(b)
 	agreeing := b.Agreeing()
 	if len(agreeing) == 0 {
 		return
@@ -239,8 +239,8 @@ func showVerdict(v *gavelv1.Build, b *build.Build, d directory) {
 	summary := &a.Opening.Summary
 	checked := b.Assurance()
 	v.Tools = checked.Tools
-	v.RowChecks = assured.RowChecks(b)
-	v.Draw = assured.DrawMessage(checked.Draw)
+	v.RowChecks = assurancepb.RowChecks(b)
+	v.Draw = assurancepb.DrawMessage(checked.Draw)
 	if v.Draw != nil {
 		v.Eligible = v.Draw.Others + 1
 	}

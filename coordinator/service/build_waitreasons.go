@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
-	"gavel/coordinator/internal/ability"
-	"gavel/internal/protocol/sickness"
+	"gavel/coordinator/poolhealth"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -125,7 +125,7 @@ func awaitedWorkers(st *raftfsm.State, b *build.Build) []string {
 	}
 	var drained []string
 	for _, w := range st.Workers() {
-		if w.In(pool) && w.Offers(b.Terms.Platform) && ability.Drained(st, w) && st.Sandbox(w.ID).Room.Holds(need) {
+		if w.In(pool) && w.Offers(b.Terms.Platform) && poolhealth.Drained(st, w) && st.Sandbox(w.ID).Room.Holds(need) {
 			drained = append(drained, w.Name)
 		}
 	}
@@ -144,7 +144,7 @@ func whyNoWorker(st *raftfsm.State, pool *build.Pool, b *build.Build, seen *seat
 	names, free := map[hindrance][]string{}, 0
 	onlyLarge := takesOnlyLargeMachines(st, pool, b)
 	for _, w := range st.Workers() {
-		if !w.In(pool) || ability.Removed(st, w) {
+		if !w.In(pool) || poolhealth.Removed(st, w) {
 			continue
 		}
 		why := hindranceOf(st, pool, market, b, w, seen)
@@ -226,12 +226,12 @@ func hindranceOf(st *raftfsm.State, pool *build.Pool, market *build.Market, b *b
 	private := pool.Lane == build.LaneHouse
 	account, _ := st.Ledger().Account(w.ID)
 	stake := max(b.Stake, b.Terms.Reserve, 1) // a build's stake is at least its maximum price
-	sick := ability.Sick(st, w)
+	sick := poolhealth.Sick(st, w)
 	architecture, kind := build.SplitKind(b.Terms.Kind)
 	switch {
 	case w.Absent || st.Presence(w.ID).Gone:
 		return hindrance{"absent, not answering the farm", true}
-	case sick == sickness.Unknown:
+	case sick == display.UnknownSickPart:
 		return hindrance{"sick, and offering no platform (gavel worker list)", true}
 	case sick != "":
 		return hindrance{"sick, with a failed " + sick + " (gavel worker list)", true}

@@ -14,14 +14,14 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
 // AppendLog adds encrypted chunks to a build's log. The builder may call it from the time of its assignment
 // until one day after the verdict. The extra day is needed because the verdict may come before the log is
-// complete. If the results differ, the workers of dissent.Senders may call it during that day.
+// complete. If the results differ, the workers of buildlog.Senders may call it during that day.
 // Chunks that the log has already are ignored.
 func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRequest, gavelv1.AppendLogResponse]) error {
 	caller, leave, err := s.admit(stream.Context(), s.streams)
@@ -118,7 +118,7 @@ func checkLogWriter(b *build.Build, worker, assignment build.ID, now int64) (mos
 		return 0, status.Errorf(codes.Aborted, "no builder has assignment %s here, and the build has no verdict yet", shortid.Of(assignment))
 	default:
 		a = senderOf(b, assignment)
-		most = dissent.MaxSealedBytes
+		most = buildlog.MaxSealedBytes
 	}
 	switch {
 	case a == nil || a.Worker != worker:

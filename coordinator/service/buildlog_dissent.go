@@ -9,12 +9,12 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
-// If the results of a build differ, the workers of dissent.Senders send their logs and reports after the verdict. The
+// If the results of a build differ, the workers of buildlog.Senders send their logs and reports after the verdict. The
 // farm state does not record these, so no settlement waits for them. They lie beside the builder's log, and are
 // mirrored, backed up and removed with it.
 
@@ -24,7 +24,7 @@ func (s *Server) wantedLogs(st *raftfsm.State, worker build.ID) (wanted []*gavel
 		if logClosed(b, st.Now()) {
 			continue
 		}
-		for _, a := range dissent.Senders(b) {
+		for _, a := range buildlog.Senders(b) {
 			if a.Worker == worker {
 				wanted = append(wanted, &gavelv1.WantedLog{
 					Build: idBytes(b.ID), Lease: idBytes(a.Lease(b.ID)), LogKey: idBytes(logKeyOf(st, b)),
@@ -46,10 +46,10 @@ func logClosed(b *build.Build, now int64) bool {
 
 // senderOf returns the attempt whose worker may send the log or the reports with an id, or nil.
 func senderOf(b *build.Build, id build.ID) *build.Attempt {
-	senders := dissent.Senders(b)
+	senders := buildlog.Senders(b)
 	at := slices.IndexFunc(senders, func(a *build.Attempt) bool {
 		log := a.Lease(b.ID)
-		return id == log || id == dissent.ReportsID(log)
+		return id == log || id == buildlog.ReportsID(log)
 	})
 	if at < 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/internal/protocol/dissent"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
@@ -59,11 +59,11 @@ func TestADissenterSendsItsLogAndReportsAfterTheVerdict(t *testing.T) {
 	}
 	v, err := f.requester.Farm().GetBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 	check(t, err)
-	if runs := dissent.Failing(v); len(runs) != 2 || runs[0].Log != log {
+	if runs := buildlog.Failing(v); len(runs) != 2 || runs[0].Log != log {
 		t.Fatalf("the failing runs are %+v", runs)
 	}
 
-	for _, text := range []build.ID{log, dissent.ReportsID(log)} {
+	for _, text := range []build.ID{log, buildlog.ReportsID(log)} {
 		chunks := f.logText(t, id, text, 0, "", "FAIL", "")
 		for _, other := range []*party{builder, f.requester, f.stranger} {
 			if _, err := other.AppendLog(ctx, id, text, 0, chunks); status.Code(err) != codes.PermissionDenied {
@@ -95,7 +95,7 @@ func TestADissenterSendsItsLogAndReportsAfterTheVerdict(t *testing.T) {
 		t.Errorf("a worker writes a log that the farm has not asked for: %v", err)
 	}
 	var flood [][]byte
-	for range dissent.MaxSealedBytes / maxLogChunkBytes {
+	for range buildlog.MaxSealedBytes / maxLogChunkBytes {
 		flood = append(flood, make([]byte, maxLogChunkBytes))
 	}
 	if _, err := validator.AppendLog(ctx, id, log, 3, flood); status.Code(err) != codes.FailedPrecondition {

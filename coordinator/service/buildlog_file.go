@@ -18,7 +18,7 @@ import (
 
 	"gavel/api/seal"
 	"gavel/coordinator/mirror"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/raftfsm/build"
 )
 
@@ -49,7 +49,7 @@ type Logs struct {
 // logEnds maps a log's path to the log's end position after this process's last write, so that a long log is not
 // read again for every call. Other processes may have appended since then, so a writer reads on from the cached
 // position. That is safe because the chunks before it never change.
-type logEnds = lru.Cache[string, logEnd]
+type logEnds = caches.LRU[string, logEnd]
 
 // logEnd is a position in a log file where a chunk ends.
 type logEnd struct {
@@ -77,7 +77,7 @@ func OpenLogs(dir string) (*Logs, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("opening log store: %w", err)
 	}
-	return &Logs{dir: dir, ends: lru.New[string, logEnd](maxLogEnds)}, nil
+	return &Logs{dir: dir, ends: caches.NewLRU[string, logEnd](maxLogEnds)}, nil
 }
 
 // builderLimit returns the maximum number of bytes that a builder should send for one log, or 0 if the builder's own limit is

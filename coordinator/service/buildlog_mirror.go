@@ -21,7 +21,6 @@ import (
 	"gavel/cas/disk"
 	"gavel/coordinator/mirror"
 	"gavel/internal/base/shortid"
-	"gavel/internal/store/lastuse"
 	"gavel/raftfsm/build"
 )
 
@@ -130,7 +129,7 @@ func (l localLogs) Put(ctx context.Context, items []mirror.Item) error {
 		if err != nil {
 			return err
 		}
-		times, _ := lastuse.From(ctx)
+		times, _ := cas.LastUsesFrom(ctx)
 		comparison := times != nil
 		err = w.extend(item.From, item.Content, comparison)
 		if err == nil && !comparison { // the next comparison would make a lost copy again

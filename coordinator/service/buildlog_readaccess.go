@@ -11,12 +11,12 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/cas"
-	"gavel/internal/protocol/logkey"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
 
-// A builder encrypts its log to the key that its assignment names. That is logkey.Team while the requester's team
+// A builder encrypts its log to the key that its assignment names. That is buildlog.Team while the requester's team
 // shares its logs, so workers and requesters of every release take part. A colleague gets only such chunks.
 
 // sharesLogs reports whether an account's team may currently read the logs of the account's builds in a pool.
@@ -27,7 +27,7 @@ func sharesLogs(st *raftfsm.State, account build.ID, pool string) bool {
 // logKeyOf returns the key to which the builder of b encrypts its log.
 func logKeyOf(st *raftfsm.State, b *build.Build) build.ID {
 	if b.Rules.Has(build.RuleTeamLogs) && sharesLogs(st, b.Requester, b.Terms.Pool) {
-		return logkey.Team().Public()
+		return buildlog.TeamKey().Public()
 	}
 	return b.Terms.LogKey
 }
@@ -112,7 +112,7 @@ type sendChunk = func(*gavelv1.LogChunk) error
 
 // openShared decrypts a log chunk with the team key. shared is false if the chunk is encrypted to a different key.
 func openShared(b *build.Build, c *gavelv1.LogChunk) (text []byte, shared bool) {
-	text, err := seal.OpenLog(logkey.Team(), b.ID, build.ID(c.Lease), c.Offset, c.Data)
+	text, err := seal.OpenLog(buildlog.TeamKey(), b.ID, build.ID(c.Lease), c.Offset, c.Data)
 	return text, err == nil
 }
 

@@ -11,7 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/internal/proof/cirun"
-	"gavel/internal/protocol/logkey"
+	"gavel/internal/protocol/buildlog"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -101,7 +101,7 @@ func TestWhoReadsATeamsLogs(t *testing.T) {
 	}
 	refused := func(who string, p *party, id build.ID, team bool, says string) {
 		t.Helper()
-		text, err := read(p, id, team, logkey.Team())
+		text, err := read(p, id, team, buildlog.TeamKey())
 		if status.Code(err) != codes.PermissionDenied || !strings.HasSuffix(err.Error(), says) {
 			t.Errorf("%s reads %q: %v; want a refusal that ends with %q", who, text, err, says)
 		}
@@ -111,8 +111,8 @@ func TestWhoReadsATeamsLogs(t *testing.T) {
 	f.setTeam([]string{"app"}, ann, ben)
 	id, _ := f.printing("the error")
 
-	reads("a colleague", ben, id, true, logkey.Team())
-	reads("a CI job", f.job("push", rule, false), id, true, logkey.Team())
+	reads("a colleague", ben, id, true, buildlog.TeamKey())
+	reads("a CI job", f.job("push", rule, false), id, true, buildlog.TeamKey())
 	reads("the requester's earlier release", ann, id, false, f.seal)
 	reads("the requester of an earlier log", ann, earlier, true, f.seal)
 	refused("a colleague's earlier release", ben, id, false, "its log")

@@ -10,8 +10,8 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/members"
+	"gavel/coordinator/revokedstreams"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -35,7 +35,7 @@ func (s *Server) Coordinator(ctx context.Context) (build.ID, error) {
 	if err != nil {
 		return id, err
 	}
-	if id, err = cutoff.RequireKey(ctx, id, s.AccountOf); err != nil {
+	if id, err = revokedstreams.RequireKey(ctx, id, s.AccountOf); err != nil {
 		return id, err
 	}
 	known := false

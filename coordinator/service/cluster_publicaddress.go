@@ -7,12 +7,12 @@ import (
 	"slices"
 	"sync"
 
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 )
 
 // Pages returns the scheme and host with which links to the farm's pages begin, or "" if there are no pages.
-func (s *Server) Pages() string { return cmp.Or(s.PublicPages, secure.Pages(s.LogURL)) }
+func (s *Server) Pages() string { return cmp.Or(s.PublicPages, farmtls.Pages(s.LogURL)) }
 
 // ownEndpoint says how Bazel reaches this coordinator, and which certificates it is shown.
 func (s *Server) ownEndpoint() *gavelv1.EndpointResponse {

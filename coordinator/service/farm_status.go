@@ -13,8 +13,8 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/ability"
-	"gavel/internal/protocol/profiles"
+	"gavel/coordinator/poolhealth"
+	"gavel/internal/display"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -91,7 +91,7 @@ func (s *Server) addressOf(coordinator build.ID) string {
 func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 	out.KindDomains = map[string]uint32{}
 	sizes := domainSizes{}
-	counted, works := map[[2]string]bool{}, ability.Working(st, p)
+	counted, works := map[[2]string]bool{}, poolhealth.Working(st, p)
 	for _, w := range st.Workers() {
 		if !works(w) {
 			continue
@@ -117,7 +117,7 @@ func showMachines(st *raftfsm.State, p *build.Pool, out *gavelv1.Pool) {
 
 // showPool describes a pool and the workers that take its work. Abilities says whether they suffice for a build.
 func showPool(st *raftfsm.State, p *build.Pool) *gavelv1.Pool {
-	workers, works := st.Workers(), ability.Working(st, p)
+	workers, works := st.Workers(), poolhealth.Working(st, p)
 	out := &gavelv1.Pool{Name: p.Name, Lane: p.Lane.String(), Domain: p.Domain.String(), Class: p.Class, Shares: p.Shares, Reserve: int64(p.Batch.Reserve), Metered: p.Batch.Metered, Rules: wire.Encode(p)}
 	domains, working, platforms := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, w := range workers {
@@ -200,7 +200,7 @@ func (s *Server) Workers(ctx context.Context, _ *gavelv1.WorkersRequest) (*gavel
 			shown := &gavelv1.Worker{
 				Id: idBytes(w.ID), Name: w.Name, Pool: w.Pool, Operator: w.Operator, Machine: w.Machine, Class: w.Class,
 				Platforms: slices.Clone(w.Platforms), Absent: w.Absent, Draining: w.Draining, Engaged: engaged, SeatsHidden: !all,
-				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w), Sandbox: profiles.Show(st.Sandbox(w.ID)), LeftOut: sandboxExclusions(st, w),
+				Slots: w.Slots, MinFee: int64(w.MinFee), LeasedTo: leasedTo(w), Sandbox: display.ShowSandbox(st.Sandbox(w.ID)), LeftOut: sandboxExclusions(st, w),
 			}
 			showMachineSize(st, w, seen, shown)
 			if points, by := st.PenaltyPoints(w.ID); points > 0 {

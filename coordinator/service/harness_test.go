@@ -25,15 +25,15 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/cas/disk"
-	"gavel/cas/scope"
 	"gavel/cas/server"
 	"gavel/cas/tree"
+	"gavel/cas/visibility"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
 	"gavel/coordinator/images"
-	"gavel/coordinator/internal/cutoff"
 	"gavel/coordinator/publish"
-	"gavel/coordinator/retention"
+	"gavel/coordinator/revokedstreams"
+	"gavel/coordinator/storage"
 	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/auction"
@@ -134,11 +134,11 @@ func newFarmOf(t *testing.T, rules build.Rules, pool string, key *seal.PrivateKe
 	check(t, err)
 	f.generateKeys()
 	dir := t.TempDir()
-	f.store, err = disk.Open(filepath.Join(dir, "blobs"), disk.Options{Cache: true, RecordUse: retention.UseEvery(retention.Default)})
+	f.store, err = disk.Open(filepath.Join(dir, "blobs"), disk.Options{Cache: true, RecordUse: storage.UseEvery(storage.DefaultRetention)})
 	check(t, err)
 	f.kept, err = disk.Open(filepath.Join(dir, "kept"), disk.Options{Cache: true})
 	check(t, err)
-	accounts := scope.NewAccounts(kvtest.Open(t))
+	accounts := visibility.NewAccounts(kvtest.Open(t))
 	logs, err := OpenLogs(filepath.Join(dir, "logs"))
 	check(t, err)
 	f.imageDir = filepath.Join(dir, "images")
@@ -152,7 +152,7 @@ func newFarmOf(t *testing.T, rules build.Rules, pool string, key *seal.PrivateKe
 		Name: "coordinator-1", Signer: keyOf("coordinator"), FSM: f.fsm, Consensus: f, Duties: f, Archive: f,
 		Blobs: blobs, Evidence: evidence{f: f}, Logs: logs, Log: slog.New(slog.DiscardHandler),
 	})
-	s := grpc.NewServer(grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.StreamInterceptor(cutoff.Streams))
+	s := grpc.NewServer(grpc.MaxRecvMsgSize(api.MaxMessageBytes), grpc.StreamInterceptor(revokedstreams.Streams))
 	f.server.Register(s)
 	storage := server.New(server.Config{
 		Instance: server.Instance{Store: served, Access: blobs.Access()}, AccountFrom: f.server.Caller, Log: slog.New(slog.DiscardHandler),

@@ -18,10 +18,9 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 	"gavel/coordinator/images"
-	"gavel/coordinator/internal/charge"
-	"gavel/coordinator/internal/farmimages"
+	"gavel/coordinator/storage"
 	"gavel/internal/ociimage"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -69,7 +68,7 @@ func (s *Server) PutImage(ctx context.Context, q *gavelv1.PutImageRequest) (*gav
 		return nil, err
 	}
 	img.AddedBy, img.AddedWallMillis = id, s.now().UnixMilli()
-	img.Manifests = farmimages.Manifests(img.Root(), q.Manifests, id)
+	img.Manifests = images.Manifests(img.Root(), q.Manifests, id)
 	defer s.Finder().Changed()
 	stored := func() (err error) {
 		img.Platform, err = s.Blobs.checkImage(ctx, img)
@@ -206,21 +205,21 @@ func (s *Server) Images(ctx context.Context, q *gavelv1.ImagesRequest) (*gavelv1
 
 // storedImage returns the image that a name or a digest means for the caller. A digest without a repository name is
 // taken as the digest of the image's config, because that is how workers identify a build's image.
-func (s *Server) storedImage(caller build.ID, name string) (farmimages.Stored, error) {
+func (s *Server) storedImage(caller build.ID, name string) (images.Stored, error) {
 	ref, bad := ociimage.ParseReference(name)
 	isPulledTag := ref.Digest == "" && name == ref.Source() // as gavel image list shows it
 	if bad != nil || name == ref.Digest || isPulledTag {
 		img, err := s.Blobs.images.Find(name)
 		if !isPulledTag || !errors.Is(err, images.ErrNotFound) {
-			return farmimages.Stored{Image: img}, err
+			return images.Stored{Image: img}, err
 		}
 	}
 	tagged, err := s.Blobs.images.Tagged(ref)
 	if err != nil {
-		return farmimages.Stored{}, err
+		return images.Stored{}, err
 	}
 	if at := slices.IndexFunc(tagged, func(t images.Tagged) bool { return t.Member && t.Name == name }); at >= 0 {
-		return farmimages.Stored{Image: tagged[at].Image}, nil // even in an allowed registry, as gavel image list shows it
+		return images.Stored{Image: tagged[at].Image}, nil // even in an allowed registry, as gavel image list shows it
 	}
 	return s.Finder().Stored(caller, ref)
 }
@@ -379,11 +378,11 @@ func (s *Server) livePlatforms(ctx context.Context) (map[string]bool, error) {
 // ImageAccess returns the access rules for the gRPC server that serves image blobs. Any account that
 // may submit builds may read and write all image blobs. A worker may read the images of its
 // assignments.
-func (b *Blobs) ImageAccess() scope.Access { return imageAccess{b} }
+func (b *Blobs) ImageAccess() visibility.Access { return imageAccess{b} }
 
 type imageAccess struct{ blobs *Blobs }
 
-// MayRead implements scope.Access.
+// MayRead implements visibility.Access.
 func (a imageAccess) MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	r := a.blobs.rightsOf(account)
 	if r.writes {
@@ -392,20 +391,20 @@ func (a imageAccess) MayRead(ctx context.Context, account [32]byte, d cas.Digest
 	return a.blobs.assignedImage(ctx, r.images, d)
 }
 
-// MayWrite implements scope.Access.
+// MayWrite implements visibility.Access.
 func (a imageAccess) MayWrite(ctx context.Context, account [32]byte, d cas.Digest) error {
 	if a.blobs.rightsOf(account).job {
-		return fmt.Errorf("%w: %s", scope.ErrDenied, noImagesForJobs)
+		return fmt.Errorf("%w: %s", visibility.ErrDenied, noImagesForJobs)
 	}
 	if a.blobs.rightsOf(account).writes {
 		return a.blobs.checkRoom(ctx, recipient{requester: account}, d, false)
 	}
-	return fmt.Errorf("%w: only requesters and admins can own images; open an account first", scope.ErrDenied)
+	return fmt.Errorf("%w: only requesters and admins can own images; open an account first", visibility.ErrDenied)
 }
 
-// Grant implements scope.Access. It only charges the blobs, because every requester may read images.
+// Grant implements visibility.Access. It only charges the blobs, because every requester may read images.
 func (a imageAccess) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
-	return a.blobs.accounts.Grant(ctx, charge.Own.ID(account), ds)
+	return a.blobs.accounts.Grant(ctx, storage.ChargeOwn.ID(account), ds)
 }
 
 // assignedImage reports whether d belongs to an image with one of these platforms.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/farmimages"
+	"gavel/coordinator/images"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -19,11 +19,11 @@ import (
 // resolveWait is how long Resolve waits for a pull before telling the caller to retry.
 const resolveWait = 10 * time.Second
 
-// Finder returns the farmimages.Finder, which finds and pulls images by name.
+// Finder returns the images.Finder, which finds and pulls images by name.
 // Close it when the coordinator stops.
-func (s *Server) Finder() *farmimages.Finder {
+func (s *Server) Finder() *images.Finder {
 	s.finding.Do(func() {
-		s.finder = farmimages.New(farmimages.Config{
+		s.finder = images.NewFinder(images.FinderConfig{
 			Registry: s.Blobs.images, Blobs: s.Blobs.imageBlobs, TempDir: s.Blobs.images.TempDir(), Log: s.Log,
 			IsAdmin: s.isAdmin, NameOf: s.accountName, Offered: s.offered,
 		})

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/poolsize"
+	"gavel/internal/display"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -33,7 +33,7 @@ func TestWorkersThatOfferNothingAreSickAndNotCounted(t *testing.T) {
 		f.send(i, build.TypeUpdate, &build.Update{})
 	}
 	a := f.server.Abilities("house")[0]
-	if a.CanBuild != poolsize.No || a.Domains != 2 || !strings.Contains(a.Why, "3 workers are sick") {
+	if a.CanBuild != display.AbilityNo || a.Domains != 2 || !strings.Contains(a.Why, "3 workers are sick") {
 		t.Errorf("with two healthy workers the pool's answer is %v", a)
 	}
 	info, err := f.requester.Info(t.Context())
@@ -64,7 +64,7 @@ func TestStatusAndAWaitingBuildNameTheDrainedWorkers(t *testing.T) {
 	for i := 1; i < f.size(); i++ {
 		f.send(i, build.TypeUpdate, &build.Update{Platforms: []string{build.PlatformHost}, Draining: true})
 	}
-	if a := f.server.Abilities("house")[0]; a.CanBuild != poolsize.Waits || !strings.Contains(a.Why, "workers are drained") {
+	if a := f.server.Abilities("house")[0]; a.CanBuild != display.Waits || !strings.Contains(a.Why, "workers are drained") {
 		t.Errorf("the pool's answer is %v", a)
 	}
 	f.submit(newProject(t, "source"), "house")
@@ -80,16 +80,16 @@ func TestAbilityWithImagesAndWithoutALeader(t *testing.T) {
 	for i := range 3 {
 		f.send(i, build.TypeUpdate, &build.Update{Platforms: []string{build.PlatformImages}})
 	}
-	if a := f.server.Abilities("house")[0]; a.CanBuild != poolsize.No || !strings.Contains(a.Why, "with an image can begin") {
+	if a := f.server.Abilities("house")[0]; a.CanBuild != display.AbilityNo || !strings.Contains(a.Why, "with an image can begin") {
 		t.Errorf("with two workers for builds without an image, the answer is %v", a)
 	}
 	for i := 3; i < f.size(); i++ {
 		f.send(i, build.TypeUpdate, &build.Update{Platforms: []string{build.PlatformHost}, Draining: true})
 	}
-	if a := f.server.Abilities("house")[0]; a.CanBuild != poolsize.Yes || !slices.Equal(a.Needs, []string{poolsize.NeedsImage}) {
+	if a := f.server.Abilities("house")[0]; a.CanBuild != display.AbilityYes || !slices.Equal(a.Needs, []string{display.NeedsImage}) {
 		t.Errorf("with workers that run only images, the answer is %v", a)
 	}
-	if a := f.server.abilities("house", false)[0]; a.CanBuild != poolsize.No || len(a.Needs) > 0 {
+	if a := f.server.abilities("house", false)[0]; a.CanBuild != display.AbilityNo || len(a.Needs) > 0 {
 		t.Errorf("without a leader the answer is %v", a)
 	}
 }

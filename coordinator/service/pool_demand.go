@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/ability"
+	"gavel/coordinator/poolhealth"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -126,7 +126,7 @@ func (s *Server) SlotsWanted(ctx context.Context) (wanted map[string]uint64) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		wanted = st.SlotsWanted(queued)
 		for _, w := range st.Workers() {
-			if wanted[w.Pool] > 0 && !w.Absent && ability.Sick(st, w) != "" {
+			if wanted[w.Pool] > 0 && !w.Absent && poolhealth.Sick(st, w) != "" {
 				wanted[w.Pool] += uint64(w.Slots)
 			}
 		}

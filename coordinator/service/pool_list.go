@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/ability"
-	"gavel/internal/protocol/poolsize"
+	"gavel/coordinator/poolhealth"
+	"gavel/internal/display"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -96,13 +96,13 @@ func (s *Server) abilities(only string, led bool) (all []*gavelv1.PoolAbility) {
 	for _, name := range names {
 		s.FSM.Read(func(st *raftfsm.State) {
 			if p, ok := st.Pool(name); ok {
-				all = append(all, ability.Of(st, p))
+				all = append(all, poolhealth.Of(st, p))
 			}
 		})
 	}
 	for _, a := range all {
-		if outage != "" && a.CanBuild != poolsize.Closed {
-			a.CanBuild, a.Why, a.Needs, a.WaitMillis = poolsize.No, outage, nil, 0
+		if outage != "" && a.CanBuild != display.Closed {
+			a.CanBuild, a.Why, a.Needs, a.WaitMillis = display.AbilityNo, outage, nil, 0
 		}
 	}
 	return all
@@ -157,7 +157,7 @@ func (s *Server) PrivatePool(most int) (name string, domains uint32) {
 			return
 		}
 		var seen []string
-		works := ability.Working(st, pools[i])
+		works := poolhealth.Working(st, pools[i])
 		for _, w := range st.Workers() {
 			if d := w.DomainIn(pools[i]); len(seen) < most && works(w) && !slices.Contains(seen, d) {
 				seen = append(seen, d)

@@ -14,8 +14,8 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/scope"
-	"gavel/internal/protocol/annex"
+	"gavel/cas/visibility"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -88,7 +88,7 @@ func (b *Blobs) checkedRows(ctx context.Context, shift *action.Action, worker bu
 		return nil, nil, fmt.Errorf("reading the shift's rows to check their digests: %w", err)
 	}
 	if len(o.Rows) == 0 && (m.Status != build.StatusExited || m.ExitCode != 0) {
-		return rows, annex.Failed(len(rows)), nil
+		return rows, sideoutputs.Failed(len(rows)), nil
 	}
 	results, err := action.Split(m, len(rows), func(d cas.Digest) ([]byte, error) { return b.Ends(ctx, worker, d) })
 	if err != nil {
@@ -111,8 +111,8 @@ func (e *missingError) Error() string {
 
 type uploadedResult struct {
 	manifest *build.Manifest
-	annex    *annex.Annex // the list of side outputs; nil if there are none
-	blobs    []cas.Digest // the digests of the manifest, of the annex, and of all blobs that these two list
+	annex    *sideoutputs.Annex // the list of side outputs; nil if there are none
+	blobs    []cas.Digest       // the digests of the manifest, of the annex, and of all blobs that these two list
 }
 
 // uploaded reads the result that a worker revealed in o. It fails unless that worker has uploaded all of the result's blobs.
@@ -127,14 +127,14 @@ func (b *Blobs) uploaded(ctx context.Context, worker build.ID, o *build.Opening)
 	}
 	u.blobs = append(filesOf(u.manifest), digest)
 	if o.Annex.Present() {
-		d := annex.Digest(&o.Annex)
+		d := sideoutputs.Digest(&o.Annex)
 		if u.annex, err = readAnnex(ctx, b.View(worker), d); err != nil {
 			return nil, err
 		}
 		u.blobs = append(append(u.blobs, d), u.annex.Blobs()...)
 	}
 	u.blobs = cas.Unique(u.blobs)
-	missing, err := scope.NewView(b.store, b.accounts, worker).Missing(ctx, u.blobs)
+	missing, err := visibility.NewView(b.store, b.accounts, worker).Missing(ctx, u.blobs)
 	if err != nil {
 		return nil, fmt.Errorf("looking for outputs: %w", err)
 	}

@@ -13,7 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -299,12 +299,12 @@ func (b *Blobs) takeInline(ctx context.Context, worker build.ID, to recipient, o
 	if m.Summarise() != o.Summary {
 		return errors.New("the manifest does not match the worker's commitment")
 	}
-	var x *annex.Annex
+	var x *sideoutputs.Annex
 	if o.Annex.Present() {
-		if cas.Of(in.GetAnnex()) != annex.Digest(&o.Annex) {
+		if cas.Of(in.GetAnnex()) != sideoutputs.Digest(&o.Annex) {
 			return errors.New("the side outputs do not match the worker's commitment")
 		}
-		if x, err = annex.Decode(in.GetAnnex()); err != nil {
+		if x, err = sideoutputs.Decode(in.GetAnnex()); err != nil {
 			return err
 		}
 		if err := checkSizes(x.Blobs(), o.Annex.BlobBytes); err != nil {
@@ -320,7 +320,7 @@ func (b *Blobs) takeInline(ctx context.Context, worker build.ID, to recipient, o
 
 // contentsOf returns the blobs for a manifest, an optional annex, and the files sent with them. Every file must be
 // listed in the manifest or the annex. `whole` reports whether all listed files were sent.
-func contentsOf(m *build.Manifest, x *annex.Annex, files [][]byte) (blobs []cas.Content, whole bool, err error) {
+func contentsOf(m *build.Manifest, x *sideoutputs.Annex, files [][]byte) (blobs []cas.Content, whole bool, err error) {
 	named, listings := filesOf(m), [][]byte{m.Bytes()}
 	if x != nil {
 		named, listings = append(named, x.Blobs()...), append(listings, wire.Encode(x))

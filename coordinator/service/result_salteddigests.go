@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/protocol/salted"
+	"gavel/internal/protocol/saltedhash"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -146,7 +146,7 @@ func (b *Blobs) wrongSaltedDigests(ctx context.Context, cluster build.ID, of *bu
 	for n, i := range due {
 		salts[n] = build.Salt(cluster, of.ID, of.Attempts[i].Worker)
 	}
-	sums, err := salted.Sums(ctx, m, func(_ string, d cas.Digest) (io.ReadCloser, error) { return b.store.Open(ctx, d) }, salts...)
+	sums, err := saltedhash.Sums(ctx, m, func(_ string, d cas.Digest) (io.ReadCloser, error) { return b.store.Open(ctx, d) }, salts...)
 	if err != nil {
 		return nil, err
 	}

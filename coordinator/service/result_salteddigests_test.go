@@ -12,8 +12,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/salted"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/saltedhash"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -106,7 +106,7 @@ func (f *farm) commitSalted(p *project, id build.ID, content string, saltOf func
 	f.t.Helper()
 	holders, leases := f.assignments(id)
 	var err error
-	p.work.Salted, err = salted.Of(result(content), build.Salt(f.server.cluster, id, saltOf(holders[0]).id()), []byte(content))
+	p.work.Salted, err = saltedhash.Of(result(content), build.Salt(f.server.cluster, id, saltOf(holders[0]).id()), []byte(content))
 	check(f.t, err)
 	role := attest.RoleValidator
 	if holders[0] == f.workers[0] {
@@ -138,7 +138,7 @@ func TestCoordinatorsFindWhoLackedTheBytes(t *testing.T) {
 		if got := len(f.statements(id)); got != map[bool]int{false: 3, true: 2}[copies] {
 			t.Errorf("%s: %d provenances", name, got)
 		}
-		if err := assured.Of(v).Meets(assurance.Order{Validators: 2}); errors.Is(err, assurance.ErrTooFew) != copies {
+		if err := assurancepb.Of(v).Meets(assurance.Order{Validators: 2}); errors.Is(err, assurance.ErrTooFew) != copies {
 			t.Errorf("%s: an order of two validators: %v", name, err)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -25,7 +25,7 @@ type listing struct {
 func listingsOf(o *build.Opening) []listing {
 	out := []listing{{Digest: manifestDigest(&o.Summary)}}
 	if o.Annex.Present() {
-		out = append(out, listing{annex.Digest(&o.Annex), true, o.Annex.BlobBytes})
+		out = append(out, listing{sideoutputs.Digest(&o.Annex), true, o.Annex.BlobBytes})
 	}
 	return out
 }
@@ -74,12 +74,12 @@ func filesOf(m *build.Manifest) (out []cas.Digest) {
 	return out
 }
 
-func readAnnex(ctx context.Context, from cas.Store, d cas.Digest) (*annex.Annex, error) {
-	raw, err := readBlob(ctx, from, d, annex.MaxBytes)
+func readAnnex(ctx context.Context, from cas.Store, d cas.Digest) (*sideoutputs.Annex, error) {
+	raw, err := readBlob(ctx, from, d, sideoutputs.MaxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading the side outputs: %w", err)
 	}
-	return annex.Decode(raw)
+	return sideoutputs.Decode(raw)
 }
 
 // checkOpening checks what a worker has revealed in o against the build's action and the worker's upload. It checks the

@@ -9,7 +9,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
@@ -24,7 +24,7 @@ func annexedProject(t *testing.T, test bool) *project {
 
 // prints makes the workers of a project commit to an annex with this standard output, and returns the annex.
 func (p *project) prints(stdout []byte, m *build.Manifest) []byte {
-	x := &annex.Annex{Runs: []annex.Run{{Stdout: annex.Stream{Plain: annex.BlobOf(cas.Of(stdout))}, TookMillis: 1}}}
+	x := &sideoutputs.Annex{Runs: []sideoutputs.Run{{Stdout: sideoutputs.Stream{Plain: sideoutputs.BlobOf(cas.Of(stdout))}, TookMillis: 1}}}
 	p.annex = x.Claim([]*action.Action{&p.action}, []*build.Manifest{m}, func(int) bool { return false })
 	return wire.Encode(x)
 }
@@ -47,7 +47,7 @@ func TestAnAnnexIsDeliveredWithItsResult(t *testing.T) {
 	if builder.put(ctx, raw) == nil {
 		t.Error("a worker stored its annex before it was asked")
 	}
-	early := &gavelv1.DeliverEarlyRequest{Build: id[:], Lease: lease[:], Opening: wire.Encode(o), Manifest: m.Bytes(), Annex: wire.Encode(new(annex.Annex))}
+	early := &gavelv1.DeliverEarlyRequest{Build: id[:], Lease: lease[:], Opening: wire.Encode(o), Manifest: m.Bytes(), Annex: wire.Encode(new(sideoutputs.Annex))}
 	if _, err := builder.Farm().DeliverEarly(ctx, early); err == nil {
 		t.Error("another annex was taken early")
 	}
@@ -68,7 +68,7 @@ func TestAnAnnexIsDeliveredWithItsResult(t *testing.T) {
 	f.openAll()
 	_, err := builder.Farm().Deliver(ctx, &gavelv1.DeliverRequest{Build: id[:], Lease: lease[:]})
 	check(t, err)
-	if b := shown(); !bytes.Equal(b.Annex, o.Annex.Sum[:]) || !bytes.Equal(b.StreamsCompared, []byte{annex.StdoutCompared | annex.StderrCompared}) {
+	if b := shown(); !bytes.Equal(b.Annex, o.Annex.Sum[:]) || !bytes.Equal(b.StreamsCompared, []byte{sideoutputs.StdoutCompared | sideoutputs.StderrCompared}) {
 		t.Errorf("after the verdict: %v", b)
 	}
 	needed, err := f.server.Blobs.Needed(ctx)

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 	"gavel/raftfsm/build"
 )
 
@@ -17,7 +17,7 @@ func TestStoredVouchesForNothingElse(t *testing.T) {
 	blobs, worker := f.server.Blobs, f.workers[0].id()
 	put := func(account build.ID, raw []byte) {
 		t.Helper()
-		check(t, scope.NewView(blobs.store, blobs.accounts, account).Put(t.Context(), cas.Of(raw), bytes.NewReader(raw)))
+		check(t, visibility.NewView(blobs.store, blobs.accounts, account).Put(t.Context(), cas.Of(raw), bytes.NewReader(raw)))
 	}
 	put(worker, []byte("mine"))
 	put(f.stranger.id(), []byte("a stranger's secret"))

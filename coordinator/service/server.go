@@ -15,18 +15,18 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
+	"gavel/coordinator/bazelruns"
+	"gavel/coordinator/ciruns"
+	"gavel/coordinator/citokens"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
-	"gavel/coordinator/internal/cutoff"
-	"gavel/coordinator/internal/farmclock"
-	"gavel/coordinator/internal/farmimages"
-	"gavel/coordinator/internal/invocation"
-	"gavel/coordinator/internal/runstore"
-	"gavel/coordinator/internal/standing"
-	"gavel/coordinator/issuers"
+	"gavel/coordinator/farmclock"
+	"gavel/coordinator/images"
 	"gavel/coordinator/members"
 	"gavel/coordinator/publish"
+	"gavel/coordinator/revokedstreams"
+	"gavel/coordinator/workerlosses"
 	"gavel/internal/base/shortid"
 	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
@@ -102,8 +102,8 @@ type Config struct {
 	Expiring  func() []string                          // more warnings, which change with time; may be nil
 	Faults    func() (all []string, stateDiffers bool) // see NodeStatus; may be nil
 	Blobs     *Blobs
-	Names     *names.Table   // maps the BLAKE3 names of blobs
-	Hits      *runstore.Hits // the cache hits of CI jobs; may be nil
+	Names     *blake3names.Table // maps the BLAKE3 names of blobs
+	Hits      *ciruns.Hits       // the cache hits of CI jobs; may be nil
 	Evidence  Evidence
 	States    *monthstate.Keeper // may be nil
 	LogURL    string             // where the log is published; empty if the log is not published
@@ -114,8 +114,8 @@ type Config struct {
 	Direct    bool        // whether workers of private pools also give direct answers
 	Log       *slog.Logger
 
-	Bazel     *invocation.Store // if nil, invocations are kept in memory
-	Standings *standing.Book    // if nil, workers are told of no losses
+	Bazel     *bazelruns.Store   // if nil, invocations are kept in memory
+	Standings *workerlosses.Book // if nil, workers are told of no losses
 
 	// Reuse is called before a build's result answers a submission, and may return ErrRefuted. It may be nil.
 	Reuse func(ctx context.Context, account build.ID, b *build.Build) error
@@ -130,18 +130,18 @@ type Config struct {
 type Server struct {
 	gavelv1.UnimplementedFarmServer
 	Config
-	Runs      runstore.Runs // the verified claims of CI jobs' tokens
-	id        build.ID      // this coordinator's id
+	Runs      ciruns.Runs // the verified claims of CI jobs' tokens
+	id        build.ID    // this coordinator's id
 	cluster   build.ID
 	pending   *callLimiter // calls that wait for Raft or for disks
 	streams   *callLimiter
 	greetings *greetings    // nil if the key is in a file
 	checks    chan struct{} // bounds how many submissions are checked at once
-	issuers   *issuers.Checker
+	issuers   *citokens.Checker
 	connected *connections
 	demand    demand
 	finding   sync.Once // creates finder
-	finder    *farmimages.Finder
+	finder    *images.Finder
 	now       func() time.Time
 
 	newcomers    newcomers
@@ -151,10 +151,10 @@ type Server struct {
 // New returns a coordinator's Server with the given configuration.
 func New(c Config) *Server {
 	if c.Standings == nil {
-		c.Standings = new(standing.Book)
+		c.Standings = new(workerlosses.Book)
 	}
 	s := &Server{
-		Config: c, id: build.AccountID(c.Signer.PublicPKIX()), now: time.Now, checks: make(chan struct{}, submissions), issuers: new(issuers.Checker),
+		Config: c, id: build.AccountID(c.Signer.PublicPKIX()), now: time.Now, checks: make(chan struct{}, submissions), issuers: new(citokens.Checker),
 		pending: newCallLimiter("calls", maxPending, maxPendingAll), streams: newCallLimiter("streams", maxStreams, maxStreamsAll),
 		connected: newConnections(), demand: demand{reports: map[build.ID]map[uint64]report{}},
 	}
@@ -162,7 +162,7 @@ func New(c Config) *Server {
 		s.Runs.Kept = c.Blobs.store.Kept
 	}
 	if c.Bazel == nil {
-		s.Bazel = invocation.Open(invocation.Config{})
+		s.Bazel = bazelruns.Open(bazelruns.Config{})
 	}
 	if c.RemoteKey {
 		s.greetings = new(greetings)
@@ -192,7 +192,7 @@ func (s *Server) Caller(ctx context.Context) ([32]byte, error) {
 	if err != nil {
 		return key, err
 	}
-	account, err := cutoff.RequireKey(ctx, key, s.AccountOf)
+	account, err := revokedstreams.RequireKey(ctx, key, s.AccountOf)
 	if err != nil {
 		return account, err
 	}

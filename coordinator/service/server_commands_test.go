@@ -18,7 +18,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/internal/standing"
+	"gavel/coordinator/workerlosses"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -285,7 +285,7 @@ func TestWorkIsSentWhenItChanges(t *testing.T) {
 	var again *gavelv1.Assignments
 	f.fsm.Read(func(s *raftfsm.State) {
 		again = assignments(s, f.workers[0].id())
-		again.Standing = new(standing.Book).Of(s, f.workers[0].id(), 0)
+		again.Standing = new(workerlosses.Book).Of(s, f.workers[0].id(), 0)
 	})
 	again.FarmMillis += 5
 	again.Standing.Index += 5

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/farmclock"
+	"gavel/coordinator/farmclock"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"

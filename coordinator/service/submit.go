@@ -12,10 +12,10 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 	"gavel/coordinator/images"
-	"gavel/coordinator/internal/ability"
-	"gavel/internal/protocol/assured"
+	"gavel/coordinator/poolhealth"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -78,7 +78,7 @@ func (s *Server) checkSubmission(ctx context.Context, m *build.Command) (build.O
 			return out, err
 		}
 		if err := s.shareResult(ctx, requester, judged.Outcome.Subject); errors.Is(err, cas.ErrNotFound) {
-			return build.Refuse(build.CodeRefused, "%s: submit without --cache", assured.ResultEvicted), nil
+			return build.Refuse(build.CodeRefused, "%s: submit without --cache", assurancepb.ResultEvicted), nil
 		} else if err != nil {
 			return submissionError(ctx, err)
 		}
@@ -113,7 +113,7 @@ func (s *Server) reuse(ctx context.Context, requester, id build.ID) (build.Outco
 		return build.Outcome{}, err
 	}
 	if err = s.Reuse(ctx, requester, b); errors.Is(err, ErrRefuted) {
-		return build.Refuse(build.CodeRefused, "%s, because %v: submit without --cache", assured.ResultEvicted, err), nil
+		return build.Refuse(build.CodeRefused, "%s, because %v: submit without --cache", assurancepb.ResultEvicted, err), nil
 	} else if err != nil {
 		s.Log.Warn("a cached result cannot be checked", "error", err)
 		return build.Outcome{}, status.Errorf(codes.Unavailable, "%s cannot check the cached result at the moment: try again", s.Name)
@@ -123,7 +123,7 @@ func (s *Server) reuse(ctx context.Context, requester, id build.ID) (build.Outco
 
 // readOwnedAction reads an action of an account and checks that all its blobs are in the store and belong to the
 // account. It bounds how many such checks run at once.
-func (s *Server) readOwnedAction(ctx context.Context, account build.ID, digest cas.Digest) (*action.Action, *scope.Set, error) {
+func (s *Server) readOwnedAction(ctx context.Context, account build.ID, digest cas.Digest) (*action.Action, *visibility.Set, error) {
 	select {
 	case s.checks <- struct{}{}:
 		defer func() { <-s.checks }()
@@ -175,7 +175,7 @@ func (s *Server) resolveImage(ctx context.Context, t *build.Terms) (*images.Imag
 		}
 		for _, w := range st.Workers() {
 			empty = empty && (pool == nil || !w.In(pool) || st.Presence(w.ID).Expired)
-			if outcome.Code == build.Done && pool != nil && w.In(pool) && w.Runs(t.Platform, architecture) && !ability.Removed(st, w) && !slices.Contains(w.Platforms, t.Platform) {
+			if outcome.Code == build.Done && pool != nil && w.In(pool) && w.Runs(t.Platform, architecture) && !poolhealth.Removed(st, w) && !slices.Contains(w.Platforms, t.Platform) {
 				outcome = checkFetchable(img, t.Platform, w)
 			}
 		}
@@ -214,7 +214,7 @@ func imageBytes(img *images.Image) int64 {
 // submissionError returns a refusal if the requester made a mistake, and an error if the
 // coordinator has a problem.
 func submissionError(ctx context.Context, err error) (build.Outcome, error) {
-	var missing *scope.MissingError
+	var missing *visibility.MissingError
 	switch {
 	case ctx.Err() != nil:
 		return build.Outcome{}, status.FromContextError(ctx.Err()).Err()
@@ -261,7 +261,7 @@ func (b *Blobs) Action(ctx context.Context, account build.ID, digest cas.Digest)
 
 // Encoded reads an action and its command, undecoded, with the rights of an account.
 func (b *Blobs) Encoded(ctx context.Context, account build.ID, digest cas.Digest) (raw, command []byte, err error) {
-	return readEncoded(ctx, scope.NewView(b.store, b.accounts, account), digest)
+	return readEncoded(ctx, visibility.NewView(b.store, b.accounts, account), digest)
 }
 
 func readEncoded(ctx context.Context, view cas.Store, digest cas.Digest) (raw, command []byte, err error) {

@@ -11,7 +11,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/protocol/profiles"
+	"gavel/internal/display"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -129,7 +129,7 @@ func assignments(st *raftfsm.State, worker build.ID) *gavelv1.Assignments {
 	a := st.Assignments(worker)
 	out := &gavelv1.Assignments{FarmMillis: st.Now(), Registered: a.Registered, Absent: a.Absent, Stake: int64(a.FreeStake), Rules: uint32(st.Rules())}
 	if w, ok := st.Worker(worker); ok {
-		out.Draining, out.Sandbox, out.LeftOut = w.Draining, profiles.Show(st.Sandbox(worker)), sandboxExclusions(st, w)
+		out.Draining, out.Sandbox, out.LeftOut = w.Draining, display.ShowSandbox(st.Sandbox(worker)), sandboxExclusions(st, w)
 	}
 	showAttendance(st, worker, out)
 	for i := range a.Auctions {

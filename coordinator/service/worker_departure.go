@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/ability"
+	"gavel/coordinator/poolhealth"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -39,7 +39,7 @@ func (s *Server) forecastDeparture(ctx context.Context, caller build.ID, in *gav
 			if !exists {
 				return
 			}
-			if loss := ability.Loss(st, pool, d); loss != "" {
+			if loss := poolhealth.Loss(st, pool, d); loss != "" {
 				out.Warnings = append(out.Warnings, loss)
 			}
 		})

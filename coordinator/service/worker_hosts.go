@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/ability"
+	"gavel/coordinator/poolhealth"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -23,7 +23,7 @@ func machineToJoin(st *raftfsm.State, account build.ID, in *gavelv1.SelfRequest)
 		}
 	}
 	for _, w := range st.Workers() {
-		if w.Operator == in.Operator && in.Host != 0 && st.Host(w.ID) == build.Host(in.Host) && !ability.Removed(st, w) {
+		if w.Operator == in.Operator && in.Host != 0 && st.Host(w.ID) == build.Host(in.Host) && !poolhealth.Removed(st, w) {
 			return w.Machine
 		}
 	}
@@ -41,7 +41,7 @@ func sharedHosts(st *raftfsm.State) (sentences []string) {
 		if closed, _ := st.PoolStanding(pool.Name); closed {
 			continue
 		}
-		works := ability.Working(st, pool)
+		works := poolhealth.Working(st, pool)
 		onHost := map[build.Host][]*build.Worker{}
 		for _, w := range st.Workers() {
 			if host := st.Host(w.ID); host != 0 && !named[host] && works(w) {

@@ -5,8 +5,7 @@ import (
 	"slices"
 
 	"gavel/cas"
-	"gavel/cas/scope"
-	"gavel/internal/store/bulk"
+	"gavel/cas/visibility"
 	"gavel/raftfsm/build"
 )
 
@@ -26,7 +25,7 @@ func (b *Blobs) inputsToPush(ctx context.Context, worker build.ID, actions []ass
 	defer cancel()
 	read := make(chan [][]byte, 1)
 	go func() { // a disk that hangs ignores ctx
-		read <- readSmall(ctx, scope.NewView(b.store, b.Access(), worker), b.chooseInputs(ctx, worker, actions))
+		read <- readSmall(ctx, visibility.NewView(b.store, b.Access(), worker), b.chooseInputs(ctx, worker, actions))
 	}()
 	select {
 	case blobs := <-read:
@@ -45,7 +44,7 @@ func (b *Blobs) chooseInputs(ctx context.Context, worker build.ID, actions []ass
 	last, _ := b.visited.Get(worker) // of two calls at once, one may be forgotten, and its blobs are sent again
 	room := int64(pushBytes)
 	for _, a := range actions {
-		var had []*scope.Set
+		var had []*visibility.Set
 		for _, l := range last {
 			if s := b.reaches.Remembered(l.requester, l.action); s != nil {
 				had = append(had, s)
@@ -63,7 +62,7 @@ func (b *Blobs) chooseInputs(ctx context.Context, worker build.ID, actions []ass
 
 // readSmall returns the content of blobs. It stops at the first that it cannot read.
 func readSmall(ctx context.Context, from cas.Store, ds []cas.Digest) [][]byte {
-	together, blobs := bulk.Read(ctx, from, ds), make([][]byte, len(ds))
+	together, blobs := cas.ReadBulk(ctx, from, ds), make([][]byte, len(ds))
 	var rest []int
 	for i, d := range ds {
 		if blobs[i] = together[d]; blobs[i] == nil {

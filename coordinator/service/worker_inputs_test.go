@@ -8,8 +8,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/scope"
 	"gavel/cas/tree"
+	"gavel/cas/visibility"
 	"gavel/raftfsm/build"
 )
 
@@ -95,7 +95,7 @@ func TestAWorkerGetsOnlyTheChange(t *testing.T) {
 		for _, raw := range p.blobs {
 			all = append(all, cas.Content{Digest: cas.Of(raw), Data: raw})
 		}
-		for _, err := range scope.NewView(blobs.store, blobs.accounts, f.requester.id()).PutAll(t.Context(), all) {
+		for _, err := range visibility.NewView(blobs.store, blobs.accounts, f.requester.id()).PutAll(t.Context(), all) {
 			check(t, err)
 		}
 	}

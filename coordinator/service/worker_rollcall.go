@@ -9,7 +9,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/ability"
+	"gavel/coordinator/poolhealth"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -215,7 +215,7 @@ func showPresence(st *raftfsm.State, w *build.Worker, out *gavelv1.Worker) {
 	if p.Gone {
 		out.Absent, out.Draining = true, p.Drains || p.Held
 	}
-	out.Sick = ability.Sick(st, w)
+	out.Sick = poolhealth.Sick(st, w)
 	if (p.Held || p.Expired) && !out.SeatsHidden {
 		out.Needing = uint32(st.Needing(w.ID))
 	}

@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/profiles"
+	"gavel/internal/display"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -17,7 +17,7 @@ func sandboxExclusions(st *raftfsm.State, w *build.Worker) (out []string) {
 			continue
 		}
 		p, _ := st.Profile(pool.Name)
-		if why := profiles.LeftOut(st.Sandbox(w.ID), w.Platforms, pool.Name, pool.Lane, p, offerings(st, pool)); why != "" {
+		if why := display.WhyLeftOut(st.Sandbox(w.ID), w.Platforms, pool.Name, pool.Lane, p, offerings(st, pool)); why != "" {
 			out = append(out, why)
 		}
 	}
@@ -47,7 +47,7 @@ const maxSaidReleaseBytes = 64
 // recordSandbox remembers how a worker described its sandbox when it opened a stream. The description is kept here
 // because the farm state has no field for it before version 11 of the farm's rules.
 func (c *connections) recordSandbox(worker build.ID, said *gavelv1.Sandbox) {
-	s := profiles.Read(said)
+	s := display.ReadSandbox(said)
 	s.Profiles = s.Profiles[:min(len(s.Profiles), 16)] // a stranger's message must not grow the node's status
 	if len(s.Release) > maxSaidReleaseBytes || !build.ValidReason(s.Release) {
 		s.Release = ""
@@ -63,7 +63,7 @@ func (c *connections) sandboxes() map[string]*gavelv1.Sandbox {
 	defer c.mu.Unlock()
 	out := map[string]*gavelv1.Sandbox{}
 	for id, s := range c.said {
-		out[hex.EncodeToString(id[:])] = &gavelv1.Sandbox{Profiles: profiles.Show(s).GetProfiles(), Release: s.Release}
+		out[hex.EncodeToString(id[:])] = &gavelv1.Sandbox{Profiles: display.ShowSandbox(s).GetProfiles(), Release: s.Release}
 	}
 	return out
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/internal/ability"
+	"gavel/coordinator/poolhealth"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
@@ -72,7 +72,7 @@ func takesOnlyLargeMachines(st *raftfsm.State, pool *build.Pool, b *build.Build)
 	if !b.Rules.Has(build.RuleMachineSizes) || need == (build.Need{}) {
 		return false
 	}
-	works := ability.Working(st, pool)
+	works := poolhealth.Working(st, pool)
 	return pool.Lane != build.LaneHouse || slices.ContainsFunc(st.Workers(), func(w *build.Worker) bool {
 		return works(w) && st.Sandbox(w.ID).Room.Holds(need)
 	})

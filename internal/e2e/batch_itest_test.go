@@ -14,7 +14,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/escrow"
 )
 
@@ -78,10 +78,10 @@ func naivePrices(pricing string, offered []unit, n int, reserve int64) map[strin
 // batch of 50 and one of the rules.
 func TestBatchIsPricedByEachRule(t *testing.T) {
 	t.Parallel()
-	builds, epoch := part.Runs(500, 50), time.Duration(part.Runs(30, 8))*time.Second
+	builds, epoch := longtest.Runs(500, 50), time.Duration(longtest.Runs(30, 8))*time.Second
 	f := farmtest.New(t, "--coordinators", "1")
 	all := 0 // pools, each of which has asks for its next epoch
-	for _, pricing := range part.Some(t, 1, []string{"vcg", "uniform", "uniform-last", "gsp", "first"}) {
+	for _, pricing := range longtest.Some(t, 1, []string{"vcg", "uniform", "uniform-last", "gsp", "first"}) {
 		t.Run(pricing, func(t *testing.T) {
 			f.T = t
 			pools, pool, reports := f.InOneEpoch(pricing, builds, epoch)

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 )
 
 // blakeClient is a client of the Remote Execution API that names everything by BLAKE3, as Bazel
@@ -34,7 +34,7 @@ const byBlake3 = repb.DigestFunction_BLAKE3
 
 func (c blakeClient) put(content []byte) *repb.Digest {
 	c.Helper()
-	d := names.Proto(names.Of(content))
+	d := blake3names.Proto(blake3names.Of(content))
 	a, err := repb.NewContentAddressableStorageClient(c.conn).BatchUpdateBlobs(c.Context(), &repb.BatchUpdateBlobsRequest{
 		DigestFunction: byBlake3, Requests: []*repb.BatchUpdateBlobsRequest_Request{{Digest: d, Data: content}},
 	})
@@ -117,14 +117,14 @@ func buildsByBlake3(t *testing.T, address string) {
 			t.Fatalf("the output directory: %v, %v", &tree, err)
 		}
 		raw, err := proto.Marshal(tree.Children[0])
-		if below := names.Proto(names.Of(raw)); err != nil || tree.Root.Directories[0].Digest.Hash != below.Hash {
+		if below := blake3names.Proto(blake3names.Of(raw)); err != nil || tree.Root.Directories[0].Digest.Hash != below.Hash {
 			t.Errorf("the directory below has another name than %v: %v, %v", below, tree.Root, err)
 		}
 		if got := c.get(tree.Root.Files[0].Digest); !bytes.Equal(got, large) {
 			t.Errorf("a large output has %d bytes", len(got))
 		}
 	}
-	absent := names.Proto(names.Of([]byte("nobody has this")))
+	absent := blake3names.Proto(blake3names.Of([]byte("nobody has this")))
 	action = c.putMessage(&repb.Action{CommandDigest: command, InputRootDigest: c.putMessage(&repb.Directory{Files: []*repb.FileNode{{Name: "in", Digest: absent}}})})
 	answer, err := c.execute(action)
 	if err == nil {

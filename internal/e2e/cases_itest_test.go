@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // Each script of testdata/cases does something that users do on an ordinary day. It gets the
 // program and a running farm. It exits with 0 if gavel was right, 1 if it was wrong, and 2 if
 // the case could not be tried.
 func TestEverydayCases(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	scripts, err := filepath.Glob("../../testdata/cases/*.sh")
 	if err != nil || len(scripts) == 0 {

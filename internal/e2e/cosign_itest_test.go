@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/publictool"
 	"gavel/verify/attest"

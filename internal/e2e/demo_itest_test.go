@@ -18,7 +18,7 @@ import (
 
 	"gavel/cmd/gavel/local"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // demoBinary is a copy of this binary, which plays gavel, where every user can run it.
@@ -126,13 +126,13 @@ func demoJSON(line []byte) error {
 // The demonstration comes true in each of these surroundings; where tests do not run
 // whole, one of them is tried.
 func TestDemo(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	type surroundings struct {
 		name string
 		run  func(*testing.T)
 	}
-	for _, s := range part.Some(t, 1, []surroundings{
+	for _, s := range longtest.Some(t, 1, []surroundings{
 		{"native", demoNative}, {"unprivileged", demoUnprivileged}, {"without compiler", demoWithoutCompiler}, {"docker", demoDocker},
 	}) {
 		t.Run(s.name, s.run)

@@ -16,7 +16,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/internal/testkit/cheat"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // slow takes long enough to be killed in the middle of.
@@ -126,7 +126,7 @@ func TestKillsInTheMiddleOfABuild(t *testing.T) {
 		when   func(*client.Report) bool
 		victim func(*farmtest.Farm, *client.Report) string
 	}
-	for _, c := range part.Some(t, 2, []death{
+	for _, c := range longtest.Some(t, 2, []death{
 		{"leader while the winner builds", running, func(f *farmtest.Farm, _ *client.Report) string { return f.Leader() }},
 		{"leader while others validate", validating, func(f *farmtest.Farm, _ *client.Report) string { return f.Leader() }},
 		{"winner", running, func(_ *farmtest.Farm, r *client.Report) string { return r.Winner }},
@@ -162,7 +162,7 @@ func TestKillsInTheMiddleOfABuild(t *testing.T) {
 // All processes are killed at once, and gavel up starts again in the same directory.
 // Everything that the farm accepted is there, and running builds go on.
 func TestKillsOfEverything(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	for name, killAll := range map[string]bool{"every process": true, "gavel up alone": false} {
 		t.Run(name, func(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/mod/sumdb/note"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/publictool"
 	"gavel/verify/dossier"

@@ -15,7 +15,7 @@ import (
 	"gavel/api/client"
 	"gavel/cas/disk"
 	"gavel/cmd/gavel/operate"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/store/kv"
 	"gavel/internal/testkit/farmtest"
 )
@@ -158,7 +158,7 @@ func playImagesComeAndGo(t *testing.T) {
 	f.Balanced()
 	f.Stop()
 	f.InEngines(func(store string, db *kv.DB) error {
-		layers, err := disk.OpenIn(db, kv.ImageLayers, format.Files(store, "layers"), disk.Options{})
+		layers, err := disk.OpenIn(db, kv.ImageLayers, dataformat.Files(store, "layers"), disk.Options{})
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/cas/layout"
+	"gavel/cas/plaindir"
 	"gavel/cmd/gavel/proof"
 	"gavel/internal/testkit/farmtest"
 )
@@ -52,7 +52,7 @@ func playRebuildDebEqualsTheArchives(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join(testCache(t), "base-files-buildd")
 	var native *proof.PublishedReport
-	if layout.Is(root) {
+	if plaindir.Is(root) {
 		native = rebuildDebJSON(t, "--image", root)
 	}
 	if native == nil || !native.Equal { // none is kept, or the archive has moved on

@@ -26,16 +26,16 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cas"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/operate"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/farmdir"
 	"gavel/internal/protocol/oldrules"
 	"gavel/internal/store/oldstore"
+	"gavel/internal/testkit/compat"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
-	"gavel/internal/testkit/promised"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -57,8 +57,8 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 	for _, archive := range archives {
 		name := strings.TrimSuffix(filepath.Base(archive), ".tar.xz")
 		t.Run(name, func(t *testing.T) {
-			if !slices.Contains(promised.Releases, name) && !strings.HasPrefix(name, "format-") {
-				part.Long(t) // a format between two releases
+			if !slices.Contains(compat.Releases, name) && !strings.HasPrefix(name, "format-") {
+				longtest.Long(t) // a format between two releases
 			}
 			f := farmtest.Unpack(t, archive)
 			dir := filepath.Dir(f.Dir)
@@ -116,8 +116,8 @@ func hasMarks(t *testing.T, f *farmtest.Farm) {
 	}
 	for _, dir := range dirs {
 		farmtest.Eventually(t, func() bool { // the farm is ready when a majority of coordinators is
-			mark, err := os.ReadFile(filepath.Join(f.Dir, dir, format.Name))
-			return err == nil && string(mark) == fmt.Sprintln(format.Current)
+			mark, err := os.ReadFile(filepath.Join(f.Dir, dir, dataformat.Name))
+			return err == nil && string(mark) == fmt.Sprintln(dataformat.Current)
 		}, "%s has the mark", dir)
 	}
 }

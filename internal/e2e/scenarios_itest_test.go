@@ -5,7 +5,7 @@ package e2e
 import (
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // scenario is a part of a farm's life. It takes a minute or so, mostly of waiting.
@@ -17,7 +17,7 @@ type scenario struct {
 // some plays n of them, chosen by the seed; all where tests run whole.
 func some(t *testing.T, n int, all []scenario) {
 	t.Parallel()
-	for _, s := range part.Some(t, n, all) {
+	for _, s := range longtest.Some(t, n, all) {
 		t.Run(s.name, s.run)
 	}
 }
@@ -25,7 +25,7 @@ func some(t *testing.T, n int, all []scenario) {
 // Each of these farms has a dishonest or broken worker, and the honest workers are paid all
 // the same.
 func TestCulprits(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	some(t, 3, []scenario{
 		{"dishonest validators", playDishonestValidators},
 		{"a copier gains nothing", playCopierGainsNothing},
@@ -37,7 +37,7 @@ func TestCulprits(t *testing.T) {
 
 // These are the markets besides builds at the second price.
 func TestMarkets(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	some(t, 3, []scenario{
 		{"candle auction", playCandleAuction},
 		{"lottery", playLottery},
@@ -49,7 +49,7 @@ func TestMarkets(t *testing.T) {
 
 // Results that others have published, or a farm long ago, are made again.
 func TestRebuilds(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	some(t, 1, []scenario{
 		{"without the farm", playRebuildWithoutFarm},
 		{"a package of Debian's archive", playRebuildDebEqualsTheArchives},
@@ -59,7 +59,7 @@ func TestRebuilds(t *testing.T) {
 
 // Images as a farm's users meet them.
 func TestImages(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	some(t, 2, []scenario{
 		{"on every kind of sandbox", playImageOnEveryKindOfSandbox},
 		{"come and go", playImagesComeAndGo},

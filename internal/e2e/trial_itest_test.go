@@ -20,7 +20,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -101,8 +101,8 @@ func TestAFarmWithoutNamespacesServesOnlyItsOwner(t *testing.T) {
 func TestNoOtherFarmFallsBackToTheWeakSandbox(t *testing.T) {
 	small := []string{"--private", "--coordinators", "1", "--workers", "3"}
 	existing := farmtest.New(t, small...)
-	existing.Cli(client.ExitDone, "pool", "create", "weak", "--lane", "spot", "--own", "--class", trial.Class)
-	code, _, said := farmtest.Call(t.Context(), "worker", "--config", filepath.Join(existing.Dir, "worker-1", "worker-1.json"), "--dir", t.TempDir(), "--pool", "weak", "--sandbox", trial.Sandbox)
+	existing.Cli(client.ExitDone, "pool", "create", "weak", "--lane", "spot", "--own", "--class", trialfarm.Class)
+	code, _, said := farmtest.Call(t.Context(), "worker", "--config", filepath.Join(existing.Dir, "worker-1", "worker-1.json"), "--dir", t.TempDir(), "--pool", "weak", "--sandbox", trialfarm.Sandbox)
 	if code == client.ExitDone || !strings.Contains(said, "too weak for other people's builds") {
 		t.Errorf("a weak worker in a later pool of its class: exit status %d: %s", code, said)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
@@ -48,7 +48,7 @@ func checkPlanted(t *testing.T, f *farmtest.Farm, flags ...string) {
 		files[fmt.Sprintf("parts/part-%02d", i)] = strings.Repeat("x", i)
 	}
 	seen := map[string]bool{}
-	some := part.Some(t, 5, planted)
+	some := longtest.Some(t, 5, planted)
 	for _, p := range some {
 		s := f.SubmitFiles(p.script, files, append([]string{"--vary"}, flags...)...)
 		r := s.Report(farmtest.AnyExit)
@@ -77,7 +77,7 @@ func checkPlanted(t *testing.T, f *farmtest.Farm, flags ...string) {
 // A build that depends on nothing, one that depends on two things, one that is
 // random, and one that was asked about one thing only.
 func TestVaryOnOtherBuilds(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	f := farmtest.New(t, "--coordinators", "1")
 	r := f.Submit("echo same > out", "--vary").Report(client.ExitDone)

@@ -19,15 +19,15 @@ var mayMatchErrorText = map[string]string{
 	"api/unfit.go isUnfit":                     "released coordinators send this refusal with the code Unavailable and no detail",
 	"api/client/run_resubmit.go resultEvicted": "released coordinators refuse an evicted result with the general code CodeRefused",
 
-	"cmd/gavel/internal/joblogin/joblogin.go loginEnded": "released rules refuse an ended login with the general code CodeNotAllowed",
+	"cmd/gavel/connect/joblogin.go loginEnded": "released rules refuse an ended login with the general code CodeNotAllowed",
 
-	"api/client/deps/internal/locktext/locktext.go TOML": "go-toml has one type for errors of syntax and of types",
-	"internal/proof/jobfile/syntax.go explain":           "go-toml has one type for errors of syntax and for repeated keys",
-	"lab/cases/read.go decodeRefusal":                    "encoding/json has no type for an unknown field",
-	"sandbox/oci/runtime.go explain":                     "crun is another program, and prints only a sentence",
-	"verify/typed/pem.go DamagedPEM":                     "crypto/x509 flattens the errors of encoding/asn1 and of curves",
-	"verify/typed/syntax.go Syntax":                      "encoding/json has one type for all errors of syntax",
-	"verify/typed/syntax.go cause":                       "encoding/json has one type for all errors of syntax",
+	"internal/deps/locktext/locktext.go TOML":    "go-toml has one type for errors of syntax and of types",
+	"internal/project/jobfile/syntax.go explain": "go-toml has one type for errors of syntax and for repeated keys",
+	"internal/lab/cases/read.go decodeRefusal":   "encoding/json has no type for an unknown field",
+	"sandbox/oci/runtime.go explain":             "crun is another program, and prints only a sentence",
+	"internal/base/typed/pem.go DamagedPEM":      "crypto/x509 flattens the errors of encoding/asn1 and of curves",
+	"internal/base/typed/syntax.go Syntax":       "encoding/json has one type for all errors of syntax",
+	"internal/base/typed/syntax.go cause":        "encoding/json has one type for all errors of syntax",
 }
 
 // Better wording must not change behaviour. So code asks for an error's kind, and not for its words.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/promised"
+	"gavel/internal/testkit/compat"
 )
 
 // encoded are the types that commands print as JSON, and those that files are read into. The
@@ -25,7 +25,7 @@ var encoded = []struct{ by, name string }{
 	{"builds (each)", "api/client.Listed"},
 	{"challenge", "cmd/gavel.challengeReport"},
 	{"ci list (each)", "api/client.CIRule"},
-	{"cluster recover", "cmd/gavel/internal/survivor.Report"},
+	{"cluster recover", "internal/recovery.Report"},
 	{"cluster status", "cmd/gavel.clusterReport"},
 	{"cluster handover", "cmd/gavel.handoverReport"},
 	{"cluster rules", "cmd/gavel/operate.RulesReport"},
@@ -33,17 +33,17 @@ var encoded = []struct{ by, name string }{
 	{"confirm FILE", "cmd/gavel/bazel.fileReport"},
 	{"demo", "cmd/gavel.demoSummary"},
 	{"diff", "cmd/gavel.diffAnswer"},
-	{"diff of two builds' actions", "cmd/gavel/internal/explaining.Difference"},
-	{"diff --release", "internal/release/accounting.Report"},
-	{"doctor", "cmd/gavel/internal/doctor.report"},
+	{"diff of two builds' actions", "cmd/gavel/builds.Difference"},
+	{"diff --release", "internal/published.Report"},
+	{"doctor", "cmd/gavel/doctor.report"},
 	{"flaky (each)", "api/client.Flaky"},
 	{"image list (each), image show", "cmd/gavel.imageReport"},
 	{"init", "cmd/gavel/builds.InitReport"},
 	{"keys new, keys show", "cmd/gavel.shownKey"},
 	{"keys history (each), keys revoke, keys rotate", "cmd/gavel.keyHistoryReport"},
 	{"keys token list (each)", "internal/reapi/tokens.Listed"},
-	{"lab attack", "cmd/gavel/study.attackReport"},
-	{"lab attack --deviations", "cmd/gavel/study.deviationsReport"},
+	{"lab attack", "cmd/gavel/labcommands.attackReport"},
+	{"lab attack --deviations", "cmd/gavel/labcommands.deviationsReport"},
 	{"lab candle", "cmd/gavel.candleReport"},
 	{"lab compare (each)", "cmd/gavel.compareRow"},
 	{"lab mechanisms (each)", "lab.Measured"},
@@ -58,14 +58,14 @@ var encoded = []struct{ by, name string }{
 	{"quote", "api/client.Quote"},
 	{"rebuild", "cmd/gavel.rebuildReport"},
 	{"rebuild deb, rebuild gotoolchain", "cmd/gavel.publishedReport"},
-	{"rebuild --release", "cmd/gavel/internal/rebuilding.Rebuilt"},
-	{"rebuild --published", "cmd/gavel/internal/rebuilding.Answer"},
+	{"rebuild --release", "cmd/gavel/proof.Rebuilt"},
+	{"rebuild --published", "cmd/gavel/proof.Answer"},
 	{"recall", "cmd/gavel/proof.recallReport"},
-	{"run", "cmd/gavel/internal/runrelease.Result"},
-	{"run --list (each)", "cmd/gavel/internal/runrelease.listedJob"},
+	{"run", "cmd/gavel/jobs.Result"},
+	{"run --list (each)", "cmd/gavel/jobs.listedJob"},
 	{"statement", "cmd/gavel/proof.statementReport"},
 	{"status without a build (each)", "api/client.Recent"},
-	{"store status, store gc", "cmd/gavel/internal/store.Report"},
+	{"store status, store gc", "cmd/gavel/operate.StoreReport"},
 	{"team list (each)", "api/client.Team"},
 	{"team withdrawn (each)", "api/client.Fallen"},
 	{"ticket list", "cmd/gavel.lotteryReport"},
@@ -79,15 +79,15 @@ var encoded = []struct{ by, name string }{
 	{"file of coordinator --config", "coordinator.Config"},
 	{"lines of treasurer run --bank: an answer", "internal/money/bank.answerLine"},
 	{"lines of treasurer run --bank: a payment", "internal/money/bank.paymentLine"},
-	{"file of lab clear", "lab/cases.Case"},
+	{"file of lab clear", "internal/lab/cases.Case"},
 	{"file of verify --policy", "verify/policy.policyFile"},
-	{"file farm.json", "api/client/farmdir.File"},
+	{"file farm.json", "internal/farmdir.File"},
 	{"file up.json", "cmd/gavel/founding.Settings"},
 }
 
 // renamed says where a type of encoded is today, if it has another name there. A type that
 // moved and kept its name, but for its first letter's case, is found without a line here.
-var renamed = map[string]string{}
+var renamed = map[string]string{"cmd/gavel/internal/store.Report": "cmd/gavel/operate.StoreReport"}
 
 // Programs that read what a command prints as JSON find every key that they know, with the
 // same kind of value; and the files that people wrote for gavel have only keys that it knows.
@@ -108,30 +108,30 @@ func TestPromisedJSON(t *testing.T) {
 		}
 		return lines
 	}
-	promised.Hold(t, ".", "json", list, func(t *testing.T, release string, lines []string) {
-		promised.Announced(t, ".", p.brokenJSON(release, lines))
+	compat.Hold(t, ".", "json", list, func(t *testing.T, release string, lines []string) {
+		compat.Announced(t, ".", p.brokenJSON(release, lines))
 	})
 }
 
 var jsonLine = regexp.MustCompile(`^(.+): (\S+): (.+)$`)
 
 // brokenJSON says which keys of a release's listing today's types do not have.
-func (p *program) brokenJSON(release string, listing []string) []promised.Break {
+func (p *program) brokenJSON(release string, listing []string) []compat.Break {
 	keys := map[string][]string{}
 	by := map[string]string{}
 	for _, line := range listing {
 		part := jsonLine.FindStringSubmatch(line)
 		if part == nil {
-			return []promised.Break{{Text: "not a line of this listing: " + line}}
+			return []compat.Break{{Text: "not a line of this listing: " + line}}
 		}
 		keys[part[2]] = append(keys[part[2]], part[3])
 		by[part[2]] = part[1]
 	}
-	var broken []promised.Break
+	var broken []compat.Break
 	for name, wanted := range keys {
 		found := p.typesNamed(name)
 		if len(found) == 0 {
-			broken = append(broken, promised.Break{Name: by[name], Text: fmt.Sprintf("No type is called %s, which made the JSON of: %s. If it has another name now, add that to renamed in json_test.go.", name, by[name])})
+			broken = append(broken, compat.Break{Name: by[name], Text: fmt.Sprintf("No type is called %s, which made the JSON of: %s. If it has another name now, add that to renamed in json_test.go.", name, by[name])})
 			continue
 		}
 		var least []string // of several types with this name, the one that lacks least is meant
@@ -144,10 +144,10 @@ func (p *program) brokenJSON(release string, listing []string) []promised.Break 
 		}
 		for _, key := range least {
 			path, _, _ := strings.Cut(key, " ")
-			broken = append(broken, promised.Break{Name: path, Text: fmt.Sprintf("The JSON of %s had this key at %s, and has not now: %s (%s)", by[name], release, key, name)})
+			broken = append(broken, compat.Break{Name: path, Text: fmt.Sprintf("The JSON of %s had this key at %s, and has not now: %s (%s)", by[name], release, key, name)})
 		}
 	}
-	slices.SortFunc(broken, func(a, b promised.Break) int { return strings.Compare(a.Text, b.Text) })
+	slices.SortFunc(broken, func(a, b compat.Break) int { return strings.Compare(a.Text, b.Text) })
 	return broken
 }
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/promised"
+	"gavel/internal/testkit/compat"
 )
 
 // sketch is a program of small packages, by their directories.
@@ -30,7 +30,7 @@ func sketch(t *testing.T, sources map[string]string) *program {
 	return p
 }
 
-func texts(breaks []promised.Break) (all string) {
+func texts(breaks []compat.Break) (all string) {
 	for _, b := range breaks {
 		all += b.Name + ": " + b.Text + "\n"
 	}

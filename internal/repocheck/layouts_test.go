@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/promised"
+	"gavel/internal/testkit/compat"
 )
 
 // firstWithLayouts is the oldest release that has a listing of its layouts.
@@ -30,7 +30,7 @@ var binaryLayouts = []versioned{
 	{"transcript", "raftfsm/build", "Transcript", `^TranscriptVersion$`},
 	{"command", "raftfsm/build", "Command", `^Version$`},
 	{"proof", "internal/proof/lineage", "counted", `[vV]ersion$`},
-	{"bundle of the log", "internal/proof/history", "index", `^magic$`},
+	{"bundle of the log", "internal/proof/logarchive", "index", `^magic$`},
 }
 
 // jsonLayouts are the signed statements and the leaves of the log.
@@ -57,8 +57,8 @@ var jsonLayouts = []versioned{
 // version of their exported records is the number of the newest rules, and the version of a hash is its tag.
 var protocolPackages = []string{
 	"raftfsm", "raftfsm/auction", "raftfsm/beacon", "raftfsm/build", "raftfsm/draw", "raftfsm/escrow",
-	"api", "api/action", "api/openid", "api/seal", "api/secure",
-	"internal/proof/cirun", "internal/protocol/annex", "verify/attest", "verify/evidence",
+	"api", "api/action", "api/openid", "api/seal", "api/farmtls",
+	"internal/proof/cirun", "internal/protocol/sideoutputs", "verify/attest", "verify/evidence",
 }
 
 // layout is the form of one record, hash or JSON document under one version.
@@ -78,9 +78,9 @@ func TestPromisedLayouts(t *testing.T) {
 		}
 		return lines
 	}
-	promised.HoldSince(t, ".", "layouts", firstWithLayouts, list, func(t *testing.T, release string, lines []string) {
+	compat.HoldSince(t, ".", "layouts", firstWithLayouts, list, func(t *testing.T, release string, lines []string) {
 		for _, line := range lines {
-			if err := checkLayout(today, line); err != nil {
+			if err := checkLayout(today, renamedPackages.Replace(line)); err != nil {
 				t.Errorf("%v\n%s", err, fmt.Sprintf(layoutAdvice, release))
 			}
 		}

@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/promised"
+	"gavel/internal/testkit/compat"
 )
 
 // documented are the packages that the user docs show. The names of all other packages may change freely.
 var documented = []string{"gavel/api/client", "gavel/api/client/release", "gavel/api/refusal", "gavel/verify/dossier", "gavel/verify/audit"}
+
+// renamedPackages turns the names of internal packages in the releases' listings into today's.
+var renamedPackages = strings.NewReplacer("internal:dissent.", "internal:buildlog.", "internal:overview.", "internal:display.", "annex.Annex", "sideoutputs.Annex", "annex.Run", "sideoutputs.Run")
 
 // A program that uses the documented packages of the last release still compiles.
 func TestPromisedGoAPI(t *testing.T) {
@@ -24,8 +27,8 @@ func TestPromisedGoAPI(t *testing.T) {
 			return !slices.Contains(documented, pkg)
 		})
 	}
-	promised.Hold(t, ".", "go", list, func(t *testing.T, release string, lines []string) {
-		promised.Announced(t, ".", p.brokenGoAPI(release, lines))
+	compat.Hold(t, ".", "go", list, func(t *testing.T, release string, lines []string) {
+		compat.Announced(t, ".", p.brokenGoAPI(release, strings.Split(renamedPackages.Replace(strings.Join(lines, "\n")), "\n")))
 	})
 }
 
@@ -53,14 +56,14 @@ var (
 
 // brokenGoAPI says of each line of a release's listing that does not hold today what
 // became of it.
-func (p *program) brokenGoAPI(release string, listing []string) []promised.Break {
+func (p *program) brokenGoAPI(release string, listing []string) []compat.Break {
 	today := map[string]bool{}
 	bySubject := map[string]string{}
 	for _, line := range p.goAPI(true) {
 		today[line] = true
 		bySubject[subject.FindString(line)] = line
 	}
-	var broken []promised.Break
+	var broken []compat.Break
 	for _, line := range listing {
 		path, rest, _ := strings.Cut(line, ", ")
 		now := path + ", " + typeName.ReplaceAllStringFunc(rest, p.whereNow)
@@ -72,7 +75,7 @@ func (p *program) brokenGoAPI(release string, listing []string) []promised.Break
 			text = "This changed since " + release + ": " + line + "\n\tIt is now: " + changed
 		}
 		m := declared.FindStringSubmatch(line)
-		broken = append(broken, promised.Break{Name: strings.TrimSuffix(m[1]+"."+m[2]+m[4]+"."+m[3]+m[5], "."), Text: text})
+		broken = append(broken, compat.Break{Name: strings.TrimSuffix(m[1]+"."+m[2]+m[4]+"."+m[3]+m[5], "."), Text: text})
 	}
 	return broken
 }

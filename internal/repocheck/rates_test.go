@@ -58,7 +58,7 @@ func TestComputedRatesOfTheBounds(t *testing.T) {
 		command = 2 * entryTakes
 		submit  = 2*storeTakes + command // its blobs are stored and checked first
 	)
-	validity := max(c("api.commandValidity"), c("coordinator/internal/reapiserver.commandValidity"))
+	validity := max(c("api.commandValidity"), c("coordinator/reapiserver.commandValidity"))
 	for _, r := range []struct {
 		what    string
 		rate    float64
@@ -80,7 +80,7 @@ func TestComputedRatesOfTheBounds(t *testing.T) {
 		{"farm: evidence between two writes", c("coordinator/publish.maxQueuedBytes") / (listsBytes + buildBytes + commandsEach*commandBytes) / (c("coordinator/publish.outboxPause") + storeTakes), true},
 		{"farm: builds of an append to the log, with 5 syncs", c("coordinator/publish.maxBatchItems") / (5 * storeTakes), true},
 		{"farm: bytes of an append to the log", c("coordinator/publish.maxBatchFileBytes") / (listsBytes + buildBytes) / (5 * storeTakes), true},
-		{"farm: calls of the action cache, a read and a write an action", c("coordinator/internal/actioncache.maxCalls") / (4 * storeTakes), false},
+		{"farm: calls of the action cache, a read and a write an action", c("coordinator/actioncache.maxCalls") / (4 * storeTakes), false},
 		{"account: remembered requests", c("raftfsm.maxShared") / validity, true},
 		{"account: calls at a coordinator", c("coordinator/service.maxPending") / submit, true},
 		{"account: submissions of a front end", c("internal/reapi/pipeline.callsAtOnce") / submit, true},
@@ -88,7 +88,7 @@ func TestComputedRatesOfTheBounds(t *testing.T) {
 		{"account: actions that are translated", c("internal/reapi/pipeline.translationsAtOnce") / (3 * storeTakes), false},
 		{"account: actions and results that are renamed for BLAKE3", c("internal/reapi/frontend.renamesAtOnce") / (4 * storeTakes), false},
 		{"account: calls on one connection", c("internal/reapi/frontend.maxStreamsPerConnection") / buildTakes, false},
-		{"account: notes for the window", c("internal/reapi/frontend.maxWaitingNotes") / c("internal/reapi/buildevents.NotesPause"), false},
+		{"account: notes for the window", c("internal/reapi/frontend.maxWaitingNotes") / c("internal/bazel/buildevents.NotesPause"), false},
 	} {
 		inShifts := r.rate
 		if r.ofBuild {

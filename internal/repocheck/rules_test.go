@@ -16,23 +16,26 @@ type room struct {
 // testFloor is above the product: tests, their kits, and the programs that build and measure gavel.
 const testFloor = 8
 
+// offline are the checks that need no farm.
+var offline = []string{"verify", "internal/proof", "internal/bazel/gate", "internal/project/jobfile", "internal/release/releasefolder"}
+
 // rooms is the table of floors in docs/design/ARCHITECTURE.md. A package belongs to the longest directory that holds it.
 var rooms = []room{
 	{testFloor, []string{"internal/e2e", "internal/repocheck", "internal/testkit", "internal/tools", "docs/examples", "packaging"}},
-	{7, []string{"cmd/gavel"}},
+	{7, []string{"cmd/gavel", "internal/recovery", "internal/kube", "internal/bazel"}},
 	{6, []string{"coordinator"}},
 	{6, []string{"worker"}},
-	{5, []string{"internal/reapi"}},
+	{5, []string{"internal/reapi", "internal/bazel/buildevents"}},
 	{5, []string{"internal/money"}},
-	{4, []string{"api/client", "internal/release"}},
-	{4, []string{"daemon", "internal/node"}},
-	{4, []string{"lab"}},
-	{3, []string{"api", "internal/protocol"}},
-	{2, []string{"verify", "internal/proof"}},
+	{4, []string{"api/client", "internal/project", "internal/deps", "internal/release", "internal/published", "internal/logins", "internal/toolclass", "internal/farmdir"}},
+	{4, []string{"internal/node"}},
+	{4, []string{"internal/lab"}},
+	{3, []string{"api", "internal/protocol", "internal/display", "internal/bazel/explain"}},
+	{2, offline},
 	{1, []string{"raftfsm", "internal/assurance"}},
 	{1, []string{"cas", "internal/store"}},
 	{1, []string{"sandbox", "internal/ociimage"}},
-	{0, []string{"verify/typed", "internal/base"}},
+	{0, []string{"internal/base"}},
 }
 
 // cheats is the one kit that the product imports: gavel demo shows what a farm does about such workers.
@@ -48,14 +51,14 @@ var barred = []struct {
 }{
 	{[]string{"worker"}, []string{"gavel/raftfsm"}, "a worker holds no farm state"},
 	{[]string{"coordinator"}, []string{"gavel/sandbox/native/", "gavel/sandbox/docker/", "gavel/sandbox/oci/"}, "a coordinator runs no build"},
-	{[]string{"verify", "internal/proof"}, []string{"google.golang.org/grpc/", "github.com/bazelbuild/"}, "checks are offline, and run in a browser too"},
+	{offline, []string{"google.golang.org/grpc/", "github.com/bazelbuild/"}, "checks are offline, and run in a browser too"},
 }
 
 // reserved modules are large, so each stays behind one package.
 var reserved = map[string]string{
 	"github.com/docker/docker":               "sandbox/docker",
 	"github.com/google/go-containerregistry": "sandbox/image",
-	"github.com/hashicorp/golang-lru":        "internal/base/lru",
+	"github.com/hashicorp/golang-lru":        "internal/base/caches",
 	"github.com/minio/minio-go":              "cas/remote/s3",
 }
 

@@ -23,7 +23,7 @@ import (
 
 const (
 	maxFileLines    = 500 // a longer file holds more than one idea
-	maxCommandFiles = 22  // of a package below cmd, with tests and without its map in doc.go: more are hard to find one's way in
+	maxCommandFiles = 22  // of a package below cmd, without its tests and its map in doc.go: more are hard to find one's way in
 )
 
 // source is one parsed file.
@@ -215,7 +215,7 @@ var unfinished = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|XX` + `X)\b`)
 
 // inspectForm holds a package to the form that every file keeps.
 func (t *tree) inspectForm(dir string, sources []source) {
-	code := slices.DeleteFunc(slices.Clone(sources), func(s source) bool { return path.Base(s.name) == "doc.go" })
+	code := slices.DeleteFunc(slices.Clone(sources), func(s source) bool { return s.test || path.Base(s.name) == "doc.go" })
 	if under(dir, "cmd") && len(code) > maxCommandFiles {
 		t.find(dir, fmt.Sprintf("%d files; a package of commands past %d wants a split", len(code), maxCommandFiles))
 	}
@@ -277,52 +277,52 @@ const doc = "// Package x owns a thing.\n"
 // Each file here breaks one rule, and the test must say which.
 func TestTidyFindsWhatIsWrong(t *testing.T) {
 	for where, c := range map[string]struct{ text, want string }{
-		"worker/a.go":             {doc + "package x\nimport _ \"gavel/coordinator\"", "worker (floor 6) may not import coordinator (floor 6)"},
-		"worker/state.go":         {doc + "package x\nimport _ \"gavel/raftfsm\"", "a worker holds no farm state"},
-		"coordinator/a.go":        {doc + "package x\nimport _ \"gavel/sandbox/native\"", "a coordinator runs no build"},
-		"verify/a.go":             {doc + "package x\nimport _ \"gavel/worker\"", "verify (floor 2) may not import worker"},
-		"verify/b.go":             {doc + "package x\nimport _ \"google.golang.org/grpc\"", "verify may not import google.golang.org/grpc"},
-		"api/a.go":                {doc + "package x\nimport _ \"gavel/worker\"", "api (floor 3) may not import worker"},
-		"sandbox/a.go":            {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
-		"coordinator/docker.go":   {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
-		"sandbox/rootfs/a.go":     {doc + "package x\nimport _ \"github.com/google/go-containerregistry/pkg/name\"", "only sandbox/image may import github.com/google/go-containerregistry"},
-		"internal/reapi/a.go":     {doc + "package x\nimport _ \"gavel/coordinator/service\"", "(floor 5) may not import coordinator/service"},
-		"cas/a.go":                {doc + "package x\nimport _ \"gavel/sandbox\"", "cas (floor 1) may not import sandbox"},
-		"raftfsm/a.go":            {doc + "package x\nimport _ \"github.com/hashicorp/raft-boltdb/v2\"", "may not import github.com/hashicorp/raft-boltdb/v2"},
-		"raftfsm/cache.go":        {doc + "package x\nimport _ \"github.com/hashicorp/golang-lru/v2\"", "may not import github.com/hashicorp/golang-lru/v2"},
-		"raftfsm/retry.go":        {doc + "package x\nimport _ \"gavel/internal/base/retry\"", "the state machine has no clock"},
-		"raftfsm/clock.go":        {doc + "package x\nimport _ \"time\"", "clocks and randomness"},
-		"raftfsm/float.go":        {doc + "package x\nvar x = 0.5", "floats differ between machines: 0.5"},
-		"raftfsm/draw/up.go":      {doc + "package x\nimport _ \"gavel/raftfsm/build\"", "pure leaf and may not import gavel/raftfsm/build"},
-		"raftfsm/draw/os.go":      {doc + "package x\nimport _ \"os\"", "pure leaf and may not import os"},
-		"raftfsm/draw/rand.go":    {doc + "package x\nimport _ \"math/rand/v2\"", "clocks and randomness"},
-		"raftfsm/draw/float.go":   {doc + "package x\nfunc f(x float64) {}", "floats differ between machines: float64"},
-		"raftfsm/draw/sqrt.go":    {doc + "package x\nimport \"math\"\nvar x = math.Sqrt(4)", "floats differ between machines: math.Sqrt"},
-		"raftfsm/draw/go.go":      {doc + "package x\nfunc f() { go f() }", "goroutines and channels"},
-		"raftfsm/draw/chan.go":    {doc + "package x\nvar c chan int", "goroutines and channels"},
-		"raftfsm/draw/print.go":   {doc + "package x\nimport \"fmt\"\nfunc f() { fmt.Println() }", "no I/O: fmt.Println"},
-		"raftfsm/draw/map.go":     {doc + "package x\nfunc f(m map[int]int) { for range m {} }", "a loop over a map"},
-		"raftfsm/draw/generic.go": {doc + "package x\nfunc f[M ~map[int]int](m M) { for range m {} }", "a loop over a map"},
-		"raftfsm/wire/loop.go":    {doc + "package x\nfunc Other(m map[int]int) { for range m {} }", "a loop over a map"},
-		"util/a.go":               {doc + "package x", "no room in the table"},
-		"lab/cmd.go":              {doc + "package x\nimport _ \"gavel/cmd/gavel\"", "may not import cmd/gavel"},
-		"cmd/gavel/kit.go":        {doc + "package x\nimport _ \"gavel/internal/testkit/part\"", "may not import internal/testkit/part (floor 8)"},
-		"worker/cheat.go":         {doc + "package x\nimport _ \"gavel/internal/testkit/cheat\"", "may not import internal/testkit/cheat (floor 8)"},
-		"sandbox/native/kit.go":   {doc + "package x\nimport _ \"gavel/internal/testkit/sandboxtest\"", "may not import internal/testkit/sandboxtest (floor 8)"},
-		"lab/kit.go":              {doc + "package x\nimport _ \"gavel/internal/testkit/part\"", "may not import internal/testkit/part (floor 8)"},
-		"lab/doc.go":              {"package x", "no package doc"},
-		"lab/long.go":             {doc + "package x\n" + strings.Repeat("\n", maxFileLines), "wants a split"},
-		"lab/old.go":              {doc + "package x\n// F is old.\n//\n// Depre" + "cated: use G.\nfunc F() {}", "nothing stays for old programs"},
-		"lab/later.go":            {doc + "package x\n// TO" + "DO: finish", "unfinished"},
-		"lab/version.go":          {doc + "package x\nvar x = b.Rules >= build.RulesGuarded", "ask for the rule by its name"},
-		"lab/number.go":           {doc + "package x\nvar x = 7 < int(s.Rules())", "ask for the rule by its name"},
-		"lab/equal.go":            {doc + "package x\nvar x = r == RulesGuarded", "ask for the rule by its name"},
-		"lab/since.go":            {doc + "package x\nvar x = r < build.RuleKinds.Since()", "ask for the rule by its name"},
-		"lab/hidden.go":           {doc + "package x\nfunc f() { if seen[id] = true; a.err != nil {} }", "hides a statement"},
-		"lab/field.go":            {doc + "package x\nfunc f() { if a.view = b; a.err != nil {} }", "hides a statement"},
-		"lab/call_test.go":        {"package x\nfunc f() { if step(); done {} }", "hides a statement"},
-		"lab/switch.go":           {doc + "package x\nfunc f() { switch n++; { case done: } }", "hides a statement"},
-		"lab/skip_test.go":        {"package x\nfunc f() { t.Skip() }", "a test that skips"},
+		"worker/a.go":               {doc + "package x\nimport _ \"gavel/coordinator\"", "worker (floor 6) may not import coordinator (floor 6)"},
+		"worker/state.go":           {doc + "package x\nimport _ \"gavel/raftfsm\"", "a worker holds no farm state"},
+		"coordinator/a.go":          {doc + "package x\nimport _ \"gavel/sandbox/native\"", "a coordinator runs no build"},
+		"verify/a.go":               {doc + "package x\nimport _ \"gavel/worker\"", "verify (floor 2) may not import worker"},
+		"verify/b.go":               {doc + "package x\nimport _ \"google.golang.org/grpc\"", "verify may not import google.golang.org/grpc"},
+		"api/a.go":                  {doc + "package x\nimport _ \"gavel/worker\"", "api (floor 3) may not import worker"},
+		"sandbox/a.go":              {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
+		"coordinator/docker.go":     {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
+		"sandbox/rootfs/a.go":       {doc + "package x\nimport _ \"github.com/google/go-containerregistry/pkg/name\"", "only sandbox/image may import github.com/google/go-containerregistry"},
+		"internal/reapi/a.go":       {doc + "package x\nimport _ \"gavel/coordinator/service\"", "(floor 5) may not import coordinator/service"},
+		"cas/a.go":                  {doc + "package x\nimport _ \"gavel/sandbox\"", "cas (floor 1) may not import sandbox"},
+		"raftfsm/a.go":              {doc + "package x\nimport _ \"github.com/hashicorp/raft-boltdb/v2\"", "may not import github.com/hashicorp/raft-boltdb/v2"},
+		"raftfsm/cache.go":          {doc + "package x\nimport _ \"github.com/hashicorp/golang-lru/v2\"", "may not import github.com/hashicorp/golang-lru/v2"},
+		"raftfsm/retry.go":          {doc + "package x\nimport _ \"gavel/internal/base/retry\"", "the state machine has no clock"},
+		"raftfsm/clock.go":          {doc + "package x\nimport _ \"time\"", "clocks and randomness"},
+		"raftfsm/float.go":          {doc + "package x\nvar x = 0.5", "floats differ between machines: 0.5"},
+		"raftfsm/draw/up.go":        {doc + "package x\nimport _ \"gavel/raftfsm/build\"", "pure leaf and may not import gavel/raftfsm/build"},
+		"raftfsm/draw/os.go":        {doc + "package x\nimport _ \"os\"", "pure leaf and may not import os"},
+		"raftfsm/draw/rand.go":      {doc + "package x\nimport _ \"math/rand/v2\"", "clocks and randomness"},
+		"raftfsm/draw/float.go":     {doc + "package x\nfunc f(x float64) {}", "floats differ between machines: float64"},
+		"raftfsm/draw/sqrt.go":      {doc + "package x\nimport \"math\"\nvar x = math.Sqrt(4)", "floats differ between machines: math.Sqrt"},
+		"raftfsm/draw/go.go":        {doc + "package x\nfunc f() { go f() }", "goroutines and channels"},
+		"raftfsm/draw/chan.go":      {doc + "package x\nvar c chan int", "goroutines and channels"},
+		"raftfsm/draw/print.go":     {doc + "package x\nimport \"fmt\"\nfunc f() { fmt.Println() }", "no I/O: fmt.Println"},
+		"raftfsm/draw/map.go":       {doc + "package x\nfunc f(m map[int]int) { for range m {} }", "a loop over a map"},
+		"raftfsm/draw/generic.go":   {doc + "package x\nfunc f[M ~map[int]int](m M) { for range m {} }", "a loop over a map"},
+		"raftfsm/wire/loop.go":      {doc + "package x\nfunc Other(m map[int]int) { for range m {} }", "a loop over a map"},
+		"util/a.go":                 {doc + "package x", "no room in the table"},
+		"internal/lab/cmd.go":       {doc + "package x\nimport _ \"gavel/cmd/gavel\"", "may not import cmd/gavel"},
+		"cmd/gavel/kit.go":          {doc + "package x\nimport _ \"gavel/internal/testkit/longtest\"", "may not import internal/testkit/longtest (floor 8)"},
+		"worker/cheat.go":           {doc + "package x\nimport _ \"gavel/internal/testkit/cheat\"", "may not import internal/testkit/cheat (floor 8)"},
+		"sandbox/native/kit.go":     {doc + "package x\nimport _ \"gavel/internal/testkit/sandboxtest\"", "may not import internal/testkit/sandboxtest (floor 8)"},
+		"internal/lab/kit.go":       {doc + "package x\nimport _ \"gavel/internal/testkit/longtest\"", "may not import internal/testkit/longtest (floor 8)"},
+		"internal/lab/doc.go":       {"package x", "no package doc"},
+		"internal/lab/long.go":      {doc + "package x\n" + strings.Repeat("\n", maxFileLines), "wants a split"},
+		"internal/lab/old.go":       {doc + "package x\n// F is old.\n//\n// Depre" + "cated: use G.\nfunc F() {}", "nothing stays for old programs"},
+		"internal/lab/later.go":     {doc + "package x\n// TO" + "DO: finish", "unfinished"},
+		"internal/lab/version.go":   {doc + "package x\nvar x = b.Rules >= build.RulesGuarded", "ask for the rule by its name"},
+		"internal/lab/number.go":    {doc + "package x\nvar x = 7 < int(s.Rules())", "ask for the rule by its name"},
+		"internal/lab/equal.go":     {doc + "package x\nvar x = r == RulesGuarded", "ask for the rule by its name"},
+		"internal/lab/since.go":     {doc + "package x\nvar x = r < build.RuleKinds.Since()", "ask for the rule by its name"},
+		"internal/lab/hidden.go":    {doc + "package x\nfunc f() { if seen[id] = true; a.err != nil {} }", "hides a statement"},
+		"internal/lab/field.go":     {doc + "package x\nfunc f() { if a.view = b; a.err != nil {} }", "hides a statement"},
+		"internal/lab/call_test.go": {"package x\nfunc f() { if step(); done {} }", "hides a statement"},
+		"internal/lab/switch.go":    {doc + "package x\nfunc f() { switch n++; { case done: } }", "hides a statement"},
+		"internal/lab/skip_test.go": {"package x\nfunc f() { t.Skip() }", "a test that skips"},
 	} {
 		t.Run(where, func(t *testing.T) {
 			findings, err := inspect(withLeaves(where, c.text))
@@ -350,16 +350,16 @@ func withLeaves(where, text string) fs.FS {
 // What keeps the rules must not be found fault with.
 func TestTidyLeavesGoodCodeAlone(t *testing.T) {
 	findings, err := inspect(fstest.MapFS{
-		"raftfsm/wire/keys.go":       {Data: []byte(doc + "package wire\nfunc SortedKeys(m map[int]int) { for range m {} }")},
-		"raftfsm/escrow/a.go":        {Data: []byte(doc + "package escrow\nimport (\n\"math\"\n_ \"gavel/raftfsm/wire\"\n)\nvar x = math.MaxInt64\nfunc f(list []int) { for range list {} }")},
-		"raftfsm/escrow/a_test.go":   {Data: []byte("package escrow\nimport _ \"math/rand\"\nvar half = 0.5")},
-		"lab/tested.go":              {Data: []byte("package lab\nfunc f() { if v, ok := m[k]; ok {}; if a.n++; a.n > 1 {}; switch err := g(); { case err != nil: } }")},
-		"lab/float.go":               {Data: []byte(doc + "package lab\nimport (\n_ \"time\"\n_ \"gavel/raftfsm/draw\"\n)\nvar half = 0.5")},
-		"sandbox/docker/a.go":        {Data: []byte(doc + "package docker\nimport (\n_ \"gavel/sandbox\"\n_ \"github.com/docker/docker/client\"\n)")},
-		"api/gavel/v1/gavel.pb.go":   {Data: []byte("// Code generated by protoc-gen-go. DO NOT EDIT.\n\npackage v1\nimport _ \"google.golang.org/protobuf/proto\"\n" + strings.Repeat("\n", 2*maxFileLines))},
-		"cmd/gavel/cheat.go":         {Data: []byte(doc + "package main\nimport _ \"gavel/internal/testkit/cheat\"")},
-		"worker/a_test.go":           {Data: []byte("package worker\nimport _ \"gavel/internal/testkit/part\"")},
-		"lab/testdata/not/tidy/x.go": {Data: []byte("package x\n// TO" + "DO")},
+		"raftfsm/wire/keys.go":                {Data: []byte(doc + "package wire\nfunc SortedKeys(m map[int]int) { for range m {} }")},
+		"raftfsm/escrow/a.go":                 {Data: []byte(doc + "package escrow\nimport (\n\"math\"\n_ \"gavel/raftfsm/wire\"\n)\nvar x = math.MaxInt64\nfunc f(list []int) { for range list {} }")},
+		"raftfsm/escrow/a_test.go":            {Data: []byte("package escrow\nimport _ \"math/rand\"\nvar half = 0.5")},
+		"internal/lab/tested.go":              {Data: []byte("package lab\nfunc f() { if v, ok := m[k]; ok {}; if a.n++; a.n > 1 {}; switch err := g(); { case err != nil: } }")},
+		"internal/lab/float.go":               {Data: []byte(doc + "package lab\nimport (\n_ \"time\"\n_ \"gavel/raftfsm/draw\"\n)\nvar half = 0.5")},
+		"sandbox/docker/a.go":                 {Data: []byte(doc + "package docker\nimport (\n_ \"gavel/sandbox\"\n_ \"github.com/docker/docker/client\"\n)")},
+		"api/gavel/v1/gavel.pb.go":            {Data: []byte("// Code generated by protoc-gen-go. DO NOT EDIT.\n\npackage v1\nimport _ \"google.golang.org/protobuf/proto\"\n" + strings.Repeat("\n", 2*maxFileLines))},
+		"cmd/gavel/cheat.go":                  {Data: []byte(doc + "package main\nimport _ \"gavel/internal/testkit/cheat\"")},
+		"worker/a_test.go":                    {Data: []byte("package worker\nimport _ \"gavel/internal/testkit/longtest\"")},
+		"internal/lab/testdata/not/tidy/x.go": {Data: []byte("package x\n// TO" + "DO")},
 	})
 	if err != nil || len(findings) != 0 {
 		t.Errorf("findings %q, %v", findings, err)

@@ -34,8 +34,8 @@ var keptWords = map[string]string{
 	"raftfsm/build/run_sideoutputs.go": storedText,
 	"raftfsm/build/pool.go":            storedText,
 	"raftfsm/build/verdict_rows.go":    storedText,
-	"lab/cases/rules.go":               "it lists the fields of a released JSON format",
-	"lab/deviation.go":                 "a deviation from a strategy is the term of game theory",
+	"internal/lab/cases/rules.go":      "it lists the fields of a released JSON format",
+	"internal/lab/deviation.go":        "a deviation from a strategy is the term of game theory",
 }
 
 const storedText = "a refusal's text is part of the farm state"
@@ -75,7 +75,7 @@ func usersTexts(t *testing.T) map[string][]string {
 			}
 		}
 	}
-	pages, err := filepath.Glob("coordinator/window/*/*.html")
+	pages, err := filepath.Glob("coordinator/webui/*/*.html")
 	if err != nil || len(pages) == 0 {
 		t.Fatal("the window has no pages", err)
 	}

@@ -8,10 +8,10 @@ ACTIONLINT  = $(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shel
 INIT        = sandbox/native/embed/init.bin sandbox/container/embed/init.bin
 CHECKER     = verify/page/parts/made
 # What starts goroutines or guards against them, with all of raftfsm and verify. Whole farms are left to make long.
-ROOMS       = api cas coordinator daemon $(filter-out internal/e2e internal/repocheck internal/tools,$(wildcard internal/*)) sandbox worker
+ROOMS       = api cas coordinator $(filter-out internal/e2e internal/lab internal/repocheck internal/tools,$(wildcard internal/*)) sandbox worker
 RACED      ?= ./raftfsm/... ./verify/... $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
 # What is another thing with these tags.
-TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd coordinator daemon internal lab raftfsm sandbox verify worker)
+TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd coordinator internal raftfsm sandbox verify worker)
 TAGS        = -tags itest,gavel_init,sid
 # Tests wait for a part of their time, so more packages than processors run at once.
 PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + 2))
@@ -32,15 +32,15 @@ endif
 export GOGC ?= 400
 
 # Long tests try a part of their cases, and always the same part. SEED=N chooses another one.
-# WHOLE=1 tries all cases, and also runs the tests that call part.Long.
+# WHOLE=1 tries all cases, and also runs the tests that call longtest.Long.
 export GAVEL_TEST_SEED = $(or $(SEED),1)
 # The property tests' library would take 0 as a request for a random seed.
 export RAPID_SEED = $(patsubst 0,1,$(GAVEL_TEST_SEED))
 export GAVEL_TEST_WHOLE = $(WHOLE)
 SHORT = $(if $(WHOLE),,-short)
-# make test leaves out the tests that call part.Slow, and these packages. QUICK= runs all, as CI does.
+# make test leaves out the tests that call longtest.Slow, and these packages. QUICK= runs all, as CI does.
 # The first three are no part of the product. A first build needs none of the next three, and most of the others' time is linking.
-LEFT_OUT = testkit/|tools/|repocheck|lab|store/oldstore|coordinator/window|coordinator/internal/|cmd/gavel/
+LEFT_OUT = testkit/|tools/|repocheck|lab|store/oldstore|coordinator/[a-z]+|cmd/gavel/
 QUICK ?= 1
 REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/($(LEFT_OUT)))") ./internal/testkit/promtext
 

@@ -16,7 +16,7 @@ clients: ## gavel for macOS and Windows, in bin/clients/SYSTEM
 	done
 
 # As root there may be no Go: make install takes what make build left, unless a source is newer.
-bin/gavel: go.mod $(wildcard verify/page/parts/*.* internal/base/style/*) $(shell find */ -name '*.go' ! -name '*_test.go')
+bin/gavel: go.mod $(wildcard verify/page/parts/*.* internal/base/webstyle/*) $(shell find */ -name '*.go' ! -name '*_test.go')
 	$(MAKE) build
 
 installed: ## the package of dist/ in an empty Debian, used by an ordinary user (needs root and debootstrap)

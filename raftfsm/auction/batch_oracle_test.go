@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/escrow"
 )
 
@@ -125,14 +125,14 @@ func randomEntries(r *rand.Rand, most int, reserve escrow.Credits) []Entry {
 
 // some is how many of n random cases are tried, and how many of them must have met
 // something: all n, or a tenth in a short run.
-func some(n int) int { return part.Runs(n, n/10) }
+func some(n int) int { return longtest.Runs(n, n/10) }
 
 // seedOf returns a fixed seed for whole runs, and another one for each part.
 func seedOf(t *testing.T, whole int64) int64 {
-	if part.Whole() {
+	if longtest.Whole() {
 		return whole
 	}
-	return whole ^ int64(part.Seed(t))<<32
+	return whole ^ int64(longtest.Seed(t))<<32
 }
 
 // tally counts what random cases met, so that a test that met too little fails.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/escrow"
 )
 
@@ -182,7 +182,7 @@ func (s *shadow) clear(t *testing.T, units uint64, reserve escrow.Credits, prici
 
 // A Standing gives the same answers as a sorted slice after any sequence of operations.
 func TestStandingAgainstSlice(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	const seed = 20261001
 	r := rand.New(rand.NewSource(seed))
 	t.Logf("seed %d", seed)
@@ -332,7 +332,7 @@ func TestStandingForgetsHistory(t *testing.T) {
 
 // The largest sums there are: beyond what can be paid, but never wrapped.
 func TestStandingLargest(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	most := Entry{ID: key(1), Price: escrow.MaxCredits, Units: MaxUnits}
 	s, err := NewStanding([]Entry{most})
 	if err != nil {

@@ -16,7 +16,7 @@ const (
 	// chanceFees is the fine for a fault that may be mere bad luck, as a multiple of the pay for one run. There are two
 	// such faults: not finishing an assignment in a pool that pays by time, and a wrong result that another worker got too.
 	//
-	// The fine is kept low. With a value of 4, some workers in the model of lab/attack would lose more than a tenth of
+	// The fine is kept low. With a value of 4, some workers in the model of internal/lab/attack would lose more than a tenth of
 	// their earnings.
 	chanceFees = 2
 	// shutAskFees is the fine for an ask that is never revealed, as a multiple of a run's pay.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // criticalAt001 is the upper critical value of the χ² distribution at
@@ -69,7 +69,7 @@ func unfair(n, k, draws int, permute func(seed uint64) []int) error {
 }
 
 func TestSeatsAreUniform(t *testing.T) {
-	draws := part.Runs(1_000_000, 100_000)
+	draws := longtest.Runs(1_000_000, 100_000)
 	for _, c := range []struct{ n, k int }{{2, 1}, {5, 2}, {7, 7}, {10, 5}, {20, 3}, {50, 7}} {
 		t.Run(fmt.Sprintf("n=%d,k=%d", c.n, c.k), func(t *testing.T) {
 			t.Parallel()
@@ -84,7 +84,7 @@ func TestSeatsAreUniform(t *testing.T) {
 // A domain with many workers must not be drawn more often than one with a single worker.
 func TestDomainsAreUniformWhateverTheirSize(t *testing.T) {
 	const n, k = 10, 3
-	draws := part.Runs(200_000, 50_000)
+	draws := longtest.Runs(200_000, 50_000)
 	var candidates []Candidate
 	for d := range n {
 		for w := range d + 1 {
@@ -114,7 +114,7 @@ func TestDomainsAreUniformWhateverTheirSize(t *testing.T) {
 // Seats must also be uniform jointly: every ordered pair is equally likely.
 func TestPairsAreUniform(t *testing.T) {
 	const n = 5
-	draws := part.Runs(1_000_000, 100_000)
+	draws := longtest.Runs(1_000_000, 100_000)
 	pairs := make([]int, 0, n*(n-1))
 	index := map[[2]int]int{}
 	for a := range n {
@@ -138,7 +138,7 @@ func TestPairsAreUniform(t *testing.T) {
 // seed.
 func TestSamplingDoesNotSkewTheDraw(t *testing.T) {
 	const n, k = 7, 3
-	seeds := part.Runs(500_000, 100_000)
+	seeds := longtest.Runs(500_000, 100_000)
 	var sampled []uint64
 	for seed := range uint64(seeds) {
 		if Sampled(numbered(seed), 100_000) {

@@ -7,7 +7,7 @@ import (
 	"math/rand"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/wire"
 )
 
@@ -288,9 +288,9 @@ func reload(t *testing.T, l *Ledger) *Ledger {
 }
 
 func TestAgainstOracle(t *testing.T) {
-	operations, seed := part.Runs(1_500_000, 150_000), *seedFlag
-	if !part.Whole() {
-		seed += int64(part.Seed(t))
+	operations, seed := longtest.Runs(1_500_000, 150_000), *seedFlag
+	if !longtest.Whole() {
+		seed += int64(longtest.Seed(t))
 	}
 	t.Logf("seed %d (set another with -escrow.seed)", seed)
 	r := rand.New(rand.NewSource(seed))

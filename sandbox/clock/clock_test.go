@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // number returns the only word of a log as a number.
@@ -93,7 +93,7 @@ func TestPassingTime(t *testing.T) {
 }
 
 func TestSteppingTime(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for step, want := range map[int64]string{
 		60: "2208988800\n2208988800\n2208988800.000000000\n",
 		0:  "",
@@ -132,7 +132,7 @@ func TestFilesKeepRealTimes(t *testing.T) {
 }
 
 func TestEnds(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for script, want := range map[string]outcome{
 		"exit 0":                           {},
 		"exit 7":                           {Code: 7},
@@ -288,15 +288,15 @@ func TestIgnoredChildren(t *testing.T) {
 }
 
 func TestThousandExecs(t *testing.T) {
-	times := strconv.Itoa(part.Runs(1000, 50))
+	times := strconv.Itoa(longtest.Runs(1000, 50))
 	if o, got := carryOut(t, shown(0, build(t, runtime.GOARCH), "execs", times)); o.Code != 0 || got != times+"\n" {
 		t.Errorf("%+v %q", o, got)
 	}
 }
 
 func TestFlood(t *testing.T) {
-	part.Slow(t)
-	callers := part.Runs(64, 6)
+	longtest.Slow(t)
+	callers := longtest.Runs(64, 6)
 	d := shown(0, "sh", "-c", fmt.Sprintf("for i in $(seq %d); do $0 flood & done; wait", callers), build(t, runtime.GOARCH))
 	if o, got := carryOut(t, d); o.Code != 0 || got != strings.Repeat("good\n", callers) {
 		t.Errorf("%+v %q", o, got)
@@ -305,7 +305,7 @@ func TestFlood(t *testing.T) {
 
 // A process may be killed at any time while it asks.
 func TestDyingCallers(t *testing.T) {
-	d := shown(60, "sh", "-c", fmt.Sprintf("for i in $(seq %d); do timeout -s KILL 0.0$((i %% 10)) $0 flood >/dev/null 2>&1 & done; wait; date +%%s", part.Runs(40, 20)), build(t, runtime.GOARCH))
+	d := shown(60, "sh", "-c", fmt.Sprintf("for i in $(seq %d); do timeout -s KILL 0.0$((i %% 10)) $0 flood >/dev/null 2>&1 & done; wait; date +%%s", longtest.Runs(40, 20)), build(t, runtime.GOARCH))
 	if o, got := carryOut(t, d); o.Code != 0 || got != "2208988800\n" {
 		t.Errorf("%+v %q", o, got)
 	}

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 	"pgregory.net/rapid"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // in carries out a script in the directory dir and expects exit code 0.
@@ -33,7 +33,7 @@ func in(t *testing.T, dir string, step int64, script string, arguments ...string
 
 // Every call shows the clock's times for files that the command wrote.
 func TestShownTimesOfFiles(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	const start = "2208988800"
 	all := map[string]struct{ script, want string }{
 		"stat":                {"touch x; stat -c '%X %Y %Z' x; stat -c %y x", start + " " + start + " " + start + "\n2040-01-01 00:00:00.000000000 +0000\n"},
@@ -63,7 +63,7 @@ func TestShownTimesOfFiles(t *testing.T) {
 		"stopped":             {"echo > x; $0 stats x & for i in $(seq 30); do kill -STOP $!; sleep 0.001; kill -CONT $!; sleep 0.002; done 2>/dev/null; wait $!; echo $?", start + "\n0\n"},
 		"execs":               {"for i in $(seq 20); do $0 stats-exec .; done | sort -u", start + "\n"},
 	}
-	for _, name := range part.Some(t, 7, slices.Sorted(maps.Keys(all))) {
+	for _, name := range longtest.Some(t, 7, slices.Sorted(maps.Keys(all))) {
 		c := all[name]
 		t.Run(name, func(t *testing.T) {
 			if got := in(t, t.TempDir(), 3600, c.script, build(t, runtime.GOARCH)); got != c.want {
@@ -132,7 +132,7 @@ func TestMakeIsUpToDate(t *testing.T) {
 
 // An engine's filter may refuse the fast way to access other processes' memory.
 func TestTimesOfFilesByFiles(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	d := shown(60, "sh", "-c", "echo > x; stat -c %Y x; $0 stats x", build(t, runtime.GOARCH))
 	d.Dir, d.Outer = t.TempDir(), refusing(unix.SYS_PROCESS_VM_READV, unix.SYS_PROCESS_VM_WRITEV)
 	if o, got := carryOut(t, d); o.Code != 0 || got != "2208988800\n2208988800\n" {
@@ -185,7 +185,7 @@ var statBuffer unix.Stat_t
 // The registers alone say how a call ended. Nothing may be allocated, because this code
 // runs at each call, in programs without garbage collection.
 func TestShowTimesByRegisters(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	tree := Tree{face: newSimulatedClock(Setting{start2040, 60})}
 	tree.reach = ownReach(t)
 	tree.registers.have = wideRegisterBytes

@@ -11,7 +11,7 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/container/pid1"
-	"gavel/sandbox/internal/reached"
+	"gavel/sandbox/limithit"
 )
 
 // ErrUndead is returned by Watch if the container is still alive some time after SIGKILL.
@@ -161,10 +161,10 @@ func (c *Course) Result(oomKilled func() bool, drained error, how string) (sandb
 		return sandbox.Result{}, Unavailable(fmt.Errorf("the container was stopped from outside before its command ended (it exited %s)%s", how, c.strayOutput()))
 	}
 	if c.Refused || rep.Refused {
-		res.Note(reached.Pids(c.spec.Limits.Pids))
+		res.Note(limithit.Pids(c.spec.Limits.Pids))
 	}
 	if rep.Full {
-		res.Note(reached.Disk(c.spec.Limits.DiskBytes))
+		res.Note(limithit.Disk(c.spec.Limits.DiskBytes))
 	}
 	return res, nil
 }
@@ -184,7 +184,7 @@ const maxStray = 1000
 
 func (c *Course) outOfMemory(res *sandbox.Result) {
 	res.Status = sandbox.OOM
-	res.Detail = reached.Memory(c.spec.Limits.Memory())
+	res.Detail = limithit.Memory(c.spec.Limits.Memory())
 	if !c.spec.OnDisk {
 		res.Detail += fmt.Sprintf(", which what it writes to %s and /tmp counts against", sandbox.WorkRoot)
 	}

@@ -40,7 +40,7 @@ import (
 
 	"github.com/docker/docker/client"
 
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 	"gavel/sandbox/rootfs"
@@ -95,7 +95,7 @@ type Runner struct {
 	spareBytes  int64  // how much must stay free in dataDir
 	description sandbox.Description
 
-	images lru.Cache[string, imageFacts] // by image name; an image never changes under its name
+	images caches.LRU[string, imageFacts] // by image name; an image never changes under its name
 
 	mu       sync.Mutex
 	closed   bool
@@ -136,7 +136,7 @@ func New(ctx context.Context, c Config) (*Runner, error) {
 		}
 		filters[i] = string(filter)
 	}
-	images := lru.New[string, imageFacts](maxImages)
+	images := caches.NewLRU[string, imageFacts](maxImages)
 	r := &Runner{
 		engine:  engine,
 		config:  c,

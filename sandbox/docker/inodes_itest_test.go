@@ -8,18 +8,18 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/internal/testkit/smalldisk"
+	"gavel/internal/testkit/faults"
 )
 
 func TestEngineWithFewInodes(t *testing.T) {
 	_, r := startManifestEngine(t)
-	r.dataDir = smalldisk.WithInodes(t, 800)
+	r.dataDir = faults.DiskWithInodes(t, 800)
 	for _, c := range []struct {
 		word   string
 		free   int64
 		images int
 	}{{"first", 700, 1}, {"second", 700, 2}, {"third", 150, 1}} {
-		smalldisk.LeaveInodes(t, r.dataDir, c.free)
+		faults.LeaveInodes(t, r.dataDir, c.free)
 		root, err := r.TakeImage(t.Context(), smallImage(t, c.word))
 		if err := errors.Join(err, r.Ping(t.Context())); err != nil {
 			t.Fatal(err)
@@ -28,7 +28,7 @@ func TestEngineWithFewInodes(t *testing.T) {
 			t.Errorf("%+v: roots %q, %v", c, roots, err)
 		}
 	}
-	smalldisk.LeaveInodes(t, r.dataDir, 50)
+	faults.LeaveInodes(t, r.dataDir, 50)
 	if err := r.Ping(t.Context()); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("with a full disk: %v", err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/docker/docker/api/types/filters"
 	"github.com/docker/docker/api/types/volume"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
@@ -157,13 +157,13 @@ func TestDockerContract(t *testing.T) {
 		name string
 		run  func(*testing.T)
 	}
-	for _, w := range part.Some(t, 1, []way{{"as usual", keepsContract}, {"with spares", sparesKeepContract}, {"with one user", oneUserKeepsContract}, {"by another runtime", otherRuntimeKeepsContract}}) {
+	for _, w := range longtest.Some(t, 1, []way{{"as usual", keepsContract}, {"with spares", sparesKeepContract}, {"with one user", oneUserKeepsContract}, {"by another runtime", otherRuntimeKeepsContract}}) {
 		t.Run(w.name, w.run)
 	}
 }
 
 func keepsContract(t *testing.T) {
-	for _, image := range part.Some(t, 1, images()) {
+	for _, image := range longtest.Some(t, 1, images()) {
 		t.Run(image.name, func(t *testing.T) {
 			t.Parallel()
 			var r *Runner

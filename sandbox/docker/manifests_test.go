@@ -18,7 +18,7 @@ import (
 	"github.com/docker/docker/api/types/image"
 	"github.com/opencontainers/go-digest"
 
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
@@ -48,7 +48,7 @@ func startManifestEngine(t *testing.T) (*manifestEngine, *Runner) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { client.Close() })
-	images := lru.New[string, imageFacts](maxImages)
+	images := caches.NewLRU[string, imageFacts](maxImages)
 	return e, &Runner{
 		engine: client, config: Config{Owner: "me"}, containerd: true, images: images, uses: map[string]int64{},
 		users: map[string]int{}, takes: make(chan struct{}, 1),

@@ -13,7 +13,7 @@ import (
 
 	engine "github.com/docker/docker/api/types/container"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
@@ -78,7 +78,7 @@ func (r *spared) ahead(ctx context.Context, s sandbox.Spec) {
 
 // A command in a spare must not see any difference, and nor must the rest of the machine.
 func sparesKeepContract(t *testing.T) {
-	for _, image := range part.Some(t, 1, images()) {
+	for _, image := range longtest.Some(t, 1, images()) {
 		t.Run(image.name, func(t *testing.T) {
 			t.Parallel()
 			r := &spared{Runner: newRunner(t)}
@@ -97,7 +97,7 @@ func sparesKeepContract(t *testing.T) {
 			}
 			t.Logf("%d of %d spares served", served, len(r.spares))
 			// The groups of the contract need about 140 spares, and the four smallest 10.
-			if served < part.Runs(120, 8) || served < len(r.spares)*3/4 { // some Runs are cancelled at once, or run beside each other
+			if served < longtest.Runs(120, 8) || served < len(r.spares)*3/4 { // some Runs are cancelled at once, or run beside each other
 				t.Errorf("%d of %d spares served", served, len(r.spares))
 			}
 		})
@@ -132,7 +132,7 @@ func TestSpareIsHandedOutOnce(t *testing.T) {
 }
 
 func TestSpareIsOfTheUsualKind(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	r := newRunner(t)
 	closing(t, r)
 	one, _ := shell(t, busybox, "true")
@@ -162,7 +162,7 @@ func TestSpareIsOfTheUsualKind(t *testing.T) {
 
 // Whatever happens to a spare, the Run that would have used it succeeds.
 func TestSpareIsLost(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	p := newProxy(t)
 	ctx := context.Background()
 	for name, lose := range map[string]func(t *testing.T, r *Runner, sp *process){
@@ -221,7 +221,7 @@ func TestSpareIsLost(t *testing.T) {
 // If a runtime does not pass mounts on, only a few spares are made, and not one for each
 // Run.
 func TestSparesAreGivenUp(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	r := newRunner(t)
 	closing(t, r)
 	for range maxFailedSpares {

@@ -15,7 +15,7 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
-	"gavel/sandbox/internal/imageroom"
+	"gavel/sandbox/imageinodes"
 	"gavel/sandbox/rootfs"
 )
 
@@ -111,7 +111,7 @@ func (r *Runner) untag(ctx context.Context, tag string) error {
 // them. It never removes the image `keep` or images in use, and returns an error if these leave too little space.
 func (r *Runner) makeRoom(ctx context.Context, more int64, keep string) error {
 	exceeds := func(held int64) bool { return r.config.ImageBytes > 0 && held+more > r.config.ImageBytes }
-	held, err := r.dropWhile(ctx, keep, func(held int64) bool { return exceeds(held) || imageroom.Short(r.dataDir, more) })
+	held, err := r.dropWhile(ctx, keep, func(held int64) bool { return exceeds(held) || imageinodes.Short(r.dataDir, more) })
 	if err == nil && more > 0 && exceeds(held) {
 		return container.Unavailable(fmt.Errorf("the image needs %d bytes, but the images in use leave too little room within this worker's image limit of %d bytes; try again later", more, r.config.ImageBytes))
 	}

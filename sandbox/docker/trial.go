@@ -16,7 +16,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
-	"gavel/sandbox/internal/nocommand"
+	"gavel/sandbox/selftest"
 )
 
 // Ping asks the engine once whether it is there, and looks at its disk. Its error wraps sandbox.ErrUnavailable, and also
@@ -69,7 +69,7 @@ func (r *Runner) Try(ctx context.Context) error {
 	if err == nil {
 		err = r.tryIn(ctx, imageFacts{id: id})
 	}
-	return nocommand.Blame(ctx, errors.Join(err, r.dropTrial(ctx)))
+	return selftest.Blame(ctx, errors.Join(err, r.dropTrial(ctx)))
 }
 
 // tryIn starts a container in an image, and returns when the container is removed.
@@ -78,7 +78,7 @@ func (r *Runner) tryIn(ctx context.Context, facts imageFacts) error {
 	if err := os.MkdirAll(empty, 0o755); err != nil {
 		return err
 	}
-	s := nocommand.Spec(empty)
+	s := selftest.Spec(empty)
 	taken, shown, err := r.shown.For(s)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (r *Runner) tryIn(ctx context.Context, facts imageFacts) error {
 		res, err = p.follow(ctx)
 	}
 	if err == nil {
-		err = nocommand.Check(res)
+		err = selftest.Check(res)
 	}
 	removing, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()

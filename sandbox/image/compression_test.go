@@ -10,7 +10,7 @@ import (
 
 	"github.com/ulikunitz/xz"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 func unhex(t testing.TB, text string) []byte {
@@ -50,7 +50,7 @@ func skippable(kind byte, p []byte) []byte {
 // or bzip2. An archive of pzstd, which begins with a frame to skip, was taken for a tar
 // archive.
 func TestDecompress(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	line := []byte("an archive\n")
 	once := xzed(t, line, xz.WriterConfig{})
 	for name, c := range map[string]struct{ packed, want []byte }{

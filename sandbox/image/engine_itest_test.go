@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/sandbox/rootfs"
 )
 
@@ -124,7 +124,7 @@ const goldenLayer = "sha256:b506dfdf059de250b5bf9c82f36d0fa2d966de2b556b0d036828
 // Two new root file systems of the same hour are the same image, and the Debian in it
 // works.
 func TestDebootstrap(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	var roots []string
 	for range 2 {
 		temp := t.TempDir()

@@ -15,7 +15,7 @@ import (
 
 	imagespec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"gavel/internal/testkit/unfriendly"
+	"gavel/internal/testkit/httpfakes"
 )
 
 // A pull once ended at the first cut connection. This registry is like the public ones: it has a token service, and
@@ -26,7 +26,7 @@ func TestAnUnfriendlyRegistry(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var pulling atomic.Bool
 			var inner http.Handler
-			files := &unfriendly.Handler{CutAfter: 100, Cuts: 2, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			files := &httpfakes.Unfriendly{CutAfter: 100, Cuts: 2, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.Header.Get("Authorization") != "" {
 					t.Error("the other server got credentials")
 				}
@@ -40,7 +40,7 @@ func TestAnUnfriendlyRegistry(t *testing.T) {
 			})}
 			other := httptest.NewServer(files)
 			defer other.Close()
-			front := &unfriendly.Handler{Refuse: 1, Only: func(*http.Request) bool { return pulling.Load() }}
+			front := &httpfakes.Unfriendly{Refuse: 1, Only: func(*http.Request) bool { return pulling.Load() }}
 			host := served(t, func(h http.Handler) http.Handler {
 				inner, front.Next = h, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 					switch _, password, _ := r.BasicAuth(); {

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/internal/reached"
+	"gavel/sandbox/limithit"
 	"gavel/sandbox/oom"
 )
 
@@ -205,7 +205,7 @@ func (g *group) refused() bool {
 	if !g.owner.unified {
 		dir = g.dirs[slices.Index(controllers, "pids")]
 	}
-	g.refusals = reached.Refusals(dir)
+	g.refusals = limithit.Refusals(dir)
 	return g.refusals > before
 }
 

@@ -5,7 +5,7 @@ package native
 import (
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // make test tries a part of it.
@@ -16,7 +16,7 @@ func TestWholeContract(t *testing.T) {
 
 // The contract holds as well on kernels where inputs must be copied.
 func TestContractWithCopiedInputs(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	contract(t, false, func(r *Runner) { r.copies = true })
 }

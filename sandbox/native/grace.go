@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/internal/descendants"
 	"gavel/sandbox/native/box"
+	"gavel/sandbox/proc"
 )
 
 // expire ends a command that has reached its time limit. If grace is not 0, the command's processes first get SIGTERM.
@@ -29,7 +29,7 @@ func (c *command) expire(grace time.Duration) {
 	time.AfterFunc(grace, c.stop)
 	_ = send(c.control, []byte(box.GraceMessage), nil) // if the box is gone, follow notices
 	if first, ok := c.pid(); ok {
-		descendants.Signal(first, unix.SIGTERM)
+		proc.Signal(first, unix.SIGTERM)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
@@ -49,7 +49,7 @@ func busyboxImage(t testing.TB) sandbox.Image {
 func TestContractInAnImage(t *testing.T) { contractInAnImage(t, sandbox.Profile{}) }
 
 func TestContractWithOneUser(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	contractInAnImage(t, sandbox.Profile{Number: 1, OneUser: true})
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/sandbox"
 )
 
@@ -29,7 +29,7 @@ const largeInputBytes = 80_000_000
 // Before Linux 6.6 the inputs are copied to memory. That copy once counted against the limits, so
 // a build that passed on other workers ran out of memory.
 func TestInputsCountAgainstNoLimit(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	self, err := os.ReadFile("/proc/self/exe")
 	if err != nil {
 		t.Fatal(err)

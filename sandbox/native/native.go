@@ -20,12 +20,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
 	"gavel/sandbox/cpus"
-	"gavel/sandbox/internal/priority"
 	"gavel/sandbox/native/box"
+	"gavel/sandbox/priority"
 	"gavel/sandbox/rootfs"
 )
 
@@ -70,7 +70,7 @@ type Runner struct {
 	copies     bool // inputs are copied, because this kernel's tmpfs cannot be an overlay's upper layer
 	notes      []string
 	priorities priority.Groups
-	rooms      lru.Cache[roomKey, *room]
+	rooms      caches.LRU[roomKey, *room]
 
 	mu      sync.Mutex // guards closed, spare and kept, and running.Add while closed is checked
 	closed  bool
@@ -90,7 +90,7 @@ const dirPrefix = "gavel-"
 // say what the operator of the machine can do.
 func New(ctx context.Context, c Config) (*Runner, error) {
 	r := &Runner{config: c, goroot: findGoroot()}
-	r.rooms = lru.New[roomKey, *room](maxRooms)
+	r.rooms = caches.NewLRU[roomKey, *room](maxRooms)
 	if err := r.open(ctx, initBinary); err != nil {
 		return nil, errors.Join(withAdvice(err), r.release())
 	}

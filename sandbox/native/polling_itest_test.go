@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
 
 // The contract must also hold if memory is polled.
 func TestContractWithoutCgroups(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	sandboxtest.Contract(t, sandboxtest.Config{
 		New:             func(t testing.TB) sandbox.Runner { return withoutCgroups(t, Config{ScratchDir: t.TempDir()}) },

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/sandbox"
 )
 
@@ -222,9 +222,9 @@ func hold(t *testing.T, r *Runner, kind string, limit, timeMillis int64) sandbox
 }
 
 func TestSharedMemoryCounts(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for name, r := range map[string]*Runner{"as the machine has it": openRunner(t, Config{ScratchDir: t.TempDir()}), "polled": withoutCgroups(t, Config{ScratchDir: t.TempDir()})} {
-		for _, kind := range part.Some(t, 3, slices.Concat(slices.Sorted(maps.Keys(kinds)), slices.Sorted(maps.Keys(unmapped)))) {
+		for _, kind := range longtest.Some(t, 3, slices.Concat(slices.Sorted(maps.Keys(kinds)), slices.Sorted(maps.Keys(unmapped)))) {
 			if res := hold(t, r, kind, heldBytes/2, 60_000); res.Status != sandbox.OOM {
 				t.Errorf("%s %s: %+v", name, kind, res)
 			}
@@ -240,7 +240,7 @@ func TestSharedMemoryCounts(t *testing.T) {
 
 // Outputs that a program maps, and pages that it shares with its children, are in memory only once.
 func TestSharedPagesCountOnce(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	r := withoutCgroups(t, Config{ScratchDir: t.TempDir()})
 	defer r.Close()
 	for kind := range once {

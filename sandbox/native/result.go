@@ -10,7 +10,7 @@ import (
 
 	"gavel/internal/base/userns"
 	"gavel/sandbox"
-	"gavel/sandbox/internal/reached"
+	"gavel/sandbox/limithit"
 	"gavel/sandbox/native/box"
 )
 
@@ -24,10 +24,10 @@ func (c *command) result(ctx context.Context, s sandbox.Spec, log *sandbox.Cappe
 		return sandbox.Result{}, err
 	}
 	if c.refused || c.end != nil && c.end.Code != 0 && c.end.Begun >= c.tasks {
-		res.Note(reached.Pids(s.Limits.Pids))
+		res.Note(limithit.Pids(s.Limits.Pids))
 	}
 	if c.end != nil && c.end.Full {
-		res.Note(reached.Disk(s.Limits.DiskBytes))
+		res.Note(limithit.Disk(s.Limits.DiskBytes))
 	}
 	if err := res.Collect(ctx, c.work, s); err != nil {
 		return sandbox.Result{}, err
@@ -49,7 +49,7 @@ func (c *command) setStatus(res *sandbox.Result, s sandbox.Spec, log *sandbox.Ca
 	switch {
 	case outOfMemory:
 		res.Status = sandbox.OOM
-		res.Detail = reached.Memory(s.Limits.Memory())
+		res.Detail = limithit.Memory(s.Limits.Memory())
 		if !s.OnDisk {
 			res.Detail += fmt.Sprintf(", which also holds what it writes to %s, /tmp and /dev/shm", sandbox.WorkRoot)
 		}

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/needs"
-	"gavel/internal/testkit/part"
 	"gavel/sandbox"
-	"gavel/sandbox/slack"
+	"gavel/sandbox/timerslack"
 )
 
 // accountShell runs a script for an account and returns its output and its Result.
@@ -69,7 +69,7 @@ func TestCommandsOfAnAccountShareABox(t *testing.T) {
 // What a command leaves must not be there for the next one, whether it is cleared or costs a
 // new box.
 func TestNothingIsLeftForTheNextCommand(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	r := newRunner(t)
 	for _, c := range []struct{ leave, find, want string }{
 		{"echo x >/tmp/x; echo x >/build/x; echo x >/dev/shm/x", "ls -A /tmp /build /dev/shm | tr -d '\n'", "/build:/dev/shm:/tmp:"},
@@ -127,7 +127,7 @@ func TestABoxThatEndedIsReplaced(t *testing.T) {
 
 // A command's outputs are read after its box may have begun the next one.
 func TestOutputsOfManyCommandsAtOnce(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	r := newRunner(t)
 	failed := make(chan error, 4)
 	for worker := range 4 {
@@ -225,7 +225,7 @@ func TestStandardInputIsEmptyAndReadOnly(t *testing.T) {
 
 // The first process's own memory counts against the command's limit, so it must not grow.
 func TestLongCommandsDoNotFillTheBox(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	r := newRunner(t)
 	long := strings.Repeat("x", 100_000)
 	for range 60 {
@@ -242,11 +242,11 @@ func TestLongCommandsDoNotFillTheBox(t *testing.T) {
 func TestCommandsHaveTheUsualTimerSlack(t *testing.T) {
 	needs.Namespaces(t)
 	if os.Getuid() == 0 {
-		if err := slack.All(slack.Node); err != nil {
+		if err := timerslack.All(timerslack.Node); err != nil {
 			t.Fatal(err)
 		}
 		defer func() {
-			if err := slack.All(slack.Usual); err != nil {
+			if err := timerslack.All(timerslack.Usual); err != nil {
 				t.Error(err)
 			}
 		}()

@@ -15,7 +15,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/sandbox"
 	"gavel/sandbox/native/box"
-	"gavel/sandbox/slack"
+	"gavel/sandbox/timerslack"
 )
 
 // These constants control how quickly a dead spawner is restarted.
@@ -143,7 +143,7 @@ func (s *spawner) start() (*spawnerProcess, error) {
 		// worker decides when it ends.
 		SysProcAttr: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true},
 	}
-	if err := slack.With(slack.Usual, cmd.Start); err != nil { // boxes with a clock inherit it
+	if err := timerslack.With(timerslack.Usual, cmd.Start); err != nil { // boxes with a clock inherit it
 		ours.Close()
 		return nil, fmt.Errorf("starting the spawner: %w", err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/sandbox"
 )
 
@@ -185,7 +185,7 @@ func TestRangesOfUsers(t *testing.T) {
 }
 
 func TestQuotasOfFiles(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	with, without := &Runner{cgroups: &cgroups{}}, &Runner{}
 	memory := sandbox.Limits{MemoryBytes: 512 << 20}
 	for size, want := range map[int64]string{1 << 20: "65536", 512 << 20: "131072", 4 << 30: "1048576", 1 << 40: "1048576"} {

@@ -3,7 +3,7 @@ package native
 import (
 	"context"
 
-	"gavel/sandbox/internal/nocommand"
+	"gavel/sandbox/selftest"
 )
 
 // Try builds a sandbox in which nothing runs. The error is ctx's, or wraps sandbox.ErrUnavailable.
@@ -13,5 +13,5 @@ func (r *Runner) Try(ctx context.Context) error {
 		return err
 	}
 	defer leave()
-	return nocommand.Blame(ctx, r.try(ctx))
+	return selftest.Blame(ctx, r.try(ctx))
 }

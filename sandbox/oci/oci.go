@@ -14,11 +14,11 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
-	"gavel/sandbox/internal/nocommand"
-	"gavel/sandbox/internal/priority"
 	"gavel/sandbox/native"
+	"gavel/sandbox/priority"
 	"gavel/sandbox/rootfs"
 	"gavel/sandbox/seccomp/profile"
+	"gavel/sandbox/selftest"
 )
 
 // Config says which runtime a Runner uses, and how.
@@ -151,11 +151,11 @@ func (r *Runner) try(ctx context.Context) error {
 	if err := os.MkdirAll(empty, 0o755); err != nil {
 		return err
 	}
-	res, err := r.runIn(ctx, nocommand.Spec(empty), "")
+	res, err := r.runIn(ctx, selftest.Spec(empty), "")
 	if err != nil {
 		err = explain(err, unifiedControllers())
 	} else {
-		err = nocommand.Check(res)
+		err = selftest.Check(res)
 	}
 	if err != nil {
 		return fmt.Errorf("testing runtime %s: %w", r.runtime.path, err)
@@ -169,7 +169,7 @@ func (r *Runner) Try(ctx context.Context) error {
 		return err
 	}
 	defer r.running.Done()
-	return nocommand.Blame(ctx, r.try(ctx))
+	return selftest.Blame(ctx, r.try(ctx))
 }
 
 // Roots lists the unpacked images.

@@ -14,9 +14,9 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 	"gavel/sandbox/container/pid1"
-	"gavel/sandbox/internal/priority"
-	"gavel/sandbox/internal/reached"
+	"gavel/sandbox/limithit"
 	"gavel/sandbox/oom"
+	"gavel/sandbox/priority"
 )
 
 // process represents one container from its start to its removal. All its methods run in Run's goroutine. The
@@ -86,7 +86,7 @@ func (p *process) execute(ctx context.Context, order pid1.Order, uid int) (_ san
 			return sandbox.Result{}, container.Unavailable(oom.ErrAbove)
 		}
 		p.course.OutOfMemory = kills == oom.Own
-		p.course.Refused = slices.ContainsFunc(mounts.groups(p.r.cgroup(p.run)), func(dir string) bool { return reached.Refusals(dir) > 0 })
+		p.course.Refused = slices.ContainsFunc(mounts.groups(p.r.cgroup(p.run)), func(dir string) bool { return limithit.Refusals(dir) > 0 })
 	}
 	return p.course.Result(func() bool { return false }, drainErr, "without a report from its first process")
 }

@@ -13,7 +13,7 @@ import (
 
 	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox/container"
-	"gavel/sandbox/slack"
+	"gavel/sandbox/timerslack"
 )
 
 // runtime is the installed program. It is called through the OCI runtime command line
@@ -75,7 +75,7 @@ func (rt runtime) start(ctx context.Context, bundle, id string, streams [3]*os.F
 	log, pidFile := filepath.Join(bundle, "log"), filepath.Join(bundle, "pid")
 	cmd := rt.command(ctx, "--log", log, "run", "--detach", "--bundle", bundle, "--pid-file", pidFile, id)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = streams[0], streams[1], streams[2]
-	err = slack.With(slack.Usual, cmd.Start) // the container's command inherits it
+	err = timerslack.With(timerslack.Usual, cmd.Start) // the container's command inherits it
 	if err == nil {
 		err = cmd.Wait()
 	}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox"
-	"gavel/sandbox/internal/execpath"
+	"gavel/sandbox/execpath"
 	"gavel/sandbox/seccomp"
 	"gavel/sandbox/signals"
 )

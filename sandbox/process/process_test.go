@@ -16,7 +16,7 @@ import (
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/internal/testkit/threadtest"
 	"gavel/sandbox"
-	"gavel/sandbox/internal/descendants"
+	"gavel/sandbox/proc"
 )
 
 func TestMain(m *testing.M) {
@@ -156,12 +156,12 @@ func (a awaited) Write(p []byte) (int, error) { close(a); return len(p), nil }
 // A user may end all of gavel's processes by name. The command must end too, and its end is no result.
 func TestASignalToTheSupervisorEndsTheCommand(t *testing.T) {
 	r, printed := newRunner(t), make(awaited)
-	var below []descendants.Process
+	var below []proc.Process
 	_, err := r.Run(t.Context(), sandbox.Spec{
 		Root: sandbox.HostRoot, Argv: []string{"sh", "-c", "sleep 1000 & echo; wait"}, InputDir: t.TempDir(), OutputDir: t.TempDir(), Log: printed,
 		Started: func(supervisor int) {
 			<-printed
-			below = descendants.Of(supervisor)
+			below = proc.Descendants(supervisor)
 			_ = unix.Kill(supervisor, unix.SIGTERM)
 		},
 	})

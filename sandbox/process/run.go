@@ -16,8 +16,8 @@ import (
 
 	"gavel/internal/base/hostgo"
 	"gavel/sandbox"
-	"gavel/sandbox/internal/treecopy"
 	"gavel/sandbox/rootfs"
+	"gavel/sandbox/treecopy"
 )
 
 // logPatience is how long the runner waits for the log's pipe to close after the supervisor has ended. The pipe stays open

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox/cpus"
-	"gavel/sandbox/internal/descendants"
+	"gavel/sandbox/proc"
 )
 
 // killPause is the time between two rounds of SIGKILL. A process that started during one round dies in the next.
@@ -45,7 +45,7 @@ func supervise() report {
 		leash := os.NewFile(leashFD, "leash")
 		if n, _ := leash.Read(make([]byte, 1)); n > 0 {
 			inGrace.Store(true)
-			descendants.Signal(os.Getpid(), unix.SIGTERM)
+			proc.Signal(os.Getpid(), unix.SIGTERM)
 			_, _ = io.Copy(io.Discard, leash) // wait for EOF, and treat a read error as EOF
 		}
 		killAll()
@@ -72,7 +72,7 @@ func supervise() report {
 // ends at once. The command has a session of its own, so those groups have no other members.
 func killAll() {
 	for ; ; time.Sleep(killPause) {
-		for _, p := range descendants.Of(os.Getpid()) {
+		for _, p := range proc.Descendants(os.Getpid()) {
 			if p.Group > 1 { // kill(-1) would mean all processes of the user
 				_ = unix.Kill(-p.Group, unix.SIGKILL) // ESRCH means that the group has already exited
 			}

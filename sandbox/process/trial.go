@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"gavel/sandbox"
-	"gavel/sandbox/internal/nocommand"
+	"gavel/sandbox/selftest"
 )
 
 // Try starts a sandbox whose command does not exist. The error is ctx's, or wraps sandbox.ErrUnavailable.
@@ -16,11 +16,11 @@ func (r *Runner) Try(ctx context.Context) error {
 	if err != nil {
 		return unavailable(err)
 	}
-	s := nocommand.Spec(empty)
+	s := selftest.Spec(empty)
 	s.Root, s.OutputDir = sandbox.HostRoot, empty
 	res, err := r.Run(ctx, s)
 	if err == nil {
-		err = nocommand.Check(res)
+		err = selftest.Check(res)
 	}
-	return nocommand.Blame(ctx, errors.Join(err, os.Remove(empty)))
+	return selftest.Blame(ctx, errors.Join(err, os.Remove(empty)))
 }

@@ -14,9 +14,8 @@ import (
 
 	"gavel/internal/base/retry"
 	"gavel/sandbox"
-	"gavel/sandbox/internal/descendants"
-	"gavel/sandbox/internal/procmem"
-	"gavel/sandbox/internal/reached"
+	"gavel/sandbox/limithit"
+	"gavel/sandbox/proc"
 )
 
 const (
@@ -34,7 +33,7 @@ type watch struct {
 	dir        string // the directory with all of the command's files
 	inputBytes int64
 	launched   bool // the launcher has exec'd the command
-	memory     procmem.Meter
+	memory     proc.MemoryMeter
 
 	mu      sync.Mutex
 	reached *sandbox.Result // the result for the first limit that was reached; guarded by mu
@@ -112,19 +111,19 @@ func (w *watch) processes(supervisor int) *sandbox.Result {
 	// The launcher must not count against the limits, so check nothing until it has exec'd the command. The loop below lists
 	// the processes anew, because `all` may predate the exec.
 	if !w.launched {
-		all := descendants.Of(supervisor)
+		all := proc.Descendants(supervisor)
 		if w.launched = len(all) > 1 || len(all) == 1 && !isLauncher(all[0].ID); !w.launched {
 			return nil
 		}
 	}
-	for _, p := range descendants.Of(supervisor) {
+	for _, p := range proc.Descendants(supervisor) {
 		pids, threads = append(pids, p.ID), threads+p.Threads
 	}
 	switch limits := w.spec.Limits; {
 	case threads > limits.Pids:
-		return killed(reached.Pids(limits.Pids))
+		return killed(limithit.Pids(limits.Pids))
 	case w.memory.Exceeds(pids, 0, limits.Memory()):
-		return &sandbox.Result{Status: sandbox.OOM, Detail: reached.Memory(limits.Memory())}
+		return &sandbox.Result{Status: sandbox.OOM, Detail: limithit.Memory(limits.Memory())}
 	}
 	return nil
 }
@@ -138,7 +137,7 @@ func isLauncher(pid int) bool {
 
 func (w *watch) disk() *sandbox.Result {
 	if limit := w.spec.Limits.DiskBytes; diskBytes(w.dir)-w.inputBytes > limit {
-		return killed(reached.Disk(limit))
+		return killed(limithit.Disk(limit))
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"gavel/sandbox"
-	"gavel/sandbox/internal/imageroom"
+	"gavel/sandbox/imageinodes"
 )
 
 // reserve reserves `more` bytes of the size limit for the caller. It removes unused images if necessary.
@@ -84,7 +84,7 @@ func (s *Shelf) DropUnused() error { return s.dropWhile(func() bool { return tru
 
 // freeInodes removes unused images until the disk has enough inodes for an image of `more` bytes.
 func (s *Shelf) freeInodes(more int64) error {
-	return s.dropWhile(func() bool { return imageroom.Short(s.dir, more) })
+	return s.dropWhile(func() bool { return imageinodes.Short(s.dir, more) })
 }
 
 // dropWhile removes unused images one by one, the least recently used first, while needed returns true.

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"testing"
 
+	"gavel/internal/testkit/faults"
 	"gavel/internal/testkit/sandboxtest"
-	"gavel/internal/testkit/smalldisk"
 )
 
 func TestTheShelfTrimsForInodes(t *testing.T) {
-	s := openShelf(t, smalldisk.WithInodes(t, 1000), 0)
+	s := openShelf(t, faults.DiskWithInodes(t, 1000), 0)
 	var roots []string
 	for image := range 8 {
 		var files []sandboxtest.Entry

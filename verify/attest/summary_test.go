@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"pgregory.net/rapid"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
@@ -229,7 +229,7 @@ func TestSummaryRefusals(t *testing.T) {
 
 // A summary in any other form is refused, even if it means the same.
 func TestParseSummaryIsStrict(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	good := string(summaryStatement(t, sampleSummary()))
 	for what, c := range map[string]struct{ from, to, says string }{
 		"no JSON":           {good, "{", "reading its JSON"},

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/evidence"
@@ -81,10 +81,10 @@ func challenge(t *testing.T, w *audittest.World) []build.State {
 // An honest log of a thousand builds, of all lanes and verdicts, has no deviation. Without the
 // long tests it has 150 builds.
 func TestAuditOfAThousandBuildsFindsNothing(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	begin := time.Now()
-	builds := part.Runs(1000, 100)
-	w := must(audittest.New(audittest.Options{Builds: builds, Seed: part.Seed(t), Keys: true}))
+	builds := longtest.Runs(1000, 100)
+	w := must(audittest.New(audittest.Options{Builds: builds, Seed: longtest.Seed(t), Keys: true}))
 	challenged := challenge(t, w)
 	s := must(w.Serve())
 	made := time.Now()

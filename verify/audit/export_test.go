@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/proof/bar"
-	"gavel/internal/testkit/part"
+	"gavel/internal/proof/requirement"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
@@ -24,7 +24,7 @@ import (
 // An export over HTTP has the same files as the served log, and its own audit has the same report.
 // The signature of a witness that nobody can check is left out.
 func TestExportIsWhatAnAuditNeeds(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	served, copied, again := t.TempDir(), filepath.Join(t.TempDir(), "copy"), filepath.Join(t.TempDir(), "again")
 	s := small().Copy()
 	check(t, s.Write(served))
@@ -106,7 +106,7 @@ func TestAnyChangedByteIsFound(t *testing.T) {
 			some = append(some, i) // some of each kind
 		}
 	}
-	for _, i := range part.Some(t, 3, some) {
+	for _, i := range longtest.Some(t, 3, some) {
 		path := all[i]
 		name := filepath.Join(dir, path)
 		good := must(os.ReadFile(name))
@@ -152,7 +152,7 @@ func TestWhatWasTakenOutIsMissed(t *testing.T) {
 			epochs++
 		}
 	}
-	for _, path := range part.Some(t, 2, []string{"status.json", fmt.Sprintf("epoch/%d", epochs), "trusted_root.json", "tile/entries/000.p/" + lastWidth(t, dir)}) {
+	for _, path := range longtest.Some(t, 2, []string{"status.json", fmt.Sprintf("epoch/%d", epochs), "trusted_root.json", "tile/entries/000.p/" + lastWidth(t, dir)}) {
 		name := filepath.Join(dir, filepath.FromSlash(path))
 		good, err := os.ReadFile(name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -171,7 +171,7 @@ func TestWhatWasTakenOutIsMissed(t *testing.T) {
 	}
 	name := filepath.Join(dir, sumsName)
 	good := must(os.ReadFile(name))
-	for _, at := range part.Some(t, 1, []int{0, 70, len(good) / 2, len(good) - 1}) {
+	for _, at := range longtest.Some(t, 1, []int{0, 70, len(good) / 2, len(good) - 1}) {
 		bad := bytes.Clone(good)
 		bad[at] ^= 2
 		check(t, os.WriteFile(name, bad, 0o644))
@@ -195,7 +195,7 @@ func lastWidth(t *testing.T, dir string) string {
 
 // Input that is not a log is reported as unusable. Text from it cannot control a terminal.
 func TestUnusableInput(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	empty := t.TempDir()
 	file := filepath.Join(empty, "file")
 	check(t, os.WriteFile(file, []byte("no log"), 0o644))
@@ -235,20 +235,20 @@ func TestUnusableLogLeavesNoCopy(t *testing.T) {
 
 // The log of a farm that anybody had started once passed, with a warning.
 func TestARequestPassesOnlyTheLogOfANamedFarm(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	dir, s := t.TempDir(), small()
 	check(t, s.Write(dir))
 	for name, c := range map[string]struct {
 		request Request
-		want    bar.Verdict
+		want    requirement.Verdict
 	}{
-		"no farm":      {Request{}, bar.Unconfirmed},
-		"another farm": {Request{Known: []raftfsm.ID{{1}}}, bar.Unconfirmed},
-		"a known farm": {Request{Known: []raftfsm.ID{{1}, s.Genesis.Digest()}}, bar.Verified},
-		"its id":       {Request{Cluster: hexOf(s.Genesis.Digest())}, bar.Verified},
+		"no farm":      {Request{}, requirement.Unconfirmed},
+		"another farm": {Request{Known: []raftfsm.ID{{1}}}, requirement.Unconfirmed},
+		"a known farm": {Request{Known: []raftfsm.ID{{1}, s.Genesis.Digest()}}, requirement.Verified},
+		"its id":       {Request{Cluster: hexOf(s.Genesis.Digest())}, requirement.Verified},
 	} {
 		c.request.Dir, c.request.Fresh, c.request.Out = dir, true, io.Discard
-		if r := must(c.request.Audit(t.Context())); r.Verdict() != c.want || r.Clean() != (c.want == bar.Verified) {
+		if r := must(c.request.Audit(t.Context())); r.Verdict() != c.want || r.Clean() != (c.want == requirement.Verified) {
 			t.Errorf("%s: the verdict is %s, want %s:\n%s", name, r.Verdict(), c.want, r)
 		}
 	}

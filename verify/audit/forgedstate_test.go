@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
 )
@@ -28,7 +28,7 @@ func interruptedState(t *testing.T, src tlog.Source) *resumeState {
 // A forged resume state with a correct digest only makes the audit start from the beginning. It
 // neither stops the audit nor changes its findings.
 func TestForgedStateEndsNoAudit(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	src := &overlay{files: begun()}
 	good := wire.Encode(interruptedState(t, src))
 	forgeries := map[string]func(x *resumeState){
@@ -47,7 +47,7 @@ func TestForgedStateEndsNoAudit(t *testing.T) {
 		"no transcripts":     func(x *resumeState) { x.Waiting = nil },
 		"another transcript": func(x *resumeState) { x.Waiting[0].Bytes[40] ^= 1 },
 	}
-	for _, name := range part.Some(t, 5, slices.Sorted(maps.Keys(forgeries))) {
+	for _, name := range longtest.Some(t, 5, slices.Sorted(maps.Keys(forgeries))) {
 		x := must(readResume(sealed(good)))
 		if len(x.Waiting) == 0 {
 			t.Fatal("no build waits for its certificate there")

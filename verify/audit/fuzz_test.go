@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/evidence"
@@ -76,7 +76,7 @@ func FuzzServedFile(f *testing.F) {
 		}
 	}
 	if flag.Lookup("test.fuzz").Value.String() == "" { // each is then audited once
-		small = part.Some(f, 6, small)
+		small = longtest.Some(f, 6, small)
 	}
 	for _, i := range small {
 		f.Add(uint16(i), files[paths[i]])
@@ -142,15 +142,15 @@ func FuzzResumeState(f *testing.F) {
 
 // A hostile state with a correct digest must not make an audit panic or report a good log.
 func TestHostileResumeState(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	files := begun()
 	k := &kept{}
 	if r := must(Run(t.Context(), &overlay{files: files}, Options{Resume: k})); !r.Clean() || k.raw == nil {
 		t.Fatalf("%+v", r)
 	}
 	good := k.raw[:len(k.raw)-32]
-	rng := rand.New(rand.NewPCG(1, part.Seed(t)))
-	for range part.Runs(60, 5) {
+	rng := rand.New(rand.NewPCG(1, longtest.Seed(t)))
+	for range longtest.Runs(60, 5) {
 		raw := bytes.Clone(good)
 		for range 1 + rng.IntN(3) {
 			at := rng.IntN(len(raw))

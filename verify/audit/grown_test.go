@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -73,12 +73,12 @@ var long = sync.OnceValue(func() *audittest.Served {
 
 // A log is audited again and again while it grows by random steps, which end anywhere in an epoch.
 func TestAuditResumedAtAnyPointEqualsAWholeOne(t *testing.T) {
-	part.Slow(t)
-	s, rng := long(), rand.New(rand.NewPCG(2, part.Seed(t)))
+	longtest.Slow(t)
+	s, rng := long(), rand.New(rand.NewPCG(2, longtest.Seed(t)))
 	first := len(upToEpoch(s, 1).Items)
 	newKey := slices.IndexFunc(s.Items, replacesClusterKey) // it signs a checkpoint before its epoch has ended
 	sizes := []int{first, newKey + 1, len(s.Items)}
-	for range part.Runs(30, 1) {
+	for range longtest.Runs(30, 1) {
 		sizes = append(sizes, first+rng.IntN(len(s.Items)-first))
 	}
 	slices.Sort(sizes)
@@ -121,7 +121,7 @@ func deviates(r *Report, field string) bool {
 
 // A log that had lost its end once passed with a warning, and its state replaced the proof.
 func TestLogThatDoesNotExtendTheSavedCheckpointFails(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	s := upToEpoch(small(), 3)
 	good, short, k := written(t, s), written(t, upToEpoch(s, 2)), &kept{}
 	must(Run(t.Context(), good, Options{Resume: k}))
@@ -151,7 +151,7 @@ func TestLogThatDoesNotExtendTheSavedCheckpointFails(t *testing.T) {
 }
 
 func TestStateOfOtherTermsGivesAWholeAudit(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	src, k := &overlay{files: begun()}, &kept{}
 	must(Run(t.Context(), src, Options{Resume: k}))
 	list := func() ([]string, error) { return slices.Sorted(maps.Keys(src.files)), nil }

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -21,7 +21,7 @@ import (
 // A log with revoked and replaced keys, a handover of the group key and a challenged result has no
 // deviation. Changes to these leaves, or to the commands behind them, are found and named.
 func TestKeysAndChallengesAreAudited(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w := must(audittest.New(audittest.Options{Seed: 6}))
 	id, ok := w.Agreed()
 	if !ok {
@@ -63,7 +63,7 @@ func TestKeysAndChallengesAreAudited(t *testing.T) {
 			payload(x, build.TypeChallenge, func(p *build.Challenge) { p.Certificate.Signature[20] ^= 1 })
 		}},
 	}
-	for _, name := range part.Some(t, 4, slices.Sorted(maps.Keys(changes))) {
+	for _, name := range longtest.Some(t, 4, slices.Sorted(maps.Keys(changes))) {
 		c := changes[name]
 		t.Run(name, func(t *testing.T) {
 			x := &attack{Served: s.Copy(), t: t, leaf: beside}
@@ -91,7 +91,7 @@ var rotated = sync.OnceValue(func() *audittest.Served {
 // The trusted root, which tells cosign the log's keys, lists both of the cluster's keys. The audit
 // names any wrong field in it.
 func TestTrustedRootIsHeldToTheLog(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	type root struct {
 		MediaType string           `json:"mediaType"`
 		Tlogs     []map[string]any `json:"tlogs"`
@@ -113,7 +113,7 @@ func TestTrustedRootIsHeldToTheLog(t *testing.T) {
 			key(of, 1)["validFor"].(map[string]any)["start"] = key(of, 0)["validFor"].(map[string]any)["start"]
 		}},
 	}
-	some := part.Some(t, 3, slices.Sorted(maps.Keys(changes)))
+	some := longtest.Some(t, 3, slices.Sorted(maps.Keys(changes)))
 	changes["nothing"] = struct {
 		says string
 		do   func(of *root)
@@ -143,7 +143,7 @@ func TestTrustedRootIsHeldToTheLog(t *testing.T) {
 // A checkpoint or status list signed by the cluster's former key is still checked against the log,
 // by the key of its time.
 func TestWhatTheFormerKeySignedStillCounts(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	s := rotated()
 	changed := slices.IndexFunc(s.Leaves, func(raw []byte) bool {
 		l := must(evidence.Read(raw))

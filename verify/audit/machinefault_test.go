@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/internal/proof/history"
-	"gavel/internal/testkit/part"
+	"gavel/internal/proof/logarchive"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/tlog"
 )
 
@@ -33,10 +33,10 @@ func (s *failingSource) Read(ctx context.Context, path string, limit int64) ([]b
 }
 
 func TestAFailedReadIsNoViolationAndLeavesNoExport(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	served := t.TempDir()
 	check(t, small().Copy().Write(served))
-	whole := &failingSource{Source: tlog.NewDir(served, history.Open(served, nil))}
+	whole := &failingSource{Source: tlog.NewDir(served, logarchive.Open(served, nil))}
 	must(Export(t.Context(), whole, t.TempDir(), Options{}))
 	for _, path := range whole.read.Range {
 		top := t.TempDir()

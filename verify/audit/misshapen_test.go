@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
@@ -21,7 +21,7 @@ import (
 // Anything that cannot be the file at its path is reported once, with what it is. An epoch or
 // status list of 20 GB was once silently taken for one that is not published yet.
 func TestWhatCannotBeTheFileIsNamed(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	dir := t.TempDir()
 	s := small().Copy()
 	check(t, s.Write(dir))
@@ -45,7 +45,7 @@ func TestWhatCannotBeTheFileIsNamed(t *testing.T) {
 		put  func(name string) error
 		got  string
 	}
-	for _, c := range part.Some(t, 3, []misshapen{
+	for _, c := range longtest.Some(t, 3, []misshapen{
 		{evidence.EpochPath(2), huge, "more than"}, {evidence.EpochPath(2), fifo, "a pipe"},
 		{evidence.EpochPath(last), place, "a directory"}, {evidence.EpochPath(last), out, "a link"},
 		{evidence.StatusPath, place, "a directory"}, {evidence.StatusPath, nowhere, "a link"},

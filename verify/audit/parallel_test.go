@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -16,7 +16,7 @@ import (
 
 // Many files of builds are damaged, so that many goroutines have findings.
 func TestReportIsTheSameOnAnyNumberOfProcessors(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	s := small().Copy()
 	for i, path := range slices.Sorted(maps.Keys(s.Files)) {
 		if dir, _, _ := strings.Cut(path, "/"); i%3 == 0 && slices.Contains([]string{"transcript", "manifest", "vsa"}, dir) {

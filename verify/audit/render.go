@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"gavel/internal/base/plural"
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 )
 
 // String formats the report as text.
@@ -62,7 +62,7 @@ func (r *Report) String() string {
 	}
 	list("warnings", r.Warnings)
 	switch {
-	case r.Verdict() == bar.Unconfirmed:
+	case r.Verdict() == requirement.Unconfirmed:
 		list("NOT CONFIRMED, although the log breaks no rule", r.Unconfirmed)
 	case r.noViolation() && r.Newer.Leaves > 0:
 		waiting := "the open epoch"

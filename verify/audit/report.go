@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"gavel/internal/base/printable"
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 )
 
 // ErrUnusable says that the audit cannot run, for example because the log is missing or an input file is invalid.
@@ -100,24 +100,24 @@ type Recovery struct {
 }
 
 // Clean reports whether the audit has passed: Deviations and Unconfirmed are both empty.
-func (r *Report) Clean() bool { return r.Verdict() == bar.Verified }
+func (r *Report) Clean() bool { return r.Verdict() == requirement.Verified }
 
 // Verdict returns the result of the audit. The report's JSON has it as "verdict".
-func (r *Report) Verdict() bar.Verdict {
+func (r *Report) Verdict() requirement.Verdict {
 	switch {
 	case !r.noViolation():
-		return bar.Failed
+		return requirement.Failed
 	case len(r.Unconfirmed) > 0:
-		return bar.Unconfirmed
+		return requirement.Unconfirmed
 	}
-	return bar.Verified
+	return requirement.Verified
 }
 
 // MarshalJSON returns the report's fields and its verdict.
 func (r *Report) MarshalJSON() ([]byte, error) {
 	type fields Report
 	return json.Marshal(struct {
-		Verdict bar.Verdict `json:"verdict"`
+		Verdict requirement.Verdict `json:"verdict"`
 		*fields
 	}{r.Verdict(), (*fields)(r)})
 }

@@ -17,9 +17,9 @@ import (
 	"strings"
 	"time"
 
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/history"
+	"gavel/internal/proof/logarchive"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/tlog"
@@ -76,7 +76,7 @@ func checkDirectory(dir string) error {
 	case !info.IsDir():
 		return fmt.Errorf("%w: %s is not a directory", ErrUnusable, dir)
 	}
-	if err := format.Check(dir); err != nil {
+	if err := dataformat.Check(dir); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnusable, err)
 	}
 	return nil
@@ -88,10 +88,10 @@ func (r *Request) options(ctx context.Context) (o Options, err error) {
 		o.List = func() ([]string, error) {
 			all, err := ListDir(r.Dir)
 			if err == nil {
-				all, err = history.Open(r.Dir, nil).Unpacked(ctx, all)
+				all, err = logarchive.Open(r.Dir, nil).Unpacked(ctx, all)
 			}
 			// A log copied from a node includes the data format file. That file is not a stray one, and checkDirectory has checked it.
-			return slices.DeleteFunc(all, func(path string) bool { return path == format.Name }), err
+			return slices.DeleteFunc(all, func(path string) bool { return path == dataformat.Name }), err
 		}
 		o.Sums = func() ([]byte, error) { return readSumsFile(r.Dir) }
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
@@ -41,14 +41,14 @@ func asJSON(t *testing.T, r *Report) string {
 // An audit that is interrupted many times ends with the same report as one in a single run, for
 // good and bad logs, for copies and served logs.
 func TestResumedAuditHasTheSameReport(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	good, bad := t.TempDir(), t.TempDir()
 	s := small().Copy()
 	check(t, s.Write(good))
 	delete(s.Files, evidence.EpochPath(4))
 	check(t, s.Write(bad))
 	for _, dir := range []string{good, bad} {
-		for _, all := range part.Some(t, 1, []bool{true, false}) {
+		for _, all := range longtest.Some(t, 1, []bool{true, false}) {
 			o := Options{}
 			if all {
 				o.List = func() ([]string, error) { return ListDir(dir) }
@@ -58,7 +58,7 @@ func TestResumedAuditHasTheSameReport(t *testing.T) {
 			resumed := 0
 			for round := 0; ; round++ {
 				ctx, cancel := context.WithCancel(t.Context())
-				r, err := Run(ctx, &interrupting{tlog.DirSource(dir), 2 + round*part.Runs(1, 4), cancel}, o)
+				r, err := Run(ctx, &interrupting{tlog.DirSource(dir), 2 + round*longtest.Runs(1, 4), cancel}, o)
 				cancel()
 				if errors.Is(err, context.Canceled) && round < len(s.Files) { // each round reads the earlier epochs again
 					continue
@@ -97,7 +97,7 @@ func TestInterruptedAuditSaysHowItGoesOn(t *testing.T) {
 
 // A later audit begins where the last one ended, but still finds a change before that point.
 func TestLaterAuditFindsAnEarlierChange(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	dir := t.TempDir()
 	s := small().Copy()
 	check(t, s.Write(dir))
@@ -125,7 +125,7 @@ func TestLaterAuditFindsAnEarlierChange(t *testing.T) {
 // The checks at the end of the log run before the state is saved. A bad trusted root or status
 // list once replaced a good state by a useless one.
 func TestBadEndKeepsNoState(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	dir := t.TempDir()
 	check(t, small().Copy().Write(dir))
 	o := Options{Cluster: &small().World.Cluster, Resume: ResumeFile(filepath.Join(t.TempDir(), "state"))}
@@ -163,7 +163,7 @@ func TestBadEndKeepsNoState(t *testing.T) {
 // The audit of a log that has grown begins where the last one ended. It notices a log that was
 // rewritten.
 func TestAuditOfAGrownLog(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w := must(audittest.New(audittest.Options{Seed: 4}))
 	s := must(w.Serve())
 	whole := t.TempDir()

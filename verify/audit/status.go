@@ -63,7 +63,9 @@ func (a *auditor) checkStatus() {
 	if a.status == nil {
 		return
 	}
-	say := func(field, want, got string) { a.report.deviateOutsideLeaves(evidence.StatusPath+" "+field, want, got) }
+	say := func(field, want, got string) {
+		a.report.deviateOutsideLeaves(evidence.StatusPath+" "+field, want, got)
+	}
 	// The list may be older or newer than the checkpoint, so any of the cluster's keys may have signed it.
 	_, trust, err := a.founders().OfStatus(a.status)
 	if err != nil {

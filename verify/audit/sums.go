@@ -14,8 +14,8 @@ import (
 	"strings"
 
 	"gavel/internal/base/machinefault"
+	"gavel/internal/base/typed"
 	"gavel/verify/tlog"
-	"gavel/verify/typed"
 )
 
 // sumsName is the file in an export that lists the SHA-256 of every other file, in sha256sum format. The

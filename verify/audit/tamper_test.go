@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -300,7 +300,7 @@ func TestTamperingIsNamed(t *testing.T) {
 	if len(all) < 50 {
 		t.Errorf("%d kinds of tampering", len(all))
 	}
-	for _, c := range part.Some(t, 8, all) {
+	for _, c := range longtest.Some(t, 8, all) {
 		t.Run(c.name, c.test)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/evidence"
 	"gavel/verify/tlog"
 )
@@ -19,7 +19,7 @@ import (
 // Unpublished entries at the end of a log are not a deviation, whatever is logged after them: also
 // certificates by a group key that is not published, or that was handed over since.
 func TestWhatIsNotPublishedYetIsNoDeviation(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w := must(audittest.New(audittest.Options{Seed: 6}))
 	id, ok := w.Agreed()
 	if !ok {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
@@ -42,7 +42,7 @@ func TestAnAuditCountsOnlyWhatItReplayed(t *testing.T) {
 			withdrawal = i
 		}
 	}
-	for _, end := range append(part.Some(t, 3, ends), withdrawal+1) {
+	for _, end := range append(longtest.Some(t, 3, ends), withdrawal+1) {
 		cut, dir := endingBefore(t, s, end), t.TempDir()
 		check(t, cut.Write(dir))
 		settled, withdrawn := map[raftfsm.ID]bool{}, uint64(0)

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/diff"
 )
 
@@ -100,7 +100,7 @@ func (r *real) build(t *testing.T, top, name string) string {
 // Real tools run twice, in two directories and with two seconds between. The report must name the
 // member and the cause.
 func TestRealBuildsAreExplained(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	var first []string
 	top := t.TempDir()
 	for i := range reals {
@@ -151,7 +151,7 @@ func TestARealBuildTwiceTheSame(t *testing.T) {
 
 // This test needs diffoscope, which .ci/run installs.
 func TestDiffoscope(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	r := real{files: map[string]string{"f": "x"}, script: "date +%s%N > out/when"}
 	top := t.TempDir()
 	a, b := r.build(t, top, "one"), r.build(t, top, "two")

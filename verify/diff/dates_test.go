@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/diff"
 )
 
@@ -179,7 +179,7 @@ func TestOrderAndDate(t *testing.T) {
 
 // Long lines with many numbers must not take long.
 func TestSlowLines(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	side := func(day string) []byte {
 		var out strings.Builder
 		for i := range 400 {

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	chosen "gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/diff"
 )
 
@@ -47,7 +47,7 @@ func comparePaths(t *testing.T, a, b string) *diff.Report {
 
 // A pipe such as <(command) must be accepted, although it can be read only once.
 func TestPipes(t *testing.T) {
-	chosen.Slow(t)
+	longtest.Slow(t)
 	long := strings.Repeat("the same line\n", 1<<19) // more than stays in memory
 	for _, c := range []struct {
 		a, b   string

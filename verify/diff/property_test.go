@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/diff"
 )
 
@@ -77,7 +77,7 @@ func sound(t interface{ Fatalf(string, ...any) }, d *diff.Difference) {
 }
 
 func TestADifferenceExactlyWhereBytesDiffer(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		a := contents(2).Draw(t, "a")
 		b := a

@@ -5,9 +5,9 @@ import (
 	"fmt"
 
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/failure"
 	"gavel/internal/proof/headline"
+	"gavel/internal/proof/requirement"
 )
 
 // This file holds a dossier's own build to the user's bar, and words the result.
@@ -20,7 +20,7 @@ func (r *Report) Confirmed() bool {
 // Headline returns the words that precede the file's name in a report's first line, with the report's gravest caveats.
 func (r *Report) Headline() string {
 	switch {
-	case r.Verdict() == bar.Unconfirmed:
+	case r.Verdict() == requirement.Unconfirmed:
 		return failure.ShortfallOf(r, r.Failures[0]).Refusal()
 	case !r.Verified() || r.Assurance == nil:
 		return headline.NotVerified
@@ -98,6 +98,6 @@ func (r *Report) holdToBar(t *Trust) {
 }
 
 // buildAgain is the advice for a weak build. Its attestations stay as they are, so the file needs those of the new build.
-func buildAgain(b bar.Bar) string {
+func buildAgain(b requirement.Bar) string {
 	return "To build it again, run " + b.ConfirmCommand() + ". Then check the file with gavel verify FILE, or with a new proof"
 }

@@ -11,8 +11,8 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/failure"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/proof/statusfile"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -46,7 +46,7 @@ var ErrUnusable = errors.New("the attestation cannot be checked")
 type inquiry struct {
 	files  *Files
 	trust  *Trust
-	bar    bar.Bar
+	bar    requirement.Bar
 	report *Report
 
 	members evidence.Membership // the coordinators, according to the status list; unset without a genesis
@@ -77,10 +77,10 @@ type inquiry struct {
 // Check compares the parts of a dossier with each other and with the trusted inputs in t. It lists contradictions in
 // Report.Failures. It returns an error only if nothing could be checked, and that error wraps ErrUnusable.
 // Check only says whether the evidence is genuine: [Request.Check] also demands that there is enough of it.
-func Check(f *Files, t *Trust) (*Report, error) { return checkDossier(f, t, bar.Bar{}, nil) }
+func Check(f *Files, t *Trust) (*Report, error) { return checkDossier(f, t, requirement.Bar{}, nil) }
 
 // checkDossier is like Check. b is the bar to which the caller will hold the report. saved is the status list that came with the dossier, or nil. It only explains failures.
-func checkDossier(f *Files, t *Trust, b bar.Bar, saved []byte) (*Report, error) {
+func checkDossier(f *Files, t *Trust, b requirement.Bar, saved []byte) (*Report, error) {
 	q := &inquiry{files: f, trust: t, bar: b, report: &Report{bar: b, SHA256: hex.EncodeToString(f.Artifact[:]), Failures: []string{}}}
 	if t.Genesis == nil && len(t.Key) == 0 {
 		return nil, fmt.Errorf("%w: no trusted key is given: give the farm's genesis file or the signer's public key", ErrUnusable)

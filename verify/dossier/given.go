@@ -9,7 +9,7 @@ import (
 	"math"
 	"slices"
 
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 	"gavel/verify/attest"
 )
 
@@ -37,7 +37,7 @@ type Given struct {
 }
 
 // Bar returns what the user demands of the evidence.
-func (g *Given) Bar() bar.Bar { return bar.Bar{Validators: g.Validators} }
+func (g *Given) Bar() requirement.Bar { return requirement.Bar{Validators: g.Validators} }
 
 // Trust returns what the user trusts, for evidence that claims to be of a farm. It leaves out g.Cluster and g.Key.
 func (g *Given) Trust(claimed ID) Trust {

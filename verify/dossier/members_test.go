@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/dossier"
 	"gavel/verify/tlog"
 )
 
 func TestMembersChange(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w, err := audittest.NewChanging()
 	check(t, err)
 	l, err := libraryOf(w)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ulikunitz/xz"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
@@ -21,7 +21,7 @@ var releasedForms = map[string]attest.Form{"4ff4668": attest.FormFirst, "c321ea6
 
 // Bundles of earlier releases must always verify, under the file names that they have.
 func TestReleasedBundlesVerify(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	archives, err := filepath.Glob("../../testdata/released/*.tar.xz")
 	if err != nil || len(archives) == 0 {
 		t.Fatalf("testdata/released has no archive (%v)", err)

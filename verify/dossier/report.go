@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"gavel/internal/base/plural"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/failure"
 	"gavel/internal/proof/judge"
+	"gavel/internal/proof/requirement"
 	"gavel/verify/attest"
 	"gavel/verify/policy"
 )
@@ -55,7 +55,7 @@ type Report struct {
 	// Violations are the broken rules of a policy; Hold sets them.
 	Violations   []policy.Violation `json:"violations,omitempty"`
 	evidence     policy.Evidence
-	bar          bar.Bar
+	bar          requirement.Bar
 	ruling       judge.Ruling // on the dossier's own build
 	stepsCounted bool         // true if Count covers the steps that made the build's inputs
 	compared     bool         // true if the build's inputs were compared with a commit
@@ -96,7 +96,7 @@ type Logged struct {
 
 // Verdict is the result of a check: "verified", "unconfirmed" if the evidence is genuine but too little, or "failed".
 // Its method Status returns the exit status of gavel verify.
-type Verdict = bar.Verdict
+type Verdict = requirement.Verdict
 
 // Verdict returns the result of the check.
 func (r *Report) Verdict() Verdict { return failure.VerdictOf(r, r.Failures) }
@@ -105,7 +105,7 @@ func (r *Report) Verdict() Verdict { return failure.VerdictOf(r, r.Failures) }
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
 // Genuine reports whether nothing is wrong with the evidence, although it may be too little.
-func (r *Report) Genuine() bool { return r.Verdict() != bar.Failed }
+func (r *Report) Genuine() bool { return r.Verdict() != requirement.Failed }
 
 // MarshalJSON encodes the report's fields, and its Verdict.
 func (r *Report) MarshalJSON() ([]byte, error) {

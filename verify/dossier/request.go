@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/evidence"
@@ -47,7 +47,7 @@ const (
 )
 
 // NoValidators is the value of Request.Validators that accepts a step that only its builder ran.
-const NoValidators = bar.NoValidators
+const NoValidators = requirement.NoValidators
 
 // Request holds the command-line options of a check. An empty field was not given. The zero values demand the full bar:
 // a farm that the user has named, steps that succeeded, two more machines for each step, and no unexplained input.
@@ -80,7 +80,7 @@ type Request struct {
 }
 
 // Bar returns what the request demands of the evidence.
-func (r *Request) Bar() bar.Bar { return bar.Bar{Lax: r.Lax, Validators: r.Validators} }
+func (r *Request) Bar() requirement.Bar { return requirement.Bar{Lax: r.Lax, Validators: r.Validators} }
 
 // ReadOnce turns on caching of the policy, genesis, status and key files. Later copies of r share the cache. Call it before you
 // use a request for several checks, because a pipe can be read only once.
@@ -184,7 +184,7 @@ func (r *Request) check() (*Report, error) {
 type Demands struct {
 	Artifact [32]byte // SHA-256 of the file
 	Trust    Trust
-	Bar      bar.Bar
+	Bar      requirement.Bar
 	// The following fields are nil unless the request sets the matching option.
 	Cluster     *ID
 	Status      []byte         // the first of StatusLists

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/dossier"
@@ -16,7 +16,7 @@ import (
 // A forged transcript may name thousands of workers. The bundle was once read again for each of
 // their keys.
 func TestBundleIsReadForTheKeyThatItNames(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	l := books(t)
 	b := l.agreed(t)
 	f := l.dossier(t, b)
@@ -38,7 +38,7 @@ func TestBundleIsReadForTheKeyThatItNames(t *testing.T) {
 	begun := time.Now()
 	r, err := dossier.Check(f, l.trust())
 	check(t, err)
-	if took := time.Since(begun); r.Bundle == nil || r.Verified() || took > part.Patience(time.Minute) {
+	if took := time.Since(begun); r.Bundle == nil || r.Verified() || took > longtest.Patience(time.Minute) {
 		t.Errorf("after %v: %v", took, r.Failures)
 	}
 }

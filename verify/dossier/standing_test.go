@@ -7,7 +7,7 @@ import (
 
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -78,7 +78,7 @@ func (l *library) statusListAt(times []int64, events ...evidence.Event) ([]byte,
 // An unsigned list may name thousands of keys as the cluster's. The list was once read again for
 // each, for minutes.
 func TestListOfManyKeysIsReadOnce(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	l := books(t)
 	s := evidence.Status{Type: evidence.TypeStatus, Origin: tlog.Origin(l.world.Cluster), Size: 1 << 20}
 	for i := range uint64(5000) {
@@ -96,7 +96,7 @@ func TestListOfManyKeysIsReadOnce(t *testing.T) {
 	begun := time.Now()
 	r, err := dossier.Check(f, l.trust())
 	check(t, err)
-	if took := time.Since(begun); r.Verified() || took > part.Patience(time.Minute) {
+	if took := time.Since(begun); r.Verified() || took > longtest.Patience(time.Minute) {
 		t.Errorf("after %v: %v", took, r.Failures)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/secure-systems-lab/go-securesystemslib/encrypted"
 	"github.com/sigstore/sigstore/pkg/cryptoutils"
 
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
 )
 
 // The types of PEM blocks in a private key's file. Old versions of cosign wrote the second

@@ -21,14 +21,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 const secret = "correct horse battery staple"
 
 func TestEncryptedKeys(t *testing.T) {
-	part.Slow(t)
-	for _, algorithm := range part.Some(t, 1, []Algorithm{Ed25519, ECDSAP256}) {
+	longtest.Slow(t)
+	for _, algorithm := range longtest.Some(t, 1, []Algorithm{Ed25519, ECDSAP256}) {
 		path := filepath.Join(t.TempDir(), "key")
 		made, err := CreateEncrypted(path, algorithm, []byte(secret))
 		if err != nil {

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/term"
 
 	"gavel/internal/base/hostos"
+	"gavel/internal/base/typed"
 	"gavel/verify/internal/openflag"
-	"gavel/verify/typed"
 )
 
 // These environment variables supply a passphrase, and are tried in this order: the passphrase itself, a file that

@@ -15,8 +15,8 @@ import (
 
 	"github.com/sigstore/sigstore/pkg/cryptoutils"
 
+	"gavel/internal/base/typed"
 	"gavel/raftfsm/wire"
-	"gavel/verify/typed"
 )
 
 // ErrUnsupported says that a key is of a kind that the farm does not use: make a new one with

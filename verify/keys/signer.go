@@ -23,7 +23,7 @@ import (
 
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
 )
 
 // Algorithm is a kind of signing key.

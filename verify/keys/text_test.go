@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/typedtest"
 )
 
@@ -87,7 +87,7 @@ func TestDamagedKeysAreNamed(t *testing.T) {
 // A passphrase from a file that PowerShell or Notepad wrote opens a key that was encrypted with
 // the typed passphrase. A key that was encrypted with the byte-order mark still opens too.
 func TestPassphraseFileAsPeopleSaveIt(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "pass")
 	t.Setenv(PasswordFileVariable, file)

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"gavel/internal/base/style"
+	"gavel/internal/base/webstyle"
 )
 
 // parts contains the page's source files. `make build` adds the directory "made", which has the compiled checker and
@@ -37,13 +37,13 @@ func assemble(from fs.FS) ([]byte, error) {
 		}
 		part[name] = string(raw)
 	}
-	script, sheet := part["picture.js"]+part["page.js"], style.Base+part["page.css"]
+	script, sheet := part["picture.js"]+part["page.js"], webstyle.Base+part["page.css"]
 	policy := "default-src 'none'; script-src " + cspHash(script) + " 'wasm-unsafe-eval'; style-src " + cspHash(sheet) +
 		"; worker-src blob:; connect-src http: https:; img-src data:; base-uri 'none'; form-action 'none'"
 	return []byte(strings.NewReplacer(
 		"{{policy}}", policy,
 		"{{name}}", FileName,
-		"{{icon}}", "data:image/svg+xml;base64,"+base64.StdEncoding.EncodeToString([]byte(style.Icon)),
+		"{{icon}}", "data:image/svg+xml;base64,"+base64.StdEncoding.EncodeToString([]byte(webstyle.Icon)),
 		"{{style}}", sheet,
 		"{{script}}", script,
 		"{{worker}}", part["made/wasm_exec.js"]+part["worker.js"],

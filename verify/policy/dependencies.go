@@ -6,7 +6,7 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
 )
 
 // Package is a package that was among a build's inputs.

@@ -10,8 +10,8 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/base/shortid"
+	"gavel/internal/base/typed"
 	"gavel/raftfsm/build"
-	"gavel/verify/typed"
 )
 
 // ErrPolicy says that a file is not a valid policy. The error's text says which line to change.

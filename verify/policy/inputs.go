@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/shortid"
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
 )
 
 // Input is an entry of a policy's tool_inputs.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/shortid"
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
 )
 
 // ReleaseFarm is a farm that must have built a release, for the given account. A zero Account means the account that the commit names.

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
 )
 
 // Workflow names the CI jobs that may release a file. It is for files that a tool such as Bazel builds. Their commands

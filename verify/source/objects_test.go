@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/internal/base/checkout"
-	"gavel/internal/testkit/descriptors"
+	"gavel/internal/testkit/faults"
 	"gavel/internal/testkit/files"
 )
 
@@ -40,7 +40,7 @@ func TestAFailureOfTheMachineIsNoMissingCommit(t *testing.T) {
 	if _, err := r.Blob(strings.Repeat("a", len(blob)), 1<<20, io.Discard); !errors.Is(err, ErrRepository) {
 		t.Errorf("an absent object: %v", err)
 	}
-	descriptors.Exhausted(t, func() {
+	faults.WithoutDescriptors(t, func() {
 		_, unopened := OpenRepository(t.Context(), dir, commit)
 		_, unfound := checkout.FindTag(t.Context(), dir, "v1")
 		for _, err := range []error{unopened, unfound} {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var errCrash = errors.New("crash")
@@ -183,8 +183,8 @@ func naiveTile(t tile, entries [][]byte) (content []byte) {
 }
 
 func TestCrashAtEveryStepOfAppend(t *testing.T) {
-	part.Slow(t)
-	for _, c := range part.Some(t, 1, []struct{ before, batch int }{{0, 1}, {255, 3}, {300, 30}}) {
+	longtest.Slow(t)
+	for _, c := range longtest.Some(t, 1, []struct{ before, batch int }{{0, 1}, {255, 3}, {300, 30}}) {
 		all := someEntries(0, c.before+c.batch)
 		template := t.TempDir()
 		if err := open(t, template).AppendAt(0, all[:c.before]); err != nil {

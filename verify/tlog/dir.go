@@ -10,7 +10,7 @@ import (
 	"io"
 	"io/fs"
 
-	"gavel/internal/proof/history"
+	"gavel/internal/proof/logarchive"
 )
 
 // Dir reads the files of a log's directory by their public paths. A file's bytes may be stored at that path, packed in
@@ -18,14 +18,14 @@ import (
 // concurrent use. It has a cache, so reuse it for many reads.
 type Dir struct {
 	path    string
-	bundles *history.Dir
+	bundles *logarchive.Dir
 }
 
 // NewDir returns a Dir for the log in the directory at path. If bundles is nil, the Dir can read only the history
 // bundles that have not been moved to a bucket.
-func NewDir(path string, bundles *history.Dir) *Dir {
+func NewDir(path string, bundles *logarchive.Dir) *Dir {
 	if bundles == nil {
-		bundles = history.Open(path, nil)
+		bundles = logarchive.Open(path, nil)
 	}
 	return &Dir{path, bundles}
 }

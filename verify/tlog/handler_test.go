@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/internal/proof/history"
-	"gavel/internal/testkit/part"
+	"gavel/internal/proof/logarchive"
+	"gavel/internal/testkit/longtest"
 )
 
 // served is a log of 600 entries of which 300 are published, with files beside it.
@@ -110,7 +110,7 @@ func TestHandler(t *testing.T) {
 }
 
 func TestSources(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	dir, all := served(t)
 	server := httptest.NewServer(http.StripPrefix("/log", Handler(dir)))
 	defer server.Close()
@@ -218,7 +218,7 @@ func TestThinnedAndPackedFilesAreServedAsBefore(t *testing.T) {
 		want[p] = must(os.ReadFile(filepath.Join(dir, p)))
 	}
 	l.Thin(530)
-	err := errors.Join(l.PutFile("epoch/1", want["epoch/1"]), history.Open(dir, nil).Pack(600, func(add func(string, []byte) error) error {
+	err := errors.Join(l.PutFile("epoch/1", want["epoch/1"]), logarchive.Open(dir, nil).Pack(600, func(add func(string, []byte) error) error {
 		return add("epoch/1", want["epoch/1"])
 	}))
 	if err != nil {
@@ -243,13 +243,13 @@ func TestThinnedAndPackedFilesAreServedAsBefore(t *testing.T) {
 	if mended, err := l.Scrub(func(int64) bool { return true }, nil); len(mended) > 0 || err != nil {
 		t.Errorf("the scrub mends %q: %v", mended, err)
 	}
-	for _, p := range []string{"epoch/2", "tile/0/002.p/89", history.Path(0)} {
+	for _, p := range []string{"epoch/2", "tile/0/002.p/89", logarchive.Path(0)} {
 		if w := get(p); w.Code != http.StatusNotFound {
 			t.Errorf("%s: %d", p, w.Code)
 		}
 	}
 	// An auditor takes 404 for an epoch that is not published yet.
-	if err := flip(filepath.Join(dir, history.Path(0))); err != nil || get("epoch/1").Code != http.StatusInternalServerError {
+	if err := flip(filepath.Join(dir, logarchive.Path(0))); err != nil || get("epoch/1").Code != http.StatusInternalServerError {
 		t.Errorf("a file of a damaged bundle: %d, %v", get("epoch/1").Code, err)
 	}
 }

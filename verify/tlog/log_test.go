@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // naive is the Merkle tree of RFC 6962, section 2.1, as it is written there.
@@ -103,7 +103,7 @@ func checkLog(t testing.TB, l *Log, entries [][]byte) {
 }
 
 func TestLogOfEverySize(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	const most = 600
 	all := someEntries(0, most)
 	dir := t.TempDir()
@@ -133,8 +133,8 @@ func TestLogOfEverySize(t *testing.T) {
 }
 
 func TestProofsAgainstTheNaiveTree(t *testing.T) {
-	part.Slow(t)
-	most := part.Runs(600, 320) // one tile is 256
+	longtest.Slow(t)
+	most := longtest.Runs(600, 320) // one tile is 256
 	all := someEntries(0, most)
 	l := open(t, t.TempDir())
 	if _, err := l.Append(all); err != nil {

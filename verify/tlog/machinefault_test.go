@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"gavel/internal/testkit/descriptors"
+	"gavel/internal/testkit/faults"
 )
 
 // A coordinator without file descriptors called its log damaged, and tried to replace the tiles.
@@ -17,7 +17,7 @@ func TestALackOfDescriptorsIsNoDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	sealed := must(l.readSealed())
-	descriptors.Exhausted(t, func() {
+	faults.WithoutDescriptors(t, func() {
 		mended, scrubbed := l.Scrub(func(int64) bool { return true }, func(path string, _ int64, _ func([]byte) error) ([]byte, error) {
 			t.Errorf("the scrub fetches %s", path)
 			return nil, ErrProof

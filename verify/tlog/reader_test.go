@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // published is a log of n entries with a published checkpoint.
@@ -58,7 +58,7 @@ func collect(ctx context.Context, r *Reader, from, to uint64) (entries [][]byte,
 func equalEntries(a, b [][]byte) bool { return slices.EqualFunc(a, b, bytes.Equal) }
 
 func TestReaderOfEverySize(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	const most = 600
 	dir, all := t.TempDir(), someEntries(0, most)
 	l := open(t, dir)

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // walked makes a log of n entries and returns its directory and root.
@@ -74,7 +74,7 @@ func TestWalkFindsNothingInAGoodLog(t *testing.T) {
 // Any changed byte of any file is found, once, and the file is named; so is a file
 // that is missing.
 func TestWalkNamesTheFile(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for _, n := range []int{1, 300, 512, 20_000} {
 		dir, root := walked(t, n)
 		paths := Paths(uint64(n))
@@ -194,10 +194,10 @@ func TestWalkFindsAnotherRoot(t *testing.T) {
 // A walk that stops goes on where it was, also into a log that has grown; and a
 // walk of a size that is past reads the tiles that were filled since.
 func TestWalkResumes(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	dir, root := walked(t, 66_000)
 	l := must(openLog(dir, unsynced{}))
-	for _, size := range part.Some(t, 2, []uint64{300, 66_000, 1000, 65_536, 65_700}) {
+	for _, size := range longtest.Some(t, 2, []uint64{300, 66_000, 1000, 65_536, 65_700}) {
 		want := must(l.RootAt(size))
 		for _, stop := range []int{1, 2, 3, 255, 256} {
 			w := NewWalk(DirSource(dir), size)

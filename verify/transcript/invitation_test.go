@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/verify/transcript"
 )
 
 // Where more workers are eligible than may bid, the judge finds every change of who was invited.
 func TestInvitationsAreChecked(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w, err := audittest.New(audittest.Options{Seed: 3, Bidders: build.MaxInvited + 8})
 	if err != nil {
 		t.Fatal(err)

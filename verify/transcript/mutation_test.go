@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/transcript"
@@ -240,7 +240,7 @@ func TestManyChangesAtOnce(t *testing.T) {
 		}
 		var all []mutation
 		mutations("", reflect.ValueOf(tr).Elem(), func(m mutation) { all = append(all, m) })
-		for range part.Runs(300, 60) {
+		for range longtest.Runs(300, 60) {
 			var done []mutation
 			for range 2 + rng.IntN(12) {
 				m := all[rng.IntN(len(all))]

@@ -6,25 +6,25 @@ import (
 	"fmt"
 
 	"gavel/api/action"
-	"gavel/api/stored"
+	"gavel/api/storedaction"
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/sandbox"
 )
 
 // Reader reads a small blob and checks its digest.
-type Reader = stored.Reader
+type Reader = storedaction.Reader
 
 // FetchAction reads an action and its command. The error wraps ErrUnfit if the action
 // itself is at fault.
 func FetchAction(ctx context.Context, from Reader, digest cas.Digest) (*action.Action, error) {
-	a, err := stored.Action(ctx, from, digest)
+	a, err := storedaction.Action(ctx, from, digest)
 	return a, markUnfit(err)
 }
 
 // markUnfit wraps err in ErrUnfit if it says that a stored action was refused. It returns other errors unchanged.
 func markUnfit(err error) error {
-	if errors.Is(err, stored.ErrRefused) {
+	if errors.Is(err, storedaction.ErrRefused) {
 		return fmt.Errorf("%w: %w", ErrUnfit, err)
 	}
 	return err
@@ -45,7 +45,7 @@ func Spec(a *action.Action, inputDir, outputDir string) sandbox.Spec {
 		},
 	}
 	if a.Annexed {
-		s.Optional, s.Wide, s.OutputsAtRoot, s.Grace = len(a.Reports) == 0, true, a.OutputsAtRoot, annex.Grace
+		s.Optional, s.Wide, s.OutputsAtRoot, s.Grace = len(a.Reports) == 0, true, a.OutputsAtRoot, sideoutputs.Grace
 	}
 	return s
 }

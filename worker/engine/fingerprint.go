@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/hostgo"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/sandbox"
 )
 
@@ -31,7 +31,7 @@ import (
 // the CPU supports in full (x86-64 psABI; "v0" on other architectures); a digest of the
 // CPU's sorted feature flags; the kernel's major and minor version; the sandbox; and, if
 // the machine's own root is offered, a digest of its distribution, libc and toolchain.
-// A worker adds a stamp of all its tools behind that (build.Stamped). With the sandbox process, trial.Class
+// A worker adds a stamp of all its tools behind that (build.Stamped). With the sandbox process, trialfarm.Class
 // stands for the first six components.
 func Fingerprint(ctx context.Context, sandboxName string, host bool) (string, error) {
 	flags, err := cpuFlags()
@@ -46,8 +46,8 @@ func Fingerprint(ctx context.Context, sandboxName string, host bool) (string, er
 		runtime.GOOS, runtime.GOARCH, cpuLevel(flags), "cpu-" + digest8(strings.Join(flags, " ")),
 		kernelVersion(unix.ByteSliceToString(uts.Release[:])), sandboxName,
 	}
-	if sandboxName == trial.Sandbox {
-		parts = []string{trial.Class}
+	if sandboxName == trialfarm.Sandbox {
+		parts = []string{trialfarm.Class}
 	}
 	if host {
 		root, err := hostRoot(ctx)

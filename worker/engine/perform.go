@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gavel/api/action"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -21,12 +21,12 @@ type Performed struct {
 	Notes []string
 	Took  time.Duration
 	// Run holds the side outputs. It is the zero value if Perform was called without a spool.
-	Run annex.Run
+	Run sideoutputs.Run
 }
 
 // Perform runs an action and reads its result. An action with side outputs needs a spool, a directory that receives stdout,
 // stderr and the output files that workers do not compare.
-func Perform(ctx context.Context, runner sandbox.Runner, a *action.Action, spec sandbox.Spec, spool annex.Spool) (*Performed, error) {
+func Perform(ctx context.Context, runner sandbox.Runner, a *action.Action, spec sandbox.Spec, spool sideoutputs.Spool) (*Performed, error) {
 	stdout, stderr := spool.Writer(), spool.Writer()
 	if spool != "" {
 		spec.Stdout, spec.Stderr = stdout, stderr
@@ -47,7 +47,7 @@ func Perform(ctx context.Context, runner sandbox.Runner, a *action.Action, spec 
 }
 
 // read sets the manifest, the notes and the side outputs after the command has ended.
-func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spec, spool annex.Spool) (err error) {
+func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spec, spool sideoutputs.Spool) (err error) {
 	var note string
 	if p.Manifest, note, err = Manifest(ctx, p.Result, spec.OutputDir, Compared(a)); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (p *Performed) read(ctx context.Context, a *action.Action, spec sandbox.Spe
 		return nil
 	}
 	if p.Run.Stdout.Cut || p.Run.Stderr.Cut {
-		p.Notes = append(p.Notes, fmt.Sprintf("the command reached the limit of %d MiB for stdout or stderr. This limit cannot be raised: make the command write to an output file", annex.MaxStreamBytes>>20))
+		p.Notes = append(p.Notes, fmt.Sprintf("the command reached the limit of %d MiB for stdout or stderr. This limit cannot be raised: make the command write to an output file", sideoutputs.MaxStreamBytes>>20))
 	}
 	p.Run.TookMillis = uint64(max(1, p.Took.Milliseconds()))
 	if p.Run.Remarks, err = spool.Put(p.Remarks()); err != nil {
@@ -94,12 +94,12 @@ func reports(ctx context.Context, dir string, declared []string) (files []build.
 	return files, note, err
 }
 
-// annexFiles is like Files, for side outputs. It also applies annex.CheckFiles, which refuses symlinks that could lead out of the build.
+// annexFiles is like Files, for side outputs. It also applies sideoutputs.CheckFiles, which refuses symlinks that could lead out of the build.
 func annexFiles(ctx context.Context, dir string, declared []string) (files []build.Output, note string, err error) {
 	if files, note, err = Files(ctx, dir, declared); err != nil {
 		return nil, "", err
 	}
-	if err := annex.CheckFiles(files); err != nil {
+	if err := sideoutputs.CheckFiles(files); err != nil {
 		return nil, fmt.Sprintf(notStored, err), nil
 	}
 	return files, note, nil

@@ -2,14 +2,14 @@ package engine
 
 import (
 	"gavel/internal/base/nodedir"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/sandbox/process"
 )
 
 // ViewOf returns the paths in which a node must keep no private file, if its farm uses that kind of sandbox. The sandboxes
 // docker and oci show nothing of the machine, but another worker on it may use the native one.
 func ViewOf(kind string) nodedir.View {
-	if kind == trial.Sandbox {
+	if kind == trialfarm.Sandbox {
 		return nodedir.View{Whole: process.Readable()}
 	}
 	return nodedir.Native()

@@ -3,7 +3,7 @@ package engine
 import (
 	"testing"
 
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/trialfarm"
 )
 
 // An ordinary container has only the weak sandbox, and its project often lies in /usr/src/app.
@@ -13,7 +13,7 @@ func TestCheckPrivateKnowsWhatEachSandboxShows(t *testing.T) {
 		refused   bool
 	}{
 		{Native, "/usr/src/app/farm", true}, {"", "/usr/src/app/farm", true}, {Docker, "/usr/src/app/farm", true},
-		{trial.Sandbox, "/usr/src/app/farm", false}, {trial.Sandbox, "/usr/share/farm", true}, {Native, "/var/lib/gavel", false},
+		{trialfarm.Sandbox, "/usr/src/app/farm", false}, {trialfarm.Sandbox, "/usr/share/farm", true}, {Native, "/var/lib/gavel", false},
 	} {
 		if err := CheckPrivate(c.kind, []string{c.dir}); (err != nil) != c.refused {
 			t.Errorf("%q in %s: %v", c.kind, c.dir, err)

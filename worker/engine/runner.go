@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/sandbox"
 	"gavel/sandbox/docker"
 	"gavel/sandbox/native"
@@ -22,16 +22,16 @@ const (
 	OCI    = "oci"
 )
 
-// Kinds lists the kinds of sandbox that fully isolate a build. It omits trial.Sandbox, which is too weak for other
+// Kinds lists the kinds of sandbox that fully isolate a build. It omits trialfarm.Sandbox, which is too weak for other
 // users' builds.
 var Kinds = []string{Native, Docker, OCI}
 
 // ShowsTools reports whether a kind of sandbox runs builds with the machine's own tools.
-func ShowsTools(kind string) bool { return kind == Native || kind == trial.Sandbox }
+func ShowsTools(kind string) bool { return kind == Native || kind == trialfarm.Sandbox }
 
 // RunnerConfig chooses and configures a sandbox.
 type RunnerConfig struct {
-	// Kind is one of Kinds, or trial.Sandbox.
+	// Kind is one of Kinds, or trialfarm.Sandbox.
 	Kind string
 	// Runtime is an OCI runtime. For the kind docker it is one that the Docker engine
 	// knows. For the kind oci it is a program of this machine. If it is empty, the engine's
@@ -63,7 +63,7 @@ func OpenRunner(ctx context.Context, c RunnerConfig) (sandbox.Runner, error) {
 		return docker.New(ctx, docker.Config{
 			Runtime: c.Runtime, ScratchDir: scratch, Images: c.DockerImages, ImageBytes: c.ImageBytes, NoSpare: !c.SpareContainer, DropImages: c.DropImages, Owner: c.Owner,
 		})
-	case trial.Sandbox:
+	case trialfarm.Sandbox:
 		return process.New(scratch)
 	case OCI:
 		return openOCI(ctx, c.Runtime, oci.Config{ScratchDir: scratch, ImageDir: images, ImageBytes: c.ImageBytes, Owner: c.Owner})

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"gavel/api/action"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -54,7 +54,7 @@ type Shift struct {
 	LeaveOut bool
 	// Spool, unless empty, is the directory for the outputs that workers do not compare, such as printed text and reports.
 	// It must already contain these outputs for the actions that Shift.Ended lists.
-	Spool annex.Spool
+	Spool sideoutputs.Spool
 }
 
 // EndedRow is the result of an action (row) that need not run in a build of many short actions. Either the action has
@@ -62,14 +62,14 @@ type Shift struct {
 type EndedRow struct {
 	Result *build.Manifest
 	Log    action.RowLog
-	Run    annex.Run
+	Run    sideoutputs.Run
 }
 
 // rowEnd says how one action (row) ended in a build of many short actions.
 type rowEnd struct {
 	result *build.Manifest
 	log    action.RowLog
-	run    annex.Run
+	run    sideoutputs.Run
 	err    error
 	last   bool // it ends the shift
 	unrun  bool // it is left out because the shift's time was over, and so it is not in the log
@@ -84,7 +84,7 @@ func (s *Shift) Run(ctx context.Context) (*build.Manifest, error) {
 }
 
 // RunAnnexed is like Run, but also returns the side outputs (the annex). They are nil if there is no Spool.
-func (s *Shift) RunAnnexed(ctx context.Context) (*build.Manifest, *annex.Annex, error) {
+func (s *Shift) RunAnnexed(ctx context.Context) (*build.Manifest, *sideoutputs.Annex, error) {
 	r := &shiftRun{Shift: s, ends: make([]*rowEnd, len(s.Rows))}
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(s.OutputDir, action.RowOutputs(0))), 0o755); err != nil {
 		return nil, nil, err
@@ -95,7 +95,7 @@ func (s *Shift) RunAnnexed(ctx context.Context) (*build.Manifest, *annex.Annex, 
 	}
 	r.work(ctx)
 	others.Wait()
-	x := &annex.Annex{Runs: make([]annex.Run, len(s.Rows))}
+	x := &sideoutputs.Annex{Runs: make([]sideoutputs.Run, len(s.Rows))}
 	m, err := r.join(x)
 	if err != nil || s.Spool == "" {
 		return m, nil, err
@@ -105,7 +105,7 @@ func (s *Shift) RunAnnexed(ctx context.Context) (*build.Manifest, *annex.Annex, 
 
 // join combines the results of the build's actions (rows) into one result. It stores in x the outputs that workers do
 // not compare, such as printed text and reports. The actions must have ended.
-func (r *shiftRun) join(x *annex.Annex) (*build.Manifest, error) {
+func (r *shiftRun) join(x *sideoutputs.Annex) (*build.Manifest, error) {
 	results := make([]*build.Manifest, len(r.Rows))
 	for i, e := range r.ends { // all have ended, up to the first that ends the shift
 		if e.err != nil {
@@ -134,7 +134,7 @@ func (r *shiftRun) join(x *annex.Annex) (*build.Manifest, error) {
 // failed returns the result of a shift that fails as a whole. A shift is one build that contains many short actions.
 // Such a result has no outputs, so failed also removes all files from x, the list of outputs that workers do not
 // compare.
-func failed(x *annex.Annex, status build.Status) *build.Manifest {
+func failed(x *sideoutputs.Annex, status build.Status) *build.Manifest {
 	for i := range x.Runs {
 		x.Runs[i].Files = nil
 	}
@@ -142,9 +142,9 @@ func failed(x *annex.Annex, status build.Status) *build.Manifest {
 }
 
 // remark stores text in the Spool, as gavel's remarks about a run. It does nothing if there is no Spool.
-func (s *Shift) remark(text []byte) (annex.Stream, error) {
+func (s *Shift) remark(text []byte) (sideoutputs.Stream, error) {
 	if s.Spool == "" {
-		return annex.Stream{}, nil
+		return sideoutputs.Stream{}, nil
 	}
 	return s.Spool.Put(text)
 }

@@ -10,7 +10,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/cas/inputs"
+	"gavel/cas/inputcache"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/worker/engine"
@@ -68,7 +68,7 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 		return nil, err
 	}
 	o.Progress(fmt.Sprintf("materialising %d input files, %d bytes", p.Files, p.Bytes))
-	cache, err := inputs.Open(filepath.Join(o.Dir, "inputs"), inputs.Config{TreeBytes: maxTreeBytes, BlobBytes: maxTreeBytes, Volumes: engine.Volumes(ctx, o.Runner, func(string) {})})
+	cache, err := inputcache.Open(filepath.Join(o.Dir, "inputs"), inputcache.Config{TreeBytes: maxTreeBytes, BlobBytes: maxTreeBytes, Volumes: engine.Volumes(ctx, o.Runner, func(string) {})})
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (p *Plan) Build(ctx context.Context, o Options) (*Built, error) {
 	runner, otherProfile := nearest(o.Runner, root, o.Profile)
 	o.Runner = runner
 	d := runner.Describe()
-	checkout, err := cache.Materialise(ctx, from.root, from.from, inputs.Options{UID: d.InputUID, GID: d.InputGID, Epoch: p.Action.InputEpoch(), NoVolume: runner.profile.OneUser})
+	checkout, err := cache.Materialise(ctx, from.root, from.from, inputcache.Options{UID: d.InputUID, GID: d.InputGID, Epoch: p.Action.InputEpoch(), NoVolume: runner.profile.OneUser})
 	if err != nil {
 		return nil, err
 	}

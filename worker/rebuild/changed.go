@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"gavel/cas"
-	"gavel/cas/layout"
+	"gavel/cas/plaindir"
 	"gavel/cas/tree"
 )
 
@@ -46,7 +46,7 @@ func (p *Plan) actualInputs() (source, error) {
 	if err != nil {
 		return source{}, fmt.Errorf("listing the changed inputs: %w", err)
 	}
-	s := &patched{Dir: p.inputs, lists: lists, found: make(map[cas.Digest]layout.Finding)}
+	s := &patched{Dir: p.inputs, lists: lists, found: make(map[cas.Digest]plaindir.Finding)}
 	for _, f := range p.bad {
 		s.found[f.Got] = f
 	}
@@ -55,9 +55,9 @@ func (p *Plan) actualInputs() (source, error) {
 
 // patched is a store that serves the changed input files under their actual digests.
 type patched struct {
-	*layout.Dir
+	*plaindir.Dir
 	lists map[cas.Digest][]byte
-	found map[cas.Digest]layout.Finding
+	found map[cas.Digest]plaindir.Finding
 }
 
 // Open implements cas.Store.

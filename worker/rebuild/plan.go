@@ -9,7 +9,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/cas/layout"
+	"gavel/cas/plaindir"
 	"gavel/cas/tree"
 	"gavel/verify/attest"
 	"gavel/worker/engine"
@@ -29,9 +29,9 @@ type Plan struct {
 	// Changed lists the input files that are missing or have the wrong digest, by path.
 	Changed []Changed
 
-	inputs *layout.Dir
+	inputs *plaindir.Dir
 	tree   *tree.Tree
-	bad    map[cas.Digest]layout.Finding // of Changed
+	bad    map[cas.Digest]plaindir.Finding // of Changed
 }
 
 // Changed is an input file that is missing or has the wrong digest.
@@ -51,7 +51,7 @@ func (c Changed) String() string {
 // Open reads and checks all inputs of a recipe. Files that are missing or differ are listed
 // in the Plan's Changed. Anything else is an error, which wraps ErrInputs if the inputs or
 // the statement are at fault.
-func Open(ctx context.Context, r *attest.Recipe, in *layout.Dir) (*Plan, error) {
+func Open(ctx context.Context, r *attest.Recipe, in *plaindir.Dir) (*Plan, error) {
 	a, err := engine.FetchAction(ctx, reader{in}, digestOf(r.Action))
 	if err != nil {
 		return nil, unusable("the action, or its command", err)
@@ -69,8 +69,8 @@ func Open(ctx context.Context, r *attest.Recipe, in *layout.Dir) (*Plan, error) 
 // New returns a Plan for an action that has no provenance statement to compare with. It reads and checks all the
 // action's inputs. Files that are missing or differ are listed in Plan.Changed. Any other problem is an error, which
 // wraps ErrInputs if the inputs are at fault.
-func New(ctx context.Context, a *action.Action, in *layout.Dir) (*Plan, error) {
-	p := &Plan{Action: a, inputs: in, bad: make(map[cas.Digest]layout.Finding)}
+func New(ctx context.Context, a *action.Action, in *plaindir.Dir) (*Plan, error) {
+	p := &Plan{Action: a, inputs: in, bad: make(map[cas.Digest]plaindir.Finding)}
 	var err error
 	if p.tree, err = tree.Load(ctx, cas.InProcess{Store: in}, a.InputRoot, tree.Limits{}); err != nil {
 		if path, ok := p.brokenListing(ctx); ok {

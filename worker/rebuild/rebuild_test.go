@@ -14,7 +14,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/cas/layout"
+	"gavel/cas/plaindir"
 	"gavel/cas/tree"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/raftfsm/build"
@@ -64,7 +64,7 @@ func newFarm(t *testing.T) *farm { return newFarmOf(t, func(*action.Action) {}) 
 func newFarmOf(t *testing.T, change func(*action.Action)) *farm {
 	t.Helper()
 	f := &farm{T: t, dir: filepath.Join(t.TempDir(), "inputs"), image: sandboxtest.Image(t)}
-	in, err := layout.Create(f.dir)
+	in, err := plaindir.Create(f.dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +136,7 @@ func (f *farm) rebuild(r sandbox.Runner, allowChanged bool) (*Built, *Comparison
 	if err != nil {
 		f.Fatal(err)
 	}
-	in, err := layout.Open(f.dir)
+	in, err := plaindir.Open(f.dir)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -222,7 +222,7 @@ func TestOneChangedByteIsNamed(t *testing.T) {
 		case "root":
 			hash = f.action.InputRoot.Hash
 		case "lib":
-			in, err := layout.Open(f.dir)
+			in, err := plaindir.Open(f.dir)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -7,8 +7,8 @@ import (
 	"errors"
 	"slices"
 
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
 	"gavel/verify/dossier"
@@ -67,7 +67,7 @@ func Check(ctx context.Context, r Request) (*Report, error) {
 	r.ReadEnvironment()
 	checked, err := (&verifying.Request{Request: r.Request, Tag: r.Tag, Source: r.Clone, Proofs: r.Proofs, Online: r.Online, Offline: r.Offline, Logs: r.Logs}).Check(ctx)
 	if errors.Is(err, recipe.ErrNoRelease) {
-		return &Report{Verdict: bar.Failed, Failures: []string{err.Error()}, Text: "NOT verified: " + err.Error() + "\n"}, nil
+		return &Report{Verdict: requirement.Failed, Failures: []string{err.Error()}, Text: "NOT verified: " + err.Error() + "\n"}, nil
 	} else if err != nil {
 		return nil, err
 	}

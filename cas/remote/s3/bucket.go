@@ -24,8 +24,8 @@ import (
 	"gavel/cas"
 	"gavel/cas/health"
 	"gavel/cas/remote"
+	"gavel/internal/base/caches"
 	"gavel/internal/base/httpretry"
-	"gavel/internal/base/lru"
 	"gavel/internal/base/webproxy"
 )
 
@@ -38,7 +38,7 @@ type bucket struct {
 	transport *http.Transport
 	at        remote.Address
 	recordUse time.Duration
-	recorded  lru.Cache[string, time.Time] // uses that this process has recorded, by hash
+	recorded  caches.LRU[string, time.Time] // uses that this process has recorded, by hash
 }
 
 // Open prepares the connection to a bucket, whose service need not be running yet. recordUse is the minimum time
@@ -66,7 +66,7 @@ func Open(at remote.Address, recordUse time.Duration) (remote.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	recorded := lru.New[string, time.Time](maxRecorded)
+	recorded := caches.NewLRU[string, time.Time](maxRecorded)
 	return &bucket{client: client, transport: transport, at: at, recordUse: recordUse, recorded: recorded}, nil
 }
 

@@ -23,8 +23,8 @@ import (
 	"gavel/cas"
 	"gavel/cas/health"
 	"gavel/cas/remote"
+	"gavel/internal/testkit/httpfakes"
 	"gavel/internal/testkit/publictool"
-	"gavel/internal/testkit/unfriendly"
 )
 
 func open(t *testing.T, address string) (*remote.Store, *bucket) {
@@ -112,7 +112,7 @@ func TestARealServerBehindAnUnfriendlyProxy(t *testing.T) {
 	bucket, endpoint, _ := strings.Cut(server.Store, "endpoint=")
 	to, err := url.Parse(endpoint)
 	check(t, err)
-	faults := &unfriendly.Handler{Next: httputil.NewSingleHostReverseProxy(to), Drop: 1, Refuse: 1, Status: http.StatusServiceUnavailable, CutAfter: 6 << 20}
+	faults := &httpfakes.Unfriendly{Next: httputil.NewSingleHostReverseProxy(to), Drop: 1, Refuse: 1, Status: http.StatusServiceUnavailable, CutAfter: 6 << 20}
 	s, _ := open(t, bucket+"endpoint="+serve(t, faults.ServeHTTP))
 	for _, content := range []string{"small", strings.Repeat("in parts ", 2<<20)} {
 		d := cas.Of([]byte(content))

@@ -15,7 +15,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/remote"
-	"gavel/internal/testkit/sleeptest"
+	"gavel/internal/testkit/faults"
 )
 
 func check(t *testing.T, err error) {
@@ -164,7 +164,7 @@ func TestKeysAreRenewedAfterASleep(t *testing.T) {
 		e.CurrentTime = time.Now
 		_, err := p.RetrieveWithCredContext(nil)
 		check(t, err)
-		e.CurrentTime = func() time.Time { return sleeptest.Add(t, time.Now(), time.Hour) }
+		e.CurrentTime = func() time.Time { return faults.AddSleep(t, time.Now(), time.Hour) }
 		if !p.IsExpired() {
 			t.Errorf("the keys of %s outlast a sleep of an hour", after)
 		}

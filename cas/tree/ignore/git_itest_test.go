@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // pieces are what random patterns are made of: names that are there, and all that is
@@ -98,7 +98,7 @@ func walk(top, dir string, above *Rules, outer bool) (all, ignored []string, err
 
 // Whatever the patterns, exactly the paths are ignored that git ignores.
 func TestGitIgnoresTheSame(t *testing.T) {
-	seed := part.Seed(t)
+	seed := longtest.Seed(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	asked, found := 0, 0
 	for range 60 {

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // What git check-ignore answers, for a checkout without git at hand; the oracle is
@@ -164,7 +164,7 @@ func TestManyStars(t *testing.T) {
 			t.Errorf("%.10q… matches", file)
 		}
 	}
-	if took := time.Since(begun); took > part.Patience(time.Minute) {
+	if took := time.Since(begun); took > longtest.Patience(time.Minute) {
 		t.Errorf("it took %v", took)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 func TestSelectionHasTheFilesThatItsLastCoveringLineNames(t *testing.T) {
@@ -43,7 +43,7 @@ func TestUnmatchedFindsTheLineThatCoversNothing(t *testing.T) {
 
 // A scan that skips a directory must lose no selected file.
 func TestNoSelectedFileLiesBelowASkippedDirectory(t *testing.T) {
-	r := rand.New(rand.NewPCG(part.Seed(t), 0))
+	r := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	joined := func(separator string, pieces ...string) string {
 		var all []string
 		for range 1 + r.IntN(4) {

@@ -21,9 +21,9 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/api/client/access"
 	"gavel/api/seal"
 	"gavel/cas/tree/secret"
+	"gavel/internal/logins"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
@@ -53,7 +53,7 @@ func written(t testing.TB) map[string][]byte {
 		files[name], err = os.ReadFile(filepath.Join(dir, name))
 		must(nil, err)
 	}
-	line, err := access.Export(t.Context(), filepath.Join(dir, "ed25519"), [32]byte{1})
+	line, err := logins.Export(t.Context(), filepath.Join(dir, "ed25519"), [32]byte{1})
 	must(nil, err)
 	files["line"] = []byte(line + "\n")
 	files["dealing"], files["share"] = dealt(t, sealing)

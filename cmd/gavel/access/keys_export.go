@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api"
-	"gavel/api/client/access"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/logins"
 )
 
 // ExportCommand returns the command gavel keys export.
@@ -40,7 +40,7 @@ If the line gets lost, gavel keys revoke takes the key out of use.`,
 			if err != nil {
 				return err
 			}
-			line, err := access.Export(ctx, args[0], id)
+			line, err := logins.Export(ctx, args[0], id)
 			if err != nil {
 				return cli.Refused(err)
 			}
@@ -56,12 +56,12 @@ If the line gets lost, gavel keys revoke takes the key out of use.`,
 // clusterOf returns the cluster id that --cluster gives. Without that flag it returns the id of the selected farm.
 func clusterOf(farm, cluster string) (id [32]byte, err error) {
 	if cluster != "" {
-		if id, err = access.ParseCluster(cluster); err != nil {
+		if id, err = logins.ParseCluster(cluster); err != nil {
 			return id, cli.Usage("--cluster: %v", err)
 		}
 		return id, nil
 	}
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	switch {
 	case err != nil:
 		return id, err
@@ -70,7 +70,7 @@ func clusterOf(farm, cluster string) (id [32]byte, err error) {
 		err = at.Dir.Trust(&o)
 		return o.Cluster, err
 	}
-	if id = cmp.Or(at.Cluster, access.ClusterOfVariable()); id == [32]byte{} {
+	if id = cmp.Or(at.Cluster, logins.ClusterOfVariable()); id == [32]byte{} {
 		return id, cli.Usage("the farm's cluster id is missing, because %s is only an address: give --cluster ID. `gavel cluster status` on the farm's machine prints the id", at)
 	}
 	return id, nil

@@ -17,11 +17,11 @@ import (
 	"golang.org/x/term"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/admission"
+	"gavel/cmd/gavel/market"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 )
 
 // LoginCommand returns the command gavel login.
@@ -71,17 +71,17 @@ which only you can read. gavel logout forgets them.` + webHelp,
 			if web {
 				return loginWeb(ctx, cli.NewTerminal(c), farm, key, !noLogs)
 			}
-			at := &access.Place{Addresses: farmdir.Addresses(farm), Named: true}
+			at := &logins.Place{Addresses: farmdir.Addresses(farm), Named: true}
 			if at.Addresses == nil {
 				return cli.Usage("%q is not a farm's address: give HOST:PORT, such as farm.example:7300", farm)
 			}
 			if cluster != "" {
 				var err error
-				if at.Cluster, err = access.ParseCluster(cluster); err != nil {
+				if at.Cluster, err = logins.ParseCluster(cluster); err != nil {
 					return cli.Usage("--cluster: %v", err)
 				}
 			}
-			text, err := askKey(c, cmp.Or(key, os.Getenv(access.KeyVariable)))
+			text, err := askKey(c, cmp.Or(key, os.Getenv(logins.KeyVariable)))
 			if err != nil {
 				return err
 			}
@@ -123,8 +123,8 @@ func askKey(c *cobra.Command, given string) (string, error) {
 
 // login connects to a farm and, if it answers, saves its addresses, its cluster id and the user's key for later
 // commands.
-func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) error {
-	own, err := access.LoadKey(ctx, key)
+func login(ctx context.Context, t *cli.Terminal, at *logins.Place, key string) error {
+	own, err := logins.LoadKey(ctx, key)
 	if err != nil {
 		return cli.Refused(fmt.Errorf("%w. The login was not saved", err))
 	}
@@ -143,7 +143,7 @@ func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) e
 		return err
 	}
 	id := f.Cluster()
-	l := &access.Login{Farm: withCoordinators(at.Addresses, info.Coordinators), Cluster: hex.EncodeToString(id[:]), Key: key}
+	l := &logins.Login{Farm: withCoordinators(at.Addresses, info.Coordinators), Cluster: hex.EncodeToString(id[:]), Key: key}
 	path, err := l.Write()
 	if err != nil {
 		return cli.Refused(fmt.Errorf("the login could not be saved: %w", err))
@@ -152,7 +152,7 @@ func login(ctx context.Context, t *cli.Terminal, at *access.Place, key string) e
 	if named := farmdir.Named(""); named != "" {
 		t.Say("here they still use %s, because GAVEL_FARM or the directory farm counts more", named)
 	}
-	admission.Newcomer(ctx, f, t, own)
+	market.Newcomer(ctx, f, t, own)
 	return nil
 }
 
@@ -186,7 +186,7 @@ own stays there. The account stays too: gavel keys revoke takes a key out of use
   gavel logout`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(_ context.Context, c *cobra.Command, _ []string) error {
-			there, err := access.Forget()
+			there, err := logins.Forget()
 			if err != nil {
 				return cli.Refused(fmt.Errorf("the saved login could not be removed: %w", err))
 			}

@@ -8,12 +8,12 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/display/words"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 )
 
 const webHelp = `
@@ -34,7 +34,7 @@ key. Your signing key is never sent, and the pages can neither submit nor spend.
 // loginWeb prints a one-time login link for a browser. It also tells the user whether the coordinator received the
 // user's log key.
 func loginWeb(ctx context.Context, t *cli.Terminal, farm, key string, logs bool) error {
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func loginWeb(ctx context.Context, t *cli.Terminal, farm, key string, logs bool)
 		return err
 	}
 	var without error
-	if key == "" && os.Getenv(access.KeyVariable) == "" {
+	if key == "" && os.Getenv(logins.KeyVariable) == "" {
 		without = addLocal(ctx, at, l, logs)
 	}
 	t.Print("%s", l.Link)
@@ -56,11 +56,11 @@ func loginWeb(ctx context.Context, t *cli.Terminal, farm, key string, logs bool)
 	} else {
 		t.Say("%s got no key, so the pages show no logs; gavel logs does", l.Coordinator)
 	}
-	console.SayFingerprints(t, l)
+	ui.SayFingerprints(t, l)
 	return nil
 }
 
-func linkAs(ctx context.Context, at *access.Place, key string, logs bool) (*gavelv1.WindowLoginResponse, error) {
+func linkAs(ctx context.Context, at *logins.Place, key string, logs bool) (*gavelv1.WindowLoginResponse, error) {
 	f, err := client.ConnectAt(ctx, at, key)
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ func linkAs(ctx context.Context, at *access.Place, key string, logs bool) (*gave
 
 // addLocal extends a login link so that it also logs in the account named "local". It does nothing unless the farm's
 // directory has that account's key.
-func addLocal(ctx context.Context, at *access.Place, l *gavelv1.WindowLoginResponse, logs bool) error {
+func addLocal(ctx context.Context, at *logins.Place, l *gavelv1.WindowLoginResponse, logs bool) error {
 	key := at.Dir.Key(farmdir.KeyLocal)
 	if _, err := os.Stat(key); at.Dir == "" || errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -15,9 +15,9 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/bazelcall"
-	"gavel/cmd/gavel/internal/joblogin"
-	"gavel/internal/proof/gate"
+	"gavel/cmd/gavel/connect"
+	"gavel/internal/bazel/bazelcall"
+	"gavel/internal/bazel/gate"
 	"gavel/internal/reapi/tokens"
 )
 
@@ -162,7 +162,7 @@ func exitAs(status int, err error) error {
 
 // build connects a run of Bazel to the farm, for as long as Bazel and the gate need it.
 func (f *runFlags) build(ctx context.Context, r *gatedRun, order tokens.Order) error {
-	session, err := joblogin.Connect(ctx, r.term, f.farm, f.key)
+	session, err := connect.AsJob(ctx, r.term, f.farm, f.key)
 	if err != nil {
 		return withStatus(ctx, exitNoFarm, err)
 	}

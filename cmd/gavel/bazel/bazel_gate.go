@@ -11,11 +11,9 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/bazelcall"
-	"gavel/cmd/gavel/internal/bazelrepair"
-	"gavel/cmd/gavel/internal/runpage"
-	"gavel/cmd/gavel/internal/toolchain"
-	"gavel/internal/proof/bar"
+	"gavel/internal/bazel/bazelcall"
+	"gavel/internal/bazel/toolchain"
+	"gavel/internal/proof/requirement"
 )
 
 // gatedRun is the state of one call of gavel bazel after its proxy has started. It runs Bazel and then the gate, which
@@ -79,7 +77,7 @@ func (r *gatedRun) startPage() (ended, wait func()) {
 		return func() {}, func() {}
 	}
 	var link string
-	page := runpage.Start(r.bazel.EventsFile(), r.proxy.address, func(invocation string) {
+	page := StartPage(r.bazel.EventsFile(), r.proxy.address, func(invocation string) {
 		if r.proxy.pages != "" {
 			link = r.proxy.pages + "/bazel/" + invocation
 			r.term.Say("the page of this run: %s", link)
@@ -114,7 +112,7 @@ func (r *gatedRun) check(ctx context.Context) (*client.Confirmed, error) {
 		return nil, err
 	}
 	r.build.Run = &made.Run
-	loop := bazelrepair.Loop{
+	loop := bazelcall.RepairLoop{
 		Judge: func(ctx context.Context) (*client.Confirmed, error) {
 			r.build.Graph = bytes.NewReader(made.Graph)
 			return r.farm.ConfirmBazel(ctx, r.build)
@@ -141,7 +139,7 @@ func (r *gatedRun) report(found *client.Confirmed) error {
 		r.term.Print("nothing to confirm: Bazel has built no target")
 		return exitWith(r.status)
 	}
-	shown := confirmFlags{bar: bar.Bar{Validators: r.build.Validators}, invocations: r.build.Invocations, ofRun: true}
+	shown := confirmFlags{bar: requirement.Bar{Validators: r.build.Validators}, invocations: r.build.Invocations, ofRun: true}
 	shown.show(r.term, found)
 	if r.bazel.Line.Command == "coverage" {
 		r.term.Print("not verified: the coverage data of the tests, and their merged report")

@@ -18,13 +18,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/secure"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/toolchain"
+	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/durable"
+	"gavel/internal/bazel/toolchain"
 	"gavel/internal/reapi/tokens"
 )
 
@@ -229,7 +229,7 @@ func (f *bazelrcFlags) forToken(ctx context.Context, farm *client.Farm, rc *baze
 // chain. It writes a self-signed certificate to the file that --certificate names. Behind a public address any
 // coordinator may answer, so the file then has the certificates of all.
 func (f *bazelrcFlags) configureTLS(rc *bazelrc, at *gavelv1.EndpointResponse, term *cli.Terminal) error {
-	if secure.Loopback(rc.address) { // Bazel speaks plain text there
+	if farmtls.Loopback(rc.address) { // Bazel speaks plain text there
 		return nil
 	}
 	var leaf *x509.Certificate
@@ -298,7 +298,7 @@ func (rc bazelrc) String() string {
 		fmt.Fprintf(&b, "build --%s=%s\n", name, shellquote.Join(cli.Visible(value)))
 	}
 	endpoint := "grpcs://" + rc.address
-	if rc.proxy || secure.Loopback(rc.address) {
+	if rc.proxy || farmtls.Loopback(rc.address) {
 		endpoint = "grpc://" + rc.address
 	}
 	option("remote_executor", endpoint)

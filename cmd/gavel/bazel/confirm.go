@@ -15,14 +15,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/proof/bar"
+	"gavel/internal/bazel/gate"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/internal/proof/check"
-	"gavel/internal/proof/gate"
+	"gavel/internal/proof/requirement"
 )
 
 // confirmFlags are the flags of gavel confirm.
@@ -34,7 +34,7 @@ type confirmFlags struct {
 	accept      []string
 	asJSON      bool
 	recoveries  [][32]byte
-	bar         bar.Bar
+	bar         requirement.Bar
 	// ofRun is true if the report is printed for gavel bazel, and false for gavel confirm.
 	ofRun bool
 	// The following flags apply to gavel confirm FILE.
@@ -140,7 +140,7 @@ the log names this job, as gavel verify --release demands.`,
 				return err
 			}
 			if c.Flags().Changed("validators") {
-				f.bar.Validators = bar.Typed(int(f.validators))
+				f.bar.Validators = requirement.Typed(int(f.validators))
 			}
 			if len(args) == 1 && f.graph == "" {
 				return f.confirmFile(ctx, c, args[0])
@@ -154,9 +154,9 @@ the log names this job, as gavel verify --release demands.`,
 	c.Flags().StringVar(&f.graph, "graph", "", "check the FILEs and the tests by this output of bazel aquery --output=proto or jsonproto; `PATH` or - for standard input")
 	c.Flags().StringArrayVar(&f.accept, "accept", nil, "with --graph, pass the outputs of the target `LABEL` without confirmation; can be repeated")
 	c.Flags().DurationVar(&f.since, "since", time.Hour, "look at the results of the last `TIME`")
-	c.Flags().VarPF(bar.StrictFlag{Lax: &f.bar.Lax}, "strict", "", "also fail on results that are not confirmed; --strict=false fails only on refuted ones").NoOptDefVal = "true"
+	c.Flags().VarPF(requirement.StrictFlag{Lax: &f.bar.Lax}, "strict", "", "also fail on results that are not confirmed; --strict=false fails only on refuted ones").NoOptDefVal = "true"
 	f.addAmounts(c, "default: no limit")
-	c.Flags().Lookup("validators").Usage = bar.ValidatorsUsage
+	c.Flags().Lookup("validators").Usage = requirement.ValidatorsUsage
 	c.Flags().StringVar(&f.pool, "pool", "", "the pool that builds the steps again (default: each step's own)")
 	c.Flags().StringVar(&f.source, "source", "", "the `CLONE` from which FILE was built; no step is needed for a file of its commit")
 	c.Flags().StringVar(&f.job, "job", "", check.JobUsage)
@@ -236,7 +236,7 @@ func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []st
 	if err != nil {
 		return err
 	}
-	at, err := access.Locate(f.farm)
+	at, err := logins.Locate(f.farm)
 	if err != nil {
 		return err
 	}
@@ -272,7 +272,7 @@ func (f *confirmFlags) confirm(ctx context.Context, c *cobra.Command, files []st
 
 // gateReport is the JSON output of the gate.
 type gateReport struct {
-	Verdict bar.Verdict `json:"verdict"`
+	Verdict requirement.Verdict `json:"verdict"`
 	*client.Confirmed
 }
 
@@ -304,13 +304,13 @@ func unfollowed(found *client.Confirmed) string {
 }
 
 // keys returns the keys of the accounts whose results are checked. The empty string stands for the default key.
-func (f *confirmFlags) keys(at *access.Place) []string {
+func (f *confirmFlags) keys(at *logins.Place) []string {
 	if f.key != "" || at.Dir == "" {
 		return []string{f.key}
 	}
 	local := at.Dir.Key(farmdir.KeyLocal)
 	_, err := os.ReadFile(local)
-	if errors.Is(err, fs.ErrNotExist) || err != nil && os.Getenv(access.KeyVariable) != "" {
+	if errors.Is(err, fs.ErrNotExist) || err != nil && os.Getenv(logins.KeyVariable) != "" {
 		return []string{""}
 	}
 	return []string{"", local} // if it cannot be read, that is an error later
@@ -318,7 +318,7 @@ func (f *confirmFlags) keys(at *access.Place) []string {
 
 // confirmAs checks the results of the account that owns key, and adds the findings to found. It skips an account that
 // is already in seen.
-func confirmAs(ctx context.Context, at *access.Place, key string, ask confirmQuery, seen map[[32]byte]bool, found *client.Confirmed) error {
+func confirmAs(ctx context.Context, at *logins.Place, key string, ask confirmQuery, seen map[[32]byte]bool, found *client.Confirmed) error {
 	farm, err := client.ConnectAt(ctx, at, key)
 	if err != nil {
 		return err

@@ -10,9 +10,9 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/proof/bar"
+	"gavel/internal/display/words"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/reapi/platform"
 	"gavel/verify/dossier"
 )
@@ -74,7 +74,7 @@ func (f *confirmFlags) advise(term *cli.Terminal, found *client.Confirmed) {
 		term.Say("have each result built cold: use a proxy or token without --warm. gavel confirm FILE repeats only the steps of one file")
 	}
 	if counts[client.CauseTooFew] > 0 {
-		n := max(1, bar.Bar{Validators: f.bar.Validators}.Demanded())
+		n := max(1, requirement.Bar{Validators: f.bar.Validators}.Demanded())
 		term.Say("have the weak steps of each file built again, and then repeat this check: gavel confirm FILE --validators %d. That needs %d workers that are present", n, n+1)
 		term.Say("a weak test must run again: give the proxy or token --validators %d, and give Bazel --nocache_test_results", n)
 	}

@@ -14,15 +14,14 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	casclient "gavel/cas/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/confirm"
-	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/proving"
 	"gavel/internal/assurance"
-	"gavel/internal/proof/bar"
+	"gavel/internal/display/words"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
@@ -34,12 +33,12 @@ var forFiles = []string{"pool", "max-price", "budget", "total", "source", "job"}
 
 // fileReport is the JSON output of gavel confirm FILE.
 type fileReport struct {
-	Verdict    bar.Verdict       `json:"verdict"`
-	SHA256     string            `json:"sha256"`
-	Confirmed  bool              `json:"confirmed"`
-	Validators int               `json:"validators"`
-	Steps      int               `json:"steps"`
-	Repeated   []confirm.Outcome `json:"repeated"`
+	Verdict    requirement.Verdict `json:"verdict"`
+	SHA256     string              `json:"sha256"`
+	Confirmed  bool                `json:"confirmed"`
+	Validators int                 `json:"validators"`
+	Steps      int                 `json:"steps"`
+	Repeated   []StepOutcome       `json:"repeated"`
 	// Count describes the machines that vouch for the file's weakest build step, including the new runs.
 	Count *assurance.Count `json:"count,omitempty"`
 	// Unexplained lists the runfiles that are neither the output of a build step nor equal to a source file.
@@ -62,7 +61,7 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 		return err
 	}
 	defer farm.Close()
-	r := fileReport{SHA256: g.Report.SHA256, Validators: int(f.validators), Steps: len(g.Report.Steps), Repeated: []confirm.Outcome{}}
+	r := fileReport{SHA256: g.Report.SHA256, Validators: int(f.validators), Steps: len(g.Report.Steps), Repeated: []StepOutcome{}}
 	judged := g.Report
 	if judged.Rebuildable() {
 		if r.Repeated, err = f.repeatWeak(ctx, term, farm, g); err != nil {
@@ -77,9 +76,9 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 			return err
 		}
 		judged = again.Report
-		r.Repeated = confirm.Demand{Validators: r.Validators}.FailWeak(r.Repeated, judged.Steps)
+		r.Repeated = StepDemand{Validators: r.Validators}.FailWeak(r.Repeated, judged.Steps)
 	}
-	failed := slices.DeleteFunc(slices.Clone(r.Repeated), func(o confirm.Outcome) bool { return o.Failure == "" })
+	failed := slices.DeleteFunc(slices.Clone(r.Repeated), func(o StepOutcome) bool { return o.Failure == "" })
 	r.judge(judged, failed)
 	switch {
 	case f.asJSON:
@@ -91,37 +90,37 @@ func (f *confirmFlags) confirmFile(ctx context.Context, c *cobra.Command, file s
 	default:
 		r.showFailed(term, file, failed)
 	}
-	if r.Verdict == bar.Failed && judged.Verified() {
+	if r.Verdict == requirement.Failed && judged.Verified() {
 		term.Say("warning: gavel verify still passes the file, because the new run had other tools or another step made the same bytes")
 	}
 	return cmp.Or(err, exitWith(r.Verdict.Status()))
 }
 
 // judge sets the verdict from the last check of the file, and from the steps whose new runs have failed.
-func (r *fileReport) judge(last *check.Report, failed []confirm.Outcome) {
+func (r *fileReport) judge(last *check.Report, failed []StepOutcome) {
 	r.Verdict = last.Verdict()
 	switch {
-	case slices.ContainsFunc(failed, func(o confirm.Outcome) bool { return o.Differs }):
-		r.Verdict = bar.Failed
-	case len(failed) > 0 && r.Verdict == bar.Verified:
-		r.Verdict = bar.Unconfirmed
+	case slices.ContainsFunc(failed, func(o StepOutcome) bool { return o.Differs }):
+		r.Verdict = requirement.Failed
+	case len(failed) > 0 && r.Verdict == requirement.Verified:
+		r.Verdict = requirement.Unconfirmed
 	}
-	r.Confirmed = r.Verdict == bar.Verified
+	r.Confirmed = r.Verdict == requirement.Verified
 	r.Count = last.Count
 	r.Unexplained = last.Unexplained
 	r.Failures = last.Failures
 }
 
 // repeatWeak builds the weak steps of a file again, and returns their outcomes.
-func (f *confirmFlags) repeatWeak(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered) (_ []confirm.Outcome, err error) {
-	weak := confirm.Demand{Validators: int(f.validators)}.Weak(g.Report.Steps)
+func (f *confirmFlags) repeatWeak(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered) (_ []StepOutcome, err error) {
+	weak := StepDemand{Validators: int(f.validators)}.Weak(g.Report.Steps)
 	if job := g.Report.Job; job != nil && !job.Logged {
 		if weak, err = f.withLast(ctx, farm, g, weak); err != nil {
 			return nil, err
 		}
 	}
 	if len(weak) == 0 {
-		return []confirm.Outcome{}, nil
+		return []StepOutcome{}, nil
 	}
 	return f.repeat(ctx, term, farm, g, weak)
 }
@@ -148,8 +147,8 @@ func (f *confirmFlags) withLast(ctx context.Context, farm *client.Farm, g *provi
 
 // repeat submits the insufficiently verified steps again, all with the same build settings, and waits for their
 // outcomes.
-func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]confirm.Outcome, error) {
-	ordered := uint32(confirm.Demand{Validators: int(f.validators)}.Ordered(weak))
+func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *client.Farm, g *proving.Gathered, weak []check.Step) ([]StepOutcome, error) {
+	ordered := uint32(StepDemand{Validators: int(f.validators)}.Ordered(weak))
 	each := client.Order{Pool: cmp.Or(f.pool, weak[len(weak)-1].Assurance.Pool), Validators: ordered, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
 	log := slog.New(slog.NewTextHandler(term.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	parts, err := f.pipelineConfig(ctx, farm, tokens.Order{Each: each}, time.Time{}, log)
@@ -161,7 +160,7 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 		return nil, err
 	}
 	blobs, dir := lineage.NewBlobs(g.Proof.Blobs), cmp.Or(f.source, ".")
-	gone, err := confirm.Supply(ctx, store, blobs, weak, dir)
+	gone, err := supplyInputs(ctx, store, blobs, weak, dir)
 	if err != nil {
 		return nil, refusal.Plain(err)
 	}
@@ -175,19 +174,19 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 	}
 	defer p.Close()
 	term.Say("building %d of %s again, each with %s", len(weak), words.Count(len(g.Report.Steps), "step"), words.Count(ordered, "validator"))
-	return confirm.Steps(ctx, weak, int(f.validators), func(ctx context.Context, s *check.Step) (confirm.Run, error) {
+	return confirmSteps(ctx, weak, int(f.validators), func(ctx context.Context, s *check.Step) (StepRun, error) {
 		a, err := p.Repeat(ctx, blobs[s.Action], blobs[s.Recipe.Command.SHA256], cmp.Or(f.pool, s.Assurance.Pool))
 		if err != nil {
-			return confirm.Run{}, refusal.Plain(err)
+			return StepRun{}, refusal.Plain(err)
 		}
-		return confirm.Run{Step: lineage.Step{Build: build.ID(a.Build.Id), Row: a.Row}, Assurance: a.Assurance, Result: a.Manifest}, nil
+		return StepRun{Step: lineage.Step{Build: build.ID(a.Build.Id), Row: a.Row}, Assurance: a.Assurance, Result: a.Manifest}, nil
 	})
 }
 
-func (r *fileReport) showFailed(term *cli.Terminal, file string, failed []confirm.Outcome) {
+func (r *fileReport) showFailed(term *cli.Terminal, file string, failed []StepOutcome) {
 	term.Print("NOT confirmed: %s, because of %d of its %s", file, len(failed), words.Count(r.Steps, "step"))
-	differs := slices.DeleteFunc(slices.Clone(failed), func(o confirm.Outcome) bool { return !o.Differs })
-	failed = append(differs, slices.DeleteFunc(failed, func(o confirm.Outcome) bool { return o.Differs })...)
+	differs := slices.DeleteFunc(slices.Clone(failed), func(o StepOutcome) bool { return !o.Differs })
+	failed = append(differs, slices.DeleteFunc(failed, func(o StepOutcome) bool { return o.Differs })...)
 	for _, o := range failed[:min(len(failed), maxShown)] {
 		id, row, inShift := strings.Cut(o.Step, "/")
 		id = client.ShortID(id)

@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/ui"
 	"gavel/internal/assurance"
+	"gavel/internal/display/words"
 	"gavel/internal/proof/headline"
 	"gavel/verify/dossier"
 )
@@ -222,11 +222,11 @@ func (c *causes) addFallen(list []client.Fallen) {
 	for _, x := range list {
 		switch {
 		case x.Upload != nil:
-			c.add(console.WithdrawnLine(x), x.Outputs)
+			c.add(ui.WithdrawnLine(x), x.Outputs)
 		case x.With != "":
 			c.count(x.With, "it did not hold", x.Outputs)
 		default:
-			c.add(console.ResultLine(x.Build, x.Action, x.Target, x.Outputs, whyFallen(x)), x.Outputs)
+			c.add(ui.ResultLine(x.Build, x.Action, x.Target, x.Outputs, whyFallen(x)), x.Outputs)
 		}
 	}
 }
@@ -245,14 +245,14 @@ func (c *causes) addUnconfirmed(list []client.Unconfirmed) {
 // unconfirmedLine describes a result that is not confirmed. If its runs differ in only some outputs, it names these.
 func unconfirmedLine(x client.Unconfirmed) string {
 	if len(x.Matching) == 0 {
-		return console.ResultLine(x.Build, x.Action, x.Target, x.Outputs, cli.Visible(x.Why))
+		return ui.ResultLine(x.Build, x.Action, x.Target, x.Outputs, cli.Visible(x.Why))
 	}
 	why := "only this output differs"
 	if len(x.Differing) > 1 {
 		why = fmt.Sprintf("only these %d outputs differ", len(x.Differing))
 	}
 	why += " from build to build, but that leaves the action's " + words.Count(len(x.Matching), "other output") + " unconfirmed too"
-	return console.ResultLine(x.Build, x.Action, x.Target, x.Differing, why)
+	return ui.ResultLine(x.Build, x.Action, x.Target, x.Differing, why)
 }
 
 func (c *causes) addUploads(list []client.UsedUpload) {

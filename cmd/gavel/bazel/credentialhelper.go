@@ -17,10 +17,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
-	"gavel/api/secure"
+	"gavel/api/farmtls"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/internal/reapi/tokens"
 )
 
@@ -154,7 +154,7 @@ func readStored() (path string, stored map[string]string, err error) {
 
 // addressesOf returns the addresses of the selected farm, in lower case. It does not contact the farm.
 func addressesOf(farm string) (addresses []string, err error) {
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func answerBazel(c *cobra.Command) error {
 		cli.NewTerminal(c).Say("%v", err)
 	case err != nil:
 		return cli.Refused(err)
-	case u.Scheme != "grpcs" && u.Scheme != "https" && !secure.Loopback(address): // Bazel says https for grpc:// too
+	case u.Scheme != "grpcs" && u.Scheme != "https" && !farmtls.Loopback(address): // Bazel says https for grpc:// too
 		return cli.Refused(fmt.Errorf("%s://%s is not encrypted, so no token is sent to it: use grpcs://", u.Scheme, address))
 	default:
 		headers["authorization"] = []string{"Bearer " + t.String()}

@@ -9,6 +9,8 @@
 //	bazelrc.go           gavel bazelrc
 //	confirm.go           gavel confirm: its flags, and its query to the farm
 //	confirm_file.go      gavel confirm FILE
+//	confirm_steps.go     having the farm rebuild the weak steps of a file
+//	confirm_inputs.go    the inputs that the farm lacks for that
 //	confirm_report.go    the report of gavel bazel, and of the other forms of gavel confirm
 //	confirm_advice.go    the advice after a failed check
 //	credentialhelper.go  gavel credential-helper, which gives Bazel a token
@@ -20,5 +22,6 @@
 //	terms.go             the flags for the pool, speed and budget of a proxy or a token
 //	push.go              gavel push
 //	token.go             gavel keys token
-//	deprecated.go        released names that have moved
+//	runpage*.go          the web page of a run
+//	team*.go             gavel team
 package bazel

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/display/words"
 )
 
 // FlakyCommand returns the command gavel flaky.
@@ -66,7 +66,7 @@ func show(term *cli.Terminal, found []*client.Flaky, flags string) {
 	if len(found) == 0 {
 		term.Print("all results of your newest builds were equal")
 	}
-	t := table.New("build", "output or test", "why it differs", "builds")
+	t := ui.NewTable("build", "output or test", "why it differs", "builds")
 	t.Columns[1].Cut = true
 	for _, x := range found {
 		name, why := describeFlaky(x)

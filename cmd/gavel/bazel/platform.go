@@ -12,11 +12,11 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/retry"
+	"gavel/internal/display/words"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
 	"gavel/raftfsm/build"
@@ -215,7 +215,7 @@ the admin's row holds before a default, and then the most exact value.`,
 			}
 			return call.Term.JSON(list)
 		}
-		t := table.New("property", "meaning", "set by", "why")
+		t := ui.NewTable("property", "meaning", "set by", "why")
 		for i, r := range rows {
 			by := "default"
 			if i < len(s.Rows) {

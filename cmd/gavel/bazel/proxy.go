@@ -15,17 +15,17 @@ import (
 
 	"gavel/api/action"
 	"gavel/api/client"
-	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/connect"
+	"gavel/internal/bazel/buildevents"
+	"gavel/internal/logins"
 	"gavel/internal/node/localuser"
-	"gavel/internal/protocol/sizing"
-	"gavel/internal/protocol/trial"
-	"gavel/internal/reapi/buildevents"
+	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
-	"gavel/internal/reapi/remote"
+	"gavel/internal/reapi/proxyserver"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -117,7 +117,7 @@ func connectionFlags(farm, key string) (flags string) {
 		flags += " --farm " + shellquote.Join(farm)
 	}
 	if key != "" {
-		flags += " --key " + shellquote.Join(access.Shown(key))
+		flags += " --key " + shellquote.Join(logins.Shown(key))
 	}
 	return flags
 }
@@ -138,7 +138,7 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 	if err != nil {
 		return err
 	}
-	if !f.onlyMe && trial.Farm(info) {
+	if !f.onlyMe && trialfarm.Farm(info) {
 		call.Term.Say("the farm has the weaker sandbox, so this proxy serves only you")
 		f.onlyMe = true
 	}
@@ -247,7 +247,7 @@ func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens
 	parts.Order.Spent = func(left escrow.Credits) {
 		end(fmt.Errorf("--total %v is spent: the last %v credits are too little for the next build. A new proxy begins a new total", f.total.Value, left))
 	}
-	return remote.Serve(ctx, farm.Client, parts, session, userOf)
+	return proxyserver.Serve(ctx, farm.Client, parts, session, userOf)
 }
 
 // pipelineConfig returns the configuration of a pipeline that submits actions with the settings in order.
@@ -273,8 +273,8 @@ func (f *orderFlags) pipelineConfig(ctx context.Context, farm *client.Farm, orde
 	if err := f.checkFeasible(info, terms); err != nil {
 		return none, err
 	}
-	caps := sizing.Caps{Price: each.MaxPrice, Budget: each.Budget}
-	return remote.Parts(farm.Client, pipeline.Order{Terms: terms, Caps: caps, Total: f.total.Value, Until: until, LogKey: logKey, TestsOnce: f.testsOnce}, log)
+	caps := buildsize.Caps{Price: each.MaxPrice, Budget: each.Budget}
+	return proxyserver.Parts(farm.Client, pipeline.Order{Terms: terms, Caps: caps, Total: f.total.Value, Until: until, LogKey: logKey, TestsOnce: f.testsOnce}, log)
 }
 
 // revokeTimeout limits how long a stopping proxy waits for the farm to revoke its token.

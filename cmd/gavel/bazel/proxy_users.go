@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"gavel/api/secure"
+	"gavel/api/farmtls"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/node/localuser"
 	"gavel/raftfsm/build"
@@ -20,7 +20,7 @@ const knowsCallers = runtime.GOOS == "linux"
 
 // checkAddress refuses an address at which other machines would be served, unless the owner has asked to share the proxy.
 func (f *proxyFlags) checkAddress() error {
-	if f.onlyMe || f.shared || secure.Loopback(f.listen) {
+	if f.onlyMe || f.shared || farmtls.Loopback(f.listen) {
 		return nil
 	}
 	return cli.Usage("whoever reaches %s would build with your key: listen on a loopback address, or allow that with --only-me=false", f.listen)
@@ -29,7 +29,7 @@ func (f *proxyFlags) checkAddress() error {
 // warnIfOpen says who can use a proxy that listens at address, if other machines reach that address.
 func (f *proxyFlags) warnIfOpen(term *cli.Terminal, address string) {
 	switch {
-	case secure.Loopback(address):
+	case farmtls.Loopback(address):
 	case f.onlyMe:
 		term.Say("this proxy refuses other machines and other users. --only-me=false lets them build with your key")
 	default:

@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api/client/farmdir"
 	"gavel/cas"
 	casclient "gavel/cas/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/connect"
+	"gavel/internal/farmdir"
 )
 
 // PushCommand returns the command gavel push.

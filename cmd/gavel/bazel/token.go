@@ -10,8 +10,8 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 )
@@ -105,7 +105,7 @@ A token leaves the list a day after its end.
 			call.Term.Say("this account has no token: `gavel keys token` makes one")
 			return nil
 		}
-		rows := table.New("id", "name", "owner", "pool", "spent", "state", "until (UTC)")
+		rows := ui.NewTable("id", "name", "owner", "pool", "spent", "state", "until (UTC)")
 		for _, t := range list {
 			spent := "–"
 			if t.Total > 0 {

@@ -12,12 +12,11 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/jobnames"
-	"gavel/cmd/gavel/internal/runnotes"
-	"gavel/cmd/gavel/internal/uncancelled"
+	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/shortid"
+	"gavel/internal/project/buildnotes"
 	"gavel/raftfsm/build"
 )
 
@@ -33,7 +32,7 @@ func CancelCommand() *cobra.Command {
   gavel cancel --all --farm farm
   gavel cancel --stopped --farm farm
 
-` + jobnames.Help + ` The name of a matrix stands for
+` + buildarg.Help + ` The name of a matrix stands for
 all of its jobs.
 
 Before the first bid this costs nothing. After it you pay the auctioneer's fee.
@@ -108,7 +107,7 @@ func (c canceller) cancelStopped(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	notes := runnotes.Open(ctx, jobnames.Top(), c.farm.Cluster()).TakeAll()
+	notes := buildnotes.Open(ctx, buildarg.Top(), c.farm.Cluster()).TakeAll()
 	for _, note := range notes {
 		defer note.Leave() // until then no run can follow the build
 	}
@@ -134,7 +133,7 @@ func (c canceller) cancelStopped(ctx context.Context) error {
 
 // cancelNamed cancels the builds that name selects. It is a build id or the name of a job.
 func (c canceller) cancelNamed(ctx context.Context, name string) error {
-	all, err := jobnames.All(ctx, c.farm, name)
+	all, err := buildarg.All(ctx, c.farm, name)
 	if err != nil {
 		return err
 	}
@@ -142,16 +141,16 @@ func (c canceller) cancelNamed(ctx context.Context, name string) error {
 		return c.cancel(ctx, all[0].Build)
 	}
 	if all[0].Job == name {
-		if err := jobnames.Announce(ctx, c.farm, c.term, all[0]); err != nil {
+		if err := buildarg.Announce(ctx, c.farm, c.term, all[0]); err != nil {
 			return err
 		}
 		return c.cancel(ctx, all[0].Build)
 	}
 	var ids []string
 	for _, found := range all {
-		err := jobnames.Announce(ctx, c.farm, c.term, found)
+		err := buildarg.Announce(ctx, c.farm, c.term, found)
 		switch {
-		case errors.Is(err, jobnames.ErrNotOnFarm):
+		case errors.Is(err, buildarg.ErrNotOnFarm):
 			c.term.Say("%v", err)
 		case err != nil:
 			return err
@@ -170,7 +169,7 @@ func (c canceller) cancelUnlessFinished(ctx context.Context, digits string) erro
 		return err
 	}
 	err = c.cancel(ctx, id)
-	late, ok := errors.AsType[*uncancelled.Error](err)
+	late, ok := errors.AsType[*UncancelledError](err)
 	if !ok || !late.BuilderFinished() {
 		return err
 	}
@@ -180,7 +179,7 @@ func (c canceller) cancelUnlessFinished(ctx context.Context, digits string) erro
 
 func (c canceller) cancel(ctx context.Context, id [32]byte) error {
 	if _, err := c.farm.Do(ctx, build.TypeCancel, &build.Cancel{Build: id}); err != nil {
-		return cli.NotDone("the build was not cancelled", uncancelled.Explain(ctx, c.farm.Farm(), id, err))
+		return cli.NotDone("the build was not cancelled", ExplainUncancelled(ctx, c.farm.Farm(), id, err))
 	}
 	c.term.Say("cancelled %x", id)
 	if !c.asJSON {

@@ -14,10 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/buildarg"
+	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/cilog"
-	"gavel/cmd/gavel/internal/explaining"
-	"gavel/cmd/gavel/internal/jobnames"
 	"gavel/internal/base/durable"
 	"gavel/verify/diff"
 )
@@ -88,7 +87,7 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if len(args) == 1 || namesTwoBuilds(args[0], args[1]) {
-				ids, err := jobnames.IDs(ctx, cli.NewTerminal(c), f.farm, f.key, explaining.NamesStep, args...)
+				ids, err := buildarg.IDs(ctx, cli.NewTerminal(c), f.farm, f.key, NamesStep, args...)
 				if err != nil {
 					return uncomparable(err)
 				}
@@ -128,14 +127,14 @@ func namesTwoBuilds(a, b string) bool {
 		return false
 	}
 	isBuild := func(name string) bool {
-		return explaining.NamesStep(name) && jobnames.IsAbsent(name) || jobnames.IsJob(name)
+		return NamesStep(name) && buildarg.IsAbsent(name) || buildarg.IsJob(name)
 	}
 	return isBuild(a) && isBuild(b)
 }
 
 // diffBuilds compares the actions of two builds, and then their outputs.
 func diffBuilds(ctx context.Context, term *cli.Terminal, f *DiffFlags, a, b string) error {
-	d, err := explaining.Diff(ctx, f.farm, f.key, a, b, f.Options())
+	d, err := DiffActions(ctx, f.farm, f.key, a, b, f.Options())
 	if err != nil {
 		return uncomparable(err)
 	}

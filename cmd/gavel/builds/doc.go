@@ -20,4 +20,7 @@
 //	logs.go            gavel logs
 //	quote.go           gavel quote
 //	wait.go            gavel wait
+//	explain*.go        gavel explain, and gavel diff of two builds
+//	diff_release*.go   gavel diff --release
+//	cancel_refused.go  why a build cannot be cancelled
 package builds

@@ -13,13 +13,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cas/tree"
+	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/jobnames"
-	"gavel/cmd/gavel/internal/placing"
+	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/newfolder"
+	"gavel/internal/display/words"
+	"gavel/internal/project/placeoutputs"
 )
 
 func DownloadCommand() *cobra.Command {
@@ -36,7 +36,7 @@ stays. gavel submit --download builds and fetches in one step.
   gavel download test/gcc -o out
   gavel download 5f2c91aa --farm farm --inputs inputs
 
-` + jobnames.Help + `
+` + buildarg.Help + `
 
 Every file is checked against its digest. Reports go to DIR/not-compared. The
 status is that of gavel submit, and at least 1 without files or if one stays.
@@ -48,7 +48,7 @@ skips files that DIR has already. The farm keeps inputs as long as its --retain
 says. Give the --key with which you submitted the build. DIR reveals a withheld
 command. graph.proof, which only you can read, has the steps that made the
 inputs, with their commands and environment unless those are withheld.`,
-		Args: cli.Wants(jobnames.Argument),
+		Args: cli.Wants(buildarg.Argument),
 	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
 		if to == "" && inputs == "" {
 			return cli.Usage("the target directory is missing: give -o DIR, such as -o . for this directory, or --inputs DIR")
@@ -66,7 +66,7 @@ inputs, with their commands and environment unless those are withheld.`,
 				return err
 			}
 		}
-		return jobnames.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
+		return buildarg.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			call.Term.Watch(f)
 			d := &download{farm: f, id: id, dir: to, warn: unverified.warn()}
 			if len(others) > 0 {
@@ -74,7 +74,7 @@ inputs, with their commands and environment unless those are withheld.`,
 				if err != nil {
 					return err
 				}
-				d.occupied = placing.NewDownloadTarget(to, declared)
+				d.occupied = placeoutputs.NewDownloadTarget(to, declared)
 			}
 			return d.run(ctx, call, inputs)
 		})
@@ -99,8 +99,8 @@ func withStage(use func(stage string) error) error {
 type download struct {
 	farm     *client.Farm
 	id       [32]byte
-	dir      string          // for the outputs; empty if only the inputs are wanted
-	occupied *placing.Target // nil unless dir has files already
+	dir      string               // for the outputs; empty if only the inputs are wanted
+	occupied *placeoutputs.Target // nil unless dir has files already
 	warn     bool
 
 	unwritten []client.Unwritten
@@ -155,7 +155,7 @@ func (d *download) writeOutputs(ctx context.Context, result *client.Report) erro
 	case result.CheckFiles() != nil:
 		return result.CheckFiles()
 	case code != client.ExitDone && d.occupied != nil:
-		return fail(fmt.Sprintf("Nothing was written, because %s is not empty. To examine the files, run `%s`", d.dir, placing.FetchCommand(d.farm, result)))
+		return fail(fmt.Sprintf("Nothing was written, because %s is not empty. To examine the files, run `%s`", d.dir, placeoutputs.FetchCommand(d.farm, result)))
 	}
 	write := d.intoEmpty
 	if d.occupied != nil {
@@ -170,7 +170,7 @@ func (d *download) writeOutputs(ctx context.Context, result *client.Report) erro
 	if err := result.Err(); err != nil {
 		d.farm.Tell("warning: %v", err)
 	}
-	return placing.ChangedError(d.unwritten)
+	return placeoutputs.ChangedError(d.unwritten)
 }
 
 // intoEmpty writes a build's result into a new or empty directory. It records the files, so that the next download
@@ -180,7 +180,7 @@ func (d *download) intoEmpty(ctx context.Context, _ *client.Report) error {
 		return err
 	}
 	if entries, err := d.farm.ListResult(ctx, d.id); err == nil { // the download is complete without a record
-		placing.NoteDownload(d.dir, entries)
+		placeoutputs.NoteDownload(d.dir, entries)
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ func (d *download) intoEmpty(ctx context.Context, _ *client.Report) error {
 func (d *download) besideOthers(ctx context.Context, report *client.Report) error {
 	f, id := d.farm, d.id
 	return withStage(func(stage string) error {
-		results, err := placing.Stage(ctx, f, id, stage)
+		results, err := placeoutputs.Stage(ctx, f, id, stage)
 		if err != nil {
 			return fmt.Errorf("nothing was written to %s: %w", d.dir, err)
 		}
@@ -199,16 +199,16 @@ func (d *download) besideOthers(ctx context.Context, report *client.Report) erro
 		if line := left.Copies.Line(""); line != "" {
 			f.Tell("%s", line)
 		}
-		d.unwritten = left.Unwritten("", placing.FetchCommand(f, report))
+		d.unwritten = left.Unwritten("", placeoutputs.FetchCommand(f, report))
 		if err != nil {
 			for _, u := range d.unwritten {
-				f.Tell("%s", placing.Describe(u))
+				f.Tell("%s", placeoutputs.Describe(u))
 			}
 			return err
 		}
 		var paths []string
 		for _, m := range results {
-			if m.Type != tree.Dir && !placing.Within(m.Path, left.Changed) {
+			if m.Type != tree.Dir && !placeoutputs.Within(m.Path, left.Changed) {
 				paths = append(paths, m.Path)
 			}
 		}
@@ -221,20 +221,20 @@ func (d *download) besideOthers(ctx context.Context, report *client.Report) erro
 
 // declaredBy returns the paths of an order's outputs and reports, spelled as in the build's result. It cleans the
 // reports' paths and gives them forward slashes. The outputs' paths have that form already.
-func declaredBy(order *client.Order) placing.Declared {
+func declaredBy(order *client.Order) placeoutputs.Declared {
 	var reports []string
 	for _, p := range order.Reports {
 		reports = append(reports, path.Clean(filepath.ToSlash(p)))
 	}
-	return placing.Declared{Outputs: order.Action.Outputs, Reports: reports}
+	return placeoutputs.Declared{Outputs: order.Action.Outputs, Reports: reports}
 }
 
 // placeResult writes a build's reports into the directory that was uploaded. If passed is true, it writes the outputs
 // there too. It returns the files that it did not write.
 func (f *SubmitFlags) placeResult(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, report *client.Report, passed bool) ([]client.Unwritten, error) {
-	declared, fetch := declaredBy(order), placing.FetchCommand(farm, report)
-	var result placing.Result
-	var left placing.Left
+	declared, fetch := declaredBy(order), placeoutputs.FetchCommand(farm, report)
+	var result placeoutputs.Result
+	var left placeoutputs.Left
 	err := withStage(func(stage string) (err error) {
 		if result, err = declared.Fetch(ctx, farm, report, passed, stage); err != nil {
 			return err
@@ -250,5 +250,5 @@ func (f *SubmitFlags) placeResult(ctx context.Context, term *cli.Terminal, farm 
 	if !passed || err != nil && len(result.Outputs) == 0 {
 		unwritten = append(unwritten, declared.Withheld("", report, fetch)...)
 	}
-	return unwritten, errors.Join(err, placing.ChangedError(unwritten))
+	return unwritten, errors.Join(err, placeoutputs.ChangedError(unwritten))
 }

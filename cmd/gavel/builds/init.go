@@ -19,19 +19,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/project"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
-	"gavel/internal/proof/jobfile"
-	"gavel/internal/protocol/poolsize"
-	"gavel/internal/protocol/sizing"
-	"gavel/internal/protocol/trial"
-	"gavel/internal/release/drafting"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
+	"gavel/internal/logins"
+	"gavel/internal/project/detect"
+	"gavel/internal/project/jobfile"
+	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
@@ -48,7 +47,7 @@ type InitFlags struct {
 
 // InitReport is the output of gavel init --json: the detected project and the command that builds it.
 type InitReport struct {
-	*project.Project
+	*detect.Project
 	Submit      []string `json:"submit"`       // the whole command
 	Image       string   `json:"image"`        // that the command names; empty for the machine's own tools
 	ImageSource string   `json:"image_source"` // for gavel image add, if the farm does not have the image yet
@@ -121,7 +120,7 @@ Exit status:
 }
 
 func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) error {
-	p, err := project.Look(dir, f.outputs...)
+	p, err := detect.Look(dir, f.outputs...)
 	if err != nil {
 		return err
 	}
@@ -169,7 +168,7 @@ func (f *InitFlags) run(ctx context.Context, term *cli.Terminal, dir string) err
 	if f.write {
 		return nil
 	}
-	_, err = fmt.Fprintln(term.Out, project.Line(r.Submit)) // never broken into lines: a shell reads it
+	_, err = fmt.Fprintln(term.Out, detect.Line(r.Submit)) // never broken into lines: a shell reads it
 	return err
 }
 
@@ -179,9 +178,9 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	if pinned != nil {
 		image = pinned.Digest
 	}
-	jobs, published := drafting.Jobs(r.Project, image)
+	jobs, published := detect.DraftJobs(r.Project, image)
 	if r.Test != nil { // it publishes nothing, but a release stops if it fails
-		published = append(published, drafting.TestJob)
+		published = append(published, detect.TestJob)
 	}
 	if has.cpus > 0 {
 		for _, j := range jobs {
@@ -194,7 +193,7 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 		for _, name := range published {
 			has.release.Jobs = append(has.release.Jobs, &jobfile.Job{Name: name})
 		}
-		has.release.Images = drafting.Addresses(pinned)
+		has.release.Images = detect.ImageAddresses(pinned)
 		has.release.Recipe, has.release.Flat, has.release.VaryClock = recipe.Version, true, true
 		if loose {
 			has.release.Names = "{path}"
@@ -229,30 +228,30 @@ func (f *InitFlags) writeJobs(term *cli.Terminal, dir string, r *InitReport, has
 	if name != jobfile.Name {
 		next = append(next, "--file", name)
 	}
-	term.Say("wrote %s with %s. Next: `%s`", name, words.Count(len(jobs), "job"), project.Line(next))
+	term.Say("wrote %s with %s. Next: `%s`", name, words.Count(len(jobs), "job"), detect.Line(next))
 	if released {
-		term.Say("for a release: commit it, tag the commit, and run `%s`", project.Line(slices.Concat([]string{programName(), "release"}, f.farmAndKeyArgs())))
+		term.Say("for a release: commit it, tag the commit, and run `%s`", detect.Line(slices.Concat([]string{programName(), "release"}, f.farmAndKeyArgs())))
 	}
 	return nil
 }
 
 // addTestTools adds the tools that only the tests need to the project's tools. If the farm can build the project but
 // lacks these tools, it leaves the tests out instead, so that the other jobs need no new image.
-func (f *InitFlags) addTestTools(ctx context.Context, p *project.Project, has farmOffer) {
+func (f *InitFlags) addTestTools(ctx context.Context, p *detect.Project, has farmOffer) {
 	if p.Test == nil || len(p.Test.Tools) == 0 {
 		return
 	}
-	with := func(more ...project.Tool) *project.Project {
+	with := func(more ...detect.Tool) *detect.Project {
 		q := *p
 		q.Tools = slices.Clone(p.Tools)
 		for _, tool := range more {
-			if !slices.ContainsFunc(p.Tools, func(t project.Tool) bool { return t.Program == tool.Program }) {
+			if !slices.ContainsFunc(p.Tools, func(t detect.Tool) bool { return t.Program == tool.Program }) {
 				q.Tools = append(q.Tools, tool)
 			}
 		}
 		return &q
 	}
-	available := func(q *project.Project) bool {
+	available := func(q *detect.Project) bool {
 		return len(q.Tools) > 0 && q.ImageFor(has.images) != "" || has.here && len(q.OnMachine(ctx)) == 0
 	}
 	tested := with(p.Test.Tools...)
@@ -260,7 +259,7 @@ func (f *InitFlags) addTestTools(ctx context.Context, p *project.Project, has fa
 		p.Tools = tested.Tools
 		return
 	}
-	lacking := slices.DeleteFunc(slices.Clone(p.Test.Tools), func(t project.Tool) bool { return available(with(t)) })
+	lacking := slices.DeleteFunc(slices.Clone(p.Test.Tools), func(t detect.Tool) bool { return available(with(t)) })
 	if len(lacking) == 0 { // no single image has all of them
 		lacking = p.Test.Tools
 	}
@@ -287,9 +286,9 @@ func (f *InitFlags) explainTests(term *cli.Terminal, r *InitReport) {
 func (f *InitFlags) explainRebuilds(term *cli.Terminal, r *InitReport, has farmOffer) {
 	const again = "remove " + jobfile.Name + ", and run gavel init --write again"
 	pinned := has.image(r.Image)
-	switch addresses := drafting.Addresses(pinned); {
+	switch addresses := detect.ImageAddresses(pinned); {
 	case has.weak:
-		term.Say("%s gets no table [release], because %v", jobfile.Name, trial.Lacks("releases"))
+		term.Say("%s gets no table [release], because %v", jobfile.Name, trialfarm.Lacks("releases"))
 	case len(addresses) > 0:
 		term.Say("the jobs pin image %s by its digest, and others get it from %s to rebuild a release", r.Image, addresses[0])
 	case pinned != nil:
@@ -331,7 +330,7 @@ func programName() string {
 
 // farmOffer describes the images and the sandbox that a farm provides for builds.
 type farmOffer struct {
-	images []project.Image
+	images []detect.Image
 	here   bool // it runs on this machine, and shows builds the machine's tools
 
 	records []*gavelv1.Image // of images
@@ -374,9 +373,9 @@ func (f *InitFlags) chooseImage(ctx context.Context, term *cli.Terminal, r *Init
 
 // imageAdvice returns a text that suggests an image with a project's tools, and the command that adds the image to the
 // farm.
-func (f *InitFlags) imageAdvice(p *project.Project, has farmOffer) string {
+func (f *InitFlags) imageAdvice(p *detect.Project, has farmOffer) string {
 	add := func(name, source string) string {
-		return project.Line(slices.Concat([]string{programName(), "image", "add"}, f.farmAndKeyArgs(), []string{name, source}))
+		return detect.Line(slices.Concat([]string{programName(), "image", "add"}, f.farmAndKeyArgs(), []string{name, source}))
 	}
 	name, source := p.Proposal(has.images)
 	ownName, ownSource := p.DebianProposal(has.images)
@@ -387,7 +386,7 @@ func (f *InitFlags) imageAdvice(p *project.Project, has farmOffer) string {
 }
 
 // listTools formats tools as a comma-separated list, each with its minimum version.
-func listTools(tools []project.Tool) string {
+func listTools(tools []detect.Tool) string {
 	var names []string
 	for _, t := range tools {
 		name := t.Program
@@ -401,7 +400,7 @@ func listTools(tools []project.Tool) string {
 
 // describeLack returns a message that explains why a tool is unusable on this machine: it is missing, too old, or hidden from
 // builds.
-func describeLack(l project.Lacks) string {
+func describeLack(l detect.Lacks) string {
 	switch {
 	case l.Has != "":
 		return fmt.Sprintf("the project needs %s %s or newer, and this machine has %s", l.Program, l.Version, l.Has)
@@ -415,7 +414,7 @@ func describeLack(l project.Lacks) string {
 // this machine.
 func (f *InitFlags) fetchOffer(ctx context.Context) (farmOffer, error) {
 	alone := farmOffer{here: runtime.GOOS == "linux"}
-	if _, err := access.Locate(f.farm); err != nil {
+	if _, err := logins.Locate(f.farm); err != nil {
 		return alone, nil
 	}
 	farm, err := client.ConnectKey(ctx, f.farm, f.key)
@@ -435,21 +434,21 @@ func (f *InitFlags) fetchOffer(ctx context.Context) (farmOffer, error) {
 	if err != nil {
 		return alone, refusal.Plain(err)
 	}
-	o := farmOffer{here: alone.here && allLocal(farm.File.Endpoints), weak: trial.Farm(info), records: list.Images, release: &jobfile.Release{Farm: farm.Cluster(), Account: account}}
+	o := farmOffer{here: alone.here && allLocal(farm.File.Endpoints), weak: trialfarm.Farm(info), records: list.Images, release: &jobfile.Release{Farm: farm.Cluster(), Account: account}}
 	o.release.Describe(info.LogUrl, farm.Rosters().RecoveryID(farm.Cluster()))
 	if len(info.Pools) > 0 && !slices.Contains(info.Pools[0].Platforms, sandbox.HostRoot) {
 		o.here = false
 	}
-	if len(info.Pools) > 0 && sizing.DefaultCPUMillis(info.Pools[0].SandboxProfile) > 0 {
+	if len(info.Pools) > 0 && buildsize.DefaultCPUMillis(info.Pools[0].SandboxProfile) > 0 {
 		workers, err := farm.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
 		if err != nil {
 			return alone, refusal.Plain(err)
 		}
-		o.cpus = commonCPUs(sizing.Rules(info.Pools[0]), workers.Workers)
+		o.cpus = commonCPUs(buildsize.Rules(info.Pools[0]), workers.Workers)
 	}
 	for _, i := range list.Images {
-		if i.Platform == "linux/"+cmp.Or(poolsize.Processor(info, ""), hostos.WorkerArch()) {
-			o.images = append(o.images, project.Image{Names: i.Names, Source: i.Source})
+		if i.Platform == "linux/"+cmp.Or(display.Processor(info, ""), hostos.WorkerArch()) {
+			o.images = append(o.images, detect.Image{Names: i.Names, Source: i.Source})
 		}
 	}
 	return o, nil

@@ -11,13 +11,13 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/console"
-	"gavel/cmd/gavel/internal/jobnames"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/shortid"
-	"gavel/internal/protocol/dissent"
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
+	"gavel/internal/protocol/buildlog"
 )
 
 func LogsCommand() *cobra.Command {
@@ -33,7 +33,7 @@ another machine, it is that machine's log, and gavel names the other logs.
   gavel logs -f 5f2c91aa --farm farm
   gavel logs --tail 20 test/gcc
 
-` + jobnames.Help + `
+` + buildarg.Help + `
 
 Only the requester can read a log, and in a private pool its team; see gavel
 team logs. If you submitted the build with --key, give the same --key here.
@@ -45,13 +45,13 @@ Of a long log, the first 60 MiB and the last 4 MiB are kept, or 4 MiB of each
 end if it is not the builder's. A line between them says how much is missing.
 
 The exit status is 1 if a finished build's log is lost, removed or cut off.`,
-		Args: cli.Wants(jobnames.Argument),
+		Args: cli.Wants(buildarg.Argument),
 	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		q.tail = -1
 		if call.Command.Flags().Changed("tail") {
 			q.tail = int(min(tail, math.MaxInt32))
 		}
-		return jobnames.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
+		return buildarg.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			err := q.print(ctx, f, call.Term, id)
 			if ctx.Err() != nil && cli.Interrupted(err) {
 				return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. A running build continues: `gavel cancel %s%s` cancels it", shortid.Of(id), f.Again())}
@@ -67,7 +67,7 @@ The exit status is 1 if a finished build's log is lost, removed or cut off.`,
 
 // PrintLog decrypts a build's log and prints it to term's output.
 func PrintLog(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, followIt bool) error {
-	return console.NewLog(term).Print(ctx, f, id, followIt, -1)
+	return ui.NewLog(term).Print(ctx, f, id, followIt, -1)
 }
 
 // runLogPatience is how long gavel logs waits for a log that a worker sends after the verdict.
@@ -77,7 +77,7 @@ const runLogPatience = 2 * time.Second
 type logRequest struct {
 	follow bool
 	tail   int    // negative for all lines
-	run    string // a dissent.Run's Key, or "" for the failing run or the builder
+	run    string // a buildlog.Run's Key, or "" for the failing run or the builder
 }
 
 // print writes the log that q selects. If the build's results differ, it says whose log that is, and names the others.
@@ -90,8 +90,8 @@ func (q logRequest) print(ctx context.Context, f *client.Farm, term *cli.Termina
 	if err != nil {
 		return err
 	}
-	runs := dissent.RunsOf(b)
-	log := console.NewLog(term)
+	runs := buildlog.RunsOf(b)
+	log := ui.NewLog(term)
 	log.Strict = true
 	var missing error
 	if _, builders := wanted.Builder(); len(wanted) > 0 && !builders {
@@ -123,9 +123,9 @@ func (q logRequest) print(ctx context.Context, f *client.Farm, term *cli.Termina
 }
 
 // runsOf returns the runs whose log the user wants. It returns none for the builder's log of an ordinary build.
-func (q logRequest) runsOf(b *gavelv1.Build) (dissent.Runs, error) {
+func (q logRequest) runsOf(b *gavelv1.Build) (buildlog.Runs, error) {
 	if q.run == "" {
-		return dissent.Failing(b), nil
+		return buildlog.Failing(b), nil
 	}
 	if q.run == b.Winner {
 		return nil, nil
@@ -133,9 +133,9 @@ func (q logRequest) runsOf(b *gavelv1.Build) (dissent.Runs, error) {
 	if b.Verdict == "" {
 		return nil, cli.Refused(fmt.Errorf("build %.6x has no verdict yet, so the farm has only the builder's log: leave --run out", b.Id))
 	}
-	logged := dissent.RunsOf(b).Logged()
+	logged := buildlog.RunsOf(b).Logged()
 	if run, found := logged.Find(q.run); found {
-		return dissent.Runs{run}, nil
+		return buildlog.Runs{run}, nil
 	}
 	if len(logged) < 2 {
 		return nil, cli.Refused(fmt.Errorf("the farm keeps no other log of build %.6x than the builder's: leave --run out", b.Id))
@@ -147,12 +147,12 @@ func (q logRequest) runsOf(b *gavelv1.Build) (dissent.Runs, error) {
 	return nil, cli.Refused(fmt.Errorf("the farm keeps no log of %.100q for build %.6x: give --run %s", q.run, b.Id, typed.Choice(keys)))
 }
 
-func sayWhose(term *cli.Terminal, run dissent.Run) {
+func sayWhose(term *cli.Terminal, run buildlog.Run) {
 	term.Say("the results of this build differ. This is the log of %s, where %s", run.Name(), run.End())
 }
 
 // sayOthers prints the command that shows a log of each result other than that of the run `shown`.
-func sayOthers(term *cli.Terminal, f *client.Farm, id [32]byte, runs dissent.Runs, shown dissent.Run) {
+func sayOthers(term *cli.Terminal, f *client.Farm, id [32]byte, runs buildlog.Runs, shown buildlog.Run) {
 	for _, run := range runs.Others(shown) {
 		term.Say("on %s %s: `gavel logs %s --run %s%s` shows that log", run.Name(), run.End(), shortid.Of(id), run.Key(), f.Again())
 	}

@@ -10,7 +10,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/protocol/overview"
+	"gavel/internal/display"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/samples"
 	"gavel/raftfsm/build"
@@ -326,8 +326,8 @@ func TestValidatorsAreComparedWithTheBuilder(t *testing.T) {
 // The table of gavel status showed a queued build as running. Programs still get that outcome.
 func TestAQueuedBuildIsNotShownAsRunning(t *testing.T) {
 	for state, want := range map[string]string{"queued": "waiting", "running": "running"} {
-		o := (&overview.Facts{Build: &gavelv1.Build{Id: samples.ID(1), State: state}}).Whole()
-		if got := string(o.Shown()); got != want || o.Outcome != overview.Running {
+		o := (&display.Facts{Build: &gavelv1.Build{Id: samples.ID(1), State: state}}).Whole()
+		if got := string(o.Shown()); got != want || o.Outcome != display.Running {
 			t.Errorf("a build that is %s is shown as %q, and the outcome %q in JSON", state, got, o.Outcome)
 		}
 	}

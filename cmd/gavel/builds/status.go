@@ -10,13 +10,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/words"
+	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/console"
-	"gavel/cmd/gavel/internal/jobnames"
-	"gavel/cmd/gavel/internal/table"
-	"gavel/internal/protocol/overview"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
 )
 
 func StatusCommand() *cobra.Command {
@@ -30,7 +29,7 @@ submit -v prints at its end.
   gavel status 5f2c91aa --farm farm --json
   gavel status test/gcc --web
 
-` + jobnames.Help + `
+` + buildarg.Help + `
 
 Without an argument, gavel lists your 20 newest builds. On the machine of a
 private farm, Bazel builds as the account local: add --key farm/keys/local to
@@ -44,7 +43,7 @@ into a pipe, or with CI set, logs nobody in.`,
 			if len(args) == 0 {
 				return nil
 			}
-			return cli.Wants(jobnames.Argument)(c, args)
+			return cli.Wants(buildarg.Argument)(c, args)
 		},
 	}, connect.Requester, "print what submit --json prints, or a list of builds", func(ctx context.Context, call *connect.Call) error {
 		switch {
@@ -55,7 +54,7 @@ into a pipe, or with CI set, logs nobody in.`,
 		case len(call.Args) == 0:
 			return listBuilds(ctx, call)
 		}
-		return jobnames.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
+		return buildarg.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			return printBuild(ctx, f, call.Term, id, call.JSON)
 		})
 	})
@@ -71,13 +70,13 @@ func openPage(ctx context.Context, call *connect.Call) error {
 	}
 	path := "/builds"
 	if len(call.Args) > 0 {
-		id, err := jobnames.FindBuild(ctx, f, call.Term, call.Args[0])
+		id, err := buildarg.FindBuild(ctx, f, call.Term, call.Args[0])
 		if err != nil {
 			return err
 		}
-		path = console.BuildPage(hex.EncodeToString(id[:]))
+		path = ui.BuildPage(hex.EncodeToString(id[:]))
 	}
-	link, err := console.Open(ctx, f, call.Term, path, call.Term.Out)
+	link, err := ui.Open(ctx, f, call.Term, path, call.Term.Out)
 	if link != "" {
 		call.Term.Print("%s", link)
 	}
@@ -103,13 +102,13 @@ func listBuilds(ctx context.Context, call *connect.Call) error {
 	if len(recent) == 0 {
 		call.Term.Say("this account has no build here")
 	}
-	var rows []table.Build
+	var rows []ui.BuildCell
 	for _, r := range recent {
-		rows = append(rows, table.Build{Overview: r.Overview, ID: r.Build, Verdict: r.Verdict, Submitted: r.Submitted})
+		rows = append(rows, ui.BuildCell{Overview: r.Overview, ID: r.Build, Verdict: r.Verdict, Submitted: r.Submitted})
 	}
-	table.Name(ctx, f, rows)
+	ui.NameCell(ctx, f, rows)
 	if cli.IsTerminal(call.Term.Out) {
-		return table.Builds(rows).Print(call.Term)
+		return ui.BuildCells(rows).Print(call.Term)
 	}
 	for _, r := range recent {
 		how := r.Verdict
@@ -127,7 +126,7 @@ func listBuilds(ctx context.Context, call *connect.Call) error {
 }
 
 // quotedTitle returns the name of a build without control characters, or "".
-func quotedTitle(o *overview.Overview) string {
+func quotedTitle(o *display.Overview) string {
 	if o.Title() == "" {
 		return ""
 	}
@@ -135,7 +134,7 @@ func quotedTitle(o *overview.Overview) string {
 }
 
 // summaryLine returns one line with a build's outcome, trust badge, date and command.
-func summaryLine(o *overview.Overview) string {
+func summaryLine(o *display.Overview) string {
 	fields := []string{string(o.Outcome), o.Badge(), "", o.Line()}
 	if !o.Date.IsZero() {
 		fields[2] = o.Date.Local().Format("2006-01-02 15:04")
@@ -152,7 +151,7 @@ func printBuild(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]
 	if err := (reportPrinter{r}).print(term, asJSON); err != nil || asJSON {
 		return err
 	}
-	table.Name(ctx, f, []table.Build{{Overview: r.Overview, ID: r.Build}})
+	ui.NameCell(ctx, f, []ui.BuildCell{{Overview: r.Overview, ID: r.Build}})
 	line := summaryLine(r.Overview)
 	if r.Overview.Title() != r.Overview.Name { // the report has listed the outputs
 		line = quotedTitle(r.Overview) + "  " + line

@@ -8,8 +8,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/console"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/ui"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -95,13 +94,13 @@ func (r reportPrinter) writeScores(term *cli.Terminal) {
 		return 1
 	}
 	slices.SortStableFunc(bids, func(a, b client.Bid) int { return cmp.Or(lost(a)-lost(b), cmp.Compare(*b.Score, *a.Score)) })
-	t := table.New("worker", "bid", "finish", "score", "")
+	t := ui.NewTable("worker", "bid", "finish", "score", "")
 	for _, b := range bids[:min(len(bids), maxScoreRows)] {
 		note := r.remark(&b)
 		if b.Worker == r.Winner {
 			note = "won" + note
 		}
-		t.Row(b.Worker, escrow.Credits(b.Price), console.Took(b.FinishMillis), escrow.Credits(*b.Score), strings.TrimPrefix(note, ", "))
+		t.Row(b.Worker, escrow.Credits(b.Price), ui.Took(b.FinishMillis), escrow.Credits(*b.Score), strings.TrimPrefix(note, ", "))
 	}
 	term.Print("")
 	_ = t.Print(term) // as with term.Print, a terminal that fails does not change the result
@@ -109,7 +108,7 @@ func (r reportPrinter) writeScores(term *cli.Terminal) {
 		term.Print("and %d more", len(bids)-maxScoreRows)
 	}
 	term.Print("")
-	term.Print("%s finished in %s, which is worth %s", r.Winner, console.Took(r.Finish.Millis), escrow.Credits(r.Finish.Worth))
+	term.Print("%s finished in %s, which is worth %s", r.Winner, ui.Took(r.Finish.Millis), escrow.Credits(r.Finish.Worth))
 	term.Print("that worth less the next score, %s, is %s", escrow.Credits(*r.Reference), escrow.Credits(r.Finish.Worth-*r.Reference))
 }
 
@@ -134,7 +133,7 @@ func promise(b *client.Bid) string {
 	if b.Score == nil {
 		return ""
 	}
-	return fmt.Sprintf(" to finish in %s, a score of %s", console.Took(b.FinishMillis), escrow.Credits(*b.Score))
+	return fmt.Sprintf(" to finish in %s, a score of %s", ui.Took(b.FinishMillis), escrow.Credits(*b.Score))
 }
 
 // writeWorth prints a line that explains an unusual payment to the builder. A payment is unusual if it depends on the
@@ -142,7 +141,7 @@ func promise(b *client.Bid) string {
 func (r reportPrinter) writeWorth(term *cli.Terminal) {
 	if f := r.Finish; f != nil && r.Reference != nil {
 		term.Print("  it finished in %s, and is paid for a worth of %s; less the next score, %s, that is %s",
-			console.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
+			ui.Took(f.Millis), escrow.Credits(f.Worth), escrow.Credits(*r.Reference), escrow.Credits(f.Worth-*r.Reference))
 	}
 	if r.Payment != nil && r.Ceiling > 0 && *r.Payment == r.Ceiling {
 		term.Print("  few workers were free, so it was paid the ceiling, %s", escrow.Credits(r.Ceiling))

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/api/words"
+	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/cilog"
-	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/diff"
@@ -34,10 +34,10 @@ func (r reportPrinter) print(term *cli.Terminal, asJSON bool) error {
 func (r reportPrinter) printSummary(ctx context.Context, term *cli.Terminal, f *client.Farm, whereabouts string) {
 	r.writeWarnings(term)
 	r.writeScores(term)
-	e := console.EndingOf(r.Report)
+	e := ui.EndingOf(r.Report)
 	e.Auction, e.Bids = r.auctionRows()
 	e.Fetch = cmp.Or(whereabouts, e.Fetch)
-	e.Link, _ = console.Link(ctx, f, console.BuildPage(r.Build)) // the result stands without a link
+	e.Link, _ = ui.Link(ctx, f, ui.BuildPage(r.Build)) // the result stands without a link
 	e.Print(term)
 }
 
@@ -423,7 +423,7 @@ func (r reportPrinter) writeLogEnd(term *cli.Terminal) {
 	term.Print("  %s %s (gavel logs %s shows all of it):", part, log, client.ShortID(r.Build))
 	for _, line := range lines {
 		if cli.IsTerminal(term.Out) {
-			line = console.Plain(line)
+			line = ui.Plain(line)
 		}
 		term.Print("    %s", line)
 	}

@@ -11,9 +11,9 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/console"
-	"gavel/cmd/gavel/internal/joblogin"
-	"gavel/cmd/gavel/internal/placing"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/project/placeoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -40,11 +40,11 @@ type SubmitFlags struct {
 	source       string
 	git          bool
 	withhold     bool
-	voice        console.Voice
-	logged       bool            // CarryOut writes the command's output in blocks
-	unsaved      error           // why the receipt was not written
-	target       *placing.Target // for --download
-	set          *pflag.FlagSet  // the command's flag set; flags that have no field in this struct are read from here
+	voice        ui.Voice
+	logged       bool                 // CarryOut writes the command's output in blocks
+	unsaved      error                // why the receipt was not written
+	target       *placeoutputs.Target // for --download
+	set          *pflag.FlagSet       // the command's flag set; flags that have no field in this struct are read from here
 
 	Given func(flag string) bool
 }
@@ -90,7 +90,7 @@ func (f *SubmitFlags) command(c *cobra.Command, run func(*SubmitFlags, context.C
 		if err != nil {
 			return err
 		}
-		session, err := joblogin.Connect(ctx, term, f.Farm, f.Key)
+		session, err := connect.AsJob(ctx, term, f.Farm, f.Key)
 		if err != nil {
 			return err
 		}
@@ -162,7 +162,7 @@ func (f *SubmitFlags) checkedOrder(term *cli.Terminal, dir string, command []str
 		case len(order.Action.Outputs)+len(order.Reports) == 0:
 			return nil, cli.Usage("--download has nothing to write: name the files with --output or --report")
 		}
-		f.target = placing.NewTarget(order.Dir, declaredBy(order))
+		f.target = placeoutputs.NewTarget(order.Dir, declaredBy(order))
 		order.Listed = f.target.NoteUpload
 		order.Products = declaredBy(order).Earlier(dir) // any other file there may be a source that the command changes
 	}

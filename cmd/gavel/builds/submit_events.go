@@ -8,10 +8,10 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/market"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/display/words"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -61,7 +61,7 @@ func (n *narrator) newEvents(b *gavelv1.Build) []string {
 	n.rounds(b)
 	if b.Verdict != "" {
 		failed := b.Status != "" && client.Failure(b.Status, b.ExitCode) != ""
-		if failed && b.Status != sizing.Stopped {
+		if failed && b.Status != buildsize.Stopped {
 			n.once("verdict", "verdict: %s, the command FAILED", b.Verdict)
 		}
 		n.once("verdict", "verdict: %s", b.Verdict)

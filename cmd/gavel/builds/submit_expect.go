@@ -10,12 +10,12 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/plural"
+	"gavel/internal/base/typed"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm/build"
 	"gavel/verify/diff"
-	"gavel/verify/typed"
 )
 
 // maxExpectBytes limits the size of a file of published digests. It allows about a hundred thousand digests.

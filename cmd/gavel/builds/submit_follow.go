@@ -11,7 +11,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/console"
+	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/retry"
 )
 
@@ -25,7 +25,7 @@ type follower struct {
 
 // follow starts to print a build's progress. prefix begins each line, to tell several builds apart. If stream is not
 // nil, the output of the build's command is shown too.
-func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, prefix string, stream *console.Stream) *follower {
+func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, prefix string, stream *ui.Stream) *follower {
 	w, narrator := &follower{id: id}, newNarrator()
 	pulse := cli.NewPulse(ctx, f, term, prefix)
 	reasons := explainWaits(ctx, f, term, prefix)
@@ -79,7 +79,7 @@ func follow(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte
 }
 
 // showFailingRun follows the builder's output with that of the failing run, if the farm has it.
-func showFailingRun(term *cli.Terminal, stream console.Stream, report *client.Report, unfinished func(line string)) {
+func showFailingRun(term *cli.Terminal, stream ui.Stream, report *client.Report, unfinished func(line string)) {
 	x := report.FailingRun
 	if x.LogMissing != "" {
 		stream.Remark(fmt.Sprintf("this output came from %s, and not from the failing run", report.Winner))

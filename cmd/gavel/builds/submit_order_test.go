@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/project"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/project/detect"
+	"gavel/internal/project/jobfile"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -102,8 +102,8 @@ func TestInitLeavesOutTestsWhoseToolsTheFarmLacks(t *testing.T) {
 		"debootstrap:trixie?include=python3,python3-pytest": true,
 		"debootstrap:trixie":                                true, // init proposes one image for all jobs
 	} {
-		p := &project.Project{Kind: "Python", Tools: []project.Tool{{Program: "python3"}}, Test: &project.Test{Tools: []project.Tool{{Program: "pytest"}}}}
-		new(InitFlags).addTestTools(t.Context(), p, farmOffer{images: []project.Image{{Names: []string{"tools"}, Source: source}}})
+		p := &detect.Project{Kind: "Python", Tools: []detect.Tool{{Program: "python3"}}, Test: &detect.Test{Tools: []detect.Tool{{Program: "pytest"}}}}
+		new(InitFlags).addTestTools(t.Context(), p, farmOffer{images: []detect.Image{{Names: []string{"tools"}, Source: source}}})
 		if (p.Test != nil) != tested || (len(p.Tools) == 2) != tested || strings.Contains(p.Untested, "python3-pytest") == tested {
 			t.Errorf("with %s: %+v", source, p)
 		}
@@ -112,13 +112,13 @@ func TestInitLeavesOutTestsWhoseToolsTheFarmLacks(t *testing.T) {
 
 // gavel release ran no test of a project that init had set up.
 func TestTheReleaseOfInitNeedsTheTests(t *testing.T) {
-	for test, want := range map[*project.Test][2]string{
+	for test, want := range map[*detect.Test][2]string{
 		{Command: []string{"make", "test"}}: {`jobs = ["build", "test"]`, "with 2 jobs"},
 		nil:                                 {`jobs = ["build"]`, "no job runs the tests, because there are none"},
 	} {
 		var said strings.Builder
 		dir := t.TempDir()
-		r := &InitReport{Project: &project.Project{Command: []string{"make"}, Outputs: []string{"app"}, Test: test, Untested: "there are none"}}
+		r := &InitReport{Project: &detect.Project{Command: []string{"make"}, Outputs: []string{"app"}, Test: test, Untested: "there are none"}}
 		if err := new(InitFlags).writeJobs(&cli.Terminal{Out: &said, Err: &said}, dir, r, farmOffer{release: &jobfile.Release{}}); err != nil {
 			t.Fatal(err)
 		}

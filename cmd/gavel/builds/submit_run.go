@@ -17,21 +17,21 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/console"
-	"gavel/cmd/gavel/internal/placing"
+	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/durable"
+	"gavel/internal/project/placeoutputs"
 )
 
 // CarryOut submits an order to a farm, waits, and prints the report.
 func (f *SubmitFlags) CarryOut(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order) error {
 	term.Watch(farm)
 	f.logged = f.voice.Logged(term)
-	var stream *console.Stream
+	var stream *ui.Stream
 	switch {
 	case f.voice.Brief(term, f.JSON):
-		stream = &console.Stream{Term: term}
+		stream = &ui.Stream{Term: term}
 	case f.logged:
-		stream = &console.Stream{Term: term, Title: titleOf(order.Action.Argv)}
+		stream = &ui.Stream{Term: term, Title: titleOf(order.Action.Argv)}
 	}
 	if !f.voice.Steps(f.JSON) {
 		term.Quiet, farm.Detail = true, term.Detail
@@ -82,7 +82,7 @@ func (f *SubmitFlags) conclude(ctx context.Context, term *cli.Terminal, farm *cl
 // the outputs are or how to get them.
 func (f *SubmitFlags) printEnd(ctx context.Context, term *cli.Terminal, farm *client.Farm, report *client.Report, whereabouts string) error {
 	if !f.JSON {
-		for _, line := range placing.Lines(report.NotWritten) {
+		for _, line := range placeoutputs.Lines(report.NotWritten) {
 			term.Say("%s", line)
 		}
 	}
@@ -97,7 +97,7 @@ func (f *SubmitFlags) printEnd(ctx context.Context, term *cli.Terminal, farm *cl
 		term.Say("outputs: %s", whereabouts)
 	}
 	if !f.JSON && (reportPrinter{report}).auctioned() {
-		if link, err := console.Link(ctx, farm, console.BuildPage(report.Build)); err == nil { // the result stands without a link
+		if link, err := ui.Link(ctx, farm, ui.BuildPage(report.Build)); err == nil { // the result stands without a link
 			term.Say("the auction's page: %s", link)
 		}
 	}
@@ -110,7 +110,7 @@ func titleOf(command []string) string { return "output of " + command[0] }
 
 // Build submits an order and returns its report. With --detach the report is nil. If stream is not nil, Build shows the
 // command's output there.
-func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, stream *console.Stream) (*client.Report, error) {
+func (f *SubmitFlags) Build(ctx context.Context, term *cli.Terminal, farm *client.Farm, order *client.Order, stream *ui.Stream) (*client.Report, error) {
 	if f.detach {
 		placed, err := farm.Place(ctx, order)
 		if err != nil {
@@ -169,7 +169,7 @@ func (f *SubmitFlags) announce(ctx context.Context, term *cli.Terminal, farm *cl
 			term.Say("the build continues, but %v", f.unsaved)
 		}
 	}
-	f.voice.Show(ctx, farm, console.BuildPage(id))
+	f.voice.Show(ctx, farm, ui.BuildPage(id))
 }
 
 func notSubmitted(err error) error {

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/console"
-	"gavel/cmd/gavel/internal/jobnames"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
 )
 
 // waitedAtOnce limits how many builds are followed at the same time. Each needs a stream from
@@ -34,7 +34,7 @@ func Worst(a, b int) int {
 func WaitCommand() *cobra.Command {
 	var unverified onUnverified
 	var timeout time.Duration
-	var voice console.Voice
+	var voice ui.Voice
 	c := connect.Command(&cobra.Command{
 		Use:   "wait (BUILD | JOB)…",
 		Short: "wait for builds that were submitted with --detach",
@@ -43,7 +43,7 @@ func WaitCommand() *cobra.Command {
   id=$(gavel submit --detach --farm farm --output app . -- make)
   gavel wait $id --farm farm --timeout 30m
 
-` + jobnames.Help + `
+` + buildarg.Help + `
 
 With --json it prints one line for each build, in the order in which you name
 them, with the same content as gavel status --json.
@@ -77,7 +77,7 @@ it. The builds go on.`,
 		}
 		var ids [][32]byte
 		for _, name := range call.Args {
-			id, err := jobnames.FindBuild(ctx, f, call.Term, name)
+			id, err := buildarg.FindBuild(ctx, f, call.Term, name)
 			if err != nil {
 				return err
 			}
@@ -103,7 +103,7 @@ var errWaited = errors.New("--timeout has expired")
 
 // waitFor follows several builds at the same time, and prints their reports in the order of ids. On a terminal it
 // prints short summaries instead of the full reports, unless --verbose or --json is given.
-func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *console.Voice, ids [][32]byte, asJSON, warn bool) error {
+func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *ui.Voice, ids [][32]byte, asJSON, warn bool) error {
 	type ended struct {
 		report *client.Report
 		err    error
@@ -122,12 +122,12 @@ func waitFor(ctx context.Context, f *client.Farm, term *cli.Terminal, voice *con
 			if len(ids) > 1 {
 				prefix = hex.EncodeToString(id[:client.MinBuildPrefix/2]) + ": "
 			}
-			var stream *console.Stream
+			var stream *ui.Stream
 			switch {
 			case brief:
-				stream = &console.Stream{Term: term, Prefix: prefix}
+				stream = &ui.Stream{Term: term, Prefix: prefix}
 			case voice.Logged(term):
-				stream = &console.Stream{Term: term, Prefix: prefix, Title: "output of build " + client.ShortID(hex.EncodeToString(id[:]))}
+				stream = &ui.Stream{Term: term, Prefix: prefix, Title: "output of build " + client.ShortID(hex.EncodeToString(id[:]))}
 			}
 			w := follow(ctx, f, term, id, prefix, stream)
 			all[i].report, all[i].err = f.Finish(ctx, id, w.changed)

@@ -19,4 +19,6 @@
 //	terminal_hangup.go    the signal of a closed terminal
 //	nodes.go              log flags of coordinators and workers, and the pipes on which they announce themselves
 //	version.go            gavel version
+//	linuxonly.go          the refusals of the programs for macOS and Windows
+//	workertimeout.go         the flag --worker-timeout
 package cli

@@ -14,7 +14,7 @@ import (
 	"gavel/api/client"
 	"gavel/api/refusal"
 	"gavel/cas"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 )
 
 // Exit is an error with an exit status. If Err is nil, no message is printed, because the command's output has already
@@ -86,7 +86,7 @@ func StatusOf(err error) int {
 	switch {
 	case errors.Is(err, api.ErrNoCluster), cas.StoreFailed(err):
 		return client.ExitNoFarm
-	case errors.As(err, &before), errors.As(err, &byFarm), errors.Is(err, format.ErrRefused):
+	case errors.As(err, &before), errors.As(err, &byFarm), errors.Is(err, dataformat.ErrRefused):
 		return client.ExitUsage
 	}
 	switch status.Code(err) {

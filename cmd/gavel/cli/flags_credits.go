@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"gavel/internal/release/ordering"
+	"gavel/internal/project/joborder"
 	"gavel/raftfsm/escrow"
 )
 
@@ -19,7 +19,7 @@ func (c *Credits) String() string { return c.Value.String() }
 
 // Set reads an amount.
 func (c *Credits) Set(text string) error {
-	v, err := ordering.ParseAmount(text)
+	v, err := joborder.ParseAmount(text)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (c *Credits) Asked() *escrow.Credits {
 }
 
 // ParseCredits reads an amount. If it is too large, the error says what the highest amount is.
-func ParseCredits(text string) (escrow.Credits, error) { return ordering.ParseCredits(text) }
+func ParseCredits(text string) (escrow.Credits, error) { return joborder.ParseCredits(text) }
 
 // number is a flag value that holds an integer from low to high.
 type number[N ~uint8 | ~uint32] struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
 )
 
 // Understand makes c and all its subcommands more forgiving. Duration flags also accept days, and the error for a

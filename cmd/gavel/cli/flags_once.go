@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"gavel/internal/base/repeated"
+	"gavel/internal/base/repeatedflag"
 )
 
 // judging names the commands whose exit status says whether a file may be used. The others, such as gavel up, take the
@@ -22,7 +22,7 @@ func RefuseSecondValues(root *cobra.Command) {
 		}
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if _, isList := f.Value.(pflag.SliceValue); !isList {
-				f.Value = typedValue{repeated.Once(f.Value), f.Value.Type()}
+				f.Value = typedValue{repeatedflag.Once(f.Value), f.Value.Type()}
 			}
 		})
 	}

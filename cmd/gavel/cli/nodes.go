@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"gavel/daemon"
+	"gavel/internal/node/daemon"
 	"gavel/internal/protocol/amount"
 )
 

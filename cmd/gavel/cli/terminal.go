@@ -13,12 +13,11 @@ import (
 	"golang.org/x/term"
 
 	"gavel/api/client"
-	"gavel/api/client/upload"
-	"gavel/api/words"
 	"gavel/cas/tree"
-	"gavel/cmd/gavel/internal/cilog"
-	"gavel/cmd/gavel/internal/redact"
+	"gavel/cmd/gavel/cilog"
 	"gavel/internal/base/printable"
+	"gavel/internal/display/words"
+	"gavel/internal/project/upload"
 )
 
 // Terminal prints a command's output. Results go to Out, and all other messages go to Err.
@@ -162,7 +161,7 @@ func escapeArgs(args []any) []any {
 // Visible escapes characters that would control a terminal or be invisible, except line ends and tabs. It also redacts
 // secret keys.
 func Visible(s string) string {
-	return printable.Text(redact.Secrets(s))
+	return printable.Text(cilog.Redact(s))
 }
 
 const (

@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm/build"
 )
 

@@ -13,4 +13,13 @@
 //	rules_old.go           gavel up switches a private farm whose rules take no new builds
 //	wait.go                waiting until a change of the coordinators is complete
 //	faults.go              the faults and warnings that a cluster's status shows
+//	backup.go              gavel backup
+//	stream.go              a backup on standard input or output
+//	restore.go             gavel restore
+//	recover.go             gavel cluster recover
+//	report.go              the report of a recovery
+//	accept.go              gavel cluster accept
+//	vouch*.go              gavel keys vouch
+//	oldkey.go              the advice to keep a replaced key
+//	other.go               the refusals on macOS and Windows
 package cluster

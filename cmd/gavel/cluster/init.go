@@ -9,9 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/farmflag"
-	"gavel/cmd/gavel/internal/workertimeout"
 )
 
 // InitCommand returns the command gavel cluster init.
@@ -62,13 +61,13 @@ coordinator if its disk is lost.`,
 	c.Flags().BoolVar(&m.Direct, "direct", false, "with --private: as --early, and idle workers run short actions at once")
 	c.Flags().BoolVar(&keyless, "keyless", false, founding.KeylessUsage)
 	c.Flags().StringVar(&m.Treasurer, "treasurer", "", founding.TreasurerUsage)
-	c.Flags().StringVar(&m.WorkerTimeout, "worker-timeout", "", workertimeout.Usage+" (default 4.5s)")
+	c.Flags().StringVar(&m.WorkerTimeout, "worker-timeout", "", cli.WorkerTimeoutUsage+" (default 4.5s)")
 	return c
 }
 
 func machineFlags(c *cobra.Command, m *founding.Machine) {
 	f := c.Flags()
-	farmflag.AddDirectory(c, (*string)(&m.Dir), farmflag.Default, "this coordinator's own `DIR`, for its keys, configuration and data")
+	connect.AddDirectoryFlag(c, (*string)(&m.Dir), connect.DefaultFarm, "this coordinator's own `DIR`, for its keys, configuration and data")
 	f.StringVar(&m.Listen, "listen", "0.0.0.0:7300", "the `HOST:PORT` at which other machines reach it; 0.0.0.0 listens on all addresses and tells them that of the default route")
 	f.StringVar(&m.Advertise, "advertise", "", "the `HOST` that others are told in place of that of --listen, with the same ports: a name in DNS, or the address of a NAT")
 	f.StringVar(&m.TLSCertificate, "tls-certificate", "", "the PEM `FILE` with your certificate and its chain, for Bazel on other machines")

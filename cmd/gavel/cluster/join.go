@@ -14,19 +14,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/api/refusal"
 	"gavel/api/seal"
-	"gavel/api/secure"
 	"gavel/cas/remote"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/coordinator/members"
 	"gavel/internal/base/recoveryids"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/dossier"
@@ -98,7 +98,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	f, err := client.ConnectAt(ctx, &access.Place{Addresses: n.invited.Addresses, Cluster: n.invited.Cluster, Recoveries: [][32]byte{n.invited.Recovery}, NoProxy: true}, n.Dir.Key(founding.MachineNode))
+	f, err := client.ConnectAt(ctx, &logins.Place{Addresses: n.invited.Addresses, Cluster: n.invited.Cluster, Recoveries: [][32]byte{n.invited.Recovery}, NoProxy: true}, n.Dir.Key(founding.MachineNode))
 	if err != nil {
 		return err
 	}
@@ -160,7 +160,7 @@ func checkAddress(info *gavelv1.InfoResponse, self build.ID, address string) err
 		case bytes.Equal(m.Id, self[:]) || m.Address == "":
 		case m.Address == address:
 			return fmt.Errorf("%s is already the address of coordinator %s: nothing was sent. If this machine replaces that coordinator, run gavel cluster remove %s first", address, m.Name, m.Name)
-		case secure.Loopback(address) && !secure.Loopback(m.Address):
+		case farmtls.Loopback(address) && !farmtls.Loopback(m.Address):
 			return fmt.Errorf("other machines cannot reach %s: nothing was sent. Give this machine's address with --listen", address)
 		}
 	}

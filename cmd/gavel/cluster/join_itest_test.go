@@ -14,14 +14,14 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/joining"
 	"gavel/coordinator"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 func TestEveryCoordinatorGivesTheAnswersThatInitWasAskedFor(t *testing.T) {
 	for _, flag := range []string{"--early", "--direct"} {
 		t.Run(flag, func(t *testing.T) {
 			first, second := t.TempDir(), t.TempDir()
-			ctx, cancel := context.WithTimeout(t.Context(), part.Patience(time.Minute))
+			ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(time.Minute))
 			var founder sync.WaitGroup
 			defer founder.Wait()
 			defer cancel()

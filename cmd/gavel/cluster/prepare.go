@@ -15,11 +15,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/kube"
 	"gavel/internal/base/retry"
+	"gavel/internal/farmdir"
+	"gavel/internal/kube"
 	"gavel/raftfsm/escrow"
 )
 

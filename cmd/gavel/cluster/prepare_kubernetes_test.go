@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/kube/kubetest"
+	"gavel/internal/farmdir"
+	"gavel/internal/kube/kubetest"
 )
 
 // statefulSet starts Kubernetes with three pods of the newest revision.

@@ -12,7 +12,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/connect"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )

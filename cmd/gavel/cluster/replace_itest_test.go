@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/joining"
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
-	"gavel/internal/testkit/part"
+	"gavel/internal/farmdir"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
 )
@@ -30,7 +30,7 @@ import (
 // The cluster's key is rotated before anybody joins, and that candidate has only the new one.
 func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	first, second, late := t.TempDir(), t.TempDir(), t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), part.Patience(time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(time.Minute))
 	var nodes sync.WaitGroup
 	defer nodes.Wait()
 	defer cancel()

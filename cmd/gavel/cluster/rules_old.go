@@ -11,10 +11,10 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/internal/leftout"
+	"gavel/cmd/gavel/poolcheck"
 	"gavel/internal/base/retry"
+	"gavel/internal/farmdir"
 	"gavel/internal/protocol/oldrules"
 	"gavel/raftfsm/build"
 )
@@ -77,7 +77,7 @@ func switchUnlessHarmful(ctx context.Context, admin *client.Farm, info *gavelv1.
 	if slices.ContainsFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Lane != build.LaneHouse.String() }) {
 		return errPrices
 	}
-	losers, err := leftout.Losers(ctx, admin, info, build.NewestRules)
+	losers, err := poolcheck.Losers(ctx, admin, info, build.NewestRules)
 	if err != nil {
 		return fmt.Errorf("asking which workers would lose work: %w", err)
 	}

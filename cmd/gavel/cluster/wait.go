@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/retry"
+	"gavel/internal/logins"
 	"gavel/raftfsm"
 )
 
@@ -116,13 +116,13 @@ func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func
 // Connect connects to a farm to read its status. If no key is given and the farm's directory has no requester, as on a
 // coordinator that joined later, it uses that coordinator's key.
 func Connect(ctx context.Context, farm, key string) (*client.Farm, error) {
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	if err != nil {
 		return nil, err
 	}
-	if at.Dir != "" && key == "" && os.Getenv(access.KeyVariable) == "" {
+	if at.Dir != "" && key == "" && os.Getenv(logins.KeyVariable) == "" {
 		if file, err := at.Dir.Read(); err == nil && file.Requester.Key == "" {
-			key = at.Dir.Key(format.MachineNode)
+			key = at.Dir.Key(dataformat.MachineNode)
 		}
 	}
 	return client.ConnectAt(ctx, at, key)

@@ -12,12 +12,12 @@ import (
 	"testing"
 
 	"gavel/api"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/dossier"
@@ -31,7 +31,7 @@ func (c coordinatorOf) PublicPKIX() []byte { return c.PKIX }
 // A copy of a log is audited from the command line: good, with a byte changed, and
 // gone; and copied once more.
 func TestAuditCommand(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w, err := audittest.New(audittest.Options{Seed: 6})
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func TestAuditCommand(t *testing.T) {
 			t.Errorf("the report does not say %q:\n%s", says, text)
 		}
 	}
-	if err := format.Mark(dir); err != nil { // as in a plain copy of a node's log
+	if err := dataformat.Mark(dir); err != nil { // as in a plain copy of a node's log
 		t.Fatal(err)
 	}
 	gavel(0, "audit", "export", "-o", again, "--dir", dir)

@@ -19,16 +19,11 @@ import (
 	"gavel/cmd/gavel/access"
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/builds"
-	"gavel/cmd/gavel/ci"
+	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/cilog"
-	"gavel/cmd/gavel/internal/diffrelease"
-	"gavel/cmd/gavel/internal/disaster"
-	"gavel/cmd/gavel/internal/explaining"
-	"gavel/cmd/gavel/internal/farmflag"
-	"gavel/cmd/gavel/internal/runrelease"
-	"gavel/cmd/gavel/internal/store"
-	"gavel/cmd/gavel/internal/team"
+	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/jobs"
 	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
@@ -120,7 +115,7 @@ func Root() *cobra.Command {
 	root.SetFlagErrorFunc(cli.MistypedFlag)
 	cli.Understand(root)
 	cli.RefuseSecondValues(root)
-	farmflag.Explain(root)
+	connect.ExplainFarmFlag(root)
 	return root
 }
 
@@ -134,16 +129,16 @@ type group struct {
 type bySystem struct {
 	up, down, demo, coordinator, rebuild, lab, proxy, doctor *cobra.Command
 
-	build diffrelease.Builder
+	build builds.ReleaseBuilder
 }
 
 // groups returns all commands except version, in the sections in which gavel help all lists them.
 func groups() []group {
 	linux := linuxCommands()
 	return []group{
-		{"Builds:", []*cobra.Command{builds.SubmitCommand(), runrelease.Command(), runrelease.ReleaseCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), explaining.Command(), diffrelease.Extend(builds.DiffCommand(), linux.build), bazel.Command(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
+		{"Builds:", []*cobra.Command{builds.SubmitCommand(), jobs.Command(), jobs.ReleaseCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.ExplainCommand(), builds.WithReleaseFlag(builds.DiffCommand(), linux.build), bazel.Command(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.RecallCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{market.AccountCommand(), proof.StatementCommand(), market.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
-		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), ci.Command(), team.Command(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), store.Command(), disaster.BackupCommand(), disaster.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
+		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), access.CICommand(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), operate.StoreCommand(), cluster.BackupCommand(), cluster.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
 	}
 }

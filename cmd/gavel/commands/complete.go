@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"gavel/cmd/gavel/builds"
-	"gavel/cmd/gavel/internal/manuals"
+	"gavel/cmd/gavel/help"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -17,7 +17,7 @@ import (
 // complete adds shell completion to all commands. It completes names by asking the farm, offers the fixed values of
 // flags, and offers files only where a file is expected. It also adds the hidden command that writes manual pages.
 func complete(root *cobra.Command) {
-	root.AddCommand(manuals.Command())
+	root.AddCommand(help.ManualsCommand())
 	completeBelow(root)
 }
 

@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/internal/jobnames"
+	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/operate"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/verify/keys"
 )
 
@@ -71,7 +71,7 @@ func (a farmCompleter) complete(c *cobra.Command, args []string, typed string) (
 	}
 	var names []cobra.Completion
 	if a.jobs {
-		for _, job := range jobnames.Jobs() {
+		for _, job := range buildarg.Jobs() {
 			names = append(names, cobra.CompletionWithDesc(job, "job"))
 		}
 	}
@@ -112,11 +112,11 @@ func flagOf(c *cobra.Command, name string) string {
 // connectSilently connects like client.ConnectKey, but never prompts. It fails if the key's passphrase would have to be
 // typed.
 func connectSilently(ctx context.Context, flag, key string) (*client.Farm, error) {
-	at, err := access.Locate(flag)
+	at, err := logins.Locate(flag)
 	if err != nil {
 		return nil, err
 	}
-	path := cmp.Or(key, at.WorkerKey, os.Getenv(access.KeyVariable), at.Key)
+	path := cmp.Or(key, at.WorkerKey, os.Getenv(logins.KeyVariable), at.Key)
 	if path == "" && at.Dir != "" {
 		file, err := at.Dir.Read()
 		if err != nil {

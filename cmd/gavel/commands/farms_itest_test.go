@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/helptext"
+	"gavel/cmd/gavel/help"
 )
 
 // firstCommands are the commands of gavel --help, in the order in which a newcomer needs them.
@@ -69,7 +69,7 @@ func shortenHelp(root *cobra.Command) {
 	}
 	for path, flags := range everydayFlags {
 		c, _, _ := root.Find(strings.Fields(path))
-		helptext.SetEveryday(c, flags...)
+		help.SetEveryday(c, flags...)
 	}
 	whole := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
@@ -78,7 +78,7 @@ func shortenHelp(root *cobra.Command) {
 		case c == root:
 			fmt.Fprint(out, cli.Fit(screen+examples, cli.Columns(out)))
 		case askedWithShortFlag(c, args):
-			fmt.Fprint(out, cli.Fit(helptext.Screen(c), cli.Columns(out)))
+			fmt.Fprint(out, cli.Fit(help.Screen(c), cli.Columns(out)))
 		default:
 			whole(c, args)
 		}

@@ -15,12 +15,12 @@ import (
 	"gavel/cmd/gavel/commands"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/keys"
 )
 
 func TestKeysWithAPassphrase(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	path := filepath.Join(t.TempDir(), "alice")
 	t.Setenv(keys.PasswordVariable, "correct horse")
 	code, made, stderr := farmtest.Call(t.Context(), "keys", "new", path, "--passphrase", "--json")

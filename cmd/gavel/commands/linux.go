@@ -7,15 +7,14 @@ import (
 
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/cluster"
-	"gavel/cmd/gavel/internal/doctor"
-	"gavel/cmd/gavel/internal/down"
+	"gavel/cmd/gavel/doctor"
+	"gavel/cmd/gavel/labcommands"
 	"gavel/cmd/gavel/local"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
-	"gavel/cmd/gavel/study"
-	"gavel/daemon"
-	"gavel/internal/protocol/trial"
-	"gavel/lab"
+	"gavel/internal/lab"
+	"gavel/internal/node/daemon"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/sandbox/container/pid1"
 	"gavel/sandbox/native"
 	"gavel/sandbox/process"
@@ -32,8 +31,8 @@ func MaybeInit() {
 
 func linuxCommands() bySystem {
 	return bySystem{
-		up: local.UpCommand(), down: down.Command(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
-		rebuild: proof.RebuildCommand(), lab: study.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(cluster.Connect),
+		up: local.UpCommand(), down: local.DownCommand(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
+		rebuild: proof.RebuildCommand(), lab: labcommands.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(cluster.Connect),
 		build: proof.BuildRemaining,
 	}
 }
@@ -43,7 +42,7 @@ func init() {
 		"sandbox":                {worker.Sandboxes, false},
 		"doctor sandbox":         {doctor.Kinds, false},
 		"up sandbox":             {worker.Sandboxes, true},
-		"demo sandbox":           {[]string{worker.SandboxNative, worker.SandboxDocker, trial.Sandbox}, false},
+		"demo sandbox":           {[]string{worker.SandboxNative, worker.SandboxDocker, trialfarm.Sandbox}, false},
 		"lab compare mechanism":  {solvable(), true},
 		"lab simulate mechanism": {lab.SimulatedMechanisms(), false},
 		"log-format":             {daemon.LogFormats, false},

@@ -17,11 +17,11 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/founding"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -278,7 +278,7 @@ func TestNewerDataFormatIsRefused(t *testing.T) {
 		t.Fatal(said)
 	}
 	for _, dir := range []string{"machine", "machine/coordinator"} {
-		if _, err := os.Stat(filepath.Join(dir, format.Name)); err != nil {
+		if _, err := os.Stat(filepath.Join(dir, dataformat.Name)); err != nil {
 			t.Errorf("gavel cluster init writes no mark: %v", err)
 		}
 	}
@@ -305,14 +305,14 @@ func TestNewerDataFormatIsRefused(t *testing.T) {
 		"audit --dir farm/coordinator-2/tlog": "farm/coordinator-2/tlog",
 	} {
 		for _, dir := range strings.Fields(dirs) {
-			mark := filepath.Join(dir, format.Name)
+			mark := filepath.Join(dir, dataformat.Name)
 			must(os.MkdirAll(dir, 0o755))
-			must(os.WriteFile(mark, fmt.Appendln(nil, format.Current+1), 0o644))
+			must(os.WriteFile(mark, fmt.Appendln(nil, dataformat.Current+1), 0o644))
 			before := snapshot(t)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // ends a node that has started
 			code, _, said := farmtest.Call(ctx, strings.Fields(command)...)
 			cancel()
-			want := fmt.Sprintf("%s has data format %d, but this gavel reads formats up to %d: use a release", dir, format.Current+1, format.Current)
+			want := fmt.Sprintf("%s has data format %d, but this gavel reads formats up to %d: use a release", dir, dataformat.Current+1, dataformat.Current)
 			if code != client.ExitUsage || !strings.Contains(said, want) || strings.Count(said, "\n") != 1 {
 				t.Fatalf("gavel %s ends with %d and says %q, want %q", command, code, said, want)
 			}

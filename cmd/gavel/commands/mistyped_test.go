@@ -10,17 +10,17 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
-	"gavel/api/client/upload"
 	"gavel/cas/tree/ignore"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/founding"
+	"gavel/internal/base/typed"
+	"gavel/internal/farmdir"
+	"gavel/internal/project/upload"
 	"gavel/internal/testkit/farmfiles"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/typedtest"
 	"gavel/raftfsm/build"
-	"gavel/verify/typed"
 )
 
 // The error for a mistyped word names the one that was probably meant.

@@ -14,14 +14,14 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
-	"gavel/internal/testkit/promised"
+	"gavel/internal/testkit/compat"
 )
 
 // Every command that the last release showed has its flags, with their types and short forms, so scripts
 // that people wrote for that release still run. Defaults may change.
 func TestPromisedCommands(t *testing.T) {
 	lines := append(commandLines(commands.Root()), mapLines(t)...)
-	promised.Lines(t, "../../..", "commands", lines, commandAndFlag.FindString)
+	compat.Lines(t, "../../..", "commands", lines, commandAndFlag.FindString)
 }
 
 var commandAndFlag = regexp.MustCompile(`^[\w -]*\w`)

@@ -3,16 +3,16 @@ package founding
 import (
 	"cmp"
 
-	"gavel/api/client/farmdir"
 	"gavel/coordinator"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm"
 )
 
 // CheckFormat returns an error if a directory made by gavel up, or the directory of one of its nodes, has a data format
 // that is newer than this release. It writes nothing.
 func CheckFormat(d farmdir.Dir) error {
-	if err := format.Check(string(d)); err != nil { // first, because its settings may be unreadable then
+	if err := dataformat.Check(string(d)); err != nil { // first, because its settings may be unreadable then
 		return err
 	}
 	s, err := ReadSettings(d)
@@ -21,18 +21,18 @@ func CheckFormat(d farmdir.Dir) error {
 	}
 	var dirs []string
 	for i := 1; i <= min(s.Coordinators, raftfsm.MaxCoordinators); i++ {
-		dirs = append(dirs, format.Coordinator(d.Node(CoordinatorName(i)), d.Store())...)
-		dirs = append(dirs, format.Coordinator(d.Node(CoordinatorName(i)), storeApart(d, i))...)
+		dirs = append(dirs, dataformat.Coordinator(d.Node(CoordinatorName(i)), d.Store())...)
+		dirs = append(dirs, dataformat.Coordinator(d.Node(CoordinatorName(i)), storeApart(d, i))...)
 	}
 	for i := 1; i <= min(s.Workers, maxUpWorkers); i++ {
-		dirs = append(dirs, format.Worker(d.Node(WorkerName(i)))...)
+		dirs = append(dirs, dataformat.Worker(d.Node(WorkerName(i)))...)
 	}
-	return format.Check(dirs...)
+	return dataformat.Check(dirs...)
 }
 
 // CheckFormat returns an error if one of the machine's directories has a data format that is newer than this release.
 // It writes nothing.
 func (m *Machine) CheckFormat() error {
 	c := coordinator.Config{Dir: m.Dir.Node(MachineNode), Store: cmp.Or(m.Store, m.Dir.Store()), Mirror: true}
-	return format.Check(append([]string{string(m.Dir)}, format.Coordinator(c.Dir, c.StoreDir())...)...)
+	return dataformat.Check(append([]string{string(m.Dir)}, dataformat.Coordinator(c.Dir, c.StoreDir())...)...)
 }

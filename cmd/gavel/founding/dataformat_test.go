@@ -3,14 +3,14 @@ package founding
 import (
 	"testing"
 
-	"gavel/api/client/farmdir"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/farmdir"
 )
 
 // gavel up marks a directory before it makes the farm. If it dies between the two, the next one goes on.
 func TestADirectoryWithOnlyTheMarkIsNew(t *testing.T) {
 	dir := t.TempDir()
-	if err := format.Mark(dir); err != nil {
+	if err := dataformat.Mark(dir); err != nil {
 		t.Fatal(err)
 	}
 	if err := CheckNew(farmdir.Dir(dir)); err != nil {

@@ -13,12 +13,12 @@ import (
 	"strings"
 	"time"
 
-	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/api/seal"
 	"gavel/coordinator"
-	"gavel/internal/base/format"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/farmdir"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -97,7 +97,7 @@ func newGenesis(s *Settings) (*raftfsm.Genesis, error) {
 		g.Pools = append(g.Pools, build.Pool{Name: ratePoolName, Lane: build.LaneRate, Domain: build.DomainOperator, Shares: PoolName, Rate: build.DefaultRateRules()})
 	}
 	for i := 0; s.isTrial() && i < len(g.Pools); i++ {
-		g.Pools[i].Class = trial.Class
+		g.Pools[i].Class = trialfarm.Class
 	}
 	return g, nil
 }
@@ -190,7 +190,7 @@ func CheckNew(dir farmdir.Dir) error {
 	}
 	ours := []string{"keys", "genesis.bin", farmdir.LockName, farmdir.NodesLockName}
 	for _, e := range entries {
-		if !slices.Contains(ours, e.Name()) && !format.IsMark(e.Name()) && !isTemporary(e.Name()) {
+		if !slices.Contains(ours, e.Name()) && !dataformat.IsMark(e.Name()) && !isTemporary(e.Name()) {
 			return refusal.Because(fmt.Errorf("%s is not empty (it contains %q) and is not a farm directory: nothing was done. Name a new or empty directory with --farm", dir, e.Name()))
 		}
 	}

@@ -11,17 +11,17 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/api/seal"
 	"gavel/cas/remote"
 	"gavel/coordinator"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/nodedir"
+	"gavel/internal/base/typed"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
-	"gavel/verify/typed"
 )
 
 // Machine describes the directory of one coordinator in a farm of several machines. The configuration file is written
@@ -44,7 +44,7 @@ type Machine struct {
 }
 
 // MachineNode names the key, the directory and the configuration of a Machine's coordinator.
-const MachineNode = format.MachineNode
+const MachineNode = dataformat.MachineNode
 
 // machineWorkerTimeout is the default for how long a worker may be silent in a farm of several machines. The build of a
 // lost machine must run elsewhere within 5 s, so this leaves half a second for the next tick, the award and the start
@@ -177,7 +177,7 @@ func (m *Machine) makeKeys(signing, sealing string) error {
 	if err := coordinator.PrepareDir(m.Dir.Node(MachineNode)); err != nil {
 		return err
 	}
-	if err := errors.Join(format.Mark(string(m.Dir), m.Dir.Node(MachineNode)), nodedir.HideFromGit(string(m.Dir))); err != nil {
+	if err := errors.Join(dataformat.Mark(string(m.Dir), m.Dir.Node(MachineNode)), nodedir.HideFromGit(string(m.Dir))); err != nil {
 		return err
 	}
 	if !there(sealing) {

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/api/client/farmdir"
 	"gavel/coordinator"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/files"
 )
 

@@ -15,16 +15,16 @@ import (
 	"syscall"
 	"time"
 
-	"gavel/api/client/farmdir"
+	"gavel/api/farmtls"
 	"gavel/api/refusal"
-	"gavel/api/secure"
-	"gavel/cmd/gavel/internal/workertimeout"
-	"gavel/daemon"
-	"gavel/internal/protocol/trial"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/typed"
+	"gavel/internal/farmdir"
+	"gavel/internal/node/daemon"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
-	"gavel/verify/typed"
 	"gavel/worker"
 	"gavel/worker/engine"
 )
@@ -139,7 +139,7 @@ func (s *Settings) Validate() error {
 		return err
 	}
 	if s.isTrial() && !s.onLoopback() {
-		return refusal.Because(fmt.Errorf("--listen %s: %w", s.Listen, trial.Lacks("clients on other machines")))
+		return refusal.Because(fmt.Errorf("--listen %s: %w", s.Listen, trialfarm.Lacks("clients on other machines")))
 	}
 	if s.Colluding > mostColluding {
 		return refusal.Malformed("--colluding %d: want 1 to %d percent", s.Colluding, mostColluding)
@@ -180,12 +180,12 @@ func (s *Settings) Validate() error {
 func (s *Settings) sandboxes() []string { return strings.Split(typed.Word(s.Sandbox), ",") }
 
 // isTrial reports whether the workers have the weak sandbox.
-func (s *Settings) isTrial() bool { return typed.Word(s.Sandbox) == trial.Sandbox }
+func (s *Settings) isTrial() bool { return typed.Word(s.Sandbox) == trialfarm.Sandbox }
 
 // onLoopback reports whether only this machine reaches the farm.
 func (s *Settings) onLoopback() bool {
 	host, port, err := s.parseListen()
-	return err == nil && secure.Loopback(Address(host, port))
+	return err == nil && farmtls.Loopback(Address(host, port))
 }
 
 // sandbox returns the kind of sandbox and the OCI runtime of worker i, counted from 1.
@@ -207,13 +207,13 @@ const ppmPerPercent = 10_000
 func (s *Settings) params() build.Params {
 	p := FoundingParams()
 	p.GammaPPM = cmp.Or(s.Colluding*ppmPerPercent, p.GammaPPM)
-	timeout, _ := workertimeout.Parse(s.WorkerTimeout) // a wrong one is refused before a farm is made or resumed
+	timeout, _ := cli.ParseWorkerTimeout(s.WorkerTimeout) // a wrong one is refused before a farm is made or resumed
 	p.LeaseMillis = cmp.Or(timeout, p.LeaseMillis)
 	return p
 }
 
 func (s *Settings) checkWorkerTimeout() error {
-	_, err := workertimeout.Parse(s.WorkerTimeout)
+	_, err := cli.ParseWorkerTimeout(s.WorkerTimeout)
 	return err
 }
 

@@ -3,8 +3,8 @@ package founding
 import (
 	"os"
 
-	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
+	"gavel/internal/farmdir"
 )
 
 // KeylessUsage describes --keyless.

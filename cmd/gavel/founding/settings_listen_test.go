@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/api/client/farmdir"
 	"gavel/coordinator"
+	"gavel/internal/farmdir"
 )
 
 // The address is that of the default route's interface. Loopback and link-local addresses are none,

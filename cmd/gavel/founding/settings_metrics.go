@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"gavel/api/refusal"
-	"gavel/daemon"
+	"gavel/internal/node/daemon"
 )
 
 // checkMetrics validates the address at which the farm's nodes serve their metrics.

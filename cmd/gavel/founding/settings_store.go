@@ -7,8 +7,8 @@ import (
 
 	"gavel/api/refusal"
 	"gavel/coordinator"
-	"gavel/coordinator/retention"
-	"gavel/internal/node/budget"
+	"gavel/coordinator/storage"
+	"gavel/internal/node/diskbudget"
 )
 
 // Defaults for a new farm: the share of the disk that the store may use, and how long build logs are kept. gavel up
@@ -36,13 +36,13 @@ func (b *Budget) Flags(f *pflag.FlagSet, share string) {
 }
 
 func (b *Budget) check() error {
-	if _, err := budget.ParseSize(b.StoreSize); err != nil {
+	if _, err := diskbudget.ParseSize(b.StoreSize); err != nil {
 		return refusal.Malformed("--store-size: %v", err)
 	}
-	if _, err := budget.ParseLease(b.StoreLease); err != nil {
+	if _, err := diskbudget.ParseLease(b.StoreLease); err != nil {
 		return refusal.Malformed("--store-lease: %v", err)
 	}
-	if _, err := retention.Parse(b.RetainLogs); err != nil {
+	if _, err := storage.ParseRetention(b.RetainLogs); err != nil {
 		return refusal.Malformed("--retain-logs: %v", err)
 	}
 	return nil
@@ -62,10 +62,10 @@ func (b *Budget) resume(want *Budget, given func(flag string) bool) {
 }
 
 func checkRetention(retain, proofs string) error {
-	if _, err := retention.Parse(retain); err != nil {
+	if _, err := storage.ParseRetention(retain); err != nil {
 		return refusal.Malformed("--retain: %v", err)
 	}
-	if _, err := retention.Parse(proofs); err != nil {
+	if _, err := storage.ParseRetention(proofs); err != nil {
 		return refusal.Malformed("--retain-proofs: %v", err)
 	}
 	return nil
@@ -74,7 +74,7 @@ func checkRetention(retain, proofs string) error {
 // keepsForever reports whether a value of --retain means forever. A new farm then gets no size limit for its store, and
 // never deletes build logs.
 func keepsForever(retain string) bool {
-	d, err := retention.Parse(retain)
+	d, err := storage.ParseRetention(retain)
 	return err == nil && d == 0
 }
 

@@ -3,8 +3,8 @@ package founding
 import (
 	"path/filepath"
 
-	"gavel/api/client/farmdir"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/farmdir"
 )
 
 // storeOf returns the settings "store" and "mirror" for the configuration of coordinator i, counted from 1.
@@ -12,7 +12,7 @@ import (
 // Normally all coordinators name the farm's common store directory. They have separate stores if the farm was created
 // with --mirror, or if an earlier release has separated them for that flag.
 func storeOf(d farmdir.Dir, s *Settings, i int) (store string, apart bool) {
-	apart = s.Mirror && !there(format.Stores(d.Store())) && !there(filepath.Join(d.Store(), "blobs"))
+	apart = s.Mirror && !there(dataformat.Stores(d.Store())) && !there(filepath.Join(d.Store(), "blobs"))
 	for other := 2; other <= s.Coordinators && s.Mirror; other++ {
 		apart = apart || there(storeApart(d, other))
 	}

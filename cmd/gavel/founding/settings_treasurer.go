@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/coordinator"
+	"gavel/internal/farmdir"
 	"gavel/internal/money/books"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"

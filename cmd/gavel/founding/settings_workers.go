@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"gavel/internal/base/plural"
-	"gavel/internal/protocol/poolsize"
+	"gavel/internal/display"
 	"gavel/raftfsm/auction"
 )
 
@@ -12,11 +12,11 @@ import (
 // validators, and otherwise "". The warning states the consequence and the number needed. The workers must belong to
 // different operators or, in a private farm, run on different machines.
 func (s *Settings) Shortage(workers int) string {
-	if s.suffices(workers, poolsize.UsualValidators) {
+	if s.suffices(workers, display.UsualValidators) {
 		return ""
 	}
 	needed := max(1, workers)
-	for !s.suffices(needed, poolsize.UsualValidators) {
+	for !s.suffices(needed, display.UsualValidators) {
 		needed++
 	}
 	kind, more := "a farm with auctions", "make a farm with --workers %d, or one without auctions with --private"
@@ -24,9 +24,9 @@ func (s *Settings) Shortage(workers int) string {
 		kind, more = "a private farm", "make a farm with --workers %d"
 	}
 	more = fmt.Sprintf(more, needed)
-	for k := poolsize.UsualValidators - 1; k > 0; k-- {
+	for k := display.UsualValidators - 1; k > 0; k-- {
 		if s.suffices(workers, k) {
-			return fmt.Sprintf("with %s, builds can have at most %d validator, and those that ask for the usual %d are refused: submit with --validators %d, or %s", plural.Of(workers, "worker", "workers"), k, poolsize.UsualValidators, k, more)
+			return fmt.Sprintf("with %s, builds can have at most %d validator, and those that ask for the usual %d are refused: submit with --validators %d, or %s", plural.Of(workers, "worker", "workers"), k, display.UsualValidators, k, more)
 		}
 	}
 	return fmt.Sprintf("this farm has too few workers to verify any build, so it refuses all of them: %s needs %d workers of different operators, and this one has %d. Admit more (gavel account admit), or %s", kind, needed, workers, more)

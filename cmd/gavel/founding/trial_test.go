@@ -3,7 +3,7 @@ package founding
 import (
 	"testing"
 
-	"gavel/internal/protocol/trial"
+	"gavel/internal/protocol/trialfarm"
 )
 
 func TestAFarmWithTheWeakSandboxKeepsToItself(t *testing.T) {
@@ -19,12 +19,12 @@ func TestAFarmWithTheWeakSandboxKeepsToItself(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
-	g, err := newGenesis(&Settings{Sandbox: trial.Sandbox})
+	g, err := newGenesis(&Settings{Sandbox: trialfarm.Sandbox})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range g.Pools {
-		if !p.TakesClass(trial.Class+"/host-5e1f0c22") || p.TakesClass("linux/amd64/v3/cpu-1f00ab34/6.1/native/host-5e1f0c22") {
+		if !p.TakesClass(trialfarm.Class+"/host-5e1f0c22") || p.TakesClass("linux/amd64/v3/cpu-1f00ab34/6.1/native/host-5e1f0c22") {
 			t.Errorf("pool %s has the class %q", p.Name, p.Class)
 		}
 	}

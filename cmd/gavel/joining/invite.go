@@ -13,10 +13,9 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/inviterecord"
+	"gavel/cmd/gavel/connect"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/dossier"
 )
@@ -165,8 +164,8 @@ func revokeInvitation(ctx context.Context, call *connect.Call, text string) erro
 
 // parseRevoked reads the value of --revoke: an invitation for any role, or its record.
 func parseRevoked(text string) (*invitation.Invitation, error) {
-	if inviterecord.Is(text) {
-		public, err := inviterecord.Parse(text)
+	if invitation.IsRecord(text) {
+		public, err := invitation.ParseRecord(text)
 		return &invitation.Invitation{JoinInvitation: public}, err
 	}
 	return parseAnyRole(stripCommand(text))

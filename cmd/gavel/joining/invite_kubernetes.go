@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/kube"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/base/retry"
+	"gavel/internal/kube"
+	"gavel/internal/logins"
 	"gavel/raftfsm/escrow"
 )
 
@@ -46,7 +46,7 @@ type renewer struct {
 }
 
 func renewInKubernetes(ctx context.Context, term *cli.Terminal, release, farm string, wanted client.Invite) error {
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	if err != nil {
 		return err
 	}
@@ -106,13 +106,13 @@ func (r *renewer) round(ctx context.Context) error {
 }
 
 // logIn does what gavel login and gavel cluster accept do, so that kubectl exec runs gavel's commands as the admin.
-func logIn(at *access.Place, key string) error {
+func logIn(at *logins.Place, key string) error {
 	for _, id := range at.Recoveries {
 		if err := recoveryids.Accept(recoveryids.UserDir(), id); err != nil {
 			return err
 		}
 	}
-	login := access.Login{Farm: at.Addresses, Cluster: hex.EncodeToString(at.Cluster[:]), Key: key}
+	login := logins.Login{Farm: at.Addresses, Cluster: hex.EncodeToString(at.Cluster[:]), Key: key}
 	_, err := login.Write()
 	return err
 }

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/kube/kubetest"
 	"gavel/coordinator"
-	"gavel/internal/testkit/part"
+	"gavel/internal/farmdir"
+	"gavel/internal/kube/kubetest"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/escrow"
 )
 
@@ -33,7 +33,7 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"} {
 		t.Setenv(name, t.TempDir())
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), part.Patience(time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(time.Minute))
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()

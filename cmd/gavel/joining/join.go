@@ -19,22 +19,21 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/leftout"
-	"gavel/cmd/gavel/internal/toolclass"
-	"gavel/internal/base/format"
+	"gavel/cmd/gavel/poolcheck"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/nodedir"
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/node/budget"
+	"gavel/internal/display"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
+	"gavel/internal/node/diskbudget"
+	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/hostid"
-	"gavel/internal/protocol/poolsize"
-	"gavel/internal/protocol/profiles"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/toolclass"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -126,10 +125,10 @@ func (n *newcomer) check() error {
 // join makes this machine a worker of the farm that issued the invitation. It writes the key before it sends it to the
 // farm, and writes the configuration last, so that a second run can continue an interrupted one.
 func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
-	if _, err := budget.ParseSize(n.storeSize); err != nil {
+	if _, err := diskbudget.ParseSize(n.storeSize); err != nil {
 		return cli.Usage("--store-size: %v", err)
 	}
-	if err := format.Check(format.Worker(n.dir)...); err != nil {
+	if err := dataformat.Check(dataformat.Worker(n.dir)...); err != nil {
 		return err
 	}
 	path, cluster := filepath.Join(n.dir, ConfigName), hex.EncodeToString(v.Cluster[:])
@@ -156,7 +155,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	if err := recoveryids.Accept(n.dir, v.Recovery); err != nil {
 		return err
 	}
-	f, err := client.ConnectAt(ctx, &access.Place{Addresses: v.Addresses, Cluster: v.Cluster, Recoveries: [][32]byte{v.Recovery}, NoProxy: n.direct}, keyFile)
+	f, err := client.ConnectAt(ctx, &logins.Place{Addresses: v.Addresses, Cluster: v.Cluster, Recoveries: [][32]byte{v.Recovery}, NoProxy: n.direct}, keyFile)
 	if err != nil {
 		return err
 	}
@@ -170,7 +169,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 	lost := joined && err == nil && !self.Known // without an answer, the join says what is wrong
 	c.Machine = cmp.Or(n.machine, old.Machine, defaultMachine(&c, host, self, isSimulated(info)))
 	if !joined {
-		advice, refused := poolsize.Misfit(info, v.Pool, v.Operator, runtime.GOOS+"/"+runtime.GOARCH)
+		advice, refused := display.Misfit(info, v.Pool, v.Operator, runtime.GOOS+"/"+runtime.GOARCH)
 		if refused {
 			return cli.Refused(fmt.Errorf("the worker has not joined: %s", advice))
 		} else if advice != "" {
@@ -194,7 +193,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		if !private && n.price.Given {
 			c.Price = new(worker.Amount(n.price.Value))
 		} else if !private {
-			c.Rate = new(worker.Amount(sizing.DefaultRate))
+			c.Rate = new(worker.Amount(buildsize.DefaultRate))
 		} else if n.price.Given {
 			term.Say("pool %s is private, so --price has no effect", v.Pool)
 		}
@@ -203,7 +202,7 @@ func (n *newcomer) join(ctx context.Context, term *cli.Terminal, v *invitation.I
 		}
 		term.Say("%s has joined farm %x, in pool %s under operator %s", c.Name, v.Cluster[:4], v.Pool, v.Operator)
 		if n.foretells && c.Rate != nil {
-			term.Say(`it asks %s credits for a core-second: "rate" in %s changes that`, sizing.DefaultRate, path)
+			term.Say(`it asks %s credits for a core-second: "rate" in %s changes that`, buildsize.DefaultRate, path)
 		}
 		if v.Stake > 0 {
 			term.Say("its stake of %s credits is a loan, which its earnings repay", v.Stake)
@@ -238,12 +237,12 @@ func printExpectedWork(ctx context.Context, term *cli.Terminal, f *client.Farm, 
 	line, _ := toolclass.Foretell(ctx, f, client.Worker{ID: hex.EncodeToString(id[:]), Pool: c.Pool, Operator: c.Operator, Machine: c.Machine, Class: class})
 	self := &client.Worker{Name: "as this user, " + c.Name, Pool: c.Pool, Operator: c.Operator, Class: class, Platforms: []string{build.PlatformHost, build.PlatformImages}}
 	if given, err := native.Profiles(); err == nil {
-		self = leftout.Foretell(ctx, f, *self, profiles.Of(sandbox.Description{Profiles: given}, ""))
+		self = poolcheck.ForetellLeftOut(ctx, f, *self, display.SandboxOf(sandbox.Description{Profiles: given}, ""))
 	}
 	if line != "" && len(self.LeftOut) == 0 { // the line would promise builds that it does not get
 		term.Say("%s", line)
 	}
-	leftout.Say(term, []*client.Worker{self})
+	poolcheck.SayLeftOut(term, []*client.Worker{self})
 }
 
 // key opens the worker's key. It makes one for a worker that has not joined yet.
@@ -254,7 +253,7 @@ func (n *newcomer) key(ctx context.Context, path string, joined bool) (*keys.Sig
 	if err := os.MkdirAll(n.dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(format.Mark(n.dir), nodedir.HideFromGit(n.dir)); err != nil {
+	if err := errors.Join(dataformat.Mark(n.dir), nodedir.HideFromGit(n.dir)); err != nil {
 		return nil, err
 	}
 	return keys.Create(path, keys.Ed25519)

@@ -12,11 +12,11 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/doctor"
-	"gavel/cmd/gavel/internal/leftout"
-	"gavel/internal/protocol/profiles"
+	"gavel/cmd/gavel/doctor"
+	"gavel/cmd/gavel/poolcheck"
+	"gavel/internal/base/typed"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
-	"gavel/verify/typed"
 	"gavel/worker"
 	"gavel/worker/engine"
 )
@@ -48,9 +48,9 @@ func foretellContainers(ctx context.Context, term *cli.Terminal, f *client.Farm,
 	}
 	class, _ := engine.Fingerprint(ctx, c.Sandbox, false)
 	self := client.Worker{Name: c.Name, Pool: c.Pool, Operator: c.Operator, Class: class, Platforms: []string{build.PlatformImages}}
-	foretold := leftout.Foretell(ctx, f, self, profiles.Read(&gavelv1.Sandbox{Profiles: v.Profiles}))
+	foretold := poolcheck.ForetellLeftOut(ctx, f, self, display.ReadSandbox(&gavelv1.Sandbox{Profiles: v.Profiles}))
 	if len(foretold.LeftOut) == 0 {
 		term.Say("with the sandbox %s it runs as root, and gets the builds that have an image", c.Sandbox)
 	}
-	leftout.Say(term, []*client.Worker{foretold})
+	poolcheck.SayLeftOut(term, []*client.Worker{foretold})
 }

@@ -11,15 +11,15 @@ import (
 	"time"
 
 	"gavel/api"
-	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/retry"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
 	"gavel/worker"
-	"gavel/worker/load"
+	"gavel/worker/machineload"
 )
 
 const (
@@ -96,7 +96,7 @@ func (n *newcomer) joinWhenThereIsRoom(ctx context.Context, term *cli.Terminal, 
 // by how often the default memory of a build fits into the free memory.
 func machineSlots() int {
 	slots := runtime.GOMAXPROCS(0) // it follows a cgroup's quota
-	if free, err := (load.Machine{}).FreeBytes(); err == nil {
+	if free, err := (machineload.Machine{}).FreeBytes(); err == nil {
 		slots = min(slots, int(free/sandbox.DefaultLimits.MemoryBytes))
 	}
 	return min(max(1, slots), 1024)

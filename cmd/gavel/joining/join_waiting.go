@@ -10,10 +10,10 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/retry"
+	"gavel/internal/farmdir"
 	"gavel/worker"
 )
 

@@ -16,10 +16,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/dialer"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm/build"
 	"gavel/worker"
 )

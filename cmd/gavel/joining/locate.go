@@ -3,8 +3,8 @@ package joining
 import (
 	"os"
 
-	"gavel/api/client/access"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/logins"
 )
 
 // ConfigName is the name of the configuration file in the directory of a worker that has joined.
@@ -12,8 +12,8 @@ const ConfigName = "worker.json"
 
 // LocateWorker returns the farm and the key of the named worker. farm may be a directory made by gavel worker join. An
 // empty returned key means the default: the key in such a directory, or that of $GAVEL_KEY or gavel login.
-func LocateWorker(farm, key, name string) (*access.Place, string, error) {
-	at, err := access.Locate(farm)
+func LocateWorker(farm, key, name string) (*logins.Place, string, error) {
+	at, err := logins.Locate(farm)
 	if err != nil || at.Dir == "" || at.WorkerKey != "" {
 		return at, key, err
 	}
@@ -26,7 +26,7 @@ func LocateWorker(farm, key, name string) (*access.Place, string, error) {
 	if _, err := os.Stat(at.Dir.Key(name)); err == nil {
 		return at, at.Dir.Key(name), nil
 	}
-	if os.Getenv(access.KeyVariable) == "" {
+	if os.Getenv(logins.KeyVariable) == "" {
 		return nil, "", cli.Usage("%s has no key for the worker %s: give the key with --key, or check the name with gavel worker list. A worker that joined by invitation keeps its key on its own machine", at.Dir.Keys(), name)
 	}
 	return at, "", nil

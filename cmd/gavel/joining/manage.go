@@ -7,9 +7,9 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/departure"
+	"gavel/cmd/gavel/poolcheck"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 )
 
@@ -31,7 +31,7 @@ func Manage(ctx context.Context, term *cli.Terminal, farm, key, name string, act
 		return notOwner
 	}
 	if act != build.ManageUndrain {
-		departure.Warn(ctx, f, term, name, build.Departure{Worker: id})
+		poolcheck.WarnOfDeparture(ctx, f, term, name, build.Departure{Worker: id})
 	}
 	if _, err := f.Do(ctx, build.TypeManage, &build.Manage{Worker: id, Act: act}); err != nil {
 		return cli.NotDone("nothing was changed", err)

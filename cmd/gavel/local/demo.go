@@ -13,19 +13,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/doctor"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/doctor"
-	"gavel/cmd/gavel/internal/farmflag"
 	"gavel/cmd/gavel/market"
+	"gavel/internal/base/typed"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/cheat"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
-	"gavel/verify/typed"
 	"gavel/worker"
 	"gavel/worker/engine"
 )
@@ -104,7 +104,7 @@ Exit status:
 	}
 	flags := c.Flags()
 	flags.BoolVar(&f.json, "json", false, "print one line of JSON on standard output; the story goes to standard error")
-	farmflag.AddDirectory(c, &f.dir, "", "make the farm in `D`, which must be new or empty, and keep it (default: a temporary directory)")
+	connect.AddDirectoryFlag(c, &f.dir, "", "make the farm in `D`, which must be new or empty, and keep it (default: a temporary directory)")
 	flags.BoolVar(&f.keep, "keep", false, "keep all files, and say where they are")
 	flags.StringVar(&f.sandbox, "sandbox", worker.SandboxNative, "native, docker or process")
 	flags.StringVar(&f.image, "image", "", "with --sandbox docker: the `DIGEST` (sha256:…) of the image to build in")

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/api/words"
-	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/proving"
 	"gavel/internal/base/checkout"
+	"gavel/internal/display/words"
 	"gavel/internal/proof/check"
 	"gavel/verify/dossier"
 )

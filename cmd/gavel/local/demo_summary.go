@@ -12,8 +12,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/table"
 	"gavel/cmd/gavel/market"
+	"gavel/cmd/gavel/ui"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -144,14 +144,14 @@ func cost(b *gavelv1.Build) (sum int64) {
 // write shows the summary.
 func (s *demoSummary) write(to *screen, builds []*demoBuild, ledger *market.LedgerReport, broken []string) {
 	to.heading("Summary")
-	t := table.New("  build", "verdict", "winner", "price → paid", "cost", "rebuilt by", "time")
+	t := ui.NewTable("  build", "verdict", "winner", "price → paid", "cost", "rebuilt by", "time")
 	t.Columns[5].Optional = true
 	for _, b := range builds {
 		var validators []string
 		for _, v := range b.report.Validators {
 			validators = append(validators, v.Worker)
 		}
-		t.Row(table.Cell{Text: "  " + b.name, Shown: b.name}, b.report.Verdict, b.report.Winner, escrow.Credits(b.view.Price).String()+" → "+escrow.Credits(b.view.Payment).String(),
+		t.Row(ui.Cell{Text: "  " + b.name, Shown: b.name}, b.report.Verdict, b.report.Winner, escrow.Credits(b.view.Price).String()+" → "+escrow.Credits(b.view.Payment).String(),
 			escrow.Credits(cost(b.view)).String(), strings.Join(validators, ", "), fmt.Sprintf("%.1f s", b.took.Seconds()))
 	}
 	_ = t.Print(&cli.Terminal{Out: to.w}) // the exit status says how the demo went

@@ -10,15 +10,14 @@ import (
 	"github.com/kballard/go-shellquote"
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/doctor"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/doctor"
-	"gavel/cmd/gavel/internal/farmflag"
-	"gavel/cmd/gavel/internal/workertimeout"
-	"gavel/daemon/systemd"
-	"gavel/internal/protocol/poolsize"
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
+	"gavel/internal/display"
+	"gavel/internal/farmdir"
+	"gavel/internal/node/daemon"
 	"gavel/worker"
 )
 
@@ -144,7 +143,7 @@ says which it is. It looks again at each start.
                     parrot    validates with the right digest, without the files`,
 		Args: cli.Wants(),
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, _ []string) error {
-			farm, err := farmflag.Directory(c, dir)
+			farm, err := connect.Directory(c, dir)
 			if err != nil {
 				return err
 			}
@@ -170,7 +169,7 @@ says which it is. It looks again at each start.
 		}),
 	}
 	f := c.Flags()
-	farmflag.AddDirectory(c, &dir, "", "the farm's directory `D`, which is new or empty, or holds a farm (default: $GAVEL_FARM, else ./farm)")
+	connect.AddDirectoryFlag(c, &dir, "", "the farm's directory `D`, which is new or empty, or holds a farm (default: $GAVEL_FARM, else ./farm)")
 	f.IntVar(&machines.count, "machines", 0, "found a farm of `N` machines, and print the line with which each other one joins")
 	f.StringVar(&machines.join, "join", "", "join a farm with this `INVITATION`, or with the one in this file")
 	f.StringVar(&machines.advertise, "advertise", "", "with --machines or --join: the `HOST` at which others reach this coordinator, such as a name in DNS or the address of a NAT")
@@ -182,7 +181,7 @@ says which it is. It looks again at each start.
 	f.Uint32Var(&s.Colluding, "colluding", 0, "the `PERCENT` of operators that stakes and odds assume to collude (default 25)")
 	f.StringVar(&s.Treasury, "treasury", "keep", "what happens to the treasury's income: keep, burn or smooth")
 	f.StringVar(&s.Treasurer, "treasurer", "", founding.TreasurerUsage)
-	f.StringVar(&s.WorkerTimeout, "worker-timeout", "", workertimeout.Usage+" (default 5s)")
+	f.StringVar(&s.WorkerTimeout, "worker-timeout", "", cli.WorkerTimeoutUsage+" (default 5s)")
 	f.Var(&finished, "finished-price", "the price of a result that a worker has already, in credits (default: workers do not sell such results)")
 	f.StringVar(&s.RetainProofs, "retain-proofs", "", "how long the farm keeps what the proofs of files need: forever, 365d (the default), …")
 	f.StringVar(&s.Retain, "retain", "", "how long the farm keeps files that nobody uses: forever, 30d (the default), 36h, …")
@@ -233,7 +232,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	}
 	farm.again = restart
 	ctx, farm.hangups = cli.Hangups(ctx, false)
-	manager := systemd.Take() // before a node inherits it
+	manager := daemon.TakeSystemd() // before a node inherits it
 	farm.manager = manager
 	stopping := context.AfterFunc(ctx, func() { _ = manager.Stopping() })
 	defer stopping()
@@ -257,7 +256,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	say("the workers of gavel up share this machine, so they are no independent check of it")
 	say("this is a trial farm, and its attestations say SIMULATED. gavel up --machines N makes a real one")
 	if !farm.held {
-		say("%s", poolsize.Of(farm.pool, farm.rules).Says)
+		say("%s", display.DecidesOf(farm.pool, farm.rules).Says)
 	}
 	if s := farm.settings; s.Private && !s.ServesKeyless() {
 		say("Bazel needs gavel bazel, gavel proxy or a token, also on this machine: see --keyless in gavel up --help")
@@ -277,7 +276,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	if s := farm.settings; s.HasTreasurer && !s.Private && !farm.made {
 		say(firstCredits, shellquote.Join(string(dir)), s.Workers)
 	}
-	if !farmflag.Given(c) {
+	if !connect.FarmGiven(c) {
 		say("the farm's directory is %s. It has private keys, so keep it out of version control", dir)
 	}
 	say("watch the farm at http://%s (gavel login --web logs you in)", founding.Address(farm.settings.Host, farm.settings.LogPorts[0]))

@@ -16,18 +16,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/doctor"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/doctor"
 	"gavel/cmd/gavel/joining"
 	"gavel/coordinator"
-	"gavel/daemon/systemd"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/base/typed"
+	"gavel/internal/farmdir"
+	"gavel/internal/node/daemon"
 	"gavel/raftfsm/build"
-	"gavel/verify/typed"
 	"gavel/worker"
 )
 
@@ -58,7 +58,7 @@ type machine struct {
 func upMachine(ctx context.Context, c *cobra.Command, dir farmdir.Dir, s *founding.Settings, flags *machineFlags, restart bool) error {
 	m := &machine{term: cli.NewTerminal(c)}
 	m.supervisor = supervisor{dir: dir, say: sayTo(c), again: restart, endsWithNodes: true}
-	m.manager = systemd.Take() // before a node inherits it
+	m.manager = daemon.TakeSystemd() // before a node inherits it
 	ctx, m.hangups = cli.Hangups(ctx, false)
 	defer context.AfterFunc(ctx, func() { _ = m.manager.Stopping() })()
 	defer m.stop()
@@ -129,7 +129,7 @@ func (m *machine) readFlags(c *cobra.Command, s *founding.Settings, flags *machi
 	case given("join"):
 		err = m.readInvitations(flags.join)
 	}
-	if err := cmp.Or(err, founding.CheckFormat(m.dir), format.Check(format.Worker(m.dir.Node(workerName))...)); err != nil {
+	if err := cmp.Or(err, founding.CheckFormat(m.dir), dataformat.Check(dataformat.Worker(m.dir.Node(workerName))...)); err != nil {
 		return use, err
 	}
 	if m.arguments, err = nodeArguments(c.Flags(), s); err != nil {

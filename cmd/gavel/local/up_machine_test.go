@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/api/client/farmdir"
 	"gavel/api/invitation"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/files"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"

@@ -14,13 +14,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/joining"
-	"gavel/daemon"
+	"gavel/internal/base/typed"
+	"gavel/internal/farmdir"
+	"gavel/internal/node/daemon"
 	"gavel/raftfsm"
-	"gavel/verify/typed"
 )
 
 const (

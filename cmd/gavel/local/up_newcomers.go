@@ -10,16 +10,16 @@ import (
 	"github.com/kballard/go-shellquote"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
 	"gavel/cmd/gavel/joining"
 	"gavel/coordinator"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/poolsize"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -222,13 +222,13 @@ func (n *newcomers) describeWorker(v *invitation.Invitation) string {
 }
 
 func (n *newcomers) sayReady(c *census, enough bool) {
-	n.term.Say("%s", poolsize.Of(c.pool, c.rules).Says)
+	n.term.Say("%s", display.DecidesOf(c.pool, c.rules).Says)
 	if config, err := coordinator.LoadConfig(coordinatorConfig(n.dir)); err == nil {
 		n.term.Say("watch the farm at %s (gavel login --web logs you in)", cmp.Or(config.LogURL, "http://"+config.LogListen))
 	}
 	if enough {
 		n.term.Say("the farm can build")
 	} else {
-		n.term.Say("warning: the farm has too few workers for the usual %d validators. gavel cluster invite --worker adds one", poolsize.UsualValidators)
+		n.term.Say("warning: the farm has too few workers for the usual %d validators. gavel cluster invite --worker adds one", display.UsualValidators)
 	}
 }

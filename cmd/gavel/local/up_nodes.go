@@ -15,18 +15,18 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/doctor"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/internal/doctor"
 	"gavel/cmd/gavel/joining"
 	"gavel/coordinator"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/nodedir"
 	"gavel/internal/base/retry"
-	"gavel/internal/node/budget"
+	"gavel/internal/farmdir"
+	"gavel/internal/node/diskbudget"
 	"gavel/internal/protocol/oldrules"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -90,7 +90,7 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 		return nil, err
 	}
 	for i := 1; i <= f.settings.Coordinators; i++ { // the files below need room
-		budget.Reserve(dir.Node(founding.CoordinatorName(i))).Release()
+		diskbudget.Reserve(dir.Node(founding.CoordinatorName(i))).Release()
 	}
 	if err := f.trySandbox(ctx, given("sandbox")); err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 	if err := checkPrivate(dir, f.settings.Sandbox); err != nil {
 		return nil, err
 	}
-	if err := format.Mark(string(dir)); err != nil { // each node marks its own directories
+	if err := dataformat.Mark(string(dir)); err != nil { // each node marks its own directories
 		return nil, err
 	}
 	if f.settings.Everywhere() {

@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/doctor"
-	"gavel/internal/protocol/trial"
-	"gavel/verify/typed"
+	"gavel/cmd/gavel/doctor"
+	"gavel/internal/base/typed"
+	"gavel/internal/farmdir"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/worker/engine"
 )
 
@@ -26,7 +26,7 @@ func (f *upFarm) trySandbox(ctx context.Context, chosen bool) error {
 		return nil // each worker says why its engine or runtime fails
 	}
 	asTrial := *f.settings
-	asTrial.Sandbox = trial.Sandbox
+	asTrial.Sandbox = trialfarm.Sandbox
 	v, err := doctor.Try(ctx, kind, string(f.dir), !f.made && !chosen && asTrial.Validate() == nil)
 	switch {
 	case err != nil && f.made:

@@ -18,17 +18,17 @@ import (
 	"github.com/kballard/go-shellquote"
 	"golang.org/x/sys/unix"
 
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/daemon/systemd"
-	"gavel/sandbox/slack"
+	"gavel/internal/farmdir"
+	"gavel/internal/node/daemon"
+	"gavel/sandbox/timerslack"
 )
 
 // supervisor runs the nodes of one directory as children of this process.
 type supervisor struct {
 	dir           farmdir.Dir
 	say           func(format string, args ...any)
-	manager       *systemd.Manager
+	manager       *daemon.Systemd
 	lock          *os.File        // while it is held, nobody else can run `up` on dir
 	nodesLock     *os.File        // shared with the nodes: held until the last of them is gone
 	stdin         *os.File        // the nodes' standard input: they stop when it ends
@@ -137,7 +137,7 @@ func (s *supervisor) startNode(n nodeSpec) error {
 	// Each node has its own process group, so that a Ctrl-C reaches only `up`, which then
 	// stops the nodes.
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := slack.With(slack.Node, c.Start); err != nil {
+	if err := timerslack.With(timerslack.Node, c.Start); err != nil {
 		return errors.Join(fmt.Errorf("starting %s: %w", n.Name, err), heard.Close())
 	}
 	n.PID = c.Process.Pid

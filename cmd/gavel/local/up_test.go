@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc"
 
 	"gavel/api"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/farmfiles"
 )
 

@@ -16,16 +16,14 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/admission"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/overpaid"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
 
 // MaxMembers is the most keys that an operator can have.
-const MaxMembers = admission.MaxKeys
+const MaxMembers = MaxKeys
 
 // LedgerReport is the JSON output of gavel account, in micro-credits.
 type LedgerReport struct {
@@ -140,7 +138,7 @@ has an account too, its escrow, until it has settled.`,
 			return json.NewEncoder(call.Term.Out).Encode(r)
 		}
 		if own, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{}); err == nil { // older farms have no books
-			defer overpaid.Say(call.Term, own)
+			defer SayOverpaid(call.Term, own)
 		}
 		return r.write(call.Term, answer.Currency)
 	})
@@ -150,14 +148,14 @@ has an account too, its escrow, until it has settled.`,
 		moneyCommand("grant", "move credits from the treasury to an account", build.TypeGrant),
 		moneyCommand("mint", "make new credits and put them into an account", build.TypeMint),
 		moneyCommand("burn", "destroy credits of an account", build.TypeBurn),
-		admission.AdmitCommand(), openCommand(),
+		AdmitCommand(), openCommand(),
 		depositCommand(), transferCommand(), payoutCommand(),
 	)
 	return c
 }
 
 func (r *LedgerReport) write(term *cli.Terminal, currency string) error {
-	t := &table.Table{PipedRight: true, Columns: []table.Column{
+	t := &ui.Table{PipedRight: true, Columns: []ui.Column{
 		{Title: "account"}, {Title: "role"}, {Title: "available", Right: true}, {Title: "held", Right: true}, {Title: "stake", Right: true},
 	}}
 	for _, a := range r.Accounts {

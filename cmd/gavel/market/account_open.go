@@ -11,11 +11,10 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/admission"
-	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/connect"
+	"gavel/internal/logins"
 	"gavel/raftfsm/build"
 )
 
@@ -43,17 +42,17 @@ gavel keys rotate, and then gavel account admit. You get the new key from the
 admin, and can replace it by your own with gavel keys rotate.`,
 		Args: cli.Wants("NAME"),
 	}, role, func(ctx context.Context, call *connect.Call) error {
-		at, err := access.Locate(call.Farm)
+		at, err := logins.Locate(call.Farm)
 		if err != nil {
 			return err
 		}
-		if call.Key = cmp.Or(call.Key, os.Getenv(access.KeyVariable), at.Key); call.Key == "" {
+		if call.Key = cmp.Or(call.Key, os.Getenv(logins.KeyVariable), at.Key); call.Key == "" {
 			return cli.Usage("the new account needs a key: give --key FILE. `gavel keys new FILE` makes one")
 		}
 		if err := cli.CheckName("an account", call.Args[0]); err != nil {
 			return err
 		}
-		own, err := access.LoadKey(ctx, call.Key)
+		own, err := logins.LoadKey(ctx, call.Key)
 		if err != nil {
 			return cli.Usage("%v", err)
 		}
@@ -69,7 +68,7 @@ admin, and can replace it by your own with gavel keys rotate.`,
 			return cli.NotDone("no account was opened", err)
 		}
 		call.Term.Say("account %s is open", call.Args[0])
-		admission.Newcomer(ctx, f, call.Term, own)
+		Newcomer(ctx, f, call.Term, own)
 		return nil
 	})
 }

@@ -12,9 +12,8 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/overpaid"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/shortid"
 	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
@@ -105,19 +104,19 @@ func writePayouts(term *cli.Terminal, own *gavelv1.BooksResponse, asJSON bool) e
 	}
 	slices.SortStableFunc(list, func(a, b payoutReport) int { return a.Asked.Compare(b.Asked) })
 	if asJSON {
-		return term.JSON(overpaid.AddTo(map[string]any{"treasurer": own.TreasurerName, "payouts": list}, own))
+		return term.JSON(AddOverpaid(map[string]any{"treasurer": own.TreasurerName, "payouts": list}, own))
 	}
-	defer overpaid.Say(term, own)
+	defer SayOverpaid(term, own)
 	if len(list) == 0 {
 		term.Say("there are no payouts to show")
 		return nil
 	}
-	t := table.New("payout", "account", "credits", "asked", "state")
+	t := ui.NewTable("payout", "account", "credits", "asked", "state")
 	for _, p := range list {
 		if p.Waits != "" {
 			p.State += ": " + p.Waits
 		}
-		t.Row(p.Reference, p.Account, escrow.Credits(p.Amount), table.Cell{Text: p.Asked.Format(time.RFC3339), Shown: table.Age(p.Asked) + " ago"}, p.State)
+		t.Row(p.Reference, p.Account, escrow.Credits(p.Amount), ui.Cell{Text: p.Asked.Format(time.RFC3339), Shown: ui.Age(p.Asked) + " ago"}, p.State)
 	}
 	return t.Print(term)
 }

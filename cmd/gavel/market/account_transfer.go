@@ -10,11 +10,11 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/joining"
+	"gavel/internal/logins"
 	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -38,7 +38,7 @@ func (o *owner) flags(c *cobra.Command) {
 // dial connects to the farm. If --from is set and the farm's directory has that account's key, it uses that key, unless
 // another is given.
 func (o *owner) dial(ctx context.Context, farm, key string) (*client.Farm, error) {
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (s *spending) spend(ctx context.Context, call *connect.Call, to, amount str
 			}
 		}
 		done := false
-		spender := books.Spender{Farm: booksOf(f), Dir: filepath.Join(string(access.Keep(f.Cluster())), "unreported")}
+		spender := books.Spender{Farm: booksOf(f), Dir: filepath.Join(string(logins.Keep(f.Cluster())), "unreported")}
 		sent, err := spender.Spend(ctx, order, func(x books.Spent) error {
 			done = true
 			return s.report(call, x, to)

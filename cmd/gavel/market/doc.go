@@ -20,4 +20,6 @@
 //	pool_verify.go       gavel pool verify
 //	ticket.go            gavel ticket: the lottery
 //	treasurer.go         gavel treasurer
+//	admission*.go        the operators' lists of keys
+//	overpaid.go          payouts that a recovery has forgotten
 package market

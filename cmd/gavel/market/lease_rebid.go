@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/retry"
-	"gavel/lab"
+	"gavel/internal/display/words"
+	"gavel/internal/lab"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"

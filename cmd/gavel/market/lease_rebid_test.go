@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"gavel/lab"
+	"gavel/internal/lab"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/escrow"
 )

@@ -3,9 +3,9 @@ package market
 import (
 	"fmt"
 
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/protocol/poolwords"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -116,7 +116,7 @@ func (v *PoolView) closed() *closedReport {
 	}
 	r := &closedReport{
 		Auction: l.Number, EndingAt: l.EndingAt, EndedAt: l.EndingAt + rules.EndingMillis, Sample: l.Step, Samples: rules.Samples,
-		ClosedAt: poolwords.ClosedAt(rules, l), Won: v.ranges(l.Won), Bids: []timedReport{},
+		ClosedAt: display.ClosedAt(rules, l), Won: v.ranges(l.Won), Bids: []timedReport{},
 	}
 	if l.Worker != (build.ID{}) {
 		r.Worker = v.name(l.Worker)
@@ -145,7 +145,7 @@ func (r *LeaseReport) write(term *cli.Terminal, v *PoolView) {
 	} else if r.LeastBid > 0 {
 		term.Print("  the least bid is %s a period", escrow.Credits(r.LeastBid))
 	}
-	term.Print("  %s", poolwords.Auction(&v.rules.Lease, &v.Market.Candle, v.now))
+	term.Print("  %s", display.Auction(&v.rules.Lease, &v.Market.Candle, v.now))
 	for _, b := range r.Best {
 		term.Print("    %s: %s offers %s a period", words.PeriodRange(b.First, b.Last), b.Bidder, escrow.Credits(b.PerPeriod))
 	}
@@ -159,11 +159,11 @@ func (r *LeaseReport) write(term *cli.Terminal, v *PoolView) {
 }
 
 func (x *reservationReport) write(term *cli.Terminal, now int64) {
-	ends := poolwords.When(now, x.Until)
+	ends := display.When(now, x.Until)
 	if x.Running {
 		term.Print("  %s builds only for %s, but validates for everybody. The lease ends %s", x.Worker, x.Holder, ends)
 	} else {
-		term.Print("  %s will serve only %s. The lease begins %s, and ends %s", x.Worker, x.Holder, poolwords.When(now, x.From), ends)
+		term.Print("  %s will serve only %s. The lease begins %s, and ends %s", x.Worker, x.Holder, display.When(now, x.From), ends)
 	}
 	if x.Lease != "" {
 		term.Print("    lease %s, with %s. %s is paid after each period", x.Lease, leaseCosts(escrow.Credits(x.PerPeriod), escrow.Credits(x.Deposit)), x.Worker)
@@ -173,13 +173,13 @@ func (x *reservationReport) write(term *cli.Terminal, now int64) {
 // write shows the auction that closed last in the pool v.
 func (r *closedReport) write(term *cli.Terminal, v *PoolView) {
 	rules, last := &v.rules.Lease, v.Market.Candle.Last
-	term.Print("  %s:", poolwords.Closing(rules, last, v.now))
+	term.Print("  %s:", display.Closing(rules, last, v.now))
 	for _, b := range r.Bids {
 		remark := ""
 		if b.Void {
 			remark = ", too late"
 		}
-		term.Print("    %9s  %s: %s a period for %s%s", poolwords.Elapsed(rules, last, b.At), b.Bidder, escrow.Credits(b.PerPeriod), words.PeriodRange(b.First, b.Last), remark)
+		term.Print("    %9s  %s: %s a period for %s%s", display.Elapsed(rules, last, b.At), b.Bidder, escrow.Credits(b.PerPeriod), words.PeriodRange(b.First, b.Last), remark)
 	}
 	for _, b := range r.Won {
 		term.Print("  %s won %s of %s, at %s a period", b.Bidder, words.PeriodRange(b.First, b.Last), r.Worker, escrow.Credits(b.PerPeriod))

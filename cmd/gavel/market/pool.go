@@ -12,11 +12,11 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/table"
-	"gavel/internal/protocol/poolwords"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -74,7 +74,7 @@ func (v *PoolView) name(id build.ID) string {
 
 // settings describes what the admin has set for the pool.
 func (v *PoolView) settings() []string {
-	lines := poolwords.Settings(&v.rules)
+	lines := display.Settings(&v.rules)
 	if v.IsDefault {
 		lines = append(lines, "the default pool")
 	}
@@ -137,7 +137,7 @@ the default pool.`,
 			}
 			return json.NewEncoder(call.Term.Out).Encode(list)
 		}
-		t := table.New("pool", "lane", "workers", "independent", "shares", "rules")
+		t := ui.NewTable("pool", "lane", "workers", "independent", "shares", "rules")
 		for _, v := range views {
 			t.Row(v.Pool.Name, v.Pool.Lane, v.Pool.Workers, words.Count(v.Pool.Domains, v.Pool.Domain), v.Pool.Shares, strings.Join(append([]string{v.sentence()}, v.settings()...), "; "))
 		}

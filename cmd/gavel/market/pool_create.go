@@ -10,16 +10,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/admission"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/internal/protocol/sizing"
+	"gavel/cmd/gavel/connect"
+	"gavel/internal/base/typed"
+	"gavel/internal/display/words"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
-	"gavel/verify/typed"
 )
 
 // poolFlags are the flags of pool create, grouped by lane.
@@ -103,7 +102,7 @@ Fees and the time for bids are the farm's unless you set them.`,
 			return err
 		}
 		if !f.own && f.shares == "" {
-			p.Shares = sizing.WorkersPool(info.Pools)
+			p.Shares = buildsize.WorkersPool(info.Pools)
 		}
 		if err := f.settings.complete(p, info); err != nil {
 			return err
@@ -111,7 +110,7 @@ Fees and the time for bids are the farm's unless you set them.`,
 		if _, err := farm.Do(ctx, build.TypePool, &build.MakePool{Pool: *p}); err != nil {
 			return cli.NotDone("no pool was made", err)
 		}
-		admission.OpenedToCustomers(call.Term, info, p)
+		OpenedToCustomers(call.Term, info, p)
 		views, err := ReadPools(ctx, farm, p.Name)
 		if err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/protocol/poolwords"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -114,7 +114,7 @@ func TestPoolTakesRatesAndSettings(t *testing.T) {
 		p, err := f.pool("p", c.Flags().Changed)
 		said := fmt.Sprint(err)
 		if err == nil {
-			said = fmt.Sprint((&PoolView{rules: *p}).sentence(), poolwords.Rate(p), poolwords.Settings(p))
+			said = fmt.Sprint((&PoolView{rules: *p}).sentence(), display.Rate(p), display.Settings(p))
 		}
 		for part := range strings.SplitSeq(want, "; ") {
 			if !strings.Contains(said, part) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/protocol/poolwords"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 )
 
@@ -14,9 +14,9 @@ import (
 func (v *PoolView) underWay() string {
 	switch m := &v.Market; {
 	case v.rules.Lane == build.LaneBatch && m.Epoch.State != build.EpochIdle:
-		return poolwords.Epoch(&m.Epoch, v.now)
+		return display.Epoch(&m.Epoch, v.now)
 	case m.Candle.State != build.CandleIdle:
-		return poolwords.Auction(&v.rules.Lease, &m.Candle, v.now)
+		return display.Auction(&v.rules.Lease, &m.Candle, v.now)
 	case m.Lottery.Awaiting:
 		return fmt.Sprintf("draw %d is under way", m.Lottery.Draws)
 	}

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/protocol/poolwords"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -39,12 +39,12 @@ type poolReport struct {
 	// Settings are the pool's overrides of the farm's defaults, such as fees.
 	Settings map[string]any `json:"settings,omitempty"`
 	// FarmMillis is farm time now, to compare deadlines with.
-	FarmMillis int64                `json:"farm_millis"`
-	Epoch      *epochReport         `json:"epoch,omitempty"`
-	Rates      []poolwords.Standing `json:"rates,omitempty"`
-	Leases     *LeaseReport         `json:"leases,omitempty"`
-	Lottery    *lotteryReport       `json:"lottery,omitempty"`
-	Index      []quoteReport        `json:"index"`
+	FarmMillis int64              `json:"farm_millis"`
+	Epoch      *epochReport       `json:"epoch,omitempty"`
+	Rates      []display.Standing `json:"rates,omitempty"`
+	Leases     *LeaseReport       `json:"leases,omitempty"`
+	Lottery    *lotteryReport     `json:"lottery,omitempty"`
+	Index      []quoteReport      `json:"index"`
 }
 
 type quoteReport struct {
@@ -147,7 +147,7 @@ func (v *PoolView) report() *poolReport {
 		q := p.Rate
 		r.Rules["epoch_millis"], r.Rules["validator_rate"], r.Rules["fixed_millis"] = q.EpochMillis, q.ValidatorRate, q.FixedMillis
 		r.Rules["multiple"], r.Rules["floor_millis"], r.Rules["core_bytes"] = q.Multiple, q.FloorMillis, q.CoreBytes
-		r.Rates = poolwords.Rates(p, k, v.name)
+		r.Rates = display.Rates(p, k, v.name)
 	case build.LaneBatch:
 		r.Rules["epoch_millis"], r.Rules["reserve"], r.Rules["pricing"], r.Rules["metered"] = p.Batch.EpochMillis, p.Batch.Reserve, p.Batch.Pricing.String(), p.Batch.Metered
 		r.Epoch = v.epoch()
@@ -264,7 +264,7 @@ func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 	if r.Shares != "" {
 		term.Print("  the workers of pool %s serve it too", r.Shares)
 	}
-	for _, line := range append(poolwords.Rate(&v.rules), v.settings()...) {
+	for _, line := range append(display.Rate(&v.rules), v.settings()...) {
 		term.Print("  %s", line)
 	}
 	switch {
@@ -286,7 +286,7 @@ func (r *poolReport) write(term *cli.Terminal, v *PoolView) {
 		term.Print("  price index:")
 	}
 	for _, q := range v.Market.Index[max(0, len(v.Market.Index)-shownQuotes):] {
-		term.Print("    %11s  %-8s  %s %s × %d", poolwords.When(v.now, q.At), q.Kind, q.Amount, v.unitOf(q.Kind), q.Units)
+		term.Print("    %11s  %-8s  %s %s × %d", display.When(v.now, q.At), q.Kind, q.Amount, v.unitOf(q.Kind), q.Units)
 	}
 	v.writeNext(term)
 }
@@ -308,7 +308,7 @@ func (v *PoolView) asksMissing() string {
 // round.
 func (v *PoolView) writeEpochs(term *cli.Terminal) {
 	e := &v.Market.Epoch
-	state := poolwords.Epoch(e, v.now)
+	state := display.Epoch(e, v.now)
 	switch missing := v.asksMissing(); {
 	case v.justMade: // its workers have had no time to ask
 		term.Print("  %s; workers whose price is at most %s will send sealed asks", state, v.rules.Batch.Reserve)
@@ -326,7 +326,7 @@ func (v *PoolView) writeEpochs(term *cli.Terminal) {
 
 // writeClearing shows who asked what in an epoch, who got builds, and what each winner is paid.
 func (v *PoolView) writeClearing(term *cli.Terminal, last *build.Clearing) {
-	term.Print("  epoch %d ended %s:", last.Number, poolwords.When(v.now, last.ClosedAt))
+	term.Print("  epoch %d ended %s:", last.Number, display.When(v.now, last.ClosedAt))
 	for _, a := range v.epoch().Last.Asks {
 		remark := ""
 		if a.passed {
@@ -339,7 +339,7 @@ func (v *PoolView) writeClearing(term *cli.Terminal, last *build.Clearing) {
 		term.Print("    lot %d: %s", n, words.Count(lot.Units, "build"))
 		for i := range lot.Asks {
 			if lot.Asks[i].Given > 0 {
-				term.Print("      %s", poolwords.Payment(&v.rules.Batch, &lot, i, v.name))
+				term.Print("      %s", display.Payment(&v.rules.Batch, &lot, i, v.name))
 			}
 		}
 	}

@@ -10,10 +10,9 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/admission"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/leftout"
-	"gavel/internal/protocol/sizing"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/poolcheck"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/dossier"
@@ -237,7 +236,7 @@ few workers give is refused. Builds that are under way keep theirs.`,
 		}
 		pool := &views[0].rules
 		if priced {
-			m.Prices = sizing.Params(info).Prices(pool)
+			m.Prices = buildsize.Params(info).Prices(pool)
 		}
 		for _, p := range prices {
 			if p.amount.Given {
@@ -254,11 +253,11 @@ few workers give is refused. Builds that are under way keep theirs.`,
 			call.Term.Say("the ceiling of later builds is at least %s credits for each declared core-second", ceiling.Value)
 		}
 		if m.Open {
-			admission.OpenedToCustomers(call.Term, info, pool)
+			OpenedToCustomers(call.Term, info, pool)
 		}
 		if profile != "" {
 			workers, _ := farm.Workers(ctx) // the pool has changed, and gavel worker list says the same
-			leftout.Say(call.Term, workers)
+			poolcheck.SayLeftOut(call.Term, workers)
 		}
 		return showPools(ctx, farm, call.Term, m.Name, call.JSON)
 	})

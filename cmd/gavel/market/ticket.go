@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/internal/protocol/poolwords"
+	"gavel/cmd/gavel/connect"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -123,7 +123,7 @@ func (r *lotteryReport) write(term *cli.Terminal, v *PoolView) {
 	}
 	for i := range v.Market.Lottery.Drawn {
 		d := &v.Market.Lottery.Drawn[i]
-		term.Print("  draw %d was among %s. Drawn: %s", d.Number, poolwords.Entrants(d, v.name), poolwords.Winners(d, v.name))
+		term.Print("  draw %d was among %s. Drawn: %s", d.Number, display.Entrants(d, v.name), display.Winners(d, v.name))
 	}
 	for _, s := range r.Taken {
 		term.Print("  slot %d went to %s (draw %d), build %s", s.Slot, s.Owner, s.Draw, s.Build[:12])

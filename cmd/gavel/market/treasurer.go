@@ -13,14 +13,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/overpaid"
+	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/retry"
+	"gavel/internal/display/words"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/internal/money/bank"
 	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
@@ -61,11 +60,11 @@ var treasurerRole = connect.Requester.WithKeyUsage("the treasurer's key, a `FILE
 // asTreasurer connects to the farm, and calls do with the connection and the current books. It fails unless the key is
 // the treasurer's.
 func asTreasurer(ctx context.Context, call *connect.Call, do func(*client.Farm, *gavelv1.BooksResponse) error) error {
-	at, err := access.Locate(call.Farm)
+	at, err := logins.Locate(call.Farm)
 	if err != nil {
 		return err
 	}
-	if _, err := os.Stat(at.Dir.Key(books.TreasurerName)); err == nil && call.Key == "" && at.Dir != "" && os.Getenv(access.KeyVariable) == "" {
+	if _, err := os.Stat(at.Dir.Key(books.TreasurerName)); err == nil && call.Key == "" && at.Dir != "" && os.Getenv(logins.KeyVariable) == "" {
 		call.Key = at.Dir.Key(books.TreasurerName)
 	}
 	return new(owner).withBooks(ctx, call, func(f *client.Farm, own *gavelv1.BooksResponse) error {
@@ -232,7 +231,7 @@ func (r *treasurerRun) misnamedDir(f *client.Farm) string {
 	if r.folder != "" {
 		return bank.Folder{Dir: r.folder}.Misnamed()
 	}
-	return filepath.Join(string(access.Keep(f.Cluster())), "misnamed")
+	return filepath.Join(string(logins.Keep(f.Cluster())), "misnamed")
 }
 
 func (r *treasurerRun) loop(ctx context.Context, term *cli.Terminal, t *books.Treasurer) error {
@@ -379,7 +378,7 @@ account then owes the rest, and its next credits repay it. The others go on.`,
 				return cli.Usage("%s: %v", args[0], err)
 			}
 		}
-		if err := overpaid.Book(ctx, f, build.Rules(own.Rules), m); err != nil {
+		if err := BookOverpaid(ctx, f, build.Rules(own.Rules), m); err != nil {
 			return err
 		}
 		now, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{Current: true})
@@ -388,10 +387,10 @@ account then owes the rest, and its next credits repay it. The others go on.`,
 		}
 		term, paid := cli.NewTerminal(c), len(m.Paid)+len(m.Strangers)
 		if asJSON {
-			return term.JSON(overpaid.AddTo(map[string]any{"paid": paid, "done": m.Done}, now))
+			return term.JSON(AddOverpaid(map[string]any{"paid": paid, "done": m.Done}, now))
 		}
 		term.Say("payouts that the books now have as paid: %d", paid)
-		overpaid.Say(term, now)
+		SayOverpaid(term, now)
 		if m.Done {
 			term.Say("transfers and payouts go on")
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/display/words"
 )
 
 // listedBuilds is how many builds are listed unless more are asked for.
@@ -58,7 +58,7 @@ lists the latest 4,096 builds that have ended.`,
 		if cli.IsTerminal(term.Out) {
 			return showBuilds(ctx, f, term, list)
 		}
-		t := table.New("build", "outcome", "account", "pool", "worker")
+		t := ui.NewTable("build", "outcome", "account", "pool", "worker")
 		t.Bare = true
 		for _, l := range list {
 			t.Row(client.ShortID(l.Build), outcome(l), l.Requester, l.Pool, l.Worker)
@@ -72,12 +72,12 @@ lists the latest 4,096 builds that have ended.`,
 
 // showBuilds prints the list for a terminal, and below it the reason why each unfinished build waits.
 func showBuilds(ctx context.Context, f *client.Farm, term *cli.Terminal, list []*client.Listed) error {
-	var rows []table.Build
+	var rows []ui.BuildCell
 	for _, l := range list {
-		rows = append(rows, table.Build{Overview: f.OverviewOf(ctx, l), ID: l.Build, Verdict: l.Verdict, Account: l.Requester, Pool: l.Pool, Worker: l.Worker, Submitted: l.Submitted})
+		rows = append(rows, ui.BuildCell{Overview: f.OverviewOf(ctx, l), ID: l.Build, Verdict: l.Verdict, Account: l.Requester, Pool: l.Pool, Worker: l.Worker, Submitted: l.Submitted})
 	}
-	table.Name(ctx, f, rows)
-	err := table.Builds(rows).Print(term)
+	ui.NameCell(ctx, f, rows)
+	err := ui.BuildCells(rows).Print(term)
 	for _, l := range list {
 		if l.Verdict == "" {
 			term.Print("%.*s: %s", client.MinBuildPrefix, l.Build, outcome(l))

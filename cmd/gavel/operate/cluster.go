@@ -19,15 +19,14 @@ import (
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
-	"gavel/cmd/gavel/internal/admission"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/disaster"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/joining"
+	"gavel/cmd/gavel/market"
+	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/webproxy"
+	"gavel/internal/display"
 	"gavel/internal/protocol/oldrules"
-	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/build"
 )
 
@@ -51,9 +50,9 @@ type ClusterReport struct {
 	// Changing is the reason why a change of the cluster's members is not complete. It is empty if no change is under way.
 	Changing string `json:"changing"`
 	// Pools reports for each pool whether it can run builds and, if not, why.
-	Pools []poolsize.Ability `json:"pools"`
+	Pools []display.Ability `json:"pools"`
 	// Decides reports for each pool whether it has enough workers to settle a dispute when results differ.
-	Decides []poolsize.Decides `json:"decides"`
+	Decides []display.Decides `json:"decides"`
 	// StatesDiffer is true if two coordinators have different state hashes after the same Raft entry.
 	StatesDiffer bool `json:"states_differ"`
 	// Faults has a sentence for each fault of the farm; --check fails if there is one.
@@ -84,7 +83,7 @@ func newUnadmittedReport(u *gavelv1.Unadmitted) *unadmittedReport {
 	r := &unadmittedReport{
 		Strangers: append([]string{}, u.Strangers...), StrangerCount: u.StrangerCount,
 		Customers: append([]string{}, u.Customers...), CustomerCount: u.CustomerCount,
-		Workers: []string{}, lines: admission.UnadmittedLines(u),
+		Workers: []string{}, lines: market.UnadmittedLines(u),
 	}
 	for _, w := range u.Workers {
 		r.Workers = append(r.Workers, w.Name)
@@ -123,7 +122,7 @@ the group key, or switches the farm to newer market rules.
 		}),
 	}
 	c.AddCommand(machineCommands()...)
-	c.AddCommand(disaster.RecoverCommand(), disaster.AcceptCommand())
+	c.AddCommand(cluster.RecoverCommand(), cluster.AcceptCommand())
 	c.AddCommand(joining.InviteCommand(), cluster.RemoveCommand(), clusterStatusCommand(), clusterHandoverCommand(), clusterRulesCommand())
 	return c
 }
@@ -245,7 +244,7 @@ func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
 	}
 	r.Faults, r.StatesDiffer = cluster.Faults(answer)
 	if r.keysHeld {
-		r.Faults = append(r.Faults, poolsize.KeysHeld)
+		r.Faults = append(r.Faults, display.KeysHeld)
 	}
 	if why := oldrules.Refusal(build.Rules(r.Rules)); why != "" {
 		r.Faults = append(r.Faults, why)
@@ -258,18 +257,18 @@ func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
 func (r *ClusterReport) addPools(info *gavelv1.InfoResponse, abilities []*gavelv1.PoolAbility) {
 	for _, p := range info.Pools {
 		a := &gavelv1.PoolAbility{
-			Pool: p.Name, CanBuild: poolsize.Unknown, Domains: p.Domains, Suspended: p.Suspended,
+			Pool: p.Name, CanBuild: display.AbilityUnknown, Domains: p.Domains, Suspended: p.Suspended,
 			Why: info.Node + " runs an earlier release, which does not say it",
 		}
 		if at := slices.IndexFunc(abilities, func(a *gavelv1.PoolAbility) bool { return a.Pool == p.Name }); at >= 0 {
 			a = abilities[at]
 		} else if p.Closed {
-			a.CanBuild = poolsize.Closed
+			a.CanBuild = display.Closed
 		}
-		r.keysHeld = r.keysHeld || a.Why == poolsize.KeysHeld
+		r.keysHeld = r.keysHeld || a.Why == display.KeysHeld
 		counted := &gavelv1.Pool{Name: p.Name, Lane: p.Lane, Domain: p.Domain, Domains: a.Domains, Suspended: a.Suspended}
-		r.Pools = append(r.Pools, poolsize.AbilityOf(a))
-		r.Decides = append(r.Decides, poolsize.Of(counted, build.Rules(r.Rules)))
+		r.Pools = append(r.Pools, display.AbilityOf(a))
+		r.Decides = append(r.Decides, display.DecidesOf(counted, build.Rules(r.Rules)))
 	}
 }
 
@@ -281,7 +280,7 @@ func (r *ClusterReport) cannotBuild(pool string) error {
 	}
 	var names []string
 	for _, a := range r.Pools {
-		if a.Pool == pool && a.CanBuild == poolsize.Yes {
+		if a.Pool == pool && a.CanBuild == display.AbilityYes {
 			return nil
 		}
 		if a.Pool == pool {
@@ -324,15 +323,15 @@ func (r *ClusterReport) write(term *cli.Terminal) error {
 		term.Print("log %s", r.LogURL)
 	}
 	term.Print("%s, rules %d", r.leadership(), r.Rules)
-	t := table.New("coordinator", "state", "index", "hash", "standing", "address")
+	t := ui.NewTable("coordinator", "state", "index", "hash", "standing", "address")
 	t.Bare = true
 	for _, n := range r.Nodes {
-		state := table.Cell{Text: n.State}
+		state := ui.Cell{Text: n.State}
 		if n.State == "unreachable" {
 			state.Colour = cli.Red
 		}
-		t.Row(n.Name, state, table.Cell{Text: fmt.Sprint("index ", n.Index), Shown: fmt.Sprint(n.Index)},
-			table.Cell{Text: fmt.Sprintf("%.16s", n.StateHash), Shown: fmt.Sprintf("%.8s", n.StateHash)}, n.Standing, n.Address)
+		t.Row(n.Name, state, ui.Cell{Text: fmt.Sprint("index ", n.Index), Shown: fmt.Sprint(n.Index)},
+			ui.Cell{Text: fmt.Sprintf("%.16s", n.StateHash), Shown: fmt.Sprintf("%.8s", n.StateHash)}, n.Standing, n.Address)
 	}
 	err := t.Print(term)
 	for _, fault := range r.Faults {
@@ -343,14 +342,14 @@ func (r *ClusterReport) write(term *cli.Terminal) error {
 	}
 	for i, a := range r.Pools {
 		switch a.CanBuild {
-		case poolsize.No:
+		case display.AbilityNo:
 			term.Print("%s", term.Paint(cli.Red, a.Says))
-		case poolsize.Waits, poolsize.Unknown:
+		case display.Waits, display.AbilityUnknown:
 			term.Print("%s", term.Paint(cli.Yellow, a.Says))
 		default:
 			term.Print("%s", a.Says)
 		}
-		if !r.keysHeld && a.CanBuild != poolsize.Closed && a.CanBuild != poolsize.Unknown { // an earlier release also counts sick workers
+		if !r.keysHeld && a.CanBuild != display.Closed && a.CanBuild != display.AbilityUnknown { // an earlier release also counts sick workers
 			term.Print("%s", r.Decides[i].Says)
 		}
 	}

@@ -11,12 +11,11 @@ import (
 
 	"gavel/api/client"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/leftout"
-	"gavel/cmd/gavel/internal/workertimeout"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/poolcheck"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 )
 
@@ -71,7 +70,7 @@ builds that are submitted afterwards. --json shows the present timeout.`,
 				return err
 			}
 		}
-		timeoutMillis, err := workertimeout.Parse(timeout)
+		timeoutMillis, err := cli.ParseWorkerTimeout(timeout)
 		if err != nil {
 			return err
 		}
@@ -84,7 +83,7 @@ builds that are submitted afterwards. --json shows the present timeout.`,
 		}
 		to := cmp.Or(want, build.NewestRules)
 		if info, err := f.Info(ctx); err == nil && build.Rules(info.Rules) < to && (want > 0 || timeoutMillis == 0) {
-			leftout.AtSwitch(ctx, call.Term, f, info, to)
+			poolcheck.WarnAtSwitch(ctx, call.Term, f, info, to)
 		}
 		if want > 0 {
 			if err := cluster.SwitchRules(ctx, f, want, reason); err != nil {
@@ -100,7 +99,7 @@ builds that are submitted afterwards. --json shows the present timeout.`,
 		return showRules(ctx, f, call.Command, call.JSON)
 	})
 	c.Flags().StringVar(&reason, "reason", "", "why you switch, a sentence for the log")
-	c.Flags().StringVar(&timeout, "worker-timeout", "", workertimeout.Usage)
+	c.Flags().StringVar(&timeout, "worker-timeout", "", cli.WorkerTimeoutUsage)
 	return c
 }
 

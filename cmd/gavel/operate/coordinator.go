@@ -14,10 +14,10 @@ import (
 	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
-	"gavel/coordinator/retention"
-	"gavel/daemon"
-	"gavel/internal/node/budget"
-	"gavel/internal/protocol/trial"
+	"gavel/coordinator/storage"
+	"gavel/internal/node/daemon"
+	"gavel/internal/node/diskbudget"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/worker/engine"
 )
 
@@ -86,7 +86,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 				cfg.Store = store
 			}
 			if c.Flags().Changed("store-size") {
-				if _, err := budget.ParseSize(size); err != nil {
+				if _, err := diskbudget.ParseSize(size); err != nil {
 					return cli.Usage("--store-size: %v", err)
 				}
 				cfg.StoreSize = size
@@ -95,7 +95,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 				flag, value string
 				key         *string
 			}{{"retain", retain, &cfg.Retain}, {"retain-proofs", retainProofs, &cfg.RetainProofs}, {"retain-logs", retainLogs, &cfg.RetainLogs}} {
-				if _, err := retention.Parse(p.value); err != nil {
+				if _, err := storage.ParseRetention(p.value); err != nil {
 					return cli.Usage("--%s: %v", p.flag, err)
 				}
 				*p.key = cmp.Or(p.value, *p.key)
@@ -145,8 +145,8 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 // configuration.
 func checkPrivate(c *coordinator.Config, file string) error {
 	kind := engine.Native
-	if g, err := coordinator.LoadGenesis(c.Genesis); err == nil && trial.Founded(g) { // RunIn reports an error
-		kind = trial.Sandbox
+	if g, err := coordinator.LoadGenesis(c.Genesis); err == nil && trialfarm.Founded(g) { // RunIn reports an error
+		kind = trialfarm.Sandbox
 	}
 	return engine.ViewOf(kind).Check([]string{c.Dir, c.StoreDir(), c.Farm}, file, c.Key, c.ClusterKey, c.NextClusterKey, c.SealKey, c.LocalKey, c.LocalLogKey, c.TLSKey)
 }

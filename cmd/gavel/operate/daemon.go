@@ -11,8 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/daemon"
-	"gavel/daemon/systemd"
+	"gavel/internal/node/daemon"
 )
 
 // hostNode runs a node until it is told to stop. SIGHUP makes the node reopen its log file. The node's condition is
@@ -24,7 +23,7 @@ func hostNode(ctx context.Context, tethered bool, run func(context.Context, daem
 // hostNodeUntil is like hostNode, but with two ways to stop the node. When the context `told` ends, the node shuts down
 // gracefully. When ctx ends, or the gavel up that started the node exits, it stops at once.
 func hostNodeUntil(ctx, told context.Context, tethered bool, run func(context.Context, daemon.Host) error) error {
-	manager := systemd.Take()
+	manager := daemon.TakeSystemd()
 	var up *os.File
 	if tethered {
 		up = cli.TakePipe(readyFD)

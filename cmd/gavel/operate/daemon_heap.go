@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/slack"
+	"gavel/sandbox/timerslack"
 )
 
 // heapRoom is the size of a node's heap ballast. The node can allocate that much between garbage collections, however
@@ -21,7 +21,7 @@ func withBallast(run func() error) error {
 	block := make([]byte, heapRoom)
 	defer runtime.KeepAlive(block)
 	askForLargePages()
-	_ = slack.All(slack.Node) // only root may; gavel up starts nodes so
+	_ = timerslack.All(timerslack.Node) // only root may; gavel up starts nodes so
 	return run()
 }
 

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/daemon"
+	"gavel/internal/node/daemon"
 )
 
 // playsVariable makes a copy of this test program play a node, which says what happens to it.

@@ -24,4 +24,6 @@
 //	worker_reinstate.go  gavel worker reinstate
 //	worker_stake.go      gavel worker stake and unstake
 //	other.go             stand-ins for the commands that need Linux
+//	slashes.go           the workers that have lost stake
+//	store.go             gavel store
 package operate

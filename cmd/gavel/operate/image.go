@@ -15,10 +15,10 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/display/words"
 )
 
 func ImageCommand() *cobra.Command {
@@ -119,14 +119,14 @@ func writeImages(term *cli.Terminal, list []*gavelv1.Image, asJSON bool) error {
 		term.Print("the farm has no images: gavel image add NAME SOURCE adds one")
 		return nil
 	}
-	t := table.New("NAME", "DIGEST", "SIZE", "PLATFORM", "ADDED BY", "ADDED")
+	t := ui.NewTable("NAME", "DIGEST", "SIZE", "PLATFORM", "ADDED BY", "ADDED")
 	t.Columns[3].Optional = true
 	for _, i := range list {
-		added := table.Cell{Text: newImageReport(i).Added}
+		added := ui.Cell{Text: newImageReport(i).Added}
 		if at, err := time.Parse(time.RFC3339, added.Text); err == nil {
-			added.Shown = table.Age(at) + " ago"
+			added.Shown = ui.Age(at) + " ago"
 		}
-		t.Row(cmp.Or(strings.Join(i.Names, ", "), "(none)"), table.Cell{Text: i.Digest, Shown: fmt.Sprintf("%.19s", i.Digest)},
+		t.Row(cmp.Or(strings.Join(i.Names, ", "), "(none)"), ui.Cell{Text: i.Digest, Shown: fmt.Sprintf("%.19s", i.Digest)},
 			words.Size(int64(i.Bytes)), i.Platform, i.AddedByName, added)
 	}
 	return t.Print(term)

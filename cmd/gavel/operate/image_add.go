@@ -14,14 +14,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/upload"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/imageenv"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
 	"gavel/internal/ociimage"
-	"gavel/internal/protocol/poolsize"
-	"gavel/internal/protocol/trial"
+	"gavel/internal/project/upload"
+	"gavel/internal/protocol/trialfarm"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
@@ -95,10 +95,10 @@ func addImage(ctx context.Context, call *connect.Call, arch string) error {
 	if err != nil {
 		return err
 	}
-	if trial.Farm(info) {
-		return cli.Refused(trial.Lacks("images"))
+	if trialfarm.Farm(info) {
+		return cli.Refused(trialfarm.Lacks("images"))
 	}
-	arch = cmp.Or(arch, poolsize.Processor(info, ""))
+	arch = cmp.Or(arch, display.Processor(info, ""))
 	stop := term.During(ctx, "reading and packing the image")
 	told := upload.Observer{Say: term.Say}
 	src, err := image.Open(ctx, source, image.Options{Arch: arch, Select: told.SelectImage, Progress: func(line string) { term.Say("%s", line) }})

@@ -10,13 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	clientaccess "gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	"gavel/api/seal"
 	"gavel/cmd/gavel/access"
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/disaster"
+	"gavel/cmd/gavel/cluster"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/verify/keys"
 )
 
@@ -40,7 +40,7 @@ Each account belongs to a key: its id is the SHA-256 of its first public key.`,
 			return cli.Usage("the subcommand is missing: gavel keys new, show, export, token, revoke, rotate or history")
 		}),
 	}
-	c.AddCommand(keysNewCommand(), keysShowCommand(), keysRevokeCommand(), keysRotateCommand(), disaster.VouchCommand(), keysHistoryCommand(), access.ExportCommand(), bazel.TokenCommand())
+	c.AddCommand(keysNewCommand(), keysShowCommand(), keysRevokeCommand(), keysRotateCommand(), cluster.VouchCommand(), keysHistoryCommand(), access.ExportCommand(), bazel.TokenCommand())
 	return c
 }
 
@@ -167,7 +167,7 @@ another, gavel keys history NAME shows its account.`,
 					return shownSigner(args[0], pkix).print(c.OutOrStdout(), asJSON)
 				}
 			}
-			s, err := clientaccess.LoadKey(ctx, args[0])
+			s, err := logins.LoadKey(ctx, args[0])
 			if err != nil {
 				return cli.Refused(err)
 			}

@@ -11,15 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/admission"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/departure"
-	"gavel/cmd/gavel/internal/oldkey"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/market"
+	"gavel/cmd/gavel/poolcheck"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/logins"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/keys"
@@ -75,15 +75,15 @@ func (r *KeyHistoryReport) write(term *cli.Terminal) error {
 	if r.Role != ClusterName {
 		term.Print("account %s", r.Account)
 	}
-	t := table.New("age", "change", "key", "by", "reason", "entry")
+	t := ui.NewTable("age", "change", "key", "by", "reason", "entry")
 	t.Bare, t.Columns[5].Optional = true, true
 	for _, e := range r.Events {
-		at, change, key := time.UnixMilli(e.WallMillis), "revoked", table.Cell{Text: e.OldKey, Shown: fmt.Sprintf("%.19s", e.OldKey)}
+		at, change, key := time.UnixMilli(e.WallMillis), "revoked", ui.Cell{Text: e.OldKey, Shown: fmt.Sprintf("%.19s", e.OldKey)}
 		if !e.Revoked {
-			change, key = "replaced", table.Cell{Text: e.OldKey + " by " + e.NewKey, Shown: fmt.Sprintf("%.19s by %.19s", e.OldKey, e.NewKey)}
+			change, key = "replaced", ui.Cell{Text: e.OldKey + " by " + e.NewKey, Shown: fmt.Sprintf("%.19s by %.19s", e.OldKey, e.NewKey)}
 		}
-		t.Row(table.Cell{Text: "  " + at.UTC().Format(time.RFC3339), Shown: table.Age(at)}, change, key, table.Cell{Text: "by " + e.By, Shown: e.By},
-			fmt.Sprintf("%q", e.Reason), table.Cell{Text: fmt.Sprint("entry ", e.Index), Shown: fmt.Sprint(e.Index)})
+		t.Row(ui.Cell{Text: "  " + at.UTC().Format(time.RFC3339), Shown: ui.Age(at)}, change, key, ui.Cell{Text: "by " + e.By, Shown: e.By},
+			fmt.Sprintf("%q", e.Reason), ui.Cell{Text: fmt.Sprint("entry ", e.Index), Shown: fmt.Sprint(e.Index)})
 	}
 	return t.Print(term)
 }
@@ -144,7 +144,7 @@ func keyOwner(ctx context.Context, f *client.Farm, name string) (*gavelv1.KeyHis
 // warnOfWorker prints a warning if the key belongs to a worker whose loss would leave a pool with too few workers.
 func warnOfWorker(ctx context.Context, f *client.Farm, term *cli.Terminal, h *gavelv1.KeyHistory) {
 	if h.Role == escrow.Worker.String() {
-		departure.Warn(ctx, f, term, h.Name, build.Departure{Worker: build.ID(h.Account)})
+		poolcheck.WarnOfDeparture(ctx, f, term, h.Name, build.Departure{Worker: build.ID(h.Account)})
 	}
 }
 
@@ -212,7 +212,7 @@ A coordinator's key cannot be revoked if too few coordinators would be left.`,
 			return err
 		}
 		warnOfWorker(ctx, f, call.Term, h)
-		report := admission.ReadReport(ctx, f, h)
+		report := market.ReadAdmissionReport(ctx, f, h)
 		if _, err := f.Do(ctx, build.TypeRevoke, &build.Revoke{Account: [32]byte(h.Account), Key: build.AccountID(h.Key), Reason: reason}); err != nil {
 			return cli.NotDone("the key was not revoked", err)
 		}
@@ -295,8 +295,8 @@ and each coordinator signs on its own machine.`,
 // that co-sign the change.
 func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *keys.Signer, with []string) error {
 	name, oldKey := call.Args[0], call.Key
-	cluster := name == ClusterName
-	if cluster {
+	ofCluster := name == ClusterName
+	if ofCluster {
 		call.Key = "" // the old key signs the change, but the admin sends it
 	}
 	f, err := connectToChange(ctx, call, reason)
@@ -313,7 +313,7 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 		return err
 	}
 	m.Reason = reason
-	report := admission.ReadReport(ctx, f, h)
+	report := market.ReadAdmissionReport(ctx, f, h)
 	sender, err := f.Account(ctx)
 	if err == nil {
 		_, err = f.Do(ctx, build.TypeRotate, m)
@@ -321,21 +321,21 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 	if err != nil {
 		return cli.NotDone("the key was not replaced", err)
 	}
-	if cluster {
+	if ofCluster {
 		call.Term.Say("%s is now the key of the cluster. A coordinator that does not have it as next_cluster_key publishes no log until you start it again with this key; nothing is lost in the meantime", keys.Fingerprint(fresh.ID))
 	} else {
 		call.Term.Say("%s is now the key of %s", keys.Fingerprint(fresh.ID), name)
-		call.Term.Say("%s", oldkey.SwitchAdvice(m.OldKey, oldkey.File(f, m.OldKey), call.Args[1]))
+		call.Term.Say("%s", cluster.KeySwitchAdvice(m.OldKey, cluster.OldKeyFile(f, m.OldKey), call.Args[1]))
 	}
-	if cluster || !h.Revoked { // after a restore, the admin revokes and replaces an account's key without having it
-		call.Term.Say("%s", oldkey.KeepAdvice(h.Role, m.OldKey))
+	if ofCluster || !h.Revoked { // after a restore, the admin revokes and replaces an account's key without having it
+		call.Term.Say("%s", cluster.OldKeyAdvice(h.Role, m.OldKey))
 	}
 	report.SayReplaced(call.Term, h)
 	if sender != m.Account {
 		return nil
 	}
 	if err := f.PassLogKey(call.Args[1], fresh.ID); err != nil {
-		return fmt.Errorf("the key was replaced, but the new key does not open the logs of earlier builds: %w. Keep the old key's log key, and copy it to %s", err, call.Args[1]+access.LogKeySuffix)
+		return fmt.Errorf("the key was replaced, but the new key does not open the logs of earlier builds: %w. Keep the old key's log key, and copy it to %s", err, call.Args[1]+logins.LogKeySuffix)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/protocol/poolsize"
+	"gavel/internal/display"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -63,10 +63,10 @@ func TestADeadLeaderDoesNotLead(t *testing.T) {
 
 func TestCanBuildPassesOnlyOnTheFarmsWord(t *testing.T) {
 	info := &gavelv1.InfoResponse{Node: "c1", Pools: []*gavelv1.Pool{{Name: "default", Lane: "spot", Domain: "operator", Domains: 9}}}
-	for answer, passes := range map[string]bool{poolsize.Yes: true, poolsize.Waits: false, poolsize.No: false, poolsize.Closed: false, poolsize.Unknown: false} {
+	for answer, passes := range map[string]bool{display.AbilityYes: true, display.Waits: false, display.AbilityNo: false, display.Closed: false, display.AbilityUnknown: false} {
 		abilities := []*gavelv1.PoolAbility{{Pool: "default", CanBuild: answer, Domains: 5}}
 		counted := 5
-		if answer == poolsize.Unknown { // a coordinator of an earlier release
+		if answer == display.AbilityUnknown { // a coordinator of an earlier release
 			abilities, counted = nil, 9
 		}
 		r := new(ClusterReport)

@@ -13,11 +13,11 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/joining"
-	"gavel/daemon"
-	"gavel/internal/base/format"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/base/typed"
+	"gavel/internal/node/daemon"
+	"gavel/internal/protocol/buildsize"
 	"gavel/internal/testkit/cheat"
-	"gavel/verify/typed"
 	"gavel/worker"
 )
 
@@ -100,7 +100,7 @@ it away. At 16 MiB the worker renames the file to NAME.1 by itself.`,
 			if err := given.daemon.apply(c, &cfg.LogFormat, &cfg.LogLevel, &cfg.MetricsListen, &cfg.MetricsRemote); err != nil {
 				return err
 			}
-			if err := format.Check(format.Worker(cfg.Dir)...); err != nil { // before it says that it runs
+			if err := dataformat.Check(dataformat.Worker(cfg.Dir)...); err != nil { // before it says that it runs
 				return err
 			}
 			if err := cfg.CheckPrivate(config); err != nil {
@@ -220,7 +220,7 @@ func (w *workerFlags) apply(c *cobra.Command, cfg *worker.Config) error {
 	}
 	if w.pricePerSecond.Given {
 		cfg.Price, cfg.PricePerSecond = nil, w.pricePerSecond.Amount()
-		if cfg.Rate != nil && *cfg.Rate == worker.Amount(sizing.DefaultRate) { // gavel worker join wrote it, so the flag holds in rate pools too
+		if cfg.Rate != nil && *cfg.Rate == worker.Amount(buildsize.DefaultRate) { // gavel worker join wrote it, so the flag holds in rate pools too
 			cfg.Rate = nil
 		}
 	}

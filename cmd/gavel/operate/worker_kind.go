@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
+	"gavel/cmd/gavel/connect"
+	"gavel/internal/display/words"
 )
 
 // noKind is the argument with which gavel worker kind removes a worker's kind. A kind is the admin's name for a

@@ -11,18 +11,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/departure"
-	"gavel/cmd/gavel/internal/leftout"
-	"gavel/cmd/gavel/internal/slashes"
-	"gavel/cmd/gavel/internal/table"
-	"gavel/cmd/gavel/internal/toolclass"
+	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/joining"
-	"gavel/internal/protocol/sickness"
+	"gavel/cmd/gavel/poolcheck"
+	"gavel/cmd/gavel/ui"
+	"gavel/internal/display"
+	"gavel/internal/display/words"
+	"gavel/internal/farmdir"
+	"gavel/internal/toolclass"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -72,20 +70,20 @@ operator and the build's requester see that work here.
 		if call.JSON {
 			return term.JSON(shown)
 		}
-		t := &table.Table{Bare: true, Columns: []table.Column{
+		t := &ui.Table{Bare: true, Columns: []ui.Column{
 			{Title: "worker"}, {Title: "state"}, {Title: "busy"}, {Title: "pool"}, {Title: "operator"}, {Title: "machine", Optional: true},
 			{Title: "profiles", Optional: true}, {Title: "release"}, {Title: "kind"},
 		}}
 		withSizes := cli.IsTerminal(term.Out) // scripts count the fields, and the kind may be empty
 		if withSizes {
-			t.Columns = slices.Insert(t.Columns, len(t.Columns)-1, table.Column{Title: "cpus"}, table.Column{Title: "memory"})
+			t.Columns = slices.Insert(t.Columns, len(t.Columns)-1, ui.Column{Title: "cpus"}, ui.Column{Title: "memory"})
 		}
 		for _, x := range shown {
-			state := table.Cell{Text: x.State}
+			state := ui.Cell{Text: x.State}
 			if x.Understaked && x.State == client.WorkerIdle {
 				state.Text = "understaked"
 			}
-			if x.Sick != "" && x.Sick != sickness.Unknown {
+			if x.Sick != "" && x.Sick != display.UnknownSickPart {
 				state.Text += ":" + x.Sick // one word, so that the columns stay where scripts look for them
 			}
 			if x.Suspended || x.Sick != "" {
@@ -115,9 +113,9 @@ operator and the build's requester see that work here.
 				term.Say("Two processes ran with the key of %s at %s, and the older one has ended: give each worker a key of its own", cli.Visible(x.Name), at.Format(time.DateTime))
 			}
 		}
-		leftout.Say(term, shown)
+		poolcheck.SayLeftOut(term, shown)
 		saySuspended(term, shown)
-		slashes.Say(term, shown, workers, time.Now())
+		SaySlashes(term, shown, workers, time.Now())
 		saySmallKinds(term, shown)
 		lines, _ := toolclass.Differences(ctx, f, shown) // the list is right without them
 		for _, line := range lines {
@@ -143,7 +141,7 @@ func sizeInUse(w *client.Worker) (processors, memory string) {
 
 // sickLine returns a message that explains why a sick (faulty) worker takes no work, and how it recovers.
 func sickLine(w *client.Worker) string {
-	return cli.Visible(fmt.Sprintf("%s is sick: %s. Its log says why. It comes back by itself after the repair", w.Name, sickness.Says(w.Sick)))
+	return cli.Visible(fmt.Sprintf("%s is sick: %s. Its log says why. It comes back by itself after the repair", w.Name, display.Sickness(w.Sick)))
 }
 
 func workerDrainCommand() *cobra.Command {
@@ -226,7 +224,7 @@ warning. It drains the worker all the same, and new builds wait for its return.`
 func drainItself(ctx context.Context, f *client.Farm, term *cli.Terminal, w *client.Worker) error {
 	id, err := f.Account(ctx)
 	if err == nil {
-		departure.Warn(ctx, f, term, w.Name, build.Departure{Worker: id})
+		poolcheck.WarnOfDeparture(ctx, f, term, w.Name, build.Departure{Worker: id})
 		err = f.Drain(ctx, w, true)
 	}
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/worker"

@@ -10,10 +10,10 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/departure"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/poolcheck"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -90,7 +90,7 @@ func restake(ctx context.Context, call *connect.Call, least, most escrow.Credits
 			if err != nil {
 				return cli.NotDone("nothing was changed", err)
 			}
-			departure.Warn(ctx, f, term, name, build.Departure{Worker: id, Unstaked: -more})
+			poolcheck.WarnOfDeparture(ctx, f, term, name, build.Departure{Worker: id, Unstaked: -more})
 		}
 		if _, err := f.Do(ctx, build.TypeStake, &build.Stake{Amount: more}); err != nil {
 			return cli.NotDone("nothing was changed", err)

@@ -18,13 +18,13 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/base/format"
+	"gavel/cmd/gavel/proving"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/proof/history"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
+	"gavel/internal/proof/logarchive"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
 	"gavel/verify/evidence"
@@ -174,7 +174,7 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) (err e
 		}
 		return checkCopy(r.Dir)
 	}
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	if err != nil {
 		return err
 	}
@@ -186,7 +186,7 @@ func auditSource(ctx context.Context, r *audit.Request, farm, key string) (err e
 		return cli.Usage("%s is the copy of a log, and not a farm's directory: give --dir %s", dir, shellquote.Join(string(dir)))
 	}
 	r.Recoveries = append(r.Recoveries, recoveryids.Accepted(string(dir))...)
-	if err := format.Check(string(dir)); err != nil {
+	if err := dataformat.Check(string(dir)); err != nil {
 		return err
 	}
 	switch {
@@ -206,7 +206,7 @@ func namedFarms(ctx context.Context, r *audit.Request) []dossier.ID {
 		return nil
 	}
 	var named dossier.Request
-	access.ReadTrust(&named, "")
+	logins.ReadTrust(&named, "")
 	proving.TrustFarmHere(ctx, &named, "")
 	return slices.Concat(named.Known, named.Own)
 }
@@ -220,7 +220,7 @@ func checkCopy(dir string) error {
 	if farmdir.IsFarm(dir) {
 		return cli.Usage("%s is a farm's directory, but --dir takes the copy of a log: give --farm %s", dir, shellquote.Join(dir))
 	}
-	if err := format.Check(dir); err != nil { // a newer format may have other files
+	if err := dataformat.Check(dir); err != nil { // a newer format may have other files
 		return err
 	}
 	return cli.Usage("%s holds no copy of a log: --dir takes a directory that gavel audit export wrote, and --farm names a farm", dir)
@@ -256,7 +256,7 @@ func servedLog(ctx context.Context, r *audit.Request, farm, key string) error {
 // connectAccepting connects to a farm for the audit r. A farm that was recovered, for example from a backup, is trusted
 // only if the user accepts that recovery. The connection also accepts the recoveries in r.Recoveries.
 func connectAccepting(ctx context.Context, farm, key string, r *audit.Request) (*client.Farm, error) {
-	at, err := access.Locate(farm)
+	at, err := logins.Locate(farm)
 	if err != nil {
 		return nil, err
 	}
@@ -314,7 +314,7 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 			names = append(names, n.Name)
 		}
 	}
-	if err := longestLog(d, r, names...); err != nil || r.Served != "" && !history.Open(r.Served, nil).AnyMoved() {
+	if err := longestLog(d, r, names...); err != nil || r.Served != "" && !logarchive.Open(r.Served, nil).AnyMoved() {
 		return err
 	}
 	live, unreached := connectAccepting(ctx, string(d), key, r)
@@ -326,7 +326,7 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 		return nil // the audit says which bundle has moved
 	}
 	// The farm's file does not list a coordinator that has joined from this machine.
-	if err := longestLog(d, r, format.MachineNode); err != nil || r.Served != "" {
+	if err := longestLog(d, r, dataformat.MachineNode); err != nil || r.Served != "" {
 		return err
 	}
 	return cli.Refused(fmt.Errorf("no coordinator of %s has a log on this machine: %w", d, unreached))
@@ -337,7 +337,7 @@ func FindLog(ctx context.Context, d farmdir.Dir, key string, r *audit.Request) e
 func longestLog(d farmdir.Dir, r *audit.Request, names ...string) error {
 	longest := uint64(0)
 	for _, name := range names {
-		dir := format.Log(d.Node(name))
+		dir := dataformat.Log(d.Node(name))
 		if err := checkJournal(dir); err != nil {
 			return err
 		}
@@ -345,7 +345,7 @@ func longestLog(d farmdir.Dir, r *audit.Request, names ...string) error {
 		if err != nil {
 			continue // this coordinator has no log yet, or runs on another machine
 		}
-		if err := format.Check(d.Node(name), dir); err != nil {
+		if err := dataformat.Check(d.Node(name), dir); err != nil {
 			return err
 		}
 		c, err := tlog.ReadUnverified(note)

@@ -23,4 +23,5 @@
 //	verify_release.go     the check of a release
 //	verify_withheld.go    the command that a provenance withholds
 //	witness.go            gavel witness
+//	rebuilding*.go        building a tag's jobs on this machine
 package proof

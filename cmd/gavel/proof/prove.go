@@ -12,16 +12,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/proving"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/proof/bar"
+	"gavel/internal/display/words"
+	"gavel/internal/farmdir"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/provenance"
+	"gavel/internal/proof/requirement"
 )
 
 // proveSettings are the flags of gavel prove.
@@ -172,7 +172,7 @@ func isBundle(start []byte) bool { return bytes.HasPrefix(start, []byte(`{"dsseE
 
 // writeStatement is gavel prove --statement.
 func (s *proveSettings) writeStatement(ctx context.Context, t *cli.Terminal) error {
-	if s.Source != "" || s.Job != "" || s.provenance != "" || s.Provenances || s.verbose || s.Bar() != (bar.Bar{}) {
+	if s.Source != "" || s.Job != "" || s.provenance != "" || s.Provenances || s.verbose || s.Bar() != (requirement.Bar{}) {
 		return cli.Usage("--statement writes no proof, so it cannot be used with --source, --provenance, --builders, --strict, --validators or -v")
 	}
 	if err := checkReplaceable(s.to, "statement", isBundle); err != nil {

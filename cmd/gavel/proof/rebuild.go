@@ -17,14 +17,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
-	"gavel/cas/layout"
+	"gavel/cas/plaindir"
+	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/jobnames"
-	"gavel/cmd/gavel/internal/proving"
-	"gavel/internal/base/format"
+	"gavel/cmd/gavel/proving"
+	"gavel/internal/base/dataformat"
+	"gavel/internal/base/typed"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/internal/release/verifying"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -35,7 +36,6 @@ import (
 	"gavel/verify/diff"
 	"gavel/verify/dossier"
 	"gavel/verify/keys"
-	"gavel/verify/typed"
 	"gavel/worker/engine"
 	"gavel/worker/rebuild"
 )
@@ -128,7 +128,7 @@ func (b *bench) makeDirs(f *LocalFlags) error {
 		dir = temp
 		b.close = append(b.close, func() error { return rootfs.Remove(temp) })
 	}
-	if err := format.Check(format.Worker(dir)...); err != nil { // it may be a worker's
+	if err := dataformat.Check(dataformat.Worker(dir)...); err != nil { // it may be a worker's
 		return err
 	}
 	abs, err := filepath.Abs(dir)
@@ -298,7 +298,7 @@ Exit status:
 
 // rebuildJob repeats a job's last build.
 func rebuildJob(ctx context.Context, term *cli.Terminal, f *rebuildFlags, job string) error {
-	ids, err := jobnames.IDs(ctx, term, f.farm, f.key, proving.NamesBuild, job)
+	ids, err := buildarg.IDs(ctx, term, f.farm, f.key, proving.NamesBuild, job)
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the results differ
 	}
@@ -307,7 +307,7 @@ func rebuildJob(ctx context.Context, term *cli.Terminal, f *rebuildFlags, job st
 
 // rebuildBuild fetches a build's inputs, into --inputs or a temporary directory, and builds it again.
 func rebuildBuild(ctx context.Context, term *cli.Terminal, f *rebuildFlags, id string) error {
-	at, err := access.Locate(f.farm)
+	at, err := logins.Locate(f.farm)
 	if err != nil {
 		return err
 	}
@@ -352,7 +352,7 @@ func rebuildBundle(ctx context.Context, term *cli.Terminal, f *rebuildFlags, bun
 		return err
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
-	in, err := layout.Open(dir)
+	in, err := plaindir.Open(dir)
 	if err != nil {
 		return cli.Refused(err)
 	}
@@ -456,7 +456,7 @@ func findInputs(given, bundle string) (string, error) {
 		return "", err
 	}
 	for _, dir := range []string{filepath.Dir(abs), filepath.Dir(filepath.Dir(abs)), "."} {
-		if layout.Is(dir) {
+		if plaindir.Is(dir) {
 			return dir, nil
 		}
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/upload"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/ociimage"
+	"gavel/internal/project/upload"
 	"gavel/raftfsm/build"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"

@@ -15,13 +15,13 @@ import (
 
 	reapi "gavel/api/action"
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cas"
-	"gavel/cas/layout"
+	"gavel/cas/plaindir"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/cilog"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/sandbox/image"
 	"gavel/verify/diff"
@@ -89,7 +89,7 @@ type publishedEntry struct {
 // Publish builds a directory on this machine and compares the result with the published
 // digests.
 func (b *bench) Publish(ctx context.Context, term *cli.Terminal, what, dir string, a *reapi.Action, img *image.Source, published []build.Expected) (*PublishedReport, error) {
-	in, err := layout.Create(filepath.Join(b.dir, "inputs"))
+	in, err := plaindir.Create(filepath.Join(b.dir, "inputs"))
 	if err != nil {
 		return nil, err
 	}

@@ -12,12 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/jobnames"
-	"gavel/cmd/gavel/internal/rebuilding"
-	"gavel/cmd/gavel/internal/runrelease"
+	"gavel/cmd/gavel/jobs"
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/release/accounting"
+	"gavel/internal/published"
 	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
 	"gavel/worker/engine"
@@ -54,10 +53,10 @@ func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file
 		return cli.Refused(fmt.Errorf("nothing was built, because the release is NOT verified: %s", checked.Report.Failures[0]))
 	}
 	if b == nil {
-		return runrelease.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
+		return jobs.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
 	}
 	o := rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log, Progress: func(line string) { term.Say("%s", line) }}
-	result, err := rebuilding.Rebuild(ctx, checked, file, o, f.image)
+	result, err := Rebuild(ctx, checked, file, o, f.image)
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the results differ
 	}
@@ -75,29 +74,29 @@ func rebuildPublished(ctx context.Context, c *cobra.Command, f *rebuildFlags, pa
 		return err
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
-	q := rebuilding.Question{Paths: paths, Clone: f.release.Source, Tag: f.release.Tag, JobFile: f.jobFile, ImageSource: f.image}
-	answer, err := rebuilding.Compare(ctx, term, q, rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log})
+	q := RebuildQuestion{Paths: paths, Clone: f.release.Source, Tag: f.release.Tag, JobFile: f.jobFile, ImageSource: f.image}
+	answer, err := CompareRebuilt(ctx, term, q, rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log})
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the files differ
 	}
 	return answer.Show(term, f.json)
 }
 
-// BuildRemaining is the diffrelease.Builder for Linux. It runs the jobs for gavel diff --release in the native sandbox.
-func BuildRemaining(ctx context.Context, term *cli.Terminal, l *accounting.Ledger, jobFile, imageSource string) (err error) {
+// BuildRemaining is the builds.ReleaseBuilder for Linux. It runs the jobs for gavel diff --release in the native sandbox.
+func BuildRemaining(ctx context.Context, term *cli.Terminal, l *published.Ledger, jobFile, imageSource string) (err error) {
 	b, err := (&LocalFlags{Sandbox: engine.Native}).Open(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
-	q := rebuilding.Question{JobFile: jobFile, ImageSource: imageSource}
-	return rebuilding.BuildRemaining(ctx, term, l, q, rebuild.Options{Runner: b.runner, Dir: b.dir, Log: b.log})
+	q := RebuildQuestion{JobFile: jobFile, ImageSource: imageSource}
+	return runRemainingJobs(ctx, term, l, q, rebuild.Options{Runner: b.runner, Dir: b.dir, Log: b.log})
 }
 
 // namesJob reports whether an argument is a job's name. A job often shares its name with a directory or a script, such
 // as test, so a file comes first only if it is a bundle, and a directory only if it has a release's proof.
 func (f *rebuildFlags) namesJob(name string) bool {
-	if f.release.Tag != "" || f.release.Source != "" || len(f.release.Proofs) > 0 || !jobnames.IsJob(name) {
+	if f.release.Tag != "" || f.release.Source != "" || len(f.release.Proofs) > 0 || !buildarg.IsJob(name) {
 		return false
 	}
 	if verifying.IsFolder(name) {

@@ -12,9 +12,9 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"gavel/api/client"
-	"gavel/api/words"
+	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/cilog"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/attest"

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/display/words"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"

@@ -15,14 +15,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/display/words"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/internal/ociimage"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/protocol/lineageclient"
 )
 
 // recallFlags are the flags of gavel recall.
@@ -77,7 +77,7 @@ func (f *recallFlags) recall(ctx context.Context, term *cli.Terminal) error {
 	if err != nil {
 		return err
 	}
-	at, err := access.Locate(f.farm)
+	at, err := logins.Locate(f.farm)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func digestOf(text string) ([]byte, error) {
 }
 
 // recallAs queries the farm as the account that owns key, and adds the steps that this account may see to found.
-func (f *recallFlags) recallAs(ctx context.Context, at *access.Place, key string, in *gavelv1.RecallRequest, found *recallReport) error {
+func (f *recallFlags) recallAs(ctx context.Context, at *logins.Place, key string, in *gavelv1.RecallRequest, found *recallReport) error {
 	farm, err := client.ConnectAt(ctx, at, key)
 	if err != nil {
 		return err
@@ -185,7 +185,7 @@ func (f *recallFlags) recallAs(ctx context.Context, at *access.Place, key string
 	for _, in := range requests {
 		answer, err := farm.Recall(ctx, in)
 		if err != nil {
-			return cli.Refused(refusal.Plain(remote.Explained(err)))
+			return cli.Refused(refusal.Plain(lineageclient.Explained(err)))
 		}
 		found.add(answer)
 	}

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/assurance"
+	"gavel/internal/display/words"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/protocol/lineageclient"
 )
 
 // recallReport is the JSON output of gavel recall.
@@ -67,7 +67,7 @@ func (r *recallReport) add(answer *gavelv1.RecallResponse) {
 	})
 	r.Unsettled = max(r.Unsettled, answer.Unsettled)
 	for _, name := range answer.Silent {
-		r.Lacks = append(r.Lacks, remote.Silent(name))
+		r.Lacks = append(r.Lacks, lineageclient.Silent(name))
 	}
 	if answer.SinceMillis > 0 {
 		since := time.UnixMilli(answer.SinceMillis).UTC().Format(time.DateOnly)
@@ -82,7 +82,7 @@ func (r *recallReport) add(answer *gavelv1.RecallResponse) {
 }
 
 func recalledStepOf(m *gavelv1.RecalledStep) recalledStep {
-	a := remote.Assurance(m.Assurance)
+	a := lineageclient.Assurance(m.Assurance)
 	s := recalledStep{
 		Row: int(m.Step.GetRow()), Depth: int(m.Depth), Through: hex.EncodeToString(m.Through), Requester: m.Requester,
 		Confirmations: a.Confirmations, Refuted: m.Refuted, Outputs: []recalledFile{}, MoreOutputs: int(m.MoreOutputs),

@@ -16,12 +16,12 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/connect"
-	"gavel/cmd/gavel/internal/table"
+	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/retry"
+	"gavel/internal/display/words"
 	"gavel/internal/money/statement"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -231,9 +231,9 @@ func printInvoice(t *cli.Terminal, v *statement.Invoice) {
 	}
 	t.Print("%s", title)
 	priced := slices.ContainsFunc(v.Accounts, func(a statement.Account) bool { return a.Opening != 0 || a.Closing != 0 || a.Cost != 0 })
-	sums := table.New("", "builds", "core-seconds", "of rebuilds")
+	sums := ui.NewTable("", "builds", "core-seconds", "of rebuilds")
 	if priced {
-		sums.Columns = append(sums.Columns, table.Column{Title: "cost"})
+		sums.Columns = append(sums.Columns, ui.Column{Title: "cost"})
 	}
 	usage := func(who, name string, u statement.Usage) {
 		row := []any{who + " " + name, u.Builds, statement.Seconds(u.CoreMillis), statement.Seconds(u.RebuildCoreMillis), u.Cost}
@@ -252,8 +252,8 @@ func printInvoice(t *cli.Terminal, v *statement.Invoice) {
 	}
 	_ = sums.Print(t) // a closed pipe loses only the table
 	for i := 0; i < len(v.Accounts) && priced; i++ {
-		a, lines := &v.Accounts[i], table.New("", "")
-		lines.Row(table.Cell{Text: a.Name, Colour: cli.Bold}, v.Currency)
+		a, lines := &v.Accounts[i], ui.NewTable("", "")
+		lines.Row(ui.Cell{Text: a.Name, Colour: cli.Bold}, v.Currency)
 		lines.Row("  at the start", a.Opening)
 		for _, kind := range slices.Sorted(maps.Keys(a.Kinds)) {
 			lines.Row(fmt.Sprint("  ", kind), a.Kinds[kind])

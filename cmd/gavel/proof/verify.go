@@ -7,11 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/access"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/proving"
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/base/repeated"
+	"gavel/internal/base/repeatedflag"
+	"gavel/internal/logins"
 	"gavel/internal/proof/check"
 	"gavel/internal/release/verifying"
 	"gavel/verify/dossier"
@@ -163,7 +163,7 @@ Exit status, with the verdict of --json:
 				return err
 			}
 			s.request.Recoveries = append(s.request.Recoveries, recoveryids.Accepted()...)
-			access.ReadTrust(&s.request, s.invoice.farm)
+			logins.ReadTrust(&s.request, s.invoice.farm)
 			s.request.ReadOnce()
 			if s.release != "" || len(args) == 1 && (verifying.IsFolder(args[0]) || s.isDownload(c, args[0])) {
 				return s.verifyRelease(ctx, c, args)
@@ -212,9 +212,9 @@ Exit status, with the verdict of --json:
 	f.StringVar(&s.request.Genesis, "genesis", "", "the genesis `FILE` of the farm that you trust (default: the one beside BUNDLE, unchecked)")
 	f.StringVar(&s.request.GroupKey, "group-key", "", "the coordinators' group key, in `HEX` (default: the one in the summary, unchecked)")
 	f.StringVar(&s.request.With, "with", "", "the `DIR` with the files that belong to BUNDLE (default: where BUNDLE is)")
-	f.Var(repeated.Flag{First: &s.request.Status, More: &s.request.MoreStatus}, "status", "a recent status list, `FILE`, that you have from the farm itself; repeat it for more (default: the one beside BUNDLE)")
+	f.Var(repeatedflag.Flag{First: &s.request.Status, More: &s.request.MoreStatus}, "status", "a recent status list, `FILE`, that you have from the farm itself; repeat it for more (default: the one beside BUNDLE)")
 	f.BoolVar(&s.request.Alone, "alone", false, "check only BUNDLE and --key, and not the files beside BUNDLE")
-	f.Var(repeated.Flag{First: &s.request.Policy, More: &s.request.MorePolicies}, "policy", "a `FILE` with your own conditions; all must be met; repeat it for more")
+	f.Var(repeatedflag.Flag{First: &s.request.Policy, More: &s.request.MorePolicies}, "policy", "a `FILE` with your own conditions; all must be met; repeat it for more")
 	f.StringVar(&s.request.AsOf, "as-of", "", "check what was true on `DATE`, such as 2026-01-31 (until its end in UTC), or a time as in RFC 3339")
 	f.StringArrayVar(&s.request.Witnesses, "witness", nil, "a witness of the log and its public key in PEM, as `NAME=KEY`; repeat it for more")
 	f.IntVar(&s.request.Quorum, "witness-quorum", 0, "how many of these witnesses must have signed the checkpoint (default: all, or as many as the policy says)")

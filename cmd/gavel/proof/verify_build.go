@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/proving"
+	"gavel/internal/display/words"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )

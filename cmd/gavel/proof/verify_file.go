@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/proving"
+	"gavel/internal/farmdir"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/release/verifying"

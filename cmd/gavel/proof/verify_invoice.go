@@ -11,15 +11,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
-	"gavel/api/words"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/proving"
 	"gavel/internal/base/shortid"
+	"gavel/internal/display/words"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/internal/money/statement"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/headline"
+	"gavel/internal/proof/requirement"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
@@ -50,7 +50,7 @@ func (s *verifySettings) readInvoice(c *cobra.Command, path string) (v *statemen
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
 		if raw, err := farmdir.ReadFile(path, attest.MaxBundleBytes); err == nil {
 			if v, err = statement.Read(raw); err != nil && !errors.Is(err, statement.ErrNoInvoice) {
-				return nil, s.showInvoice(cli.NewTerminal(c), invoiceReport{Verdict: bar.Failed, Failure: err.Error()})
+				return nil, s.showInvoice(cli.NewTerminal(c), invoiceReport{Verdict: requirement.Failed, Failure: err.Error()})
 			}
 		}
 	}
@@ -69,14 +69,14 @@ func (s *verifySettings) readInvoice(c *cobra.Command, path string) (v *statemen
 
 // invoiceReport is the JSON output of gavel verify for an invoice.
 type invoiceReport struct {
-	Verdict  bar.Verdict `json:"verdict"`
-	Verified bool        `json:"verified"`
-	Failure  string      `json:"failure,omitempty"`
+	Verdict  requirement.Verdict `json:"verdict"`
+	Verified bool                `json:"verified"`
+	Failure  string              `json:"failure,omitempty"`
 	*statement.Checked
 	Invoice  *statement.Invoice `json:"invoice"`
 	Warnings []string           `json:"warnings"`
 
-	headline string // empty if the verdict is bar.Failed
+	headline string // empty if the verdict is requirement.Failed
 }
 
 // verifyInvoice recomputes an invoice and its statement from the transparency log, and checks that they match.
@@ -93,7 +93,7 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	}
 	check, err := statement.NewCheck(v)
 	if err != nil {
-		return s.showInvoice(t, invoiceReport{Verdict: bar.Failed, Failure: err.Error(), Invoice: v.Invoice})
+		return s.showInvoice(t, invoiceReport{Verdict: requirement.Failed, Failure: err.Error(), Invoice: v.Invoice})
 	}
 	log := &s.invoice.log
 	byFarm := log.Dir == "" && log.URL == ""
@@ -105,9 +105,9 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 	if err != nil {
 		return showAudit(t, nil, err, s.asJSON)
 	}
-	r := invoiceReport{Verdict: bar.Failed, Invoice: v.Invoice, Warnings: audited.Warnings}
+	r := invoiceReport{Verdict: requirement.Failed, Invoice: v.Invoice, Warnings: audited.Warnings}
 	switch r.Checked, err = check.Close(lines); {
-	case audited.Verdict() == bar.Failed: // holdToBar asks whether the farm is named
+	case audited.Verdict() == requirement.Failed: // holdToBar asks whether the farm is named
 		err = fmt.Errorf("the log does not pass its audit: %s", &audited.Deviations[0])
 	case err != nil:
 	case key != nil && !bytes.Equal(key, r.Key):
@@ -123,10 +123,10 @@ func (s *verifySettings) verifyInvoice(ctx context.Context, t *cli.Terminal, v *
 
 // holdToBar sets the verdict on an invoice that agrees with the log. named says that the user has named its farm or its signer.
 func (s *verifySettings) holdToBar(r *invoiceReport, named bool) {
-	r.Verdict = bar.Verified
+	r.Verdict = requirement.Verified
 	r.headline = headline.Facts{Bar: s.request.Bar(), Unnamed: !named}.String()
 	fallShort := func(s headline.Shortfall, failure string) {
-		r.Verdict = bar.Unconfirmed
+		r.Verdict = requirement.Unconfirmed
 		r.headline = s.Refusal()
 		r.Failure = failure
 	}
@@ -143,7 +143,7 @@ func (s *verifySettings) holdToBar(r *invoiceReport, named bool) {
 
 // showInvoice prints the result of an invoice's check, and returns an error unless the invoice is verified.
 func (s *verifySettings) showInvoice(t *cli.Terminal, r invoiceReport) (err error) {
-	r.Verified = r.Verdict == bar.Verified
+	r.Verified = r.Verdict == requirement.Verified
 	if !r.Verified {
 		err = proving.NotVerified(r.Verdict, []string{r.Failure})
 	}
@@ -166,7 +166,7 @@ func (s *verifySettings) showInvoice(t *cli.Terminal, r invoiceReport) (err erro
 // namesFarmOf reports whether the user has explicitly chosen the farm that the audited log belongs to. The log itself
 // names a farm, in its founding record (genesis), but that does not count as the user's choice.
 func (s *verifySettings) namesFarmOf(audited *audit.Report, byFarm bool) bool {
-	if at, err := access.Locate(s.invoice.farm); byFarm && err == nil && !at.FoundHere() {
+	if at, err := logins.Locate(s.invoice.farm); byFarm && err == nil && !at.FoundHere() {
 		return true
 	}
 	trust := dossier.Trust{Pinned: s.request.Cluster != "" || s.request.Genesis != "", Known: s.request.Known, Own: s.request.Own}

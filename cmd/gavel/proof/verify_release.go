@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/internal/proving"
+	"gavel/cmd/gavel/proving"
+	"gavel/internal/farmdir"
+	"gavel/internal/logins"
 	"gavel/internal/proof/check"
 	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
@@ -41,7 +41,7 @@ func (s *verifySettings) isDownload(c *cobra.Command, file string) bool {
 	if slices.ContainsFunc(append(notForReleases, "proof", "farm"), c.Flags().Changed) || proving.NamesBuild(file) || isProof(file) {
 		return false
 	}
-	_, unnamed := access.Locate("")
+	_, unnamed := logins.Locate("")
 	return unnamed != nil && farmdir.Named("") == "" && verifying.InFolder(file)
 }
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"gavel/internal/money/statement"
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/verify/dossier"
@@ -60,18 +60,18 @@ func TestAnInvoiceIsHeldToTheBar(t *testing.T) {
 	for _, c := range []struct {
 		named, lax bool
 		later      int
-		verdict    bar.Verdict
+		verdict    requirement.Verdict
 		first      string
 	}{
-		{named: true, verdict: bar.Verified, first: "verified"},
-		{verdict: bar.Unconfirmed, first: "NOT verified (from a farm that you have not named)"},
-		{named: true, later: 2, verdict: bar.Unconfirmed, first: "NOT verified (the month has more lines)"},
-		{lax: true, later: 2, verdict: bar.Verified, first: "genuine, but from a farm that you have not named, and you have turned --strict off"},
+		{named: true, verdict: requirement.Verified, first: "verified"},
+		{verdict: requirement.Unconfirmed, first: "NOT verified (from a farm that you have not named)"},
+		{named: true, later: 2, verdict: requirement.Unconfirmed, first: "NOT verified (the month has more lines)"},
+		{lax: true, later: 2, verdict: requirement.Verified, first: "genuine, but from a farm that you have not named, and you have turned --strict off"},
 	} {
 		s := verifySettings{request: dossier.Request{Lax: c.lax}}
 		r := invoiceReport{Checked: &statement.Checked{Later: c.later}}
 		s.holdToBar(&r, c.named)
-		if r.Verdict != c.verdict || r.headline != c.first || (r.Failure == "") != (c.verdict == bar.Verified) {
+		if r.Verdict != c.verdict || r.headline != c.first || (r.Failure == "") != (c.verdict == requirement.Verified) {
 			t.Errorf("%+v gives %s, %q and the failure %q", c, r.Verdict, r.headline, r.Failure)
 		}
 	}

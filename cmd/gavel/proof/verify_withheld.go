@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	reapi "gavel/api/action"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/printable"
+	"gavel/internal/farmdir"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 	"gavel/verify/keys"

@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/hostos"
+	"gavel/internal/farmdir"
 	"gavel/verify/dossier"
 	"gavel/verify/keys"
 	"gavel/verify/tlog"

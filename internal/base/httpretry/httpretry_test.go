@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gavel/internal/testkit/unfriendly"
+	"gavel/internal/testkit/httpfakes"
 )
 
 func content(seed byte) []byte {
@@ -46,21 +46,21 @@ func get(t *testing.T, h http.Handler, verified bool) ([]byte, int, error) {
 
 func TestADownloadFromAnUnfriendlyServer(t *testing.T) {
 	for name, c := range map[string]struct {
-		h                *unfriendly.Handler
+		h                *httpfakes.Unfriendly
 		etag             string
 		verified, fails  bool
 		requests, ranged int64
 	}{
-		"dropped and refused":         {h: &unfriendly.Handler{Drop: 2, Refuse: 2}, requests: 5},
-		"always refused":              {h: &unfriendly.Handler{Percent: 100, Status: 503}, fails: true, requests: 5},
-		"forbidden":                   {h: &unfriendly.Handler{Refuse: 1, Status: 403}, fails: true, requests: 1},
-		"told to wait for an hour":    {h: &unfriendly.Handler{Refuse: 1, RetryAfter: "3600"}, fails: true, requests: 1},
-		"more cuts than tries":        {h: &unfriendly.Handler{CutAfter: 1000}, etag: `"a"`, requests: 10, ranged: 9},
-		"cut and refused":             {h: &unfriendly.Handler{CutAfter: 5000, Percent: 50}, etag: `"a"`, requests: 3, ranged: 2},
-		"cut, and Range is ignored":   {h: &unfriendly.Handler{CutAfter: 1000, Cuts: 2, IgnoreRange: true}, etag: `"a"`, requests: 3, ranged: 2},
-		"cut, with a weak ETag":       {h: &unfriendly.Handler{CutAfter: 1000, Cuts: 1}, etag: `W/"a"`, requests: 2},
-		"cut, and checked by digest":  {h: &unfriendly.Handler{CutAfter: 5000}, verified: true, requests: 2, ranged: 1},
-		"always cut at the same byte": {h: &unfriendly.Handler{CutAfter: 1000}, fails: true, requests: 5},
+		"dropped and refused":         {h: &httpfakes.Unfriendly{Drop: 2, Refuse: 2}, requests: 5},
+		"always refused":              {h: &httpfakes.Unfriendly{Percent: 100, Status: 503}, fails: true, requests: 5},
+		"forbidden":                   {h: &httpfakes.Unfriendly{Refuse: 1, Status: 403}, fails: true, requests: 1},
+		"told to wait for an hour":    {h: &httpfakes.Unfriendly{Refuse: 1, RetryAfter: "3600"}, fails: true, requests: 1},
+		"more cuts than tries":        {h: &httpfakes.Unfriendly{CutAfter: 1000}, etag: `"a"`, requests: 10, ranged: 9},
+		"cut and refused":             {h: &httpfakes.Unfriendly{CutAfter: 5000, Percent: 50}, etag: `"a"`, requests: 3, ranged: 2},
+		"cut, and Range is ignored":   {h: &httpfakes.Unfriendly{CutAfter: 1000, Cuts: 2, IgnoreRange: true}, etag: `"a"`, requests: 3, ranged: 2},
+		"cut, with a weak ETag":       {h: &httpfakes.Unfriendly{CutAfter: 1000, Cuts: 1}, etag: `W/"a"`, requests: 2},
+		"cut, and checked by digest":  {h: &httpfakes.Unfriendly{CutAfter: 5000}, verified: true, requests: 2, ranged: 1},
+		"always cut at the same byte": {h: &httpfakes.Unfriendly{CutAfter: 1000}, fails: true, requests: 5},
 	} {
 		c.h.Next = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serve(w, r, c.etag, content(0)) })
 		got, status, err := get(t, c.h, c.verified)
@@ -77,7 +77,7 @@ func TestPartsOfTwoContentsAreNeverJoined(t *testing.T) {
 	for _, tags := range [][2]string{{}, {`"a"`, `"b"`}} {
 		for _, ifRange := range []bool{true, false} {
 			var n atomic.Int32
-			_, _, err := get(t, &unfriendly.Handler{CutAfter: 1000, Cuts: 1, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_, _, err := get(t, &httpfakes.Unfriendly{CutAfter: 1000, Cuts: 1, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if !ifRange {
 					r.Header.Del("If-Range")
 				}
@@ -139,7 +139,7 @@ func FuzzRetryAfter(f *testing.F) {
 // The first answer has no length, so only Content-Range says that a short range is not the end.
 func TestAShortRangeDoesNotEndABodyWithoutALength(t *testing.T) {
 	all := content(0)
-	got, _, err := get(t, &unfriendly.Handler{Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	got, _, err := get(t, &httpfakes.Unfriendly{Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("ETag", `"a"`)
 		var from int
 		if _, err := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &from); err != nil {

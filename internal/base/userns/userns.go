@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-
-	"gavel/internal/base/apparmor"
 )
 
 // Kubernetes is the value that Container returns inside a Kubernetes pod.
@@ -93,7 +91,7 @@ func (m machine) change() string {
 		return sysctlAdvice("kernel.unprivileged_userns_clone=1")
 	case !m.root && m.setting("kernel.apparmor_restrict_unprivileged_userns") == "1" && !strings.HasPrefix(profile, "gavel"):
 		return fmt.Sprintf("allow this program user namespaces: printf %%s '%s' | sudo tee /etc/apparmor.d/%s | sudo apparmor_parser -r",
-			strings.ReplaceAll(strings.TrimSpace(apparmor.Profile(m.program)), "\n", " "), apparmor.Name(m.program))
+			strings.ReplaceAll(strings.TrimSpace(AppArmorProfile(m.program)), "\n", " "), AppArmorName(m.program))
 	case filtered && m.env("INVOCATION_ID") != "": // systemd sets it for units
 		return "remove SystemCallFilter= and RestrictNamespaces= from this process's unit"
 	}

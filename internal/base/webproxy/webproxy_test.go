@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/proxytest"
+	"gavel/internal/testkit/httpfakes"
 )
 
 func TestWhichVariablesCount(t *testing.T) {
@@ -45,7 +45,7 @@ func TestAPasswordThatBreaksTheURLIsNotShown(t *testing.T) {
 
 // net/http reported a proxy's refusal as "Forbidden", which reads like the answer of a registry.
 func TestErrorsOfHTTPNameTheProxy(t *testing.T) {
-	p := proxytest.Start(t, nil)
+	p := httpfakes.StartProxy(t, nil)
 	address, err := url.Parse(p.URL)
 	if err != nil {
 		t.Fatal(err)

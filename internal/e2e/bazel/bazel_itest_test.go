@@ -16,7 +16,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // workspace is a copy of testdata/bazel, with Bazel's own files apart from it.
@@ -92,7 +92,7 @@ func (w *workspace) right() {
 // nor a worker. The second time everything is cached.
 func TestPrivateFarm(t *testing.T) {
 	f := farmtest.New(t, "--private", "--workers", "4", "--coordinators", "3", "--restart")
-	w := newWorkspace(t, part.Runs(490, 40))
+	w := newWorkspace(t, longtest.Runs(490, 40))
 	address := f.File().Endpoints[0]
 	// Bazel waits some seconds by default, in which a busy machine may not start a coordinator.
 	build := w.command("build", "--jobs=50", "--remote_retries=20", "--remote_executor=grpc://"+address, "//...")
@@ -151,7 +151,7 @@ func TestPrivateFarm(t *testing.T) {
 
 // In a pool with prices Bazel builds through a proxy and with tokens, and the audit agrees.
 func TestInAMarket(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	f, w := farmtest.New(t), newWorkspace(t, 4)
 	proxyInAMarket(t, f, w)
 	tokensInAMarket(t, f, w)

@@ -19,7 +19,7 @@ import (
 
 	"gavel/internal/base/retry"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var (
@@ -49,7 +49,7 @@ func roomOf(dir string) (bytes int64) {
 
 // Clean invocations of Bazel write more than the store holds. None fails, and the store keeps its size.
 func TestInvocationsPassThroughASmallStore(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	const all, minimal = "--remote_download_outputs=all", "--remote_download_minimal"
 	size := int64(*storeMB) * 1e6
 	f := farmtest.New(t, "--private", "--workers", "3", "--coordinators", "3", "--store-size", fmt.Sprint(size), "--store-lease", "2s")

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"gavel/api/client"
-	"gavel/internal/reapi/buildevents"
+	"gavel/internal/bazel/buildevents"
 	"gavel/internal/testkit/farmtest"
 )
 

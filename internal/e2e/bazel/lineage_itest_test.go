@@ -26,7 +26,7 @@ import (
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var keepProof = flag.String("keep-proof", "", "a new directory in which TestFromAProgramToItsSources leaves app, app.proof and clone")
@@ -55,10 +55,10 @@ type program struct {
 func newProgram(t *testing.T) *program {
 	f := farmtest.New(t, "--private", "--workers", "4", "--coordinators", "1")
 	keys, rate := f.Colleagues("team", "ann", "ben"), "0.0001%" // among few builds, 5 % could take all
-	if part.Whole() {
+	if longtest.Whole() {
 		rate = "5%"
 	}
-	p := &program{workspace: newWorkspace(t, 0), f: f, tool: part.Runs(200, 6), app: part.Runs(1000, 12), others: part.Runs(1000, 8)}
+	p := &program{workspace: newWorkspace(t, 0), f: f, tool: longtest.Runs(200, 6), app: longtest.Runs(1000, 12), others: longtest.Runs(1000, 8)}
 	p.ann = member{key: keys[0], address: f.Proxy("--key", keys[0], "--verify", rate)}
 	p.ben = member{key: keys[1], address: f.Proxy("--key", keys[1], "--verify", rate)}
 	if err := os.Mkdir(filepath.Join(p.dir, "prog"), 0o755); err != nil {
@@ -106,7 +106,7 @@ func (p *program) names(said string, texts ...string) {
 // Bazel builds a program, half of it from what a colleague built before. Its proof leads back to the commit.
 // make lineage runs this with 2,000 actions.
 func TestFromAProgramToItsSources(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	p := newProgram(t)
 	p.bazel(p.ann.uses("executor", "build", "//prog:half")...)

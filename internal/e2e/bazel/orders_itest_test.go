@@ -14,9 +14,9 @@ import (
 	"google.golang.org/grpc"
 
 	"gavel/api/client"
-	"gavel/api/client/upload"
 	"gavel/cas"
 	casclient "gavel/cas/client"
+	"gavel/internal/project/upload"
 	"gavel/internal/reapi/tokens"
 	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"

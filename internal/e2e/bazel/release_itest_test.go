@@ -16,21 +16,21 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/api/client/project"
+	"gavel/internal/project/detect"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
 // A C++ library with one http_archive is released as gavel init sets it up. The test makes the image that init proposes,
 // which takes minutes. GAVEL_TEST_BAZEL_IMAGE may name the source of one that was made before.
 func TestAReleaseOfBazelNeedsNoTrustInCI(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	f, dir, served := farmtest.New(t, "--coordinators", "1", "--workers", "3", "--private"), t.TempDir(), t.TempDir()
 	server := httptest.NewServer(http.FileServer(http.Dir(served)))
@@ -53,7 +53,7 @@ func TestAReleaseOfBazelNeedsNoTrustInCI(t *testing.T) {
 		"lib/BUILD":    `cc_library(name = "hello", srcs = ["hello.cc"], deps = ["@greeting"])` + "\n" + `cc_library(name = "other", srcs = ["hello.cc"], deps = ["@greeting"])`,
 		"lib/hello.cc": "#include \"greeting.h\"\n#ifdef BACKDOOR\nint backdoor;\n#endif\nconst char *hello() { return GREETING; }\n",
 	})
-	name, source := must(project.Look(dir))(t).Proposal(nil)
+	name, source := must(detect.Look(dir))(t).Proposal(nil)
 	f.Cli(client.ExitDone, "image", "add", name, cmp.Or(os.Getenv("GAVEL_TEST_BAZEL_IMAGE"), source))
 	gavel := func(in string, env []string, want int, says string, args ...string) {
 		t.Helper()
@@ -122,7 +122,7 @@ func forge(t *testing.T, f *farmtest.Farm, dir string, first *lineage.Proof, old
 	if err := farm.Download(ctx, id, out); err != nil || report.ExitStatus(false) != client.ExitDone {
 		t.Fatalf("the forged build: %v, %+v", err, report)
 	}
-	p := must((&remote.Farm{Client: farm.Client}).Evidence(ctx, []lineage.Producer{{Step: lineage.Step{Build: id, Row: lineage.Alone}}}))(t)
+	p := must((&lineageclient.Farm{Client: farm.Client}).Evidence(ctx, []lineage.Producer{{Step: lineage.Step{Build: id, Row: lineage.Alone}}}))(t)
 	p.Trim()
 	claim := *first.Release
 	claim.Jobs = []lineage.Job{{Name: job.Name, Build: id}}

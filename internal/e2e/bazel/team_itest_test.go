@@ -16,7 +16,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 const (
@@ -81,7 +81,7 @@ func (m member) uses(as, command string, args ...string) []string {
 // A team has the farm as its cache first, and one of its machines poisons that. Then it builds and tests on the
 // farm, in an image with a compiler.
 func TestATeamMovesIn(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	w := newTeam(t)
 	w.bazel(w.ann.uses("cache", "test", "//team:all")...)
 	w.colleagueGets(poisoned)

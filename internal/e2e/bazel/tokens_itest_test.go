@@ -19,7 +19,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/reapi/tokens"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // configure writes the lines of gavel bazelrc, as a team commits them.
@@ -52,7 +52,7 @@ func (w *workspace) fails(cause string, args ...string) {
 }
 
 func TestTokensInAPrivatePool(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	f := farmtest.New(t, "--private", "--early", "--workers", "4", "--restart")
 	w := newWorkspace(t, 8)
 	w.configure(f)

@@ -21,7 +21,7 @@ import (
 	"gavel/cmd/gavel/founding"
 	"gavel/internal/testkit/cheat"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var weekSteps = flag.String("week-steps", "", "the kinds of the week's steps, separated by commas; by default the seed chooses them")
@@ -90,7 +90,7 @@ var stepKinds = []stepKind{
 // The gate once needed an id, a query and a list of files, and each of these went wrong within a week. With gavel bazel no honest run is
 // red, and no green run leaves a wrong file.
 func TestAWeekOfGavelBazel(t *testing.T) {
-	random := rand.New(rand.NewPCG(part.Seed(t), 0))
+	random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	steps := planWeek(t, random)
 	workers := 3 // a builder and two validators
 	for _, s := range steps {
@@ -122,8 +122,8 @@ func planWeek(t *testing.T, random *rand.Rand) (steps []stepKind) {
 		}
 		return steps
 	}
-	length, bazel7 := part.Runs(40, 3), isBazel7(t)
-	steps = slices.DeleteFunc(slices.Clone(stepKinds), func(k stepKind) bool { return k.needsBazel7 && !bazel7 || !k.quick && !part.Whole() })
+	length, bazel7 := longtest.Runs(40, 3), isBazel7(t)
+	steps = slices.DeleteFunc(slices.Clone(stepKinds), func(k stepKind) bool { return k.needsBazel7 && !bazel7 || !k.quick && !longtest.Whole() })
 	for kinds := len(steps); len(steps) < length; {
 		if k := steps[random.IntN(kinds)]; !k.once {
 			steps = append(steps, k)

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/project/jobfile"
 )
 
 // kind is a job before its change.

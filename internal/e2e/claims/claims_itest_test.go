@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // The seed chooses so many pairs of a kind and a change, besides those that every run tries.
@@ -119,6 +119,6 @@ func chooseTrials(t *testing.T, baselines []*baseline) []*trial {
 			}
 		}
 	}
-	rand.New(rand.NewPCG(part.Seed(t), 0)).Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	return append(always, others[:min(len(others), part.Runs(manyPairs, fewPairs))]...)
+	rand.New(rand.NewPCG(longtest.Seed(t), 0)).Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	return append(always, others[:min(len(others), longtest.Runs(manyPairs, fewPairs))]...)
 }

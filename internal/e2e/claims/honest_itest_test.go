@@ -14,7 +14,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // laterCommits is more than the number of builds that a farm names for one file.
@@ -90,7 +90,7 @@ func (p *project) move(to string) string {
 
 var honestFiles = map[string]func(p *project){
 	"20 later commits make the same bytes": func(p *project) {
-		part.Long(p.t)
+		longtest.Long(p.t)
 		p.makeSameBytes()
 	},
 	"20 later commits make the same bytes of a need": func(p *project) {
@@ -100,7 +100,7 @@ var honestFiles = map[string]func(p *project){
 		p.makeSameBytes()
 	},
 	"20 earlier commits made the same bytes without the need": func(p *project) {
-		part.Long(p.t)
+		longtest.Long(p.t)
 		p.makeSameBytes()
 		p.addNeed()
 		p.build()

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // TestBzlmod puts gavel bazel before a workspace with Bzlmod and the rule sets that Debian packages.
@@ -33,20 +33,20 @@ func TestBzlmod(t *testing.T) {
 	t.Run("run", s.runsEachProgram)
 	t.Run("coverage", s.checksCoverage)
 	t.Run("local", func(t *testing.T) {
-		for _, mnemonic := range part.Some(t, 4, mnemonics) {
+		for _, mnemonic := range longtest.Some(t, 4, mnemonics) {
 			t.Run(mnemonic, func(t *testing.T) { s.noticesLocalCommands(t, kinds[mnemonic], logged) })
 		}
 	})
 	t.Run("local program", s.runsNoLocalProgram)
 	t.Run("flags", func(t *testing.T) {
-		for _, name := range part.Some(t, 3, slices.Sorted(maps.Keys(otherBuilds))) {
+		for _, name := range longtest.Some(t, 3, slices.Sorted(maps.Keys(otherBuilds))) {
 			words := strings.Fields(otherBuilds[name])
 			t.Run(name, func(t *testing.T) { s.isGreenTwice(t, words[0], words[1:]...) })
 		}
 	})
 	t.Run("target", func(t *testing.T) {
 		tests := strings.Fields(s.bazel(t, "query", `kind("_test rule|test_suite", //...)`))
-		for _, target := range part.Some(t, 6, strings.Fields(s.bazel(t, "query", "//... - attr(target_compatible_with, windows, //...)"))) {
+		for _, target := range longtest.Some(t, 6, strings.Fields(s.bazel(t, "query", "//... - attr(target_compatible_with, windows, //...)"))) {
 			command := "build"
 			if slices.Contains(tests, target) {
 				command = "test"

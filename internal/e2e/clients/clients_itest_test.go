@@ -24,7 +24,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 const (
@@ -51,7 +51,7 @@ func toolsImage(t *testing.T) string {
 // Each client builds for one account, and a colleague's takes the results from the cache. One of the two
 // has a proxy and the other a token, and then they change places.
 func TestClients(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	f := farmtest.New(t, "--private", "--workers", "4", "--coordinators", "1")
 	f.Cli(client.ExitDone, "image", "add", imageName, toolsImage(t))
 	keys := f.Colleagues("team", "ann", "ben")

@@ -26,7 +26,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"gavel/cas"
-	"gavel/cas/transit"
+	"gavel/cas/compression"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/rows"
 	"gavel/internal/testkit/farmtest"
@@ -93,12 +93,12 @@ func nameOf(d *repb.Digest) string { return fmt.Sprintf("%s/%d", d.GetHash(), d.
 func fresh() []byte { return bytes.Repeat([]byte(rand.Text()), 20) }
 
 func packed(content []byte) []byte {
-	b, _ := io.ReadAll(transit.Pack(bytes.NewReader(content)))
+	b, _ := io.ReadAll(compression.Pack(bytes.NewReader(content)))
 	return b
 }
 
 func (c *caller) unpacked(b []byte) []byte {
-	r := must(transit.Unpack(bytes.NewReader(b)))(c)
+	r := must(compression.Unpack(bytes.NewReader(b)))(c)
 	defer r.Close()
 	return must(io.ReadAll(r))(c)
 }

@@ -20,7 +20,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 	"gavel/internal/reapi/pipeline"
 )
 
@@ -244,7 +244,7 @@ var execution = []demand{
 	}),
 	met("ExecutionCapabilities.digest_functions", "a result has the function of its action", func(c *caller) {
 		const by = repb.DigestFunction_BLAKE3
-		other := func(b []byte) *repb.Digest { return names.Proto(names.Of(b)) }
+		other := func(b []byte) *repb.Digest { return blake3names.Proto(blake3names.Of(b)) }
 		m := encoded(&repb.Command{Arguments: []string{"/bin/sh", "-c", "printf 1 >o; printf 2; mkdir d; cp o d"}, OutputPaths: []string{"d", "o"}, OutputDirectoryFormat: repb.Command_DIRECTORY_ONLY})
 		a := encoded(&repb.Action{CommandDigest: other(m), InputRootDigest: other(nil), Salt: []byte(c.salt)})
 		for _, b := range [][]byte{m, a} {

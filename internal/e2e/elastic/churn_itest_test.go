@@ -18,7 +18,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
@@ -36,13 +36,13 @@ const (
 
 // TestChurn stops workers while one build follows the other. For make churn it kills every third one.
 func TestChurn(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	life := 100 * time.Millisecond
 	if *quiet {
 		life = time.Second
 	}
-	f, dir, seed := newFleet(t, *atOnce), t.TempDir(), part.Seed(t)
+	f, dir, seed := newFleet(t, *atOnce), t.TempDir(), longtest.Seed(t)
 	memory := func() (heap, goroutines int) {
 		f.get("/debug/pprof/heap?gc=1") // the second collection empties the pools of buffers
 		return f.figure("/debug/pprof/heap?gc=1&debug=1", "# HeapAlloc ="), f.figure("/debug/pprof/goroutine?debug=1", "goroutine profile: total")

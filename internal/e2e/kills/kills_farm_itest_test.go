@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/farmtest"
 	"gavel/verify/keys"
 )

@@ -18,7 +18,7 @@ import (
 	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/containertest"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // These are the costs of a build besides its price, in micro-credits: two validators and the
@@ -48,7 +48,7 @@ const quick = "mkdir -p out; echo hello > out/hello\n"
 // back, nothing of the killed run is on the machine. Of the cells of this table a few
 // are tried for each kind of sandbox, where tests do not run whole.
 func TestKillsLeaveNothing(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	if err := containertest.UseVersionOne(); err != nil {
 		t.Fatal(err)
@@ -89,7 +89,7 @@ func killEverywhere(t *testing.T, kind string, engine *ownEngine, table *killTab
 			}
 		}
 	}
-	for _, cell := range part.Some(t, cellsOfPart, cells) {
+	for _, cell := range longtest.Some(t, cellsOfPart, cells) {
 		phase, victim := cell[0], cell[1]
 		done := t.Run(phase+"/"+victim, func(t *testing.T) {
 			k.T = t

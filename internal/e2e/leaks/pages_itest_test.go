@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/coordinator/window"
+	"gavel/coordinator/webui"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -49,7 +49,7 @@ func (m *machine) paths() (paths []string) {
 		for _, sum := range outputs {
 			values := strings.NewReplacer("{$}", "", "{id}", hex.EncodeToString(b.Id), "{row}", "0", "{worker}", "worker-1", "{name}", b.Pool,
 				"{file}", "all.css", "{sha256}", hex.EncodeToString(sum[:]), "{invocation}", run[1], "{key}", hex.EncodeToString(b.ActionDigest))
-			for _, route := range window.Routes() {
+			for _, route := range webui.Routes() {
 				if p, ok := strings.CutPrefix(route, "GET "); ok {
 					paths = append(paths, values.Replace(p))
 				}

@@ -18,9 +18,9 @@ import (
 	"gavel/api/client"
 	"gavel/cas"
 	casclient "gavel/cas/client"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/publictool"
 )
 
@@ -32,7 +32,7 @@ func TestCacheOfABucketKeepsItsSize(t *testing.T) {
 
 // The CAS is that of another farm.
 func TestCacheOfACASKeepsItsSize(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	other := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "1")
 	cacheKeepsItsSize(t, "grpc://"+other.File().Endpoints[0])
@@ -106,7 +106,7 @@ func (c *cacheDir) look() (taken int64) {
 	_ = filepath.WalkDir(c.path, func(path string, e fs.DirEntry, _ error) error { // a file that has just gone does not count
 		if s := new(syscall.Stat_t); syscall.Lstat(path, s) == nil {
 			taken += s.Blocks * 512
-			if !e.IsDir() && strings.HasPrefix(path, format.Files(c.path, "blobs")) && !strings.Contains(path, "incoming") && s.Size > 1<<20 {
+			if !e.IsDir() && strings.HasPrefix(path, dataformat.Files(c.path, "blobs")) && !strings.Contains(path, "incoming") && s.Size > 1<<20 {
 				c.had[e.Name()] = true
 			}
 		}

@@ -33,11 +33,11 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/api/client/access"
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 	"gavel/cas"
 	"gavel/coordinator"
+	"gavel/internal/logins"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/issuertest"
 	"gavel/raftfsm/build"
@@ -49,7 +49,7 @@ type callers struct {
 	t                          *testing.T
 	farm                       *farmtest.Farm
 	conn                       *grpc.ClientConn
-	keys                       map[string]*access.Key // by identity
+	keys                       map[string]*logins.Key // by identity
 	cluster, build, assignment build.ID
 	blob                       cas.Digest
 
@@ -70,7 +70,7 @@ func (c *callers) check(err error) {
 // newCallers starts a farm with these flags of gavel up.
 func newCallers(t *testing.T, flags ...string) *callers {
 	f := farmtest.New(t, append(flags, "--coordinators", "3")...)
-	c := &callers{t: t, farm: f, keys: map[string]*access.Key{}}
+	c := &callers{t: t, farm: f, keys: map[string]*logins.Key{}}
 	isPrivate := slices.Contains(flags, "--private")
 	c.makeAccounts(isPrivate)
 	r := f.Submit("echo said; echo made >out").Report(client.ExitDone)
@@ -82,7 +82,7 @@ func newCallers(t *testing.T, flags ...string) *callers {
 		"other": "other", "worker": r.Validators[0].Worker, "builder": r.Winner,
 		"called": "coordinator-1", "coordinator": "coordinator-2", "admin": "admin",
 	} {
-		key, err := access.LoadKey(t.Context(), c.keyFile(name))
+		key, err := logins.LoadKey(t.Context(), c.keyFile(name))
 		c.check(err)
 		c.keys[identity] = key
 	}
@@ -138,7 +138,7 @@ func (c *callers) makeAccounts(isPrivate bool) {
 func (c *callers) drop(isPrivate bool) {
 	info, err := gavelv1.NewFarmClient(c.conn).Info(c.t.Context(), &gavelv1.InfoRequest{})
 	c.check(err)
-	c.pages = secure.Pages(info.LogUrl)
+	c.pages = farmtls.Pages(info.LogUrl)
 	c.logins = []string{c.logIn("dropped"), c.logIn("dropped")}
 	if slices.Contains(c.logins, "") {
 		c.t.Fatal("a member cannot log in to the pages")

@@ -23,12 +23,12 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/internal/base/retry"
+	"gavel/internal/farmdir"
 	"gavel/internal/store/kv"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/harms"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/faults"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/ports"
 )
 
@@ -188,7 +188,7 @@ func engineRows(t *testing.T, farm string) map[string]bool {
 }
 
 func succeeds(t *testing.T, args ...string) error {
-	ctx, cancel := context.WithTimeout(t.Context(), part.Patience(20*time.Second))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(20*time.Second))
 	defer cancel()
 	if code, stdout, stderr := farmtest.Call(ctx, args...); code != 0 {
 		return fmt.Errorf("gavel %s ends with %d: %s%s", args[0], code, stdout, stderr)
@@ -239,10 +239,10 @@ func (p *process) hasEnded() bool {
 }
 
 // try damages one file of a copy, and starts its coordinators.
-func (s *stoppedFarm) try(t *testing.T, k fileKind, harm harms.Harm) {
+func (s *stoppedFarm) try(t *testing.T, k fileKind, harm faults.Harm) {
 	cell := fnv.New64a()
 	fmt.Fprint(cell, t.Name())
-	random, dir, alone := rand.New(rand.NewPCG(part.Seed(t), cell.Sum64())), s.copy(t), s.coordinators == 1
+	random, dir, alone := rand.New(rand.NewPCG(longtest.Seed(t), cell.Sum64())), s.copy(t), s.coordinators == 1
 	if len(s.files[k.name]) == 0 {
 		t.Fatal("the farm has no such file")
 	}
@@ -322,7 +322,7 @@ func (s *stoppedFarm) try(t *testing.T, k fileKind, harm harms.Harm) {
 			t.Log("a fault")
 			return
 		}
-		if time.Since(began) > part.Patience(40*time.Second) {
+		if time.Since(began) > longtest.Patience(40*time.Second) {
 			log, _ := os.ReadFile(filepath.Join(dir, victim, "log"))
 			t.Fatalf("%s: %v\n%s", path, err, log[max(0, len(log)-1500):])
 		}
@@ -358,21 +358,21 @@ func TestEveryKindOfFileIsMendedOrRefusedByName(t *testing.T) {
 	t.Parallel()
 	type cell struct {
 		kind fileKind
-		harm harms.Harm
+		harm faults.Harm
 	}
 	var cells []cell
 	for _, k := range fileKinds {
-		for _, harm := range harms.All {
+		for _, harm := range faults.Harms {
 			if !k.rare && (k.name != "no-content" && k.name != "engine-marker" || harm.Name == "gone") {
 				cells = append(cells, cell{k, harm})
 			}
 		}
 	}
-	for _, coordinators := range part.Some(t, 1, []int{1, 3}) {
+	for _, coordinators := range longtest.Some(t, 1, []int{1, 3}) {
 		t.Run(fmt.Sprint(coordinators), func(t *testing.T) {
 			t.Parallel()
 			s := newStoppedFarm(t, coordinators)
-			for _, c := range part.Some(t, 3, cells) {
+			for _, c := range longtest.Some(t, 3, cells) {
 				t.Run(c.kind.name+"/"+c.harm.Name, func(t *testing.T) {
 					t.Parallel()
 					s.try(t, c.kind, c.harm)

@@ -17,7 +17,7 @@ import (
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/issuertest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // jobResults is what gavel run --json prints.
@@ -165,11 +165,11 @@ func TestExactlyTheJobsWithNewInputsRun(t *testing.T) {
 		content[dir+"/NOTES.md"] = ""
 		content[dir+"/keep.md/keep"] = "" // so that the pattern for Markdown always matches
 	}
-	h := &history{t: t, dir: projectWith(t, content), r: rand.New(rand.NewPCG(part.Seed(t), 0))}
+	h := &history{t: t, dir: projectWith(t, content), r: rand.New(rand.NewPCG(longtest.Seed(t), 0))}
 	h.edit()
 	file, seen := filepath.Join(h.dir, "gavel.toml"), map[string]bool{}
 	kinds := []string{"edit", "merge", "revert", "rename", "mode", "amend", "edit"}
-	commits, runs := part.Runs(100, len(kinds)), 0
+	commits, runs := longtest.Runs(100, len(kinds)), 0
 	for n := range commits {
 		kind := kinds[n%len(kinds)]
 		if n >= len(kinds) {

@@ -12,7 +12,7 @@ import (
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/issuertest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 const slowProject = `[jobs.build]
@@ -35,7 +35,7 @@ workflow = ".github/workflows/ci.yml"
 
 // Tests that took longer than the login lost the later jobs and the release. Here a login's time really runs out.
 func TestTestsOutlastTheLogin(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	f, issuer, dir := farmtest.New(t, "--coordinators", "1", "--workers", "4", "--private"), issuertest.New(t), checkout(t)
 	failTokensOnce(issuer)
 	settings := accept(f, issuer, "github", "--tag", "v*", "--lifetime", "10s")

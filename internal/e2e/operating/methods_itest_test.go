@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"gavel/api/client"
-	"gavel/coordinator/window"
+	"gavel/coordinator/webui"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 )
@@ -213,7 +213,7 @@ func (c *callers) table(on kind) (rows []row) {
 			try("Farm.Send: "+command.Type.String(), true, func(identity string) answer { return c.call(identity, m, c.signed(identity, command)) })
 		}
 	}
-	for _, route := range slices.Sorted(slices.Values(window.Routes())) { // POST /logout comes last, and ends the logins
+	for _, route := range slices.Sorted(slices.Values(webui.Routes())) { // POST /logout comes last, and ends the logins
 		try(route, true, func(identity string) answer { return c.visit(identity, route) })
 	}
 	return rows

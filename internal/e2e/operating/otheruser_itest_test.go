@@ -29,11 +29,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
-	"gavel/api/secure"
+	"gavel/api/farmtls"
 	"gavel/cas"
 	"gavel/cmd/gavel/founding"
-	"gavel/coordinator/window"
+	"gavel/coordinator/webui"
+	"gavel/internal/logins"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/ports"
 )
@@ -132,9 +132,9 @@ func newNeighbour(t *testing.T, f *farmtest.Farm, on kind) *neighbour {
 	c.report = f.Submit("echo said; echo made >out").Report(client.ExitDone)
 	_, err := hex.Decode(c.build[:], []byte(c.report.Build))
 	c.check(err)
-	key, err := access.LoadKey(t.Context(), c.keyFile("requester")) // requests name it, and nothing is signed with it
+	key, err := logins.LoadKey(t.Context(), c.keyFile("requester")) // requests name it, and nothing is signed with it
 	c.check(err)
-	c.keys = map[string]*access.Key{"none": key, "owner": key, "called": key}
+	c.keys = map[string]*logins.Key{"none": key, "owner": key, "called": key}
 	return &neighbour{c, on}
 }
 
@@ -186,7 +186,7 @@ func (n *neighbour) tryRaft(address string) {
 		conn, err := farmtest.DialAs(otherUID)(n.t.Context(), address)
 		n.check(err)
 		if encrypted {
-			conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{string(secure.Raft)}})
+			conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{string(farmtls.Raft)}})
 		}
 		n.check(conn.SetDeadline(time.Now().Add(farmtest.FarmPatience)))
 		_, _ = io.WriteString(conn, "\x00\x82\xafProtocolVersion\x03\xa4Term\x00") // the coordinator may have hung up
@@ -227,7 +227,7 @@ var logEntries = regexp.MustCompile(`^(tile/entries|epoch|transcript|manifest|vs
 // tryPages asks for every route of the pages, and for every file that an audit reads.
 func (n *neighbour) tryPages(address string) {
 	n.pages = "http://" + address
-	for _, route := range window.Routes() {
+	for _, route := range webui.Routes() {
 		who, _ := wanted(n.on, route)
 		if route != "POST /login" && n.visit("none", route).served != slices.Contains(who, "none") { // she gets no link to log in with
 			n.t.Errorf("%s treats her otherwise than a caller from another machine", route)

@@ -19,10 +19,10 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/operate"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // nextRelease builds today's source with one more behaviour of the sandbox. Under number 3 a command has the variable BEHAVIOUR.
@@ -165,7 +165,7 @@ func (r *rollout) raise(upgraded int) {
 
 // A worker that was upgraded before the others was once slashed for the right result, and later the last old one.
 func TestAFarmGoesToANewSandboxInAnyOrder(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	next := nextRelease(t)
 	workersFirst := func(a, b farmdir.Node) int { return strings.Compare(b.Role, a.Role) }
 	for name, c := range map[string]struct {
@@ -175,7 +175,7 @@ func TestAFarmGoesToANewSandboxInAnyOrder(t *testing.T) {
 		"workers first":      {order: func(n []farmdir.Node) { slices.SortStableFunc(n, workersFirst) }, drain: true},
 		"coordinators first": {order: func([]farmdir.Node) {}, early: true, drain: true},
 		"mixed": {order: func(n []farmdir.Node) {
-			rand.New(rand.NewPCG(part.Seed(t), 0)).Shuffle(len(n), func(i, j int) { n[i], n[j] = n[j], n[i] })
+			rand.New(rand.NewPCG(longtest.Seed(t), 0)).Shuffle(len(n), func(i, j int) { n[i], n[j] = n[j], n[i] })
 		}, early: true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,13 +18,13 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
 	"gavel/coordinator"
+	"gavel/internal/farmdir"
 	"gavel/internal/node/backup"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/audit"
 )
 
@@ -287,7 +287,7 @@ func (m *machines) replaceAdminKey() {
 // Two of three coordinators are lost, and the third goes on. Later all are lost, and an older backup goes on.
 // The workers run all the time.
 func TestSurvivorBuildsAgain(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	m := &machines{t: t, top: t.TempDir(), nodes: map[string]*exec.Cmd{}}
 	t.Cleanup(func() {

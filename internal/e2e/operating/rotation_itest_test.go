@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/api/client/access"
+	"gavel/internal/logins"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -38,10 +38,10 @@ func TestCommandsWorkAfterARotation(t *testing.T) {
 		return next
 	}
 	alice := f.Colleagues("acme", "alice")[0]
-	if _, err := access.LogKeyAt(alice + access.LogKeySuffix); err != nil { // as on a machine of her own
+	if _, err := logins.LogKeyAt(alice + logins.LogKeySuffix); err != nil { // as on a machine of her own
 		t.Fatal(err)
 	}
-	first, err := access.LoadKey(t.Context(), alice)
+	first, err := logins.LoadKey(t.Context(), alice)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestCommandsWorkAfterARotation(t *testing.T) {
 	if code, _, stderr := farmtest.Call(t.Context(), "keys", "new", third); code != client.ExitDone {
 		t.Fatal(stderr)
 	}
-	if _, err := access.LogKeyAt(third + access.LogKeySuffix); err != nil {
+	if _, err := logins.LogKeyAt(third + logins.LogKeySuffix); err != nil {
 		t.Fatal(err)
 	}
 	if code, _, stderr := farmtest.Call(t.Context(), "keys", "rotate", "alice", third, "--key", alice, "--farm", f.Dir); code != client.ExitFailed || !strings.Contains(stderr, "does not open the logs") {

@@ -19,7 +19,7 @@ import (
 	"gavel/api/client"
 	"gavel/cas"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/ports"
 	"gavel/internal/testkit/publictool"
 )
@@ -34,7 +34,7 @@ func TestOtherFarmsOnAPrefixDeleteNothing(t *testing.T) {
 }
 
 func TestOtherFarmsOnThePrefixOfAReleaseDeleteNothing(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	playSharedPrefix(t, buildRelease(t, lastUnmarkedRelease))
 }
 

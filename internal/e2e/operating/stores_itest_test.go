@@ -18,7 +18,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/founding"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/publictool"
 )
 
@@ -95,7 +95,7 @@ func inState(state string) func(*client.Report) bool {
 }
 
 func TestBuildsWaitForAStoppedBucket(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	bucket := publictool.NewS3(t)
 	f := newApart(t, []string{"AWS_ACCESS_KEY_ID=" + bucket.Access, "AWS_SECRET_ACCESS_KEY=" + bucket.Secret, "AWS_SESSION_TOKEN="}, "--store", bucket.Store)
@@ -113,7 +113,7 @@ func TestBuildsWaitForAStoppedBucket(t *testing.T) {
 		time.Sleep(time.Second)
 		return f.farmMillis() == before
 	}, "farm time goes on")
-	time.Sleep(time.Duration(part.Runs(100, 4)) * time.Second) // the whole is longer than all deadlines of these builds
+	time.Sleep(time.Duration(longtest.Runs(100, 4)) * time.Second) // the whole is longer than all deadlines of these builds
 	bucket.Start()
 	f.delivered(first, "first\n")
 	f.delivered(second, "second\n")

@@ -28,7 +28,7 @@ import (
 	"gavel/cmd/gavel/operate"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/issuertest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // lastOpenRelease is the last release whose private farms served keys that were not admitted.
@@ -37,7 +37,7 @@ const lastOpenRelease = "0472053b"
 // A private farm serves only its members. Some parties of an older farm are on no operator's list: a joined coordinator,
 // a later treasurer, and a worker that gavel account admit has dropped by accident. The upgrade must cut none of them off.
 func TestAnUpgradeRefusesNobodyWhoCouldBuild(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	c := newCompany(t, buildRelease(t, lastOpenRelease))
 	c.everybodyWorks("before the upgrade", c.old)
 

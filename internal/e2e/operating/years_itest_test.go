@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var (
@@ -58,9 +58,9 @@ func draw(f *agingFarm) chore {
 // Each feature of the store held alone, and data was lost where two of them met. After each chore of a random sequence
 // the stores keep their size and the farm's retention, and the files in use download and prove.
 func TestYears(t *testing.T) {
-	seed, count := part.Seed(t), *sequenceCount
+	seed, count := longtest.Seed(t), *sequenceCount
 	if count == 0 {
-		count = part.Runs(20, 1)
+		count = longtest.Runs(20, 1)
 	}
 	for n := range count {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
-	"gavel/internal/proof/bar"
+	"gavel/internal/farmdir"
 	"gavel/internal/proof/headline"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/verify/dossier"
@@ -33,29 +33,29 @@ type checkRow struct {
 	shipped  bool     // the reader names no farm, and ./farm has an address that is not on loopback
 	changed  bool     // the file is changed after its download
 	flags    []string // of each check
-	verdict  bar.Verdict
+	verdict  requirement.Verdict
 	first    string // the first line of gavel verify and gavel prove begins with this
 	// gate is the verdict of gavel confirm without a file, which sees only the farm's answers. By default it is verdict.
-	gate bar.Verdict
+	gate requirement.Verdict
 	// cured says that gavel confirm FILE passes, and then every other check.
 	cured bool
 }
 
 var checkRows = []checkRow{
-	{name: "sound", verdict: bar.Verified, first: "verified, but " + headline.Uncompared},
-	{name: "one validator", submit: []string{"--validators", "1"}, verdict: bar.Unconfirmed, first: headline.TooFew.Refusal(), cured: true},
+	{name: "sound", verdict: requirement.Verified, first: "verified, but " + headline.Uncompared},
+	{name: "one validator", submit: []string{"--validators", "1"}, verdict: requirement.Unconfirmed, first: headline.TooFew.Refusal(), cured: true},
 	{name: "one validator, as demanded", submit: []string{"--validators", "1"}, flags: []string{"--validators", "1"},
-		verdict: bar.Verified, first: "verified, but you demand only 1 validator"},
-	{name: "not sampled", submit: []string{"--verify", "0.0001%"}, verdict: bar.Unconfirmed, first: headline.NotRebuilt.Refusal(), cured: true},
+		verdict: requirement.Verified, first: "verified, but you demand only 1 validator"},
+	{name: "not sampled", submit: []string{"--verify", "0.0001%"}, verdict: requirement.Unconfirmed, first: headline.NotRebuilt.Refusal(), cured: true},
 	{name: "not sampled, as accepted", submit: []string{"--verify", "0.0001%"}, flags: []string{"--validators", "0"},
-		verdict: bar.Verified, first: "verified, but you accept one machine"},
-	{name: "a stranger", stranger: true, verdict: bar.Unconfirmed, first: headline.Trial.Refusal()},
-	{name: "a stranger who allows it", stranger: true, allowed: true, verdict: bar.Verified, first: "verified, but " + headline.TrialAllowed},
-	{name: "a farm that came with the file", shipped: true, allowed: true, verdict: bar.Unconfirmed, first: headline.Unnamed.Refusal()},
-	{name: "a changed file", changed: true, verdict: bar.Failed, first: "NOT verified", gate: bar.Verified},
-	{name: "a failed command", script: "exit 1", verdict: bar.Failed, first: "NOT verified", gate: bar.Verified},
+		verdict: requirement.Verified, first: "verified, but you accept one machine"},
+	{name: "a stranger", stranger: true, verdict: requirement.Unconfirmed, first: headline.Trial.Refusal()},
+	{name: "a stranger who allows it", stranger: true, allowed: true, verdict: requirement.Verified, first: "verified, but " + headline.TrialAllowed},
+	{name: "a farm that came with the file", shipped: true, allowed: true, verdict: requirement.Unconfirmed, first: headline.Unnamed.Refusal()},
+	{name: "a changed file", changed: true, verdict: requirement.Failed, first: "NOT verified", gate: requirement.Verified},
+	{name: "a failed command", script: "exit 1", verdict: requirement.Failed, first: "NOT verified", gate: requirement.Verified},
 	{name: "a failed test", submit: []string{"--report", "junit.xml"}, script: `echo "<testsuite><testcase name='sum'><failure/></testcase></testsuite>" >junit.xml`,
-		verdict: bar.Failed, first: "NOT verified", gate: bar.Verified},
+		verdict: requirement.Failed, first: "NOT verified", gate: requirement.Verified},
 }
 
 // gavel verify, prove and confirm passed one machine's file, and a stranger's trial farm as three machines.
@@ -82,9 +82,9 @@ func TestEachCheckThatAsksAFarmGivesTheVerdictOfTheRow(t *testing.T) {
 			t.Setenv(dossier.AllowTrialVariable, map[bool]string{true: "1"}[r.allowed])
 			c.askAll()
 			if r.cured {
-				c.verdict, c.first = bar.Verified, "verified, but "+headline.Uncompared
+				c.verdict, c.first = requirement.Verified, "verified, but "+headline.Uncompared
 			}
-			c.ask(c.verdict, map[bool]string{true: "confirmed, but ", false: "NOT "}[c.verdict == bar.Verified], "confirm", "app")
+			c.ask(c.verdict, map[bool]string{true: "confirmed, but ", false: "NOT "}[c.verdict == requirement.Verified], "confirm", "app")
 			if r.cured {
 				c.ask(c.verdict, c.first, "verify", "app")
 			}
@@ -135,21 +135,21 @@ func (c *checking) askAll() {
 		c.ask(c.verdict, c.first, "verify", c.id)
 	}
 	c.ask(c.verdict, c.first, "prove", "app")
-	if written, _ := filepath.Glob("*.proof"); (len(written) > 0) != (c.verdict == bar.Verified) {
+	if written, _ := filepath.Glob("*.proof"); (len(written) > 0) != (c.verdict == requirement.Verified) {
 		c.Errorf("gavel prove has written %q", written)
 	}
 	gate := c.gate
 	if gate == "" {
 		gate = c.verdict
 	}
-	c.ask(gate, map[bool]string{true: "all results held", false: "not confirmed"}[gate == bar.Verified], "confirm")
+	c.ask(gate, map[bool]string{true: "all results held", false: "not confirmed"}[gate == requirement.Verified], "confirm")
 	if c.flags == nil {
 		c.askLibrary(gate)
 	}
 }
 
 // ask runs a check with and without --json.
-func (c *checking) ask(want bar.Verdict, first string, args ...string) {
+func (c *checking) ask(want requirement.Verdict, first string, args ...string) {
 	c.Helper()
 	args = slices.Concat(args, c.flags)
 	status, stdout, stderr := farmtest.Call(c.Context(), args...)
@@ -157,13 +157,13 @@ func (c *checking) ask(want bar.Verdict, first string, args ...string) {
 		c.Errorf("gavel %s ends with %d, want %d and %q:\n%s%s", args, status, want.Status(), first, stdout, stderr)
 	}
 	status, stdout, stderr = farmtest.Call(c.Context(), append(args, "--json")...)
-	var report struct{ Verdict bar.Verdict }
+	var report struct{ Verdict requirement.Verdict }
 	if err := json.Unmarshal([]byte(stdout), &report); err != nil || report.Verdict != want || status != want.Status() {
 		c.Errorf("gavel %s --json ends with %d, want the verdict %s:\n%s%s", args, status, want, stdout, stderr)
 	}
 }
 
-func (c *checking) askLibrary(gate bar.Verdict) {
+func (c *checking) askLibrary(gate requirement.Verdict) {
 	farm, err := client.Connect(c.Context(), os.Getenv(dossier.FarmVariable))
 	if err != nil {
 		c.Fatal(err)

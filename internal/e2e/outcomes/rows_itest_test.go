@@ -14,7 +14,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/samples"
 	"gavel/raftfsm/build"
@@ -127,7 +127,7 @@ func contradicted(b *gavelv1.Build) {
 }
 
 // stopped makes it a token's build, which gavel does not submit again.
-func stopped(b *gavelv1.Build) { b.Status, b.Order = sizing.Stopped, samples.ID(9) }
+func stopped(b *gavelv1.Build) { b.Status, b.Order = buildsize.Stopped, samples.ID(9) }
 
 // A new outcome, a new state or verdict of a build, or a new way in which a command ends needs a row.
 func TestEachOutcomeHasARow(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/registry"
 )
 
@@ -155,7 +155,7 @@ var managers = []manager{
 // Each package manager that Debian has builds and tests a project on the farm, and its everyday commands print
 // what they print outside. make real-managers runs this test with the programs of Debian sid.
 func TestEverydayCommands(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "2")
 	for _, m := range managers {

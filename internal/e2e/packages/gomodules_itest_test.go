@@ -14,7 +14,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/dossier"
 )
 
@@ -30,10 +30,10 @@ type program struct{ module, name, main string }
 // Well-known Go programs are built with one command each, and come out as they do here. One of them
 // takes minutes of processor time, so usually a single one is tried.
 func TestGoProgramsWithTheirModules(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "2")
-	programs := part.Some(t, 1, wellKnown)
+	programs := longtest.Some(t, 1, wellKnown)
 	var packages []string
 	for _, p := range programs {
 		packages = append(packages, buildsAsHere(t, f, p)...)

@@ -15,7 +15,7 @@ import (
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/registry"
 )
 
@@ -25,7 +25,7 @@ const debianModules = "NODE_PATH=/usr/share/nodejs"
 // Yarn, Poetry and cargo write lock files, and install from them on a farm without a network. So does
 // Meson from wraps. A commit that is gone stops the build before it is submitted.
 func TestLockFilesOfMoreTools(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "2")
 	packages := must(registry.NewNPM(registry.NPMPackage{Name: "@kit/greet", Version: "1.0.0", Files: map[string]string{"index.js": "", "meson.build": "project('packed')"}}))(t)

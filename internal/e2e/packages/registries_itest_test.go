@@ -18,7 +18,7 @@ import (
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/registry"
 )
 
@@ -134,7 +134,7 @@ func with(settings map[string]string) []string {
 // packages from the registries that their users' settings name. A package that was replaced there
 // after the lock file was written is refused by name.
 func TestRegistriesOfOtherTools(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	t.Parallel()
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "2")
 	for _, d := range dependents {

@@ -23,7 +23,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
@@ -51,7 +51,7 @@ func (c cell) bar() []string {
 
 // No forged file is both delivered and verified. With full verification and no early answers none is delivered.
 func TestAForgerOnEveryFarm(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	var cells []cell
 	for workers := 3; workers <= 8; workers++ {
 		for _, way := range []string{"alone", "shift", "early", "direct"} {
@@ -60,7 +60,7 @@ func TestAForgerOnEveryFarm(t *testing.T) {
 			}
 		}
 	}
-	for _, c := range part.Some(t, 5, cells) {
+	for _, c := range longtest.Some(t, 5, cells) {
 		t.Run(c.String(), func(t *testing.T) {
 			t.Parallel()
 			c.play(t)

@@ -16,7 +16,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -28,7 +28,7 @@ type job struct {
 }
 
 func (j job) context(target string) context.Context {
-	return assured.WithMetadata(j.t.Context(), &repb.RequestMetadata{ToolInvocationId: j.id, TargetId: target})
+	return assurancepb.WithMetadata(j.t.Context(), &repb.RequestMetadata{ToolInvocationId: j.id, TargetId: target})
 }
 
 // ask runs a script with the file "in", unless that is nil. A target that ends in _test is a test, and any other

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 	"gavel/internal/assurance"
 	"gavel/internal/testkit/farmtest"
 )
@@ -22,7 +22,7 @@ func (r *remote) inImage(t *testing.T, image, name string, function repb.DigestF
 	t.Helper()
 	digest := func(raw []byte) *repb.Digest {
 		if function == repb.DigestFunction_BLAKE3 {
-			return names.Proto(names.Of(raw))
+			return blake3names.Proto(blake3names.Of(raw))
 		}
 		return cas.Of(raw).Proto()
 	}

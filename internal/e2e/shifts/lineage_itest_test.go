@@ -14,9 +14,9 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas"
+	"gavel/internal/proof/gather"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/walk"
-	"gavel/internal/protocol/fetch"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -200,7 +200,7 @@ func (c *chains) gather(file, proof string) (signed bool) {
 	content, err := os.ReadFile(file)
 	check(err)
 	sum := cas.Of(content).Sum()
-	p, last, err := walk.File(c.Context(), c.f.Inquirer(c.key, 0).Farm, sum, walk.Options{})
+	p, last, err := gather.File(c.Context(), c.f.Inquirer(c.key, 0).Farm, sum, gather.Options{})
 	check(err)
 	raw, err := lineage.Encode(p)
 	check(err)
@@ -208,7 +208,7 @@ func (c *chains) gather(file, proof string) (signed bool) {
 	farm, err := client.ConnectKey(c.Context(), c.f.Dir, c.key)
 	check(err)
 	defer farm.Close()
-	_, err = fetch.Provenance(c.Context(), farm.Client, sum, last.Step, "")
+	_, err = lineageclient.FetchProvenance(c.Context(), farm.Client, sum, last.Step, "")
 	return err == nil
 }
 

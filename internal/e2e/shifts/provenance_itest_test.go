@@ -20,7 +20,7 @@ import (
 	"gavel/api/client"
 	"gavel/cas"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/protocol/fetch"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/internal/testkit/farmtest"
@@ -246,7 +246,7 @@ func (p *pipelines) sameEverywhere(name string, result *repb.ActionResult, want 
 		farm, err := client.ConnectKey(p.Context(), address, strings.TrimSpace(p.f.Cli(client.ExitDone, "keys", "export", p.ben)))
 		p.check(err)
 		for commit, bundle := range want {
-			got, err := fetch.Provenance(p.Context(), farm.Client, cas.Of([]byte(name)).Sum(), lineage.Step{Build: id, Row: row}, commit)
+			got, err := lineageclient.FetchProvenance(p.Context(), farm.Client, cas.Of([]byte(name)).Sum(), lineage.Step{Build: id, Row: row}, commit)
 			if err != nil || !bytes.Equal(got, bundle) {
 				p.Errorf("%s has another provenance for the commit %q: %v\n%s", address, commit, err, got)
 			}

@@ -17,7 +17,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/escrow"
 )
 
@@ -43,7 +43,7 @@ func billed(t *testing.T, r *client.Report, atLeastMillis int64) {
 }
 
 func TestARatePoolChargesForTime(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	f := farmtest.New(t, "--coordinators", "1", "--workers", "6")
 	project := t.TempDir()
 	command := func(verb, script string, flags ...string) []string {

@@ -19,7 +19,7 @@ import (
 	"gavel/api/client"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/dossier"
 )
 
@@ -91,7 +91,7 @@ func (r *remote) among(t *testing.T, f *farmtest.Farm, name, script string) cost
 
 // A flaky or slow row once made the farm build all rows of its shift again, in some 17 builds.
 func TestAnOddRowCostsOnlyItself(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	f := farmtest.New(t, "--private", "--workers", fmt.Sprint(machines), "--coordinators", "1")
 	r, key := dial(t, f.File().Endpoints[0]), filepath.Join(f.Dir, "keys", "local")
 	const once = machines * (steadyRows + 1)

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cas"
+	"gavel/internal/farmdir"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/publictool"

@@ -19,7 +19,7 @@ import (
 	"gavel/api/client"
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/store/kv"
 	"gavel/internal/testkit/farmtest"
@@ -140,7 +140,7 @@ func TestWhoLearnsWhatOfAStep(t *testing.T) {
 	lib := fmt.Sprintf("%x", root.Directories[0].SHA256)
 	f.Stop()
 	f.InEngines(func(store string, db *kv.DB) error {
-		s, err := disk.OpenIn(db, kv.Blobs, format.Files(store, "blobs"), disk.Options{RecordUse: time.Hour})
+		s, err := disk.OpenIn(db, kv.Blobs, dataformat.Files(store, "blobs"), disk.Options{RecordUse: time.Hour})
 		if err != nil {
 			return err
 		}

@@ -18,7 +18,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/farmtest"
 )
@@ -109,7 +109,7 @@ func TestUsersInShifts(t *testing.T) {
 	apart(blob(first.direct(t, "printf direct >out").out()), "direct")
 	image, _ := f.AddImage("tools", farmtest.Busybox(t, "image "))
 	first.inImage(t, image, "blake3", repb.DigestFunction_BLAKE3)
-	apart("blobs/blake3/"+names.Of([]byte("image blake3\n")).String(), "image blake3\n")
+	apart("blobs/blake3/"+blake3names.Of([]byte("image blake3\n")).String(), "image blake3\n")
 	f.Cli(client.ExitDone, "confirm", "--key", filepath.Join(f.Dir, "keys", "local"))
 
 	f = farmtest.New(t, "--private", "--keyless", "--workers", "4", "--coordinators", "1")

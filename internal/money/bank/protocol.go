@@ -10,9 +10,9 @@ import (
 	"fmt"
 	"io"
 
+	"gavel/internal/base/typed"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
-	"gavel/verify/typed"
 )
 
 // Payment is money that comes in or goes out.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/internal/base/typed"
 	"gavel/raftfsm/escrow"
-	"gavel/verify/typed"
 )
 
 // row is a line of a table, with the cells of the columns that were asked for.

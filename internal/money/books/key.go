@@ -1,8 +1,8 @@
 package books
 
 import (
-	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
+	"gavel/internal/farmdir"
 	"gavel/verify/keys"
 )
 

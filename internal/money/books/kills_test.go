@@ -14,7 +14,7 @@ import (
 	"gavel/api"
 	"gavel/internal/base/durable"
 	"gavel/internal/money/bank"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -246,8 +246,8 @@ func (s *simulation) enough() bool {
 // again. make sim-money runs 1,000 kills at each step.
 func TestKillsAndReplays(t *testing.T) {
 	s := &simulation{
-		world: newWorld(t), random: rand.New(rand.NewPCG(part.Seed(t), 0)), folder: bank.Folder{Dir: t.TempDir()}, notes: t.TempDir(),
-		target: part.Runs(1000, 20), kills: map[string]int{}, has: map[string]escrow.Credits{}, orders: map[string]uint64{}, paid: map[string]bool{},
+		world: newWorld(t), random: rand.New(rand.NewPCG(longtest.Seed(t), 0)), folder: bank.Folder{Dir: t.TempDir()}, notes: t.TempDir(),
+		target: longtest.Runs(1000, 20), kills: map[string]int{}, has: map[string]escrow.Credits{}, orders: map[string]uint64{}, paid: map[string]bool{},
 	}
 	check(t, s.folder.Init())
 	check(t, os.WriteFile(filepath.Join(s.folder.Dir, "payees.csv"), []byte("account,destination\nalice,A\nbob,B\n"), 0o644)) // carol's are refused

@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"gavel/internal/base/shortid"
+	"gavel/internal/base/typed"
 	"gavel/internal/money/sheet"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
-	"gavel/verify/typed"
 )
 
 // Check verifies a signed invoice by recomputing it while the farm's log is replayed.

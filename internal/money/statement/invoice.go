@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"time"
 
+	"gavel/internal/base/typed"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
-	"gavel/verify/typed"
 )
 
 // Invoice contains the totals of a monthly statement. Amounts are micro-credits.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"gavel/verify/typed"
+	"gavel/internal/base/typed"
 )
 
 // Month is a calendar month in UTC.

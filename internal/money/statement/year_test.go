@@ -17,8 +17,8 @@ import (
 
 	"gavel/internal/proof/monthstate"
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/harms"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/faults"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -193,9 +193,9 @@ func TestWhereAStatementBegins(t *testing.T) {
 }
 
 func TestADamagedStateChangesNoStatement(t *testing.T) {
-	f, random := newFarm(t, day(1, 1), day(2, 1), day(3, 1), day(3, 2), day(4, 1)), rand.New(rand.NewPCG(part.Seed(t), 0))
+	f, random := newFarm(t, day(1, 1), day(2, 1), day(3, 1), day(3, 2), day(4, 1)), rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	whole := f.statement(t, 3, f.states, nil)
-	for _, harm := range harms.All {
+	for _, harm := range faults.Harms {
 		for _, damaged := range []string{"state/2027-02", "state/2027-03"} {
 			raw := harm.Do(must(f.states.Read(t.Context(), damaged, 0)), random)
 			got := f.statement(t, 3, source(func(path string) ([]byte, error) {

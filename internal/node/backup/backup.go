@@ -18,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 )
 
 // These are the names of the files and directories in a backup.
@@ -90,7 +90,7 @@ type Writer struct {
 // NewWriter begins a backup.
 func NewWriter(to io.Writer) (*Writer, error) {
 	w := &Writer{tar.NewWriter(to), tally{sha256.New(), []string{}}}
-	return w, w.Put(formatName, fmt.Appendln(nil, format.Current))
+	return w, w.Put(formatName, fmt.Appendln(nil, dataformat.Current))
 }
 
 // Add writes the first f.Size bytes of content.
@@ -189,8 +189,8 @@ func checkFormat(content io.Reader) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: it does not state its data format", ErrDamaged)
-	case n > format.Current:
-		return fmt.Errorf("the backup has data format %d, but this gavel reads formats up to %d: use a newer release", n, format.Current)
+	case n > dataformat.Current:
+		return fmt.Errorf("the backup has data format %d, but this gavel reads formats up to %d: use a newer release", n, dataformat.Current)
 	}
 	return nil
 }

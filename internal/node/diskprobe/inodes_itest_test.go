@@ -6,20 +6,20 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/smalldisk"
+	"gavel/internal/testkit/faults"
 )
 
 func TestADiskWithoutInodesIsFull(t *testing.T) {
-	if err := (&Probe{Dir: smalldisk.WithInodes(t, 0), Spare: WorkerSpare}).Check(); err != nil {
+	if err := (&Probe{Dir: faults.DiskWithInodes(t, 0), Spare: WorkerSpare}).Check(); err != nil {
 		t.Errorf("a disk that reports no inodes: %v", err)
 	}
-	dir := smalldisk.WithInodes(t, 800)
+	dir := faults.DiskWithInodes(t, 800)
 	for _, c := range []struct {
 		free  int64
 		spare uint64
 		full  bool
 	}{{100, WorkerSpare, false}, {99, WorkerSpare, true}, {1, 0, false}, {0, 0, true}} {
-		smalldisk.LeaveInodes(t, dir, c.free)
+		faults.LeaveInodes(t, dir, c.free)
 		err := (&Probe{Dir: dir, Spare: c.spare}).Check()
 		if (err != nil) != c.full || c.full && !strings.Contains(err.Error(), " inodes") {
 			t.Errorf("%+v: %v", c, err)

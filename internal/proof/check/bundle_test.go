@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 	"gavel/verify/keys"
@@ -45,7 +45,7 @@ func TestABuildIsOnlyGenuineIfItsInputsAreInDoubt(t *testing.T) {
 		r.Lax, r.Validators = true, 0
 		report := must(r.CheckBundle(t.Context(), today))
 		r.Lax, r.Validators = false, 1
-		if !strings.HasPrefix(report.Headline(), headline) || must(r.CheckBundle(t.Context(), today)).Verdict() != bar.Unconfirmed {
+		if !strings.HasPrefix(report.Headline(), headline) || must(r.CheckBundle(t.Context(), today)).Verdict() != requirement.Unconfirmed {
 			t.Errorf("want %s, and a strict check to find too little evidence:\n%s: %s", headline, report.Headline(), report)
 		}
 		says(t, report.String(), "the account "+requester(f.All())+" chose")

@@ -5,14 +5,14 @@ package check
 import (
 	"testing"
 
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 	"gavel/verify/attest"
 	"gavel/verify/source"
 )
 
 // A gavel.toml that cannot be read made a bundle unconfirmed, but the bundle passed once its graph.proof was deleted.
 func TestABundleWithoutItsGraphNeedsReadableJobs(t *testing.T) {
-	for jobs, want := range map[string]bar.Verdict{twoJobs: bar.Verified, twoJobs + "newer = true": bar.Unconfirmed} {
+	for jobs, want := range map[string]requirement.Verdict{twoJobs: requirement.Verified, twoJobs + "newer = true": requirement.Unconfirmed} {
 		f := newFarm(t)
 		r := f.saved(t, f.Alone(twice, task{In: sources, Out: files{"other": "other"}}), "other")
 		b := &Bundle{Report: must(r.CheckBundle(t.Context(), nil))}

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/cirun"
 	"gavel/internal/proof/failure"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
@@ -31,7 +31,7 @@ type Options struct {
 	Checkout    *Checkout
 	// Path is where the reader has the file, or empty. It tells which step counts. Job is as in Request.
 	Path, Job string
-	Bar       bar.Bar
+	Bar       requirement.Bar
 	// AllowUnexplained makes the check report inputs of unknown origin without failing. An input from a faulty step is still a failure.
 	AllowUnexplained bool
 	// Tag is an optional Git tag. If it is set, the file must have been built or fetched by a CI job that ran the policy's workflow for

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/project/jobfile"
 )
 
 // The reader's commit says which job has made a file. The evidence never chooses that.

@@ -9,9 +9,9 @@ import (
 
 	"gavel/cas/tree/ignore"
 	"gavel/internal/base/plural"
+	"gavel/internal/base/typed"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
-	"gavel/verify/typed"
 )
 
 // ignoreName is the file that lists the paths to leave out of an upload. jobsName is the file that defines the jobs.

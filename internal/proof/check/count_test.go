@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/prooftest"
 )
@@ -12,14 +12,14 @@ import (
 func TestTheWeakestStepMustMeetTheDemand(t *testing.T) {
 	f, shift := program(t, once)
 	p := f.prove("app")
-	o := Options{Cluster: &f.World.Cluster, Bar: bar.Bar{Lax: true, Validators: 1}}
+	o := Options{Cluster: &f.World.Cluster, Bar: requirement.Bar{Lax: true, Validators: 1}}
 	r := passes(t, p, o)
 	if text := r.Brief("app") + r.String(); r.Count.Machines != 2 || strings.Contains(text, "chance") {
 		t.Errorf("the count is %v in\n%s", r.Count, text)
 	}
 	o.Bar.Validators = 2
 	r = Proof(p, p.File, o)
-	if r.Verdict() != bar.Unconfirmed || len(r.Failures) != 2 {
+	if r.Verdict() != requirement.Unconfirmed || len(r.Failures) != 2 {
 		t.Fatalf("want both compiler steps to fail:\n%s", r.Brief("app"))
 	}
 	says(t, r.Failures[0], short(shift), "it has 2 machines of 1 operator", "gavel confirm FILE")

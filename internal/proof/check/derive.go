@@ -15,7 +15,7 @@ import (
 	"gavel/internal/base/imageenv"
 	"gavel/internal/base/lockfile"
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/project/jobfile"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"

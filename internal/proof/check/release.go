@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"gavel/internal/base/plural"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
 )
 
@@ -133,7 +133,7 @@ func newInquiry(p *lineage.Proof, file lineage.Sum, o Options) *inquiry {
 		p.File = file
 	}
 	if o.Tag != "" { // no reader can lower the bar of a workflow's release
-		o.Bar = bar.Bar{Validators: max(o.Bar.Validators, ReleaseConfirmations)}
+		o.Bar = requirement.Bar{Validators: max(o.Bar.Validators, ReleaseConfirmations)}
 	}
 	q := &inquiry{Options: o, proof: p, report: newReport(file)}
 	q.report.bar = o.Bar

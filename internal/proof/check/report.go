@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"gavel/internal/assurance"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/failure"
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 	"gavel/verify/policy"
@@ -73,7 +73,7 @@ type Report struct {
 
 	failure.Kinds `json:"-"`
 
-	bar            bar.Bar
+	bar            requirement.Bar
 	trialAllowed   bool          // the reader accepts a trial farm of somebody else
 	failedCommands int           // how many of the failures say only that a command failed
 	doubts         []doubt       // Lacks is the first of them
@@ -174,18 +174,18 @@ func newReport(file lineage.Sum) *Report {
 }
 
 // Verdict returns the result of the check.
-func (r *Report) Verdict() bar.Verdict { return failure.VerdictOf(r, r.Failures) }
+func (r *Report) Verdict() requirement.Verdict { return failure.VerdictOf(r, r.Failures) }
 
 // Verified reports whether there are no failures, so that the file meets the reader's bar.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 
 // Genuine reports whether nothing is wrong with the evidence, although it may be too little.
-func (r *Report) Genuine() bool { return r.Verdict() != bar.Failed }
+func (r *Report) Genuine() bool { return r.Verdict() != requirement.Failed }
 
 // Grave returns the failures that no lower bar excuses.
 func (r *Report) Grave() []string { return failure.Grave(r, r.Failures) }
 
-// OfFailedBuild reports whether the records agree, and the verdict is bar.Failed only because a command failed.
+// OfFailedBuild reports whether the records agree, and the verdict is requirement.Failed only because a command failed.
 func (r *Report) OfFailedBuild() bool {
 	return r.failedCommands > 0 && r.failedCommands == len(r.Grave())
 }
@@ -194,7 +194,7 @@ func (r *Report) OfFailedBuild() bool {
 func (r *Report) MarshalJSON() ([]byte, error) {
 	type fields Report
 	return json.Marshal(struct {
-		Verdict bar.Verdict `json:"verdict"`
+		Verdict requirement.Verdict `json:"verdict"`
 		*fields
 	}{r.Verdict(), (*fields)(r)})
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm/build"
 )
@@ -20,8 +20,8 @@ type (
 
 // Most builds of these tests have one validator, or none.
 var (
-	strict = bar.Bar{Validators: 1}
-	lax    = bar.Bar{Lax: true}
+	strict = requirement.Bar{Validators: 1}
+	lax    = requirement.Bar{Lax: true}
 )
 
 func newFarm(t testing.TB) *farm { return &farm{prooftest.New(t)} }

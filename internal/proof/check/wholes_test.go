@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/testkit/audittest"
 )
 
@@ -59,7 +59,7 @@ func TestNoResultHidesTheStepOfANeededJob(t *testing.T) {
 
 			p.Builds = slices.DeleteFunc(p.Builds, func(b lineage.Build) bool { return b.ID == weak })
 			p = Narrow(p, p.File)
-			for _, demand := range []bar.Bar{strict, {Lax: true, Validators: 2}} {
+			for _, demand := range []requirement.Bar{strict, {Lax: true, Validators: 2}} {
 				o.Bar = demand
 				if r := Proof(p, p.File, o); r.Verified() {
 					t.Errorf("a proof without the weak step passes %+v:\n%s", demand, r)
@@ -122,7 +122,7 @@ func TestAStepThatReturnsItsInputCountsOnlyAsANeededJob(t *testing.T) {
 	f := newFarm(t)
 	f.Alone(audittest.Script{}, task{In: sources, Out: files{"out": "generated"}, Remakes: true, Change: asWholeJob})
 	f.Alone(twice, task{In: sources, Out: files{"app": "app"}, Change: asWholeJob})
-	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Bar: bar.Bar{Lax: true, Validators: 2}}
+	p, o := f.prove("app"), Options{Cluster: &f.World.Cluster, Bar: requirement.Bar{Lax: true, Validators: 2}}
 	passes(t, p, o)
 	o.Checkout = checkout
 	fails(t, p, o, "it has 1 machine")

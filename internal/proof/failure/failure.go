@@ -6,8 +6,8 @@ import (
 	"errors"
 	"slices"
 
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/headline"
+	"gavel/internal/proof/requirement"
 )
 
 // Kind classifies a failure that does not necessarily mean that the evidence was tampered with.
@@ -101,12 +101,12 @@ func Grave(r report, failures []string) []string {
 }
 
 // VerdictOf returns the verdict of a report with these failures.
-func VerdictOf(r report, failures []string) bar.Verdict {
+func VerdictOf(r report, failures []string) requirement.Verdict {
 	switch {
 	case len(failures) == 0:
-		return bar.Verified
+		return requirement.Verified
 	case slices.ContainsFunc(failures, func(failure string) bool { return KindOf(r, failure) != Shortfall }):
-		return bar.Failed
+		return requirement.Failed
 	}
-	return bar.Unconfirmed
+	return requirement.Unconfirmed
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 )
 
 // Verified is the headline of a file without a caveat.
@@ -30,7 +30,7 @@ const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b785
 
 // Facts are the findings of a check that add caveats to the headline.
 type Facts struct {
-	Bar bar.Bar
+	Bar requirement.Bar
 	// TrialAllowed is true if the file passes because the reader accepts a trial farm of somebody else.
 	TrialAllowed bool
 	// Doubt says why the evidence would fail a strict check.

@@ -7,13 +7,13 @@ import (
 	"fmt"
 
 	"gavel/internal/assurance"
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 	"gavel/verify/policy"
 )
 
 // Demands are the reader's conditions. Each of them holds for every step that a file depends on.
 type Demands struct {
-	bar.Bar
+	requirement.Bar
 	// Policy may be nil.
 	Policy *policy.Policy
 }
@@ -31,7 +31,7 @@ type Ruling struct {
 // Step judges one step. Only a policy reads the evidence, so it may be nil without one.
 func (d Demands) Step(a assurance.Assurance, e *policy.Evidence) Ruling {
 	r := Ruling{Unconfirmed: a.Meets(assurance.Strict()), TooFew: a.Count.Demand(d.Demanded())}
-	if d.Validators == bar.NoValidators && !d.Lax {
+	if d.Validators == requirement.NoValidators && !d.Lax {
 		r = ofOneMachine(a)
 	}
 	if d.Policy != nil {

@@ -25,7 +25,7 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/provenance"
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/prooftest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -269,7 +269,7 @@ var largest = regexp.MustCompile(`^(file|release)(\.Release|\.Builds\[0\])?\.\w+
 
 // blowUp tries bombs of a size: those that match, and one in every so many others. Each must be refused within mostBytes.
 func blowUp(t *testing.T, size int, mostBytes uint64, match *regexp.Regexp, every uint64) {
-	turn := part.Seed(t)
+	turn := longtest.Seed(t)
 	type cost struct {
 		name      string
 		allocated uint64
@@ -345,14 +345,14 @@ func blowUp(t *testing.T, size int, mostBytes uint64, match *regexp.Regexp, ever
 
 // A proof of 29 kB with a long status list took 1.5 GiB, before any signature was checked.
 func TestABlownUpProofIsRefusedCheaply(t *testing.T) {
-	part.Slow(t)
-	blowUp(t, 1<<20, 16<<20, always, uint64(part.Runs(1, 8)))
+	longtest.Slow(t)
+	blowUp(t, 1<<20, 16<<20, always, uint64(longtest.Runs(1, 8)))
 }
 
 // The sizes are just below the limits: of an event, of a bundle without its payload, of any body, of a bundle, and of the
 // body in a file of 1 MiB. The limit leaves 70 MiB for the program itself.
 func TestTheLargestBombsAreRefusedWithin256MiB(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	for _, size := range []int{120 << 10, 500 << 10, 15 << 20, 63 << 20, 159 << 20} {
 		match := always
 		if size > 1<<20 {

@@ -6,7 +6,7 @@ package batch
 import (
 	"time"
 
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 )
 
 const (
@@ -39,17 +39,17 @@ func (e Estimate) toward(seen Estimate, part time.Duration) Estimate {
 
 // Estimator remembers how long actions took.
 type Estimator struct {
-	kinds lru.Cache[string, Estimate]
-	names lru.Cache[Key, Estimate]
-	apart lru.Cache[Key, time.Time]
+	kinds caches.LRU[string, Estimate]
+	names caches.LRU[Key, Estimate]
+	apart caches.LRU[Key, time.Time]
 }
 
 // NewEstimator returns an Estimator without any recorded runs.
 func NewEstimator() *Estimator {
 	e := new(Estimator)
-	e.kinds = lru.NewUnlocked[string, Estimate](maxKinds, nil)
-	e.names = lru.NewUnlocked[Key, Estimate](maxNames, nil)
-	e.apart = lru.NewUnlocked[Key, time.Time](maxNames, nil)
+	e.kinds = caches.NewUnlockedLRU[string, Estimate](maxKinds, nil)
+	e.names = caches.NewUnlockedLRU[Key, Estimate](maxNames, nil)
+	e.apart = caches.NewUnlockedLRU[Key, time.Time](maxNames, nil)
 	return e
 }
 

@@ -3,7 +3,7 @@ package batch
 import (
 	"time"
 
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 )
 
 const (
@@ -50,17 +50,17 @@ type reports struct{ own, others time.Duration }
 // Means tracks the average run times of actions. Unlike an [Estimate], these averages lean neither high nor low. That
 // matters because they are declared to the farm, and a build without validators is charged for the declared time.
 type Means struct {
-	kinds    lru.Cache[string, mean]
-	names    lru.Cache[Key, mean]
-	builders lru.Cache[string, reports]
+	kinds    caches.LRU[string, mean]
+	names    caches.LRU[Key, mean]
+	builders caches.LRU[string, reports]
 }
 
 // NewMeans returns Means without any recorded runs.
 func NewMeans() *Means {
 	m := new(Means)
-	m.kinds = lru.NewUnlocked[string, mean](maxKinds, nil)
-	m.names = lru.NewUnlocked[Key, mean](maxNames, nil)
-	m.builders = lru.NewUnlocked[string, reports](maxBuilders, nil)
+	m.kinds = caches.NewUnlockedLRU[string, mean](maxKinds, nil)
+	m.names = caches.NewUnlockedLRU[Key, mean](maxNames, nil)
+	m.builders = caches.NewUnlockedLRU[string, reports](maxBuilders, nil)
 	return m
 }
 

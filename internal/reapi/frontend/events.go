@@ -16,7 +16,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
-	"gavel/internal/reapi/buildevents"
+	"gavel/internal/bazel/buildevents"
 )
 
 // events is the Build Event Service, for Bazel's --bes_backend. It forwards only the fields that package buildevents extracts, because

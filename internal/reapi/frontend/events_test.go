@@ -17,7 +17,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/reapi/buildevents"
+	"gavel/internal/bazel/buildevents"
 )
 
 func eventRequest(sequence int64, event string) *bespb.PublishBuildToolEventStreamRequest {

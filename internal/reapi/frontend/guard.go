@@ -24,7 +24,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 	"gavel/internal/reapi/pipeline"
 )
 
@@ -182,7 +182,7 @@ func wantsNetwork(log []byte) bool {
 // statusOf converts an error to the status for a REAPI client. An unrecognised error counts as a fault of the farm and
 // becomes INTERNAL, never UNKNOWN.
 func statusOf(err error) *status.Status {
-	if missing, ok := errors.AsType[*names.MissingError](err); ok {
+	if missing, ok := errors.AsType[*blake3names.MissingError](err); ok {
 		err = pipeline.Missing(true, missing.Digests...)
 	}
 	s := status.Convert(err).Proto()

@@ -15,7 +15,7 @@ import (
 	"gavel/api"
 	"gavel/api/action"
 	"gavel/cas"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 	"gavel/cas/tree"
 	"gavel/internal/reapi/pipeline"
 )
@@ -33,7 +33,7 @@ func TestEveryErrorHasAStatusThatCanBeSent(t *testing.T) {
 		{action.ErrOutputType, codes.FailedPrecondition},
 		{cas.Malformed(errors.New("\xff" + strings.Repeat("€", 1<<20))), codes.InvalidArgument},
 		{cas.NotFound(cas.Empty), codes.NotFound},
-		{&names.MissingError{Digests: []cas.Digest{cas.Empty}}, codes.FailedPrecondition},
+		{&blake3names.MissingError{Digests: []cas.Digest{cas.Empty}}, codes.FailedPrecondition},
 		{&cas.StoreError{}, codes.Unavailable},
 		{errors.Join(api.ErrNoCluster, status.ErrorProto(givenUp)), codes.Unavailable},
 		{api.ErrNoCluster, codes.Unavailable},

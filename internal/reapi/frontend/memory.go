@@ -12,9 +12,9 @@ import (
 
 	"gavel/api"
 	"gavel/cas"
-	"gavel/cas/transit"
-	"gavel/internal/base/lru"
-	"gavel/internal/store/held"
+	"gavel/cas/compression"
+	"gavel/internal/base/caches"
+	"gavel/internal/store/memcache"
 )
 
 const (
@@ -30,14 +30,14 @@ const (
 // client's download is served from Memory only once, and only just after the farm has sent or accepted the blob (see Offer). All other
 // downloads go to the farm, so that the client notices if the farm has lost the blob. A proxy without a pipeline has a nil Memory.
 type Memory struct {
-	*held.Blobs
-	offered lru.Cache[cas.Digest, time.Time]
+	*memcache.Blobs
+	offered caches.LRU[cas.Digest, time.Time]
 }
 
 // NewMemory returns an empty Memory.
 func NewMemory() *Memory {
-	offered := lru.New[cas.Digest, time.Time](maxOffered)
-	return &Memory{held.NewShrinking(minHeldBytes), offered}
+	offered := caches.NewLRU[cas.Digest, time.Time](maxOffered)
+	return &Memory{memcache.NewShrinking(minHeldBytes), offered}
 }
 
 // Serves makes m the cache of the proxy in server s. Call it before s starts serving.
@@ -56,7 +56,7 @@ func (m *Memory) Offer(blobs ...[]byte) {
 
 // covers reports whether m can cache the blob r. Blobs of images are excluded, because they are in a separate store.
 func (m *Memory) covers(r cas.Resource) bool {
-	return m != nil && !r.Blake3 && r.Instance != api.ImagesInstance && r.Digest.Size <= held.MaxBlobBytes
+	return m != nil && !r.Blake3 && r.Instance != api.ImagesInstance && r.Digest.Size <= memcache.MaxBlobBytes
 }
 
 // take returns a blob that was recently passed to Offer. It succeeds only once for each offer.
@@ -76,7 +76,7 @@ func (m *Memory) uploaded(r cas.Resource, data []byte, zstd bool) {
 		return
 	}
 	if zstd {
-		plain, err := transit.Unpack(bytes.NewReader(data))
+		plain, err := compression.Unpack(bytes.NewReader(data))
 		if err != nil {
 			return
 		}
@@ -101,7 +101,7 @@ func (u *upload) add(m *Memory, q *bspb.WriteRequest) {
 		plain, u.zstd = cas.PlainName(q.ResourceName)
 		u.name, _ = cas.ParseWriteName(plain) // an invalid name needs no check here: the farm refuses it
 	}
-	if m.covers(u.name) && len(u.data) <= held.MaxBlobBytes {
+	if m.covers(u.name) && len(u.data) <= memcache.MaxBlobBytes {
 		u.data = append(u.data, q.Data...)
 	}
 }

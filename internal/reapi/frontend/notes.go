@@ -15,10 +15,10 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/logkey"
-	"gavel/internal/protocol/overview"
-	"gavel/internal/reapi/buildevents"
+	"gavel/internal/bazel/buildevents"
+	"gavel/internal/display"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/buildlog"
 	"gavel/internal/reapi/pipeline"
 )
 
@@ -65,7 +65,7 @@ func (n *Notes) consoleKey(ctx context.Context) *buildevents.Key {
 	ctx, cancel := context.WithTimeout(ctx, notesTimeout)
 	defer cancel()
 	if n.Shared != nil && n.Shared(ctx) {
-		return &buildevents.Key{Public: logkey.Team().Public()}
+		return &buildevents.Key{Public: buildlog.TeamKey().Public()}
 	}
 	return n.Console
 }
@@ -164,7 +164,7 @@ func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) { NoteHit(ctx,
 
 // NoteHit is like Notes.Cached, but also records the action's digest, which it takes from the request q.
 func NoteHit(ctx context.Context, n *Notes, q *repb.GetActionResultRequest, r *repb.ActionResult) {
-	m := assured.MetadataOf(ctx)
+	m := assurancepb.MetadataOf(ctx)
 	note := noteOf(gavelv1.InvocationNote_KIND_CACHED, m, r)
 	if d, blake3, err := ActionOf(q.GetActionDigest(), q.GetDigestFunction()); err == nil {
 		named{action: d, blake3: blake3}.addTo(note)
@@ -204,7 +204,7 @@ func (n *Notes) whenVerified(m *repb.RequestMetadata, a pipeline.Answer, step ui
 		if final.Build == nil {
 			return
 		}
-		if how, workers := overview.Rejected(final.Build, final.Row); how != "" {
+		if how, workers := display.Rejected(final.Build, final.Row); how != "" {
 			caught := noteOf(gavelv1.InvocationNote_KIND_CAUGHT, m, final.Result)
 			caught.Detail = string(how) + ": " + strings.Join(workers, ", ")
 			n.add(caught)

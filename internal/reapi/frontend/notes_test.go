@@ -17,7 +17,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
-	"gavel/internal/reapi/buildevents"
+	"gavel/internal/bazel/buildevents"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
 )

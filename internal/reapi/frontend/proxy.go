@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas/server"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 )
 
 // Proxy forwards calls for blobs and cached results to the farm, and authenticates them with the account's key. A Proxy
@@ -57,7 +57,7 @@ func (p *Proxy) Register(to *grpc.Server) {
 
 // GetCapabilities implements repb.CapabilitiesServer. It returns the farm's capabilities, with remote execution enabled.
 func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
-	out, err := p.offers.GetCapabilities(assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx)), q)
+	out, err := p.offers.GetCapabilities(assurancepb.WithMetadata(assurancepb.AsClient(ctx), assurancepb.MetadataOf(ctx)), q)
 	if status.Code(err) == codes.Unimplemented { // an older farm lacks this call, so report the capabilities that every release has
 		return server.Capabilities(true), nil
 	}
@@ -76,11 +76,11 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 	if err != nil {
 		return nil, err
 	}
-	call := assured.WithMetadata(ctx, assured.MetadataOf(ctx))
+	call := assurancepb.WithMetadata(ctx, assurancepb.MetadataOf(ctx))
 	if !session.IgnoreUploads { // a coordinator serves uploads only to calls with this origin
-		call = assured.AsClient(call)
+		call = assurancepb.AsClient(call)
 	}
-	r, err := p.results.GetActionResult(assured.WithOrder(call, session.Pipeline.Order()), q)
+	r, err := p.results.GetActionResult(assurancepb.WithOrder(call, session.Pipeline.Order()), q)
 	if err == nil {
 		NoteHit(ctx, session.Notes, q, r)
 	}
@@ -89,7 +89,7 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 
 // UpdateActionResult implements repb.ActionCacheServer. It keeps a value receiver for compatibility.
 func (p Proxy) UpdateActionResult(ctx context.Context, q *repb.UpdateActionResultRequest) (*repb.ActionResult, error) {
-	return p.results.UpdateActionResult(assured.WithMetadata(assured.AsClient(ctx), assured.MetadataOf(ctx)), q)
+	return p.results.UpdateActionResult(assurancepb.WithMetadata(assurancepb.AsClient(ctx), assurancepb.MetadataOf(ctx)), q)
 }
 
 // FindMissingBlobs implements repb.ContentAddressableStorageServer.

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"gavel/cas"
-	"gavel/cas/scope"
 	"gavel/cas/server"
-	"gavel/internal/protocol/assured"
+	"gavel/cas/visibility"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm/build"
 )
@@ -32,12 +32,12 @@ type orderedCache struct {
 }
 
 func (orderedCache) GetActionResult(ctx context.Context, _ *repb.GetActionResultRequest) (*repb.ActionResult, error) {
-	return &repb.ActionResult{ExitCode: int32(assured.OrderOf(ctx).Validators)}, nil
+	return &repb.ActionResult{ExitCode: int32(assurancepb.OrderOf(ctx).Validators)}, nil
 }
 
 // coordinator serves the farm's store and orderedCache, and more.
 func (r *rig) coordinator(more func(*grpc.Server)) *grpc.ClientConn {
-	accounts := scope.NewAccounts(kvtest.Open(r.T))
+	accounts := visibility.NewAccounts(kvtest.Open(r.T))
 	blobs := server.New(server.Config{
 		Instance: server.Instance{Store: r.farm.Store, Access: accounts}, Log: slog.New(slog.DiscardHandler),
 		AccountFrom: func(context.Context) ([32]byte, error) { return [32]byte{1}, nil },

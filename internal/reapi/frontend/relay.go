@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
 )
 
@@ -42,7 +42,7 @@ func (c withToken) headers(ctx context.Context) (context.Context, error) {
 	}
 	user := c.user(ctx)
 	md := metadata.Pairs("authorization", "Bearer "+token, UserHeader, string(user[:]))
-	md.Set(assured.MetadataHeader, metadata.ValueFromIncomingContext(ctx, assured.MetadataHeader)...)
+	md.Set(assurancepb.MetadataHeader, metadata.ValueFromIncomingContext(ctx, assurancepb.MetadataHeader)...)
 	return metadata.NewOutgoingContext(ctx, md), nil
 }
 

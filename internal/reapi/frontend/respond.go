@@ -17,8 +17,8 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/names"
-	"gavel/internal/protocol/sizing"
+	"gavel/cas/blake3names"
+	"gavel/internal/protocol/buildsize"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -88,7 +88,7 @@ func remarksOn(a pipeline.Answer) string {
 	case a.Manifest.Status == build.StatusTimeout:
 		text += fmt.Sprintf("The command was stopped at its time limit of %v. Raise the action's own timeout (for example, the test timeout). "+
 			"If the action has none, raise the platform property default-timeout\n", time.Duration(a.Of.Action.TimeoutMillis)*time.Millisecond)
-		if a.Of.Action.Limits.CPUMillis == 0 && sizing.DefaultCPUMillis(a.Build.GetSandboxProfile()) > 0 {
+		if a.Of.Action.Limits.CPUMillis == 0 && buildsize.DefaultCPUMillis(a.Build.GetSandboxProfile()) > 0 {
 			text += "The command ran on one processor, which is the pool's default: ask for more with the platform property cpus\n"
 		}
 	case a.Manifest.Status == build.StatusOOM:
@@ -168,8 +168,8 @@ func (s *Server) renameAnswer(ctx context.Context, session *Session, answer *pip
 			if err != nil {
 				return err
 			}
-			s.sealed.all().Add(names.Of(plain), open)
-			*d, sealed[i] = nil, names.Of(plain).Proto()
+			s.sealed.all().Add(blake3names.Of(plain), open)
+			*d, sealed[i] = nil, blake3names.Of(plain).Proto()
 		}
 	}
 	raw, err := proto.Marshal(own)

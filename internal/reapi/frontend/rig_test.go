@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 )
@@ -111,7 +111,7 @@ func as(ctx context.Context, user string) context.Context {
 // within returns the context of a call for a target of the invocation "run".
 func within(ctx context.Context, target string) context.Context {
 	raw, _ := proto.Marshal(&repb.RequestMetadata{ToolInvocationId: "run", TargetId: target, ActionMnemonic: "CppCompile"})
-	return metadata.AppendToOutgoingContext(ctx, assured.MetadataHeader, string(raw))
+	return metadata.AppendToOutgoingContext(ctx, assurancepb.MetadataHeader, string(raw))
 }
 
 type execution = grpc.ServerStreamingClient[longrunningpb.Operation]

@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/cas/transit"
-	"gavel/internal/base/lru"
-	"gavel/internal/protocol/annex"
+	"gavel/cas/compression"
+	"gavel/internal/base/caches"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/reapi/pipeline"
 )
 
@@ -30,11 +30,11 @@ const (
 // serves the plain text under the digests that its clients received. The zero value is empty.
 type sealedStreams struct {
 	once    sync.Once
-	openers lru.Cache[cas.Digest, pipeline.Opener]
+	openers caches.LRU[cas.Digest, pipeline.Opener]
 }
 
-func (s *sealedStreams) all() lru.Cache[cas.Digest, pipeline.Opener] {
-	s.once.Do(func() { s.openers = lru.New[cas.Digest, pipeline.Opener](maxSealed) })
+func (s *sealedStreams) all() caches.LRU[cas.Digest, pipeline.Opener] {
+	s.once.Do(func() { s.openers = caches.NewLRU[cas.Digest, pipeline.Opener](maxSealed) })
 	return s.openers
 }
 
@@ -47,7 +47,7 @@ func (s *sealedStreams) read(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer)
 		return false, nil
 	}
 	plain, err := open(to.Context())
-	if errors.Is(err, annex.ErrGarbled) { // the worker may have falsely given this stream another blob's digest, so let the farm serve the read
+	if errors.Is(err, sideoutputs.ErrGarbled) { // the worker may have falsely given this stream another blob's digest, so let the farm serve the read
 		s.all().Remove(resource.Digest)
 		return false, nil
 	}
@@ -70,7 +70,7 @@ func sendBlob(q *bspb.ReadRequest, to bspb.ByteStream_ReadServer, d cas.Digest, 
 	}
 	var from io.Reader = bytes.NewReader(plain)
 	if zstd {
-		from = transit.Pack(from)
+		from = compression.Pack(from)
 	}
 	for {
 		chunk, err := io.ReadAll(io.LimitReader(from, sealedChunkBytes))

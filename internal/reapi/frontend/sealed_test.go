@@ -18,9 +18,9 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/names"
-	"gavel/cas/transit"
-	"gavel/internal/protocol/annex"
+	"gavel/cas/blake3names"
+	"gavel/cas/compression"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
@@ -55,7 +55,7 @@ func TestTheProxyServesSealedStreams(t *testing.T) {
 		}
 		packed, err := r.stdout(ctx, "compressed-blobs/zstd/"+d.String(), 0)
 		check(r.T, err)
-		unpacked, err := transit.Unpack(strings.NewReader(packed))
+		unpacked, err := compression.Unpack(strings.NewReader(packed))
 		check(r.T, err)
 		defer unpacked.Close()
 		if text, err := io.ReadAll(unpacked); string(text) != secret {
@@ -81,7 +81,7 @@ func TestSealedStreamsHaveNamesByBlake3(t *testing.T) {
 		d := r.farm.Upload(job{Name: "a", Warns: "secret", Exit: 1})
 		stream, err := repb.NewExecutionClient(r.conn).Execute(r.Context(), &repb.ExecuteRequest{ActionDigest: d.Proto(), DigestFunction: repb.DigestFunction_BLAKE3})
 		check(r.T, err)
-		name := names.Of([]byte("secret"))
+		name := blake3names.Of([]byte("secret"))
 		if got := r.end(stream).Result.GetStderrDigest(); got.GetHash() != name.Hash {
 			r.Fatalf("standard error is %v", got)
 		}
@@ -123,7 +123,7 @@ func TestTimeoutOnOneProcessorNamesTheProperty(t *testing.T) {
 func TestAGarbledStreamHidesNoBlob(t *testing.T) {
 	var s sealedStreams
 	d := cas.Of([]byte("an output"))
-	s.all().Add(d, func(context.Context) ([]byte, error) { return nil, annex.ErrGarbled })
+	s.all().Add(d, func(context.Context) ([]byte, error) { return nil, sideoutputs.ErrGarbled })
 	if taken, err := s.read(&bspb.ReadRequest{ResourceName: "blobs/" + d.String()}, reading{ctx: t.Context()}); taken || err != nil {
 		t.Errorf("the read does not go to the farm: %v", err)
 	}

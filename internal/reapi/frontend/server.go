@@ -20,7 +20,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -123,7 +123,7 @@ func (s *Server) WaitExecution(q *repb.WaitExecutionRequest, stream grpc.ServerS
 // attend streams the state of an action's operation to a client. It starts the operation if there is none.
 func (s *Server) attend(session *Session, n named, a pipeline.Action, stream grpc.ServerStreamingServer[longrunningpb.Operation]) error {
 	began := time.Now()
-	a.Name, a.Instance, a.User, a.Metadata = n.action, n.instance, session.User, assured.MetadataOf(stream.Context())
+	a.Name, a.Instance, a.User, a.Metadata = n.action, n.instance, session.User, assurancepb.MetadataOf(stream.Context())
 	started := false
 	start := func(op *operation) {
 		var ctx context.Context

@@ -21,7 +21,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/names"
+	"gavel/cas/blake3names"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
 )
@@ -255,7 +255,7 @@ func TestWhoReadsWhatACommandPrints(t *testing.T) {
 func TestActionsThatAreNamedByBLAKE3(t *testing.T) {
 	onFarm(t, func(r *rig) {
 		j := job{Name: "a", NoCache: true}
-		own, theirs, input := r.farm.Upload(j), names.Of(j.Blobs()[0]), j.Blobs()[3]
+		own, theirs, input := r.farm.Upload(j), blake3names.Of(j.Blobs()[0]), j.Blobs()[3]
 		asked := 0
 		r.session.Rename = func(ctx context.Context, q *gavelv1.RenameRequest) (*gavelv1.RenameResponse, error) {
 			if q.Action == "" {
@@ -265,7 +265,7 @@ func TestActionsThatAreNamedByBLAKE3(t *testing.T) {
 			if asked++; asked == 2 { // it goes between the translation and the build
 				r.farm.Lose(input)
 			} else if asked > 2 || q.Action != theirs.String() {
-				return nil, Untranslated(ctx, nil, &names.MissingError{Digests: []cas.Digest{names.Of(input)}})
+				return nil, Untranslated(ctx, nil, &blake3names.MissingError{Digests: []cas.Digest{blake3names.Of(input)}})
 			}
 			return &gavelv1.RenameResponse{Action: own.String()}, nil
 		}
@@ -281,7 +281,7 @@ func TestActionsThatAreNamedByBLAKE3(t *testing.T) {
 		}
 		for range 2 { // and the second time it is gone before
 			why := status.FromProto(execute().Status)
-			if len(why.Details()) != 1 || why.Details()[0].(*errdetails.PreconditionFailure).Violations[0].Subject != "blobs/blake3/"+names.Of(input).String() {
+			if len(why.Details()) != 1 || why.Details()[0].(*errdetails.PreconditionFailure).Violations[0].Subject != "blobs/blake3/"+blake3names.Of(input).String() {
 				r.Errorf("a missing input: %v", why.Proto())
 			}
 		}
@@ -299,7 +299,7 @@ func TestOnlySomeActionsAreRenamedAtOnce(t *testing.T) {
 			return nil, status.Error(codes.NotFound, "there is no such action")
 		}
 		for i := range 2 * renamesAtOnce {
-			_, err := repb.NewExecutionClient(r.conn).Execute(r.Context(), &repb.ExecuteRequest{ActionDigest: names.Of([]byte{byte(i)}).Proto(), DigestFunction: repb.DigestFunction_BLAKE3})
+			_, err := repb.NewExecutionClient(r.conn).Execute(r.Context(), &repb.ExecuteRequest{ActionDigest: blake3names.Of([]byte{byte(i)}).Proto(), DigestFunction: repb.DigestFunction_BLAKE3})
 			check(r.T, err)
 		}
 		synctest.Wait()

@@ -9,7 +9,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/tree"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -27,11 +27,11 @@ type producer struct {
 // producers remembers which action of an invocation made an output. It is safe for concurrent use.
 type producers struct {
 	seed   maphash.Seed
-	byHash lru.Cache[uint64, producer]
+	byHash caches.LRU[uint64, producer]
 }
 
 func newProducers() producers {
-	byHash := lru.New[uint64, producer](maxProduced)
+	byHash := caches.NewLRU[uint64, producer](maxProduced)
 	return producers{maphash.MakeSeed(), byHash}
 }
 

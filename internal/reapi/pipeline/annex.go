@@ -15,7 +15,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -28,7 +28,7 @@ type Opener func(context.Context) ([]byte, error)
 
 // ResultOf converts a command's result to a REAPI ActionResult. It also returns the Tree messages that the result refers to, and
 // the digests of all output files. `run` holds the side outputs, and is nil if the farm's rules have none.
-func ResultOf(a *action.Action, m *build.Manifest, run *annex.Run) (r *repb.ActionResult, trees map[cas.Digest][]byte, files []cas.Digest, err error) {
+func ResultOf(a *action.Action, m *build.Manifest, run *sideoutputs.Run) (r *repb.ActionResult, trees map[cas.Digest][]byte, files []cas.Digest, err error) {
 	if run != nil && len(run.Files) > 0 {
 		m = withSideOutputs(m, run.Files)
 	}
@@ -52,15 +52,15 @@ func withSideOutputs(m *build.Manifest, side []build.Output) *build.Manifest {
 }
 
 // readAnnex reads a build's side outputs. It returns one run for each row of a shift, or one run for a single action.
-func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build) ([]annex.Run, error) {
+func (f *farm) readAnnex(ctx context.Context, a *action.Action, b *gavelv1.Build) ([]sideoutputs.Run, error) {
 	if len(b.Annex) != len(build.ID{}) {
 		return nil, status.Errorf(codes.Internal, "build %x was delivered without its side outputs", b.Id)
 	}
-	raw, err := f.store.patiently(ctx, cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)), annex.MaxBytes)
+	raw, err := f.store.patiently(ctx, cas.OfSum(build.ID(b.Annex), int64(b.AnnexBytes)), sideoutputs.MaxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading the side outputs: %w", err)
 	}
-	x, err := annex.Decode(raw)
+	x, err := sideoutputs.Decode(raw)
 	if err == nil && len(x.Runs) != max(1, a.Rows()) {
 		err = fmt.Errorf("found the records of %d commands, but the build has %d", len(x.Runs), max(1, a.Rows()))
 	}
@@ -80,7 +80,7 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 	forCache := r.ExitCode == 0 && !a.cacheless && run.Stdout.Plain.Size+run.Stderr.Plain.Size <= room
 	opened := map[cas.Digest][]byte{}
 	for _, s := range []struct {
-		annex.Stream
+		sideoutputs.Stream
 		inline *[]byte
 		cached bool
 	}{{run.Remarks, &answer.Remarks, false}, {run.Stdout, &r.StdoutRaw, forCache}, {run.Stderr, &r.StderrRaw, forCache}} {
@@ -92,7 +92,7 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 		secret := sealed && t.ownKey && !s.cached
 		var plain []byte
 		if fits || sealed && !secret {
-			if plain, err = open(ctx); errors.Is(err, annex.ErrGarbled) { // use Unavailable, because clients retry on that code
+			if plain, err = open(ctx); errors.Is(err, sideoutputs.ErrGarbled) { // use Unavailable, because clients retry on that code
 				return nil, status.Errorf(codes.Unavailable, "%s: %v. The worker is at fault: execute the action again", answer.source(), err)
 			} else if err != nil {
 				return nil, err
@@ -120,9 +120,9 @@ func (t *translate) addStreams(ctx context.Context, a Action, answer *Answer) (s
 }
 
 // opener returns a stream's Opener. A proxy keeps the Opener for a long time, so it must not hold on to the Answer.
-func (t *translate) opener(s annex.Stream) Opener {
+func (t *translate) opener(s sideoutputs.Stream) Opener {
 	return func(ctx context.Context) ([]byte, error) {
-		raw, err := t.store.patiently(ctx, s.Stored().Digest(), 2*annex.MaxStreamBytes)
+		raw, err := t.store.patiently(ctx, s.Stored().Digest(), 2*sideoutputs.MaxStreamBytes)
 		if err != nil {
 			return nil, fmt.Errorf("reading the command's output: %w", err)
 		}
@@ -140,7 +140,7 @@ func (a Answer) Fault() error {
 	case a.Manifest.Status == build.StatusMissingOutput:
 		return status.Errorf(codes.FailedPrecondition, "the command made an output that this farm does not accept: %s", bytes.TrimSpace(a.Remarks))
 	case a.Result.ExitCode == 0 && (a.run.Stdout.Cut || a.run.Stderr.Cut):
-		return status.Errorf(codes.FailedPrecondition, "the command printed more than %d MiB to stdout or stderr, and the rest is lost: write to an output file instead", annex.MaxStreamBytes>>20)
+		return status.Errorf(codes.FailedPrecondition, "the command printed more than %d MiB to stdout or stderr, and the rest is lost: write to an output file instead", sideoutputs.MaxStreamBytes>>20)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"gavel/api/action"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -30,7 +30,7 @@ func ComparedOf(a *action.Action, m *build.Manifest, all []byte, row int) *Compa
 	if row = max(0, row); row < len(all) {
 		streams = all[row]
 	}
-	return &Compared{streams&annex.StdoutCompared != 0, streams&annex.StderrCompared != 0, a.Test || m.Status.ResourceLimit(), a.Reports}
+	return &Compared{streams&sideoutputs.StdoutCompared != 0, streams&sideoutputs.StderrCompared != 0, a.Test || m.Status.ResourceLimit(), a.Reports}
 }
 
 // Describe sets a result's auxiliary metadata: the location of the proof, whether the result is provisional, and (if c

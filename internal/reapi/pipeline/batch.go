@@ -17,8 +17,8 @@ import (
 	"gavel/api"
 	"gavel/api/action"
 	"gavel/internal/assurance"
+	"gavel/internal/base/caches"
 	"gavel/internal/base/retry"
-	"gavel/internal/base/shared"
 	"gavel/internal/reapi/batch"
 	"gavel/raftfsm/build"
 )
@@ -135,7 +135,7 @@ func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, erro
 	}
 	if o.final != nil {
 		a.provisional, a.Progress = false, nil
-		o.answer.Final = shared.Once(func() (Answer, error) { return b.finish(b.tasks.ctx, a, o.final()) })
+		o.answer.Final = caches.Once(func() (Answer, error) { return b.finish(b.tasks.ctx, a, o.final()) })
 	}
 	return o.answer, o.err
 }
@@ -244,7 +244,7 @@ func (b *batcher) outcomes(rows []*row, whole Answer, err error) []outcome {
 		return slices.Repeat([]outcome{o}, len(rows))
 	}
 	out := split(b.tasks.ctx, b.store, whole, inShift(rows))
-	final := shared.Once(func() ([]outcome, error) {
+	final := caches.Once(func() ([]outcome, error) {
 		last, err := whole.Final()
 		return b.outcomes(rows, last, err), nil
 	})

@@ -15,7 +15,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
-	"gavel/internal/reapi/claims"
+	"gavel/internal/reapi/dedup"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -26,7 +26,7 @@ const (
 	// are sent only when their renewal is due.
 	claimsEvery = 100 * time.Millisecond
 	// claimsTimeout is the timeout for sending claims. It leaves time for a second try before the claims expire.
-	claimsTimeout = (claims.Lasts - claims.RenewEvery) / 2
+	claimsTimeout = (dedup.Lasts - dedup.RenewEvery) / 2
 	// stalledAfter and queuedAtMost limit how long a request waits for another request's build of an equal action, while
 	// that build has no worker. After the limit, the waiting request builds the action itself.
 	//
@@ -81,7 +81,7 @@ func newClaimer(to Claims, f *farm, t *tasks) *claimer {
 
 // claim creates a claim, which tells the farm that this request wants to build the action. It does not send the claim.
 // Usually the claim's method ask sends it, along with the cache lookup. Otherwise it is first sent when the action has
-// been building for the duration claims.RenewEvery.
+// been building for the duration dedup.RenewEvery.
 func (all *claimer) claim(a Action, o assurance.Order) *claim {
 	action := wire.NewHasher("claim").Text(a.Instance).Text(a.Name.String()).Sum()
 	says := &gavelv1.Claim{Ticket: rand.Uint64(), Action: action[:], Stage: gavelv1.Claim_STAGE_ASKS, Pool: o.Pool, Validators: uint32(o.Validators), TestsOnce: o.TestsOnce}
@@ -154,7 +154,7 @@ func (c *claim) follow(ctx context.Context) {
 func (c *claim) build() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delay := claims.RenewEvery
+	delay := dedup.RenewEvery
 	if c.state.GetOther() != gavelv1.ClaimState_OTHER_UNSPECIFIED { // the farm still lists this request as a follower
 		delay = 0
 	}
@@ -238,7 +238,7 @@ func (all *claimer) renew() {
 		for more := true; more && retry.PauseOr(all.tasks.ctx, claimsEvery, all.left); {
 			var due []*claim
 			due, more = all.dueNow()
-			for part := range slices.Chunk(due, claims.MaxAtOnce) {
+			for part := range slices.Chunk(due, dedup.MaxAtOnce) {
 				all.send(part)
 			}
 		}
@@ -260,7 +260,7 @@ func (all *claimer) send(due []*claim) {
 		if c.says.Stage >= gavelv1.Claim_STAGE_FINISHED {
 			delete(all.open, c)
 		} else if c.says.Stage != gavelv1.Claim_STAGE_FOLLOWS {
-			c.due = time.Now().Add(claims.RenewEvery)
+			c.due = time.Now().Add(dedup.RenewEvery)
 		}
 	}
 	all.mu.Unlock()

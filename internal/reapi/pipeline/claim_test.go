@@ -8,7 +8,7 @@ import (
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/reapi/claims"
+	"gavel/internal/reapi/dedup"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
@@ -123,7 +123,7 @@ func TestABuildGoesOnUntilItsLastFollowerHasGone(t *testing.T) {
 				r.cancelled(0)
 			} else {
 				second.cancel(pipeline.ErrCancelled)
-				time.Sleep(2 * claims.RenewEvery)
+				time.Sleep(2 * dedup.RenewEvery)
 				r.cancelled(1)
 			}
 			r.built(0, 1)
@@ -150,7 +150,7 @@ func TestOneFollowerTakesOverFromAnAskerWhoHasDied(t *testing.T) {
 		calls := append(r.colleague(nil).beginAll(j), r.colleague(nil).beginAll(j)...)
 		dying.stop()
 		r.right(calls...)
-		if took := max(calls[0].took, calls[1].took); took > long+2*claims.Lasts {
+		if took := max(calls[0].took, calls[1].took); took > long+2*dedup.Lasts {
 			r.Errorf("the followers take %v", took)
 		}
 		r.built(0, 1, 1)
@@ -182,7 +182,7 @@ func TestNobodyWaitsLongForABuildThatNeverStarts(t *testing.T) {
 			}
 			c := follower.run(stuck.beginAll(jobs("a", 1, short))[0].job)
 			r.right(c)
-			if c.took < most || c.took > most+claims.Lasts {
+			if c.took < most || c.took > most+dedup.Lasts {
 				r.Errorf("the follower takes %v, want %v", c.took, most)
 			}
 		})

@@ -19,12 +19,11 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/internal/base/retry"
-	"gavel/internal/base/shared"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/gaveup"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/display"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -58,12 +57,12 @@ type farm struct {
 
 	workers func(context.Context) ([]*gavelv1.Worker, error)
 
-	unsettled atomic.Int64                  // the number of submitted builds that still hold credits in escrow
-	own       lru.Cache[build.ID, struct{}] // this process's newest builds, which resume skips; a build is removed if watching or reading it fails
+	unsettled atomic.Int64                   // the number of submitted builds that still hold credits in escrow
+	own       caches.LRU[build.ID, struct{}] // this process's newest builds, which resume skips; a build is removed if watching or reading it fails
 }
 
 func newFarm(c Config, store *blobs, t *tasks) *farm {
-	own := lru.New[build.ID, struct{}](2 * MaxRecent)
+	own := caches.NewLRU[build.ID, struct{}](2 * MaxRecent)
 	return &farm{
 		own:       own,
 		liveOrder: &liveOrder{Order: c.Order, to: c.Farm, tasks: t}, store: store, record: c.Record, log: c.Log, workers: c.Workers,
@@ -74,7 +73,7 @@ func newFarm(c Config, store *blobs, t *tasks) *farm {
 
 // Execute implements Executor.
 func (f *farm) Execute(ctx context.Context, a Action) (Answer, error) {
-	return f.build(ctx, a, assured.MaxResubmissions)
+	return f.build(ctx, a, assurancepb.MaxResubmissions)
 }
 
 // build submits an action. If the result is not checked as well as the order
@@ -93,7 +92,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 		again = 0
 	}
 	conclude := func(ctx context.Context, b *gavelv1.Build, early Answer) (Answer, error) {
-		if b.Status == sizing.Stopped && a.Action.Rows() == 0 { // a stopped shift is no error here: split finds its slow rows later
+		if b.Status == buildsize.Stopped && a.Action.Rows() == 0 { // a stopped shift is no error here: split finds its slow rows later
 			return Answer{}, stoppedError{time.Duration(b.LimitMillis) * time.Millisecond}
 		}
 		err := deliverable(b, order)
@@ -104,7 +103,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 			}
 			return answer, err
 		}
-		if assured.Contradicted(b) != nil && early.Manifest == nil && a.earlier == (build.ID{}) {
+		if assurancepb.Contradicted(b) != nil && early.Manifest == nil && a.earlier == (build.ID{}) {
 			if err := f.record.Withhold(ctx, id); err != nil {
 				f.log.Warn("the farm could not record that a result was withheld from the client", "build", fmt.Sprintf("%x", id), "why", err)
 			}
@@ -137,7 +136,7 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	}
 	answer := early
 	a.Progress = nil
-	answer.Final = shared.Once(func() (Answer, error) {
+	answer.Final = caches.Once(func() (Answer, error) {
 		b, err := f.watchWithRetries(id, ended)
 		if err != nil {
 			return Answer{}, err
@@ -208,8 +207,8 @@ func (f *farm) watchWithRetries(id build.ID, enough func(*gavelv1.Build) bool) (
 // deliverable returns nil if the result of a finished build may be given to a client.
 func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	if b.Delivered {
-		if err := assured.Of(b).Meets(o); err != nil {
-			if said := gaveup.Sentences(b); said != "" {
+		if err := assurancepb.Of(b).Meets(o); err != nil {
+			if said := display.GaveUpSentences(b); said != "" {
 				err = fmt.Errorf("%w. %s", err, said)
 			}
 			return status.Errorf(codes.FailedPrecondition, "build %x: %s built it, and %v", b.Id, b.Winner, err)
@@ -217,10 +216,10 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 		return nil
 	}
 	if b.Interrupted {
-		return status.Errorf(codes.Unavailable, "build %x ended %s: %s; workers were silent (they stopped responding), so a retry may succeed", b.Id, b.Verdict, gaveup.Reason(b))
+		return status.Errorf(codes.Unavailable, "build %x ended %s: %s; workers were silent (they stopped responding), so a retry may succeed", b.Id, b.Verdict, display.GaveUpReason(b))
 	}
 	if b.Reason == build.ReasonNoWorkers { // use a code that Bazel does not retry, because a retry would wait just as long
-		return orderError{refusedError{fmt.Sprintf("build %x ended %s: %s", b.Id, b.Verdict, gaveup.Reason(b))}}
+		return orderError{refusedError{fmt.Sprintf("build %x ended %s: %s", b.Id, b.Verdict, display.GaveUpReason(b))}}
 	}
 	code, hint := codes.FailedPrecondition, "" // Bazel does not retry after FailedPrecondition
 	switch b.Verdict {
@@ -234,17 +233,17 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	case build.Cancelled.String():
 		code = codes.Canceled
 	case build.Unverified.String():
-		if advice := sizing.ProcessorAdvice(b, 0, sizing.CureByProperty); advice != "" {
+		if advice := buildsize.ProcessorAdvice(b, 0, buildsize.CureByProperty); advice != "" {
 			hint = "; " + advice
 		}
 	}
-	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, gaveup.Reason(b), hint)
+	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, display.GaveUpReason(b), hint)
 }
 
 // read returns the result of a build. `early` is the answer that was read before the verdict, if any. Its manifest, side
 // outputs and log are reused where they still apply.
 func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answer) (answer Answer, err error) {
-	answer = Answer{Assurance: assured.Of(b), Build: b, Row: -1, Manifest: early.Manifest, log: early.log, runs: early.runs}
+	answer = Answer{Assurance: assurancepb.Of(b), Build: b, Row: -1, Manifest: early.Manifest, log: early.log, runs: early.runs}
 	sum, size := b.Manifest, b.ManifestBytes
 	if isEarly(b) {
 		sum, size = b.EarlyManifest, b.EarlyManifestBytes

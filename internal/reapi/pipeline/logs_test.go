@@ -11,7 +11,7 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
 	"gavel/internal/testkit/fakefarm"
@@ -42,7 +42,7 @@ func TestAClientGetsItsLogBesideTheResult(t *testing.T) {
 			t.Errorf("in %q the inputs lack the log's directory: %v", dir, err)
 		}
 		m := &build.Manifest{Status: build.StatusExited, Outputs: file("b/lib.a")}
-		r, _, blobs, err := pipeline.ResultOf(p.Action, m, &annex.Run{Files: file("a/build.log")})
+		r, _, blobs, err := pipeline.ResultOf(p.Action, m, &sideoutputs.Run{Files: file("a/build.log")})
 		if err != nil || len(r.OutputFiles) != 2 || r.OutputFiles[0].Path != "a/build.log" || len(blobs) != 2 || len(m.Outputs) != 1 {
 			t.Fatalf("in %q the result is %v, with the blobs %v: %v", dir, r, blobs, err)
 		}

@@ -11,12 +11,12 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
 )
 
 // Note adds an answer to the farm's record of an invocation, which `gavel confirm --invocation` checks. Cache hits need no
-// Note, because the action cache records them itself. assured.MetadataOf(ctx) has the invocation's build request id.
+// Note, because the action cache records them itself. assurancepb.MetadataOf(ctx) has the invocation's build request id.
 type Note func(ctx context.Context, invocation string, a *gavelv1.InvocationAnswer) error
 
 // begin starts to add the answer a to the farm's record of a run of Bazel. It works in the background, so that the
@@ -29,7 +29,7 @@ func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.Inv
 	a = proto.CloneOf(a)
 	a.Target = m.TargetId
 	ended := make(chan error, 1)
-	go func() { ended <- n(assured.WithMetadata(ctx, m), m.ToolInvocationId, a) }()
+	go func() { ended <- n(assurancepb.WithMetadata(ctx, m), m.ToolInvocationId, a) }()
 	return func() error {
 		if err := <-ended; err != nil && status.Code(err) != codes.Unimplemented { // Unimplemented: an older farm, which keeps no record
 			return status.Errorf(codes.Unavailable, "the result cannot be recorded for gavel confirm: %s", status.Convert(err).Message())

@@ -8,7 +8,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 
-	"gavel/internal/testkit/sleeptest"
+	"gavel/internal/testkit/faults"
 )
 
 // farInfo is a farm whose Info takes a round trip.
@@ -36,7 +36,7 @@ func TestABusyPipelineNeverWaitsForInfo(t *testing.T) {
 
 func TestAnOrderExpiresDuringASleep(t *testing.T) {
 	var s liveOrder
-	s.Until = sleeptest.Add(t, time.Now().Add(time.Hour), -2*time.Hour)
+	s.Until = faults.AddSleep(t, time.Now().Add(time.Hour), -2*time.Hour)
 	if !s.expired() {
 		t.Error("an order for an hour is valid after a sleep of two")
 	}

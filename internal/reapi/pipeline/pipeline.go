@@ -22,11 +22,11 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/internal/assurance"
-	"gavel/internal/base/lru"
-	"gavel/internal/protocol/annex"
-	"gavel/internal/protocol/assured"
-	"gavel/internal/protocol/sizing"
-	"gavel/internal/store/held"
+	"gavel/internal/base/caches"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/sideoutputs"
+	"gavel/internal/store/memcache"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -60,10 +60,10 @@ type Action struct {
 	kept        chan struct{}             // closed when the result has been offered to the cache
 	ahead       func() (*Prepared, error) // waits for a translation that was started early; may be nil
 
-	rows     []*action.Action // the rows, if the action is a shift
-	expected sizing.Estimate  // how long the build is expected to run
-	recalled bool             // expected rests on times that another pipeline has measured
-	outran   time.Duration    // if not 0, an earlier run was stopped after this time
+	rows     []*action.Action   // the rows, if the action is a shift
+	expected buildsize.Estimate // how long the build is expected to run
+	recalled bool               // expected rests on times that another pipeline has measured
+	outran   time.Duration      // if not 0, an earlier run was stopped after this time
 }
 
 // Progress describes an action's current execution stage.
@@ -102,8 +102,8 @@ type Answer struct {
 	// streams that the store does not hold as plaintext.
 	Sealed map[cas.Digest]Opener
 
-	run     *annex.Run  // the side outputs; nil if the farm's rules have none, and Answer.log is used instead
-	runs    []annex.Run // the side outputs of each row of a shift
+	run     *sideoutputs.Run  // the side outputs; nil if the farm's rules have none, and Answer.log is used instead
+	runs    []sideoutputs.Run // the side outputs of each row of a shift
 	log     []byte
 	cut     bool   // part of the log did not arrive
 	direct  *Given // set instead of Build for a direct answer
@@ -116,7 +116,7 @@ type Answer struct {
 type Order struct {
 	// Terms returns the pool, validators and prices for an action. The action's digest and size are filled in later.
 	Terms       func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)
-	Caps        sizing.Caps      // limits for one build in a rate pool, where amounts depend on the build's size
+	Caps        buildsize.Caps   // limits for one build in a rate pool, where amounts depend on the build's size
 	Total       escrow.Credits   // the most that all actions may cost together; 0 is no limit
 	Until       time.Time        // when the order expires; zero means never
 	LogKey      *seal.PrivateKey // decrypts the logs of the order's builds
@@ -184,7 +184,7 @@ type Pipeline struct {
 func New(ctx context.Context, c Config) (*Pipeline, error) {
 	t := new(tasks)
 	t.ctx, t.stop = context.WithCancel(context.Background())
-	store := &blobs{Store: c.Store, known: held.NewShrinking(minKnownBytes)}
+	store := &blobs{Store: c.Store, known: memcache.NewShrinking(minKnownBytes)}
 	f := newFarm(c, store, t)
 	if _, err := f.info(ctx); err != nil {
 		t.stop()
@@ -192,7 +192,7 @@ func New(ctx context.Context, c Config) (*Pipeline, error) {
 	}
 	b := newBatcher(f, f.liveOrder, store, t, c)
 	earlier := &resume{next: b, farm: f, recent: c.Recent, recentHere: c.RecentHere, store: store, tasks: t, turn: semaphore.NewWeighted(1)}
-	refuted := lru.New[cas.Digest, build.ID](maxRefuted)
+	refuted := caches.NewLRU[cas.Digest, build.ID](maxRefuted)
 	next := &provisional{next: earlier, refuted: refuted, record: c.Record, note: c.Note, direct: c.Direct, quiet: b.worthDirectAnswer, farm: f, store: store, tasks: t, log: c.Log}
 	translator := &translate{next: next, store: store, info: f.info, key: c.Order.LogKey, ownKey: c.OwnKey, tasks: t, turns: semaphore.NewWeighted(translationsAtOnce)}
 	first := &cache{next: translator, far: c.Far, results: c.Cache, note: c.Note, claims: newClaimer(c.Claims, f, t), earlier: earlier, order: f.liveOrder, tasks: t, log: c.Log}
@@ -208,7 +208,7 @@ func (p *Pipeline) Execute(ctx context.Context, a Action) (Answer, error) {
 	p.tasks.active.Add(1)
 	defer p.tasks.active.Add(-1)
 	a.provisional = p.farm.givesEarly()
-	return p.first.Execute(assured.WithMetadata(ctx, a.Metadata), a)
+	return p.first.Execute(assurancepb.WithMetadata(ctx, a.Metadata), a)
 }
 
 // Order returns the checks that a cached result must have passed.

@@ -15,9 +15,9 @@ import (
 
 	"gavel/api"
 	"gavel/cas"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
@@ -163,7 +163,7 @@ func TestRefusals(t *testing.T) {
 
 // Rules 8 and older deliver a result that two validators contradict.
 func TestContradictedResultsAreKeptBack(t *testing.T) {
-	for _, forged := range []int{1, assured.MaxResubmissions + 1} {
+	for _, forged := range []int{1, assurancepb.MaxResubmissions + 1} {
 		onFarm(t, func(s *settings, _ *pipeline.Order) { s.Rules = build.RulesGuarded }, func(r *rig) {
 			c := r.run(job{Name: "a", Forged: forged})
 			if forged == 1 {
@@ -172,7 +172,7 @@ func TestContradictedResultsAreKeptBack(t *testing.T) {
 				r.fails(c, codes.FailedPrecondition, "contradicted")
 			}
 			builds, notes := r.farm.Builds(), r.farm.Answers()
-			if len(notes) != forged || !notes[0].Withheld || notes[0].Build != builds[0].ID || len(builds) != min(forged, assured.MaxResubmissions)+1 {
+			if len(notes) != forged || !notes[0].Withheld || notes[0].Build != builds[0].ID || len(builds) != min(forged, assurancepb.MaxResubmissions)+1 {
 				r.Errorf("%d forgeries: %d builds, and the record has %+v", forged, len(builds), notes)
 			}
 		})
@@ -208,7 +208,7 @@ type view struct{ *fakefarm.Store }
 
 func (v view) Holds(ctx context.Context, action cas.Digest) error {
 	if gone, _ := v.Missing(ctx, []cas.Digest{action}); len(gone) > 0 {
-		return &scope.MissingError{Digests: gone}
+		return &visibility.MissingError{Digests: gone}
 	}
 	return nil
 }

@@ -16,12 +16,11 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/cas/scope"
+	"gavel/cas/visibility"
 	"gavel/internal/assurance"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/internal/base/retry"
-	"gavel/internal/base/shared"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -53,9 +52,9 @@ type Given struct {
 	Worker     build.ID
 	WorkerName string
 	Signature  []byte
-	Log        []byte        // not saved in the Record
-	Took       time.Duration // not saved in the Record
-	Run        *annex.Run    // the side outputs, or nil; not saved in the Record, but their blobs are in the store
+	Log        []byte           // not saved in the Record
+	Took       time.Duration    // not saved in the Record
+	Run        *sideoutputs.Run // the side outputs, or nil; not saved in the Record, but their blobs are in the store
 }
 
 // Outcome says whether a provisional answer turned out to be right.
@@ -103,7 +102,7 @@ type provisional struct {
 	log    *slog.Logger
 
 	open    atomic.Int64
-	refuted lru.Cache[cas.Digest, build.ID] // digest of a wrong output file that a client received → the build to name in the error
+	refuted caches.LRU[cas.Digest, build.ID] // digest of a wrong output file that a client received → the build to name in the error
 }
 
 // Execute implements Executor.
@@ -198,7 +197,7 @@ func (p *provisional) give(a Action, g *Given, answer Answer) Answer {
 		bound.builder, bound.Fresh = g.Worker, true
 		first = func() (Answer, error) { return p.next.Execute(p.tasks.ctx, bound) }
 	}
-	answer.Final = shared.Once(func() (Answer, error) { return p.confirm(a, g, answer.early, first) })
+	answer.Final = caches.Once(func() (Answer, error) { return p.confirm(a, g, answer.early, first) })
 	p.open.Add(1)
 	p.tasks.run(func() {
 		defer p.open.Add(-1)
@@ -277,7 +276,7 @@ func same(a, b *build.Manifest) bool { return bytes.Equal(a.Bytes(), b.Bytes()) 
 // refute marks the files of `wrong` as refuted, except those that are also in `right`.
 func (p *provisional) refute(wrong *Given, right Answer) {
 	id := cmp.Or(wrong.Build, build.ID(right.Build.Id))
-	for _, d := range scope.Without(filesOf(wrong.Manifest), filesOf(right.Manifest)) {
+	for _, d := range visibility.Without(filesOf(wrong.Manifest), filesOf(right.Manifest)) {
 		p.refuted.Add(d, id)
 	}
 	p.clear(right)

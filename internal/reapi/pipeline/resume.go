@@ -16,7 +16,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/assurance"
-	"gavel/internal/base/shared"
+	"gavel/internal/base/caches"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -231,7 +231,7 @@ func (r *resume) read(ctx context.Context, b *gavelv1.Build) (*earlierBuild, err
 		e.actions = append(e.actions, &earlierAction{earlierBuild: e, sum: a.Digest.Sum(), row: i})
 	}
 	tests := actions[0].Test
-	e.all = shared.Once(func() ([]outcome, error) {
+	e.all = caches.Once(func() ([]outcome, error) {
 		whole, err := r.farm.Execute(r.tasks.ctx, Action{Prepared: &Prepared{Action: of, Place: action.Place{Pool: e.terms.Pool, Kind: e.terms.Kind}}, tests: tests, earlier: e.id})
 		e.lost.Store(errors.Is(err, api.ErrNoCluster))
 		if err != nil {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/annex"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 )
@@ -27,9 +27,9 @@ func (e stoppedError) Error() string {
 }
 
 // expect estimates the total run time of one build's rows. The caller holds b.mu.
-func (b *batcher) expect(rows []*row) sizing.Estimate {
+func (b *batcher) expect(rows []*row) buildsize.Estimate {
 	if outran := rows[0].outran; outran > 0 && len(rows) == 1 {
-		return sizing.After(outran.Milliseconds())
+		return buildsize.After(outran.Milliseconds())
 	}
 	var sum, guessed time.Duration
 	for _, r := range rows {
@@ -42,7 +42,7 @@ func (b *batcher) expect(rows []*row) sizing.Estimate {
 			guessed += took
 		}
 	}
-	return sizing.Estimate{Millis: sum.Round(time.Millisecond).Milliseconds(), Guess: 2*guessed > sum}
+	return buildsize.Estimate{Millis: sum.Round(time.Millisecond).Milliseconds(), Guess: 2*guessed > sum}
 }
 
 // learnTimes adds the run times of a build's actions to the averages in b.means. The caller holds b.mu.
@@ -51,7 +51,7 @@ func (b *batcher) expect(rows []*row) sizing.Estimate {
 // without that overhead, and the pool pays for this total. So each action's time is scaled to fit the total. The
 // builder could lie about both numbers, so the times that the validators report are used to correct them.
 func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
-	took := func(r *annex.Run) float64 { return float64(min(r.TookMillis, build.MaxTimeoutMillis)) }
+	took := func(r *sideoutputs.Run) float64 { return float64(min(r.TookMillis, build.MaxTimeoutMillis)) }
 	var all, ran float64
 	for i := range whole.runs {
 		if t := took(&whole.runs[i]); t > 0 {
@@ -67,7 +67,7 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 			own = float64(a.WorkedMillis)
 		}
 	}
-	command := func(r *annex.Run) float64 { return max(min(1, took(r)), took(r)-max(0, all-own)/ran) }
+	command := func(r *sideoutputs.Run) float64 { return max(min(1, took(r)), took(r)-max(0, all-own)/ran) }
 	var commands float64
 	for i := range whole.runs {
 		commands += command(&whole.runs[i])
@@ -75,7 +75,7 @@ func (b *batcher) learnTimes(rows []*row, whole Answer, out []outcome) {
 	weight := own / commands * b.means.Weigh(whole.Build.Winner, time.Duration(own)*time.Millisecond, time.Duration(othersRan(whole.Build))*time.Millisecond)
 	for i, r := range rows {
 		run := out[i].answer.run
-		if whole.Build.Status == sizing.Stopped && i < len(whole.runs) && !whole.runs[i].EndedShift { // the row finished before the shift was stopped
+		if whole.Build.Status == buildsize.Stopped && i < len(whole.runs) && !whole.runs[i].EndedShift { // the row finished before the shift was stopped
 			run = &whole.runs[i]
 		}
 		if run != nil && run.TookMillis > 0 {
@@ -107,23 +107,23 @@ func othersRan(b *gavelv1.Build) (sum int64) {
 // the budget that depend on that size. The argument `from` is the order's pool. It differs from t.Pool if the action
 // asked for another pool.
 func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string, a Action) error {
-	pool, caps := sizing.Rules(poolNamed(info, t.Pool)), o.Caps
+	pool, caps := buildsize.Rules(poolNamed(info, t.Pool)), o.Caps
 	switch own := poolNamed(info, from); {
 	case pool.Lane == 0 || !build.Rules(info.Rules).Has(build.RuleDeclaredSize):
 		return nil
 	case own.GetLane() != build.LaneRate.String(): // the order is for a flat-price pool, so its price and budget are the caps
-		caps = sizing.Caps{Price: new(t.Reserve), Budget: new(t.Budget)}
+		caps = buildsize.Caps{Price: new(t.Reserve), Budget: new(t.Budget)}
 	case pool.Lane != build.LaneRate && pool.Lane != build.LaneHouse:
-		flatTerms(t, pool, sizing.Params(info), caps)
+		flatTerms(t, pool, buildsize.Params(info), caps)
 	}
 	if o.Total > 0 && (caps.Budget == nil || *caps.Budget > o.Total) {
 		caps.Budget = &o.Total
 	}
 	t.Size = build.Size{}
-	size := sizing.Of(a.Action, a.rows)
-	err := sizing.Declare(t, pool, size, a.expected, caps)
+	size := buildsize.Of(a.Action, a.rows)
+	err := buildsize.Declare(t, pool, size, a.expected, caps)
 	if err != nil && a.recalled { // the time may be wrong, and only a run can correct it
-		err = sizing.Declare(t, pool, size, sizing.Estimate{Millis: unknownTakes.Milliseconds(), Guess: true}, caps)
+		err = buildsize.Declare(t, pool, size, buildsize.Estimate{Millis: unknownTakes.Milliseconds(), Guess: true}, caps)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: run gavel proxy or gavel keys token with a larger --max-price, --budget or --total", err)
@@ -133,8 +133,8 @@ func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string,
 
 // flatTerms sets a price and a budget in t that do not depend on the run time. It is needed when the order's pool pays
 // workers by run time, but an action is sent to another pool that does not.
-func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps sizing.Caps) {
-	t.Reserve = sizing.FlatPrice
+func flatTerms(t *build.Terms, pool *build.Pool, farm *build.Params, caps buildsize.Caps) {
+	t.Reserve = buildsize.FlatPrice
 	switch {
 	case pool.Lane == build.LaneLottery:
 		t.Reserve = 0
@@ -156,7 +156,7 @@ func (s *liveOrder) limitsOf(a Action) (size build.Size) {
 		pool = poolNamed(s.lastInfo(), a.Place.Pool)
 	}
 	if pool.GetLane() == build.LaneRate.String() {
-		size = sizing.Of(a.Action, nil)
+		size = buildsize.Of(a.Action, nil)
 	}
 	return size
 }

@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
@@ -132,7 +132,7 @@ func TestARateOrderPaysFlatPricesInAFlatPool(t *testing.T) {
 	}, func(r *rig) {
 		r.right(r.run(on("Pool=spot", 1)[0]))
 		r.right(r.run(on("Pool=spot", 2)[1]))
-		if got, t := r.declared(0), r.farm.Builds()[0].Terms; t.Reserve != sizing.FlatPrice || !slices.Equal(got, []int64{0, short.Milliseconds()}) {
+		if got, t := r.declared(0), r.farm.Builds()[0].Terms; t.Reserve != buildsize.FlatPrice || !slices.Equal(got, []int64{0, short.Milliseconds()}) {
 			r.Errorf("the builds declare %v ms, and the first offers %v", got, t.Reserve)
 		}
 	})
@@ -146,7 +146,7 @@ func TestANewActionDeclaresItsProcessorsInAFlatPool(t *testing.T) {
 		s.Pools[1].Rules = wire.Encode(&build.Pool{Name: "spot", Lane: build.LaneSpot, Domain: build.DomainOperator})
 	}, func(r *rig) {
 		r.right(r.run(on("Pool=spot cpus=2", 1)[0]))
-		if size := r.farm.Builds()[0].Terms.Size; size.CPUMillis != 2000 || size.Millis != sizing.FirstGuess.Milliseconds() {
+		if size := r.farm.Builds()[0].Terms.Size; size.CPUMillis != 2000 || size.Millis != buildsize.FirstGuess.Milliseconds() {
 			r.Errorf("the build declares %+v", size)
 		}
 	})
@@ -160,7 +160,7 @@ func TestAStoppedShiftIsLearntFrom(t *testing.T) {
 		r.right(r.beginAll(jobs("slow-", 300, slow))...)
 		stopped := map[string]bool{}
 		for _, b := range r.farm.Builds() {
-			if b.View.Status == sizing.Stopped {
+			if b.View.Status == buildsize.Stopped {
 				for _, name := range b.Jobs {
 					stopped[name] = true
 				}

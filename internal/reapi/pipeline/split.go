@@ -6,7 +6,7 @@ import (
 
 	"gavel/api/action"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/reapi/batch"
 	"gavel/raftfsm/build"
 )
@@ -33,7 +33,7 @@ func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome 
 		log, logged := printed[i]
 		is := whole.Assurance
 		if whole.Final == nil {
-			is = assured.OfRow(whole.Build, i)
+			is = assurancepb.OfRow(whole.Build, i)
 		}
 		if logged {
 			out[i].seen = batch.Estimate{Adds: time.Duration(float64(log.Took) / atOnce), Takes: max(log.Took, time.Millisecond)}

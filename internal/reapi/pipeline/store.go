@@ -12,7 +12,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/platform"
-	"gavel/internal/store/held"
+	"gavel/internal/store/memcache"
 	"gavel/raftfsm/build"
 )
 
@@ -57,18 +57,18 @@ type UserBlobs interface {
 // their directories.
 type blobs struct {
 	Store
-	known *held.Blobs
+	known *memcache.Blobs
 }
 
 // Tree returns a fetcher for tree.Load. It fetches only the directories that are not cached yet.
 func (b *blobs) Tree(root cas.Digest) cas.Fetcher {
-	return b.known.Before(remembering{held.ForTree(b.Store, root), b.known})
+	return b.known.Before(remembering{memcache.ForTree(b.Store, root), b.known})
 }
 
 // remembering is a fetcher that adds each fetched blob to the cache `in`.
 type remembering struct {
 	from cas.Fetcher
-	in   *held.Blobs
+	in   *memcache.Blobs
 }
 
 // Fetch implements cas.Fetcher.

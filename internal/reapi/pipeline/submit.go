@@ -13,8 +13,8 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
+	"gavel/internal/display"
 	"gavel/internal/protocol/oldrules"
-	"gavel/internal/protocol/poolsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 )
@@ -121,7 +121,7 @@ func (f *farm) awaitsAbsent(ctx context.Context, t *build.Terms) bool {
 	all, err := f.workers(ctx)
 	pools := f.lastInfo().Pools
 	i := slices.IndexFunc(pools, func(p *gavelv1.Pool) bool { return p.Name == t.Pool })
-	return err != nil || i >= 0 && poolsize.AwaitsAbsent(all, pools[i], t)
+	return err != nil || i >= 0 && display.AwaitsAbsent(all, pools[i], t)
 }
 
 func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {

@@ -18,10 +18,10 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/cas"
-	"gavel/cas/scope"
 	"gavel/cas/tree"
+	"gavel/cas/visibility"
 	"gavel/internal/assurance"
-	"gavel/internal/base/shared"
+	"gavel/internal/base/caches"
 	"gavel/internal/reapi/platform"
 	"gavel/raftfsm/build"
 )
@@ -64,7 +64,7 @@ func (t *translate) Execute(ctx context.Context, a Action) (Answer, error) {
 		return Answer{}, err
 	}
 	if final := answer.Final; final != nil {
-		answer.Final = shared.Once(func() (Answer, error) {
+		answer.Final = caches.Once(func() (Answer, error) {
 			last, err := final()
 			if err != nil {
 				return last, err
@@ -103,7 +103,7 @@ func (t *translate) prepare(ctx context.Context, a Action) (p *Prepared, err err
 	if a.User != nil {
 		err = a.User.Blobs.Holds(ctx, a.Name)
 	}
-	if missing, ok := errors.AsType[*scope.MissingError](err); ok {
+	if missing, ok := errors.AsType[*visibility.MissingError](err); ok {
 		return nil, Missing(false, missing.Digests...)
 	}
 	var raw, command []byte

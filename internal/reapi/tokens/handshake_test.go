@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"gavel/api/secure"
+	"gavel/api/farmtls"
 	"gavel/internal/node/localuser"
 )
 
@@ -27,7 +27,7 @@ func (c ownConn) RemoteAddr() net.Addr { return c.LocalAddr() }
 func TestATokenFromAnotherMachineNeedsTLS(t *testing.T) {
 	web := httptest.NewTLSServer(nil) // only for its certificate
 	web.Close()
-	server := localuser.Credentials(secure.Serving(secure.NewDoor(secure.GRPC, &web.TLS.Certificates[0], nil)), localuser.Of)
+	server := localuser.Credentials(farmtls.Serving(farmtls.NewDoor(farmtls.GRPC, &web.TLS.Certificates[0], nil)), localuser.Of)
 	call := func(greet func(net.Conn)) (Token, error) {
 		near, far := net.Pipe()
 		defer far.Close()

@@ -14,8 +14,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/api/seal"
-	"gavel/internal/protocol/logkey"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildlog"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -64,7 +64,7 @@ func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
 	var request [16]byte
 	rand.Read(request[:])
 	id := build.OrderID(farm.Cluster(), owner, request)
-	key, err := logkey.Of(own, id[:])
+	key, err := buildlog.KeyOf(own, id[:])
 	if err != nil {
 		return Token{}, err
 	}
@@ -91,14 +91,14 @@ func New(id build.ID, logKey *seal.PrivateKey, l Limits, o *build.StandingOrder)
 func (order Order) In(info *gavelv1.InfoResponse) client.Order {
 	each := order.Each
 	if each.Pool == "" && each.MaxPrice == nil && each.Budget == nil {
-		each.Pool = sizing.DefaultPool(info.Pools)
+		each.Pool = buildsize.DefaultPool(info.Pools)
 	}
 	return each
 }
 
 // Caps returns the highest price and budget for one build that is submitted with a token. The argument o is the token's
 // standing order, which holds its limits.
-func Caps(o *build.StandingOrder) (c sizing.Caps) {
+func Caps(o *build.StandingOrder) (c buildsize.Caps) {
 	if o.MaxPrice > 0 {
 		c.Price = &o.MaxPrice
 	}

@@ -17,7 +17,7 @@ import (
 	"gavel/api/action"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -107,7 +107,7 @@ func TestAnOrderTakesTheRatePoolUnlessToldOtherwise(t *testing.T) {
 		}
 		// A build of an hour is within the order unless it names a price, and never for more than its size can cost.
 		long := &build.Terms{Pool: "rate", Validators: 2, SamplePPM: 50_000, TimeoutMillis: 3_600_000}
-		if err := sizing.Declare(long, rate, build.Size{CPUMillis: 1000}, sizing.Estimate{Millis: 3_600_000}, sizing.Caps{}); err != nil {
+		if err := buildsize.Declare(long, rate, build.Size{CPUMillis: 1000}, buildsize.Estimate{Millis: 3_600_000}, buildsize.Caps{}); err != nil {
 			t.Fatal(err)
 		}
 		covers := func() error { return m.Order.Covers(long, new(build.Params), rate, rate, new(build.Platforms)) }

@@ -8,11 +8,11 @@ import (
 	"slices"
 
 	"gavel/api/action"
-	"gavel/api/client/deps"
-	"gavel/api/client/upload"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/deps"
+	"gavel/internal/project/jobfile"
+	"gavel/internal/project/upload"
 	"gavel/verify/attest"
 )
 

@@ -14,11 +14,11 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/api/client/deps"
-	"gavel/api/client/deps/fetch"
 	"gavel/internal/base/checkout"
+	"gavel/internal/deps"
+	"gavel/internal/deps/fetch"
 	"gavel/internal/ociimage"
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/project/jobfile"
 	"gavel/verify/source"
 )
 

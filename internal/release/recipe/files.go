@@ -15,13 +15,13 @@ import (
 	"strings"
 
 	"gavel/api/action"
-	"gavel/api/client/upload"
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/cas/tree/ignore"
 	"gavel/internal/base/checkout"
+	"gavel/internal/base/typed"
+	"gavel/internal/project/upload"
 	"gavel/verify/source"
-	"gavel/verify/typed"
 )
 
 // These are the file modes in git's tree objects.

@@ -6,7 +6,7 @@ import (
 
 	"gavel/internal/base/checkout"
 	"gavel/internal/ociimage"
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/project/jobfile"
 )
 
 // OpenForeign is like Open, but for a tag that was not released with gavel. It also returns the content of the commit's

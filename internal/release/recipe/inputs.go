@@ -13,12 +13,12 @@ import (
 	"regexp"
 	"sync"
 
-	"gavel/api/client/deps/fetch"
-	"gavel/api/client/upload"
 	"gavel/cas"
 	"gavel/internal/base/checkout"
 	"gavel/internal/base/durable"
-	"gavel/internal/proof/releasefolder"
+	"gavel/internal/deps/fetch"
+	"gavel/internal/project/upload"
+	"gavel/internal/release/releasefolder"
 )
 
 // A release's folder keeps copies of the packages and Git LFS files in the directory InputsDir. A flat folder, which has no

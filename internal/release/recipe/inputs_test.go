@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/cas/layout"
+	"gavel/cas/plaindir"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/registry"
 )
@@ -42,7 +42,7 @@ func TestAFoldersInputsCountOnlyByTheirHashes(t *testing.T) {
 			t.Setenv("XDG_CACHE_HOME", t.TempDir())
 			t.Setenv("GOMODCACHE", t.TempDir())
 			t.Setenv("GOPROXY", goproxy)
-			c, store := must(Open(t.Context(), dir, "v1")), must(layout.Create(t.TempDir()))
+			c, store := must(Open(t.Context(), dir, "v1")), must(plaindir.Create(t.TempDir()))
 			defer c.Close()
 			defer store.Close()
 			setUp(c)

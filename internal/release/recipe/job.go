@@ -14,16 +14,16 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/api/client/deps"
-	"gavel/api/client/deps/fetch"
-	"gavel/api/client/farmdir"
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/cas/tree/secret"
 	"gavel/internal/base/imageenv"
-	"gavel/internal/proof/jobfile"
-	"gavel/internal/release/ordering"
+	"gavel/internal/deps"
+	"gavel/internal/deps/fetch"
+	"gavel/internal/farmdir"
+	"gavel/internal/project/jobfile"
+	"gavel/internal/project/joborder"
 	"gavel/sandbox"
 	"gavel/verify/attest"
 )
@@ -87,7 +87,7 @@ func (c *Commit) Prepare(ctx context.Context, of *jobfile.Job, config []byte) (j
 
 // command fills in the job's action, except for its inputs and packages.
 func (j *Job) command(c *Commit, config []byte) (err error) {
-	options := ordering.Options{}
+	options := joborder.Options{}
 	for _, o := range j.Options {
 		options[o.Flag] = append(options[o.Flag], o.Value)
 	}

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/api/client/upload"
 	"gavel/cas"
-	"gavel/cas/layout"
+	"gavel/cas/plaindir"
 	"gavel/cas/tree"
+	"gavel/internal/project/upload"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/registry"
 	"gavel/sandbox"
@@ -149,7 +149,7 @@ func TestVersion1GivesItsVectorsInEveryClone(t *testing.T) {
 
 // unpack writes an action's inputs as a worker does.
 func unpack(t *testing.T, a *Action) string {
-	store, dir := must(layout.Create(t.TempDir())), t.TempDir()
+	store, dir := must(plaindir.Create(t.TempDir())), t.TempDir()
 	defer store.Close()
 	must(a.Upload(t.Context(), cas.InProcess{Store: store}))
 	var entries []tree.Entry
@@ -194,7 +194,7 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 		}
 	}
 	must(0, os.Remove(filepath.Join(dir, "large")))
-	store := must(layout.Create(t.TempDir()))
+	store := must(plaindir.Create(t.TempDir()))
 	defer store.Close()
 	if _, err := actions(t, dir, "v1")["build"].Upload(t.Context(), cas.InProcess{Store: store}); err == nil || !strings.Contains(err.Error(), "git lfs fetch") {
 		t.Errorf("without the content of Git LFS: %v", err)

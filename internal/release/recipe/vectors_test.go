@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/cas"
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/project/jobfile"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/registry"
 )

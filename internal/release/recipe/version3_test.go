@@ -5,7 +5,7 @@ package recipe
 import (
 	"testing"
 
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/project/jobfile"
 )
 
 // pipelineJobs has each form of a command with a pipeline, and a job without one.

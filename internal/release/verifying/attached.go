@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/releasefolder"
 	"gavel/internal/release/recipe"
+	"gavel/internal/release/releasefolder"
 	"gavel/raftfsm/build"
 )
 

@@ -12,16 +12,16 @@ import (
 	"path"
 	"slices"
 
-	"gavel/api/client/upload"
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/base/shortid"
+	"gavel/internal/project/jobfile"
+	"gavel/internal/project/upload"
 	"gavel/internal/proof/check"
-	"gavel/internal/proof/jobfile"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/releasefolder"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/release/recipe"
+	"gavel/internal/release/releasefolder"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -147,7 +147,7 @@ func ConfigOf(p *lineage.Proof, image string) []byte {
 
 // Made lists the output files of a build's result, in the form in which another job takes them as inputs.
 func Made(m *build.Manifest) (all []upload.Made) {
-	for _, e := range annex.Entries(m.Outputs) {
+	for _, e := range sideoutputs.Entries(m.Outputs) {
 		all = append(all, upload.Made{Entry: e})
 	}
 	return all

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"gavel/internal/project/jobfile"
 	"gavel/internal/proof/check"
-	"gavel/internal/proof/jobfile"
 	"gavel/internal/release/recipe"
 	"gavel/internal/testkit/audittest"
 	"gavel/raftfsm/build"

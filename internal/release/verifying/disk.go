@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/releasefolder"
+	"gavel/internal/release/releasefolder"
 	"gavel/verify/attest"
 )
 

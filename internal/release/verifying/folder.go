@@ -8,7 +8,7 @@ import (
 
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/releasefolder"
+	"gavel/internal/release/releasefolder"
 )
 
 // checkFolder adds a failure for each entry of the folder that is changed, missing, or not part of the release. `proofs`

@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"gavel/api/client/upload"
+	"gavel/internal/project/upload"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/releasefolder"
 	"gavel/internal/release/recipe"
+	"gavel/internal/release/releasefolder"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/prooftest"

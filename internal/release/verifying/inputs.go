@@ -9,7 +9,7 @@ import (
 
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/releasefolder"
+	"gavel/internal/release/releasefolder"
 )
 
 // SumOfInputs returns one digest over the paths and contents of all files in the directory of inputs of a release's folder.

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/api/client/upload"
 	"gavel/cas/tree"
-	"gavel/internal/proof/jobfile"
+	"gavel/internal/project/jobfile"
+	"gavel/internal/project/upload"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/releasefolder"
 	"gavel/internal/release/recipe"
+	"gavel/internal/release/releasefolder"
 )
 
 // Placed is an output of a released job. Its Path is relative to the release's folder.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/api/client/upload"
 	"gavel/cas/tree"
-	"gavel/internal/proof/jobfile"
-	"gavel/internal/proof/releasefolder"
+	"gavel/internal/project/jobfile"
+	"gavel/internal/project/upload"
+	"gavel/internal/release/releasefolder"
 )
 
 // maxLinks limits the length of a chain of symlinks. Linux has the same limit.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"gavel/internal/project/jobfile"
 	"gavel/internal/proof/check"
-	"gavel/internal/proof/jobfile"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/release/recipe"
 	"gavel/raftfsm/build"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"gavel/api/words"
+	"gavel/internal/display/words"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/statusfile"
 	"gavel/internal/release/recipe"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/api/words"
+	"gavel/internal/display/words"
 	"gavel/internal/release/recipe"
 )
 

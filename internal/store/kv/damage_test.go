@@ -14,8 +14,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"gavel/internal/testkit/harms"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/faults"
+	"gavel/internal/testkit/longtest"
 )
 
 // contents returns the files of a directory.
@@ -69,10 +69,10 @@ func firstTable(all map[string][]byte) string {
 
 // One flipped bit in the manifest once made Pebble delete all tables.
 func TestADamagedEngineOpensWholeOrStaysAsItIs(t *testing.T) {
-	dir, random := t.TempDir(), rand.New(rand.NewPCG(part.Seed(t), 0))
+	dir, random := t.TempDir(), rand.New(rand.NewPCG(longtest.Seed(t), 0))
 	whole, rows := stopped(t, dir)
 	for _, name := range slices.Sorted(maps.Keys(whole)) {
-		for _, harm := range slices.Repeat(harms.All, part.Runs(200, 4)) {
+		for _, harm := range slices.Repeat(faults.Harms, longtest.Runs(200, 4)) {
 			all := maps.Clone(whole)
 			all[name] = harm.Do(whole[name], random)
 			fs := diskWith(t, dir, all)

@@ -23,16 +23,16 @@ const (
 	Assets  Table = 20
 	JobHits Table = 21
 
-	// Invocations has the reports that Bazel sent about its runs. Package coordinator/internal/invocation owns the table.
+	// Invocations has the reports that Bazel sent about its runs. Package coordinator/bazelruns owns the table.
 	Invocations Table = 22
 
 	// Retention has the farm's settings for how long data is kept, as this coordinator last knew them. Package
-	// coordinator/internal/keeping owns the table.
+	// coordinator/storage owns the table.
 	Retention Table = 27
-	// BucketBlobs has the blobs that are known to be in an S3 bucket: coordinator/internal/bucketstore.
+	// BucketBlobs has the blobs that are known to be in an S3 bucket: coordinator/storage.
 	BucketBlobs Table = 28
 
 	// Builds is the index with which the farm's web pages search for builds in the transparency log. Package
-	// coordinator/internal/buildindex owns it.
+	// coordinator/buildindex owns it.
 	Builds Table = 30
 )

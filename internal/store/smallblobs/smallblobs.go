@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/internal/store/kv"
 )
 
@@ -39,8 +39,8 @@ const (
 type Store struct {
 	db             *kv.DB
 	uses, contents kv.Table
-	recordUse      atomic.Int64                     // a time.Duration
-	unrecorded     lru.Cache[cas.Digest, time.Time] // uses that the engine has refused
+	recordUse      atomic.Int64                      // a time.Duration
+	unrecorded     caches.LRU[cas.Digest, time.Time] // uses that the engine has refused
 	unsynced       unsynced
 
 	// removing is write-locked while blobs are checked and removed, and read-locked while they are added or used.
@@ -51,7 +51,7 @@ type Store struct {
 // recorded at most once per interval recordUse. If recordUse is zero, only the time at which a blob was added is
 // recorded.
 func New(db *kv.DB, t kv.Table, recordUse time.Duration) *Store {
-	unrecorded := lru.New[cas.Digest, time.Time](maxUnrecorded)
+	unrecorded := caches.NewLRU[cas.Digest, time.Time](maxUnrecorded)
 	s := &Store{db: db, uses: t, contents: t + 1, unrecorded: unrecorded}
 	s.SetRecordUse(recordUse)
 	return s

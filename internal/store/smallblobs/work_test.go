@@ -10,7 +10,7 @@ import (
 
 	"gavel/cas"
 	"gavel/internal/store/kv"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // counting is a file system that counts the bytes that are written to it.
@@ -86,7 +86,7 @@ func writesOfSweeps(t *testing.T, blobs int) (idle, removing int64) {
 
 // Removing 0.2 MB once rewrote a whole engine of 280 MB.
 func TestTheWritesOfASweepFollowWhatItRemoves(t *testing.T) {
-	few := part.Runs(100_000, 5_000)
+	few := longtest.Runs(100_000, 5_000)
 	idleFew, ofFew := writesOfSweeps(t, few)
 	idleMany, ofMany := writesOfSweeps(t, 10*few)
 	t.Logf("removing 100 blobs writes %d bytes among %d, and %d among %d", ofFew, few, ofMany, 10*few)

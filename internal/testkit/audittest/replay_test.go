@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -15,7 +15,7 @@ import (
 // Earlier, a replay checked all beacon signatures of an entry together. A signature that
 // nothing waited for, and that no node looked at, then counted as a forgery.
 func TestReplayIsTheStateMachine(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w, err := New(Options{Seed: 3})
 	if err != nil {
 		t.Fatal(err)

@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
 )
 
 // A world must have builds of every lane and every verdict, whatever the seed, and its
 // money must balance.
 func TestWorldHasAllThereIs(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for seed := range uint64(2) {
 		begin := time.Now()
 		w, err := New(Options{Seed: seed, Builds: 150})

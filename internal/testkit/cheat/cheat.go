@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
+	"gavel/internal/base/typed"
 	"gavel/raftfsm/build"
-	"gavel/verify/typed"
 	"gavel/worker"
 )
 
@@ -83,7 +83,7 @@ func replace(p *worker.Parts, kind string) error {
 	case Misprint:
 		p.Executor = &misprinter{p.Executor, log}
 	case Copy:
-		known := lru.New[build.ID, *build.Manifest](copierKnows)
+		known := caches.NewLRU[build.ID, *build.Manifest](copierKnows)
 		p.Executor = &copier{inner: p.Executor, blobs: p.Blobs, log: log, known: known}
 	case Parrot:
 		p.Executor = &parrot{p.Executor, log}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"gavel/api/action"
-	"gavel/internal/base/lru"
+	"gavel/internal/base/caches"
 	"gavel/raftfsm/build"
 	"gavel/worker"
 	"gavel/worker/engine"
@@ -20,7 +20,7 @@ type copier struct {
 	inner worker.Executor
 	blobs engine.Reader
 	log   *slog.Logger
-	known lru.Cache[build.ID, *build.Manifest] // by action
+	known caches.LRU[build.ID, *build.Manifest] // by action
 }
 
 // copierKnows is how many results a copier remembers.

@@ -6,15 +6,15 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/cas"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
 
 // left stores what a job leaves beside its result. A priced pool encrypts the streams to key. f.mu is held.
-func (f *Farm) left(j *Job, took time.Duration, files []build.Output, key build.ID) annex.Run {
-	stream := func(plain []byte) annex.Stream {
-		s := annex.Stream{Plain: annex.BlobOf(cas.Of(plain))}
+func (f *Farm) left(j *Job, took time.Duration, files []build.Output, key build.ID) sideoutputs.Run {
+	stream := func(plain []byte) sideoutputs.Stream {
+		s := sideoutputs.Stream{Plain: sideoutputs.BlobOf(cas.Of(plain))}
 		if f.set.Price == 0 || len(plain) == 0 {
 			f.Add(plain)
 			return s
@@ -26,10 +26,10 @@ func (f *Farm) left(j *Job, took time.Duration, files []build.Output, key build.
 		if j.Garbled && j.runs == 1 {
 			clear(sealed)
 		}
-		s.Sealed = annex.BlobOf(f.Add(sealed))
+		s.Sealed = sideoutputs.BlobOf(f.Add(sealed))
 		return s
 	}
-	run := annex.Run{Stdout: stream(Printed(j.Name)), Stderr: stream([]byte(j.Warns)), Files: files, TookMillis: uint64(max(1, took.Milliseconds()))}
+	run := sideoutputs.Run{Stdout: stream(Printed(j.Name)), Stderr: stream([]byte(j.Warns)), Files: files, TookMillis: uint64(max(1, took.Milliseconds()))}
 	if j.Refused {
 		run.Remarks = stream([]byte(j.Lacks))
 	}

@@ -15,7 +15,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -83,7 +83,7 @@ func (c cache) Keep(ctx context.Context, a pipeline.Action, r *repb.ActionResult
 			return status.Error(codes.InvalidArgument, "the build delivered a different result")
 		}
 	}
-	k := &kept{result: r, is: assured.OfRow(b.View, row), test: j.Test}
+	k := &kept{result: r, is: assurancepb.OfRow(b.View, row), test: j.Test}
 	c.kept[keyOf(a)] = k
 	if a.Prepared != nil {
 		k.place = a.Place

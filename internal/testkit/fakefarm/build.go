@@ -14,7 +14,7 @@ import (
 	"gavel/api/seal"
 	"gavel/internal/assurance"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -77,7 +77,7 @@ func (f *Farm) run(ctx context.Context, b *Build) {
 		sum := d.Sum()
 		v.Delivered, v.Result, v.Manifest, v.ManifestBytes, v.Status, v.ExitCode = true, sum[:], sum[:], uint64(d.Size), m.Status.String(), m.ExitCode
 		f.showAnnex(b, v, &w)
-		v.StreamsCompared = bytes.Repeat([]byte{annex.StdoutCompared}, len(w.annex.Runs))
+		v.StreamsCompared = bytes.Repeat([]byte{sideoutputs.StdoutCompared}, len(w.annex.Runs))
 		if v.LimitMillis = w.limit.Milliseconds(); m.Status == build.StatusTimeout && v.LimitMillis < b.Terms.TimeoutMillis {
 			v.Status = "stopped"
 		}
@@ -126,7 +126,7 @@ type work struct {
 	verdict         build.State
 	checks          *gavelv1.RowChecks
 	log             []byte
-	annex           annex.Annex
+	annex           sideoutputs.Annex
 	took, limit     time.Duration
 }
 
@@ -151,12 +151,12 @@ func (f *Farm) work(b *Build) work {
 		if left := w.limit - w.took; b.Shift && w.limit.Milliseconds() < b.Terms.TimeoutMillis && min(row.Took, limit) > left { // a rate pool stops it
 			last := f.left(j, left, nil, b.Terms.LogKey)
 			last.EndedShift = true
-			w.annex.Runs = append(append(w.annex.Runs, last), make([]annex.Run, len(b.Jobs)-i-1)...)
+			w.annex.Runs = append(append(w.annex.Runs, last), make([]sideoutputs.Run, len(b.Jobs)-i-1)...)
 			w.took, w.builder = w.limit, &build.Manifest{Status: build.StatusTimeout}
 			w.honest = w.builder
 			return w
 		}
-		var run annex.Run
+		var run sideoutputs.Run
 		if row.Took > limit {
 			row.Took, run.Files, said = limit, said.Outputs, &build.Manifest{Status: build.StatusTimeout}
 			right = said

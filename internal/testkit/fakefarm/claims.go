@@ -9,7 +9,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/assurance"
-	"gavel/internal/reapi/claims"
+	"gavel/internal/reapi/dedup"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -31,10 +31,10 @@ func (r arbiter) Renew(_ context.Context, all []*gavelv1.Claim) ([]*gavelv1.Clai
 	if r.settings().Away {
 		return nil, api.ErrNoCluster
 	}
-	if err := claims.Check(all); err != nil {
+	if err := dedup.Check(all); err != nil {
 		return nil, err
 	}
-	return r.claims.Load().State(claims.Asker{}, all, r, time.Now()), nil
+	return r.claims.Load().State(dedup.Asker{}, all, r, time.Now()), nil
 }
 
 func (r arbiter) Private(name string) bool { return name == pool && r.settings().Price == 0 }
@@ -47,4 +47,4 @@ func (r arbiter) Awarded(id, _ build.ID) bool {
 }
 
 // Elect gives the farm a new leader, which knows no claims.
-func (f *Farm) Elect() { f.claims.Store(new(claims.Table)) }
+func (f *Farm) Elect() { f.claims.Store(new(dedup.Table)) }

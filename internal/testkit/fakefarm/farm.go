@@ -24,7 +24,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/reapi/claims"
+	"gavel/internal/reapi/dedup"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -63,7 +63,7 @@ type Farm struct {
 	*Store
 	t      testing.TB
 	logKey *seal.PrivateKey
-	claims atomic.Pointer[claims.Table]
+	claims atomic.Pointer[dedup.Table]
 	times  runTimes
 
 	mu      sync.Mutex // guards what follows, and all builds

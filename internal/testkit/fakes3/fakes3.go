@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/unfriendly"
+	"gavel/internal/testkit/httpfakes"
 )
 
 // Env is the environment of a client.
@@ -32,7 +32,7 @@ type Server struct {
 	Store string
 
 	// Faults throttles and cuts. Its refusal is S3's. Set it and the following fields while no request is under way.
-	Faults *unfriendly.Handler
+	Faults *httpfakes.Unfriendly
 	// OneWrite refuses a second write to a key within a second with 429, as R2 and GCS do.
 	OneWrite bool
 	// OnePrefix is a policy for the prefix farm/ alone. It refuses HeadBucket and GetBucketLocation, and does not tell that a key is absent.
@@ -56,7 +56,7 @@ type object struct {
 // New starts a server on the loopback interface. It ends with the test.
 func New(t testing.TB) *Server {
 	s := &Server{objects: map[string]object{}, requests: map[string]int{}, parts: map[string][]byte{}, PageKeys: 1000}
-	s.Faults = &unfriendly.Handler{Next: s, Status: http.StatusServiceUnavailable, Body: "<Error><Code>SlowDown</Code></Error>"}
+	s.Faults = &httpfakes.Unfriendly{Next: s, Status: http.StatusServiceUnavailable, Body: "<Error><Code>SlowDown</Code></Error>"}
 	server := httptest.NewServer(s.Faults)
 	t.Cleanup(server.Close)
 	s.Store = "s3://builds/farm?region=here&endpoint=" + server.URL

@@ -8,8 +8,8 @@ import (
 	"os"
 	"testing"
 
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir"
 )
 
 // New writes the files that gavel up makes before it starts a node.

@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/market"
+	"gavel/internal/farmdir"
 )
 
 const Honest = "echo building; mkdir -p out/sub && echo hello > out/hello && printf x > out/sub/y && chmod 755 out/hello\n"

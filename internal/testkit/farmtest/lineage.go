@@ -7,13 +7,13 @@ import (
 	"gavel/api"
 	"gavel/api/client"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/protocol/remote"
+	"gavel/internal/protocol/lineageclient"
 )
 
 // Inquirer asks one coordinator about the lineage of files, with one key.
 type Inquirer struct {
 	f    *Farm
-	Farm *remote.Farm
+	Farm *lineageclient.Farm
 }
 
 // Inquirer connects to a coordinator by its address alone. key is a name in the farm's keys/, or a path.
@@ -32,7 +32,7 @@ func (f *Farm) Inquirer(key string, coordinator int) *Inquirer {
 		f.T.Fatal(err)
 	}
 	f.T.Cleanup(func() { c.Close() })
-	return &Inquirer{f, &remote.Farm{Client: c, Patience: FarmPatience}}
+	return &Inquirer{f, &lineageclient.Farm{Client: c, Patience: FarmPatience}}
 }
 
 // Producer returns the best producer of the file with this SHA-256 in hex. There must be one.

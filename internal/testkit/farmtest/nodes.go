@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/operate"
+	"gavel/internal/farmdir"
 )
 
 // Repair starts the farm again on machines with good tools, and waits until all its

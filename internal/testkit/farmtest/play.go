@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir"
 	"gavel/raftfsm/build"
 )
 

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/unfriendly"
+	"gavel/internal/testkit/httpfakes"
 )
 
 // Claims are a token's.
@@ -30,7 +30,7 @@ type Issuer struct {
 	KeysURL atomic.Value // a string: where the configuration says that the keys are
 	Asked   atomic.Int64 // how many requests came
 	// Faults throttles, redirects and cuts. Set its fields while no request is under way.
-	Faults *unfriendly.Handler
+	Faults *httpfakes.Unfriendly
 
 	t   testing.TB
 	key atomic.Pointer[rsa.PrivateKey]
@@ -42,7 +42,7 @@ var encode = base64.RawURLEncoding.EncodeToString
 func New(t testing.TB) *Issuer {
 	i := &Issuer{t: t}
 	i.NewKey()
-	i.Faults = &unfriendly.Handler{Next: http.HandlerFunc(i.serve)}
+	i.Faults = &httpfakes.Unfriendly{Next: http.HandlerFunc(i.serve)}
 	s := httptest.NewServer(i.Faults)
 	t.Cleanup(s.Close)
 	i.URL = s.URL

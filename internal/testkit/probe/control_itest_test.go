@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/probe/world"
 	"gavel/sandbox"
 )
@@ -230,14 +230,14 @@ const controlsOfPart = 60
 // Every probe must be able to detect a weak sandbox. If nothing denies it, it must succeed,
 // and by its own means, not because the suite noticed something else.
 func TestEveryProbeCanSucceed(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	var shown []string
 	for _, p := range Probes() {
 		if _, no := uncontrolled[p.Name]; !no && p.Category != Next {
 			shown = append(shown, p.Name)
 		}
 	}
-	control(t, part.Some(t, controlsOfPart, shown))
+	control(t, longtest.Some(t, controlsOfPart, shown))
 }
 
 // Of the attempts of two commands, these are the ones that the native sandbox denies to

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gavel/internal/base/httpretry"
-	"gavel/internal/testkit/unfriendly"
+	"gavel/internal/testkit/httpfakes"
 )
 
 func TestAFileComesFromAnUnfriendlyRegistry(t *testing.T) {
@@ -17,10 +17,10 @@ func TestAFileComesFromAnUnfriendlyRegistry(t *testing.T) {
 		t.Fatal(err)
 	}
 	const file = "/core/-/core-1.0.0.tgz"
-	friendly, files := httptest.NewServer(r), httptest.NewServer(&unfriendly.Handler{Next: r, CutAfter: 40})
+	friendly, files := httptest.NewServer(r), httptest.NewServer(&httpfakes.Unfriendly{Next: r, CutAfter: 40})
 	defer friendly.Close()
 	defer files.Close()
-	front := httptest.NewServer(&unfriendly.Handler{Refuse: 2, RedirectTo: files.URL})
+	front := httptest.NewServer(&httpfakes.Unfriendly{Refuse: 2, RedirectTo: files.URL})
 	defer front.Close()
 	client := http.Client{Transport: &httpretry.Transport{Base: front.Client().Transport, Policy: httpretry.Policy{First: time.Microsecond}}}
 	answer, err := client.Get(front.URL + file)

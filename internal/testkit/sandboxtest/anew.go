@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/sandbox"
 )
 
@@ -54,12 +54,12 @@ var anewCases = map[string]struct {
 // some returns one element of all for a case, another one for other seeds, or all if tests run
 // completely.
 func some(t *testing.T, name string, all []string) []string {
-	if part.Whole() {
+	if longtest.Whole() {
 		return all
 	}
 	of := fnv.New64a()
 	_, _ = of.Write([]byte(name)) // never fails
-	return []string{all[(of.Sum64()+part.Seed(t))%uint64(len(all))]}
+	return []string{all[(of.Sum64()+longtest.Seed(t))%uint64(len(all))]}
 }
 
 // anew checks which outputs count as made if they exist among the inputs.

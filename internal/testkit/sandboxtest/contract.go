@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/sandbox"
 )
 
@@ -91,7 +91,7 @@ func Contract(t *testing.T, c Config) {
 	if c.Whole {
 		n = len(groups)
 	}
-	for _, g := range part.Some(t, n, groups) {
+	for _, g := range longtest.Some(t, n, groups) {
 		t.Run(g.name, func(t *testing.T) { h.skipIfLacking(t); g.run(t, h) })
 	}
 	if left := c.Leftovers(t); len(left) > 0 {

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
-	"gavel/internal/testkit/promised"
+	"gavel/internal/testkit/compat"
+	"gavel/internal/testkit/longtest"
 	"gavel/sandbox"
 	"gavel/sandbox/native"
 )
@@ -152,12 +152,12 @@ func readRecord(file string) view {
 
 // The records lack the facts that depend on the machine. This test compares those too, with the release's own code.
 func TestBuildsSeeTheSameAsInTheLastRelease(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	b, rows, source := newBench(t), readTable(t), t.TempDir()
-	unpack := exec.Command("sh", "-ec", `git archive -o "$1/source.tar" "$0"; tar -xf "$1/source.tar" -C "$1"; cp -r internal/testkit/sandboxview/driver "$1/todays-driver"`, promised.Last(), source)
+	unpack := exec.Command("sh", "-ec", `git archive -o "$1/source.tar" "$0"; tar -xf "$1/source.tar" -C "$1"; cp -r internal/testkit/sandboxview/driver "$1/todays-driver"`, compat.Last(), source)
 	unpack.Dir = repository
 	if out, err := unpack.CombinedOutput(); err != nil {
-		t.Fatalf("this test needs a clone with commit %s: %v\n%s", promised.Last(), err, out)
+		t.Fatalf("this test needs a clone with commit %s: %v\n%s", compat.Last(), err, out)
 	}
 	compile(t, source, "./todays-driver", b.path("released"))
 	s := under(sandbox.Profile{Number: 1})

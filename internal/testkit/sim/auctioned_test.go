@@ -20,7 +20,7 @@ import (
 	"gavel/cas/client"
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/tokens"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/powercut"
 	"gavel/raftfsm/build"
 )
@@ -151,12 +151,12 @@ const mostBesideRaft = 15
 
 // A follower once synced 94 times for one auctioned build. See "Counted steps" in docs/CONTRIBUTING.md.
 func TestStepsOfAnAuctionedBuild(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	if ranApart(t) {
 		return
 	}
 	const builds = 50
-	seed, watch := part.Seed(t), watchSyncs(t)
+	seed, watch := longtest.Seed(t), watchSyncs(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		err := oneMachine.run(dir, seed, 1, mixer{}, 2, func(s *sites) {
 			watch.listen(s.farm.countSync)

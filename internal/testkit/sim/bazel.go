@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
 )
 
 // bazel makes Bazel's five calls for each action of a chain. Each action reads the output of the one before.
@@ -78,7 +78,7 @@ func (all blobs) addTree(files map[string][]byte) *repb.Digest {
 
 // next has the next action make an output of so many bytes, and checks it.
 func (b *bazel) next(ctx context.Context, size int) error {
-	ctx = assured.WithMetadata(ctx, &repb.RequestMetadata{ToolInvocationId: "chain"})
+	ctx = assurancepb.WithMetadata(ctx, &repb.RequestMetadata{ToolInvocationId: "chain"})
 	ctx, cancel := context.WithCancel(ctx) // gRPC keeps a stream that is not read to its end
 	defer cancel()
 	all, in := blobs{}, b.files[b.changed]

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var here = flag.Bool("here", false, "run a farm of real workers in this process")
@@ -21,7 +21,7 @@ func ranApart(t *testing.T) bool {
 		return false
 	}
 	limit := "5m"
-	if part.Whole() {
+	if longtest.Whole() {
 		limit = "30m"
 	}
 	out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v", "-test.timeout", limit, "-here").CombinedOutput()

@@ -26,7 +26,7 @@ import (
 	"gavel/coordinator"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
-	away "gavel/internal/reapi/remote"
+	"gavel/internal/reapi/proxyserver"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -227,7 +227,7 @@ func (m *member) parts(c *api.Client) (pipeline.Config, error) {
 		return tokens.Terms(&m.order, info, a)
 	}
 	log := slog.New(slog.NewTextHandler(complaints{m.farm.history}, &slog.HandlerOptions{Level: slog.LevelError}))
-	return away.Parts(c, pipeline.Order{Terms: terms, LogKey: m.key, TestsOnce: m.order.TestsOnce}, log)
+	return proxyserver.Parts(c, pipeline.Order{Terms: terms, LogKey: m.key, TestsOnce: m.order.TestsOnce}, log)
 }
 
 // proxy starts the member's proxy. It runs until stop is called, or the farm ends.
@@ -240,7 +240,7 @@ func (m *member) proxy() (address string, stop func(), err error) {
 	if err != nil {
 		return "", nil, err
 	}
-	server, err := away.Serve(m.ctx, c, parts, frontend.Session{}, func(context.Context) build.ID { return build.ID{} })
+	server, err := proxyserver.Serve(m.ctx, c, parts, frontend.Session{}, func(context.Context) build.ID { return build.ID{} })
 	if err != nil {
 		return "", nil, err
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 // chain is a case of the test.
@@ -18,7 +18,7 @@ type chain struct {
 }
 
 // manyInputs is the size of the large tree. The digests of 5,000 inputs fill the line for most of one more round trip.
-var manyInputs = part.Runs(5000, 300)
+var manyInputs = longtest.Runs(5000, 300)
 
 // The aims for round trips are 10, 10, 12, the proxy's and 2 more, and 7.
 var chains = []chain{
@@ -42,7 +42,7 @@ func TestStepsOfAChainedAction(t *testing.T) {
 	if ranApart(t) {
 		return
 	}
-	seed, watch := part.Seed(t), watchSyncs(t)
+	seed, watch := longtest.Seed(t), watchSyncs(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		err := inSites(dir, seed, len(chains)+1, mixer{}, 2, func(s *sites) {
 			watch.listen(s.farm.countSync)

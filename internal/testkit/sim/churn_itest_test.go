@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var (
@@ -19,8 +19,8 @@ var (
 
 // TestChurn needs a process of its own, as each of several farms of TestFarms does.
 func TestChurn(t *testing.T) {
-	part.Long(t)
-	seed := part.Seed(t)
+	longtest.Long(t)
+	seed := longtest.Seed(t)
 	if *passing == 0 {
 		c := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestChurn$", "-test.v", "-workers", "30")
 		c.Env = append(os.Environ(), fmt.Sprintf("GAVEL_TEST_SEED=%d", seed))

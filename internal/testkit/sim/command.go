@@ -13,7 +13,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -108,16 +108,16 @@ func (h *hands) carryOut(ctx context.Context, l *gavelv1.Lease, a *action.Action
 	}
 	p.manifest, p.contents = c.manifest(out), [][]byte{out}
 	p.actions, p.results = []*action.Action{a}, []*build.Manifest{p.manifest}
-	p.annex.Runs = []annex.Run{p.run(a, c, takes)}
+	p.annex.Runs = []sideoutputs.Run{p.run(a, c, takes)}
 	return nil
 }
 
 // run returns what a command leaves in an annex, and adds its text to the contents if the action asks for an annex.
-func (p *product) run(a *action.Action, c command, took time.Duration) annex.Run {
+func (p *product) run(a *action.Action, c command, took time.Duration) sideoutputs.Run {
 	if a.Annexed && c.prints > 0 {
 		p.contents = append(p.contents, c.text())
 	}
-	return annex.Run{Stdout: annex.Stream{Plain: annex.BlobOf(cas.Of(c.text()))}, TookMillis: uint64(max(1, took.Milliseconds()))}
+	return sideoutputs.Run{Stdout: sideoutputs.Stream{Plain: sideoutputs.BlobOf(cas.Of(c.text()))}, TookMillis: uint64(max(1, took.Milliseconds()))}
 }
 
 func (h *hands) shift(ctx context.Context, a *action.Action, slower time.Duration, log *logFile, p *product) error {
@@ -125,7 +125,7 @@ func (h *hands) shift(ctx context.Context, a *action.Action, slower time.Duratio
 	if err != nil {
 		return err
 	}
-	p.actions, p.annex.Runs = rows, make([]annex.Run, len(rows))
+	p.actions, p.annex.Runs = rows, make([]sideoutputs.Run, len(rows))
 	var contents [][]byte
 	for i, r := range rows {
 		c, err := commandOf(r.Argv)
@@ -140,7 +140,7 @@ func (h *hands) shift(ctx context.Context, a *action.Action, slower time.Duratio
 		p.annex.Runs[i] = p.run(r, c, took)
 		if took == action.RowMillis*time.Millisecond {
 			log.end()
-			p.manifest, p.results, p.annex.Runs[i].EndedShift = &build.Manifest{Status: build.StatusTimeout}, annex.Failed(len(rows)), true
+			p.manifest, p.results, p.annex.Runs[i].EndedShift = &build.Manifest{Status: build.StatusTimeout}, sideoutputs.Failed(len(rows)), true
 			return nil
 		}
 		out := c.output()

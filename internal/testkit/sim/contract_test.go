@@ -21,8 +21,8 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/internal/assurance"
-	"gavel/internal/protocol/annex"
-	"gavel/internal/protocol/assured"
+	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm/build"
@@ -206,7 +206,7 @@ func (c *contract) builds() {
 		c.want(v.State == build.Settled.String() && v.Delivered && v.ExitCode == exit, "the last view is settled and delivered", v)
 		times := []int64{1, v.SubmittedMillis, v.AwardedMillis, v.StartedMillis, v.CommittedMillis, v.VerdictMillis, v.SettledMillis}
 		c.want(slices.IsSorted(times) && v.RunMillis >= j.Takes.Milliseconds(), "the view has the times in their order", times, v.RunMillis)
-		is := assured.Of(v)
+		is := assurancepb.Of(v)
 		c.want(is.Meets(t.Order()) == nil && is.Confirmations == 2 && is.Failed == (exit != 0), "the view has the assurance", is)
 		agreed := slices.DeleteFunc(slices.Clone(v.Attempts), func(a *gavelv1.Attempt) bool { return !a.Agreed || a.Seat == 0 })
 		c.want(v.Winner != "" && len(agreed) == 2, "the view has the builder and its agreeing validators", v.Attempts)
@@ -234,7 +234,7 @@ func (c *contract) result(j job, v *gavelv1.Build) {
 		out, err := c.read(cas.OfSum(m.Outputs[0].Digest, int64(m.Outputs[0].Size)))
 		c.want(string(out) == fakefarm.Right(j.Name), "the output can be read", out, err)
 	}
-	run := must(annex.Decode(must(c.read(cas.OfSum(build.ID(v.Annex), int64(v.AnnexBytes)))))).Runs[0]
+	run := must(sideoutputs.Decode(must(c.read(cas.OfSum(build.ID(v.Annex), int64(v.AnnexBytes)))))).Runs[0]
 	printed, err := run.Stdout.Open(c.Order.LogKey, must(c.read(run.Stdout.Stored().Digest())))
 	c.want(bytes.Equal(printed, fakefarm.Printed(j.Name)) && run.Stdout.Sealed.Size > 0 == c.priced, "stdout is stored, and encrypted in a priced pool", run, err)
 	var log []byte

@@ -8,19 +8,19 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/protocol/poolsize"
-	"gavel/internal/testkit/part"
+	"gavel/internal/display"
+	"gavel/internal/testkit/longtest"
 	genuine "gavel/worker"
 )
 
 // A drain of one of six operators once made a pool refuse every build, and gave no warning. The pools here have the sizes
 // that UPGRADING.md gives for an upgrade without a pause: 4 machines, and 7 operators.
 func TestACommandWarnsBeforeAPoolFallsBelowItsMinimum(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	if ranApart(t) {
 		return
 	}
-	seed := part.Seed(t)
+	seed := longtest.Seed(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		ctx, cancel := context.WithCancel(context.Background())
 		c := &clinic{world: &world{sites: &sites{simulation: &simulation{random: rand.New(rand.NewPCG(seed, 0))}, ctx: ctx}, t: t}}
@@ -79,7 +79,7 @@ func (c *clinic) takeOut(pools []string, stops bool, args ...string) {
 	time.Sleep(noticing)
 	for _, pool := range pools {
 		warned := slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "pool "+pool+" falls below its minimum") })
-		if a := c.compare(pool); warned != stops || (a.CanBuild != poolsize.Yes) != stops {
+		if a := c.compare(pool); warned != stops || (a.CanBuild != display.AbilityYes) != stops {
 			c.t.Errorf("%s, after:\n%s", a.Says, said)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 	"gavel/cas/client"
 	"gavel/coordinator"
 	"gavel/internal/base/retry"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/escrow"
 )
@@ -78,11 +78,11 @@ func flood(ctx context.Context, s *sites, running *sync.WaitGroup, refusals *ato
 
 // An account that kept the store full stopped farm time, and so all builds.
 func TestAFloodedStoreDelaysOnlyTheFlooder(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	if ranApart(t) {
 		return
 	}
-	seed := part.Seed(t)
+	seed := longtest.Seed(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		err := inSites(dir, seed, 3, mixer{}, 2, func(s *sites) {
 			var others []func() error

@@ -18,7 +18,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
-	proxy "gavel/internal/reapi/remote"
+	"gavel/internal/reapi/proxyserver"
 	"gavel/raftfsm/build"
 )
 
@@ -67,9 +67,9 @@ func (f *farm) open(ctx context.Context, clients int, random *rand.Rand) (*front
 			return nil, errors.New("the farm has no private pool")
 		},
 	}
-	parts, err := proxy.Parts(x.client, order, slog.New(slog.NewTextHandler(complaints{f.history}, &slog.HandlerOptions{Level: slog.LevelError})))
+	parts, err := proxyserver.Parts(x.client, order, slog.New(slog.NewTextHandler(complaints{f.history}, &slog.HandlerOptions{Level: slog.LevelError})))
 	if err == nil {
-		x.server, err = proxy.Serve(ctx, x.client, parts, frontend.Session{}, func(context.Context) build.ID { return build.ID{} })
+		x.server, err = proxyserver.Serve(ctx, x.client, parts, frontend.Session{}, func(context.Context) build.ID { return build.ID{} })
 	}
 	if err != nil {
 		return nil, fmt.Errorf("opening the front: %w", err)

@@ -19,7 +19,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/base/retry"
 	"gavel/internal/testkit/fakefarm"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/sandbox"
 )
 
@@ -86,11 +86,11 @@ func (r *jobs) awaitRuns(t *testing.T, n int, all ...job) {
 
 // withJobs runs a test on a farm whose workers run jobs. The test must not call t.Fatal, but it may use must.
 func withJobs(t *testing.T, accounts, slots int, test func(*testing.T, *sites, *jobs)) {
-	part.Slow(t)
+	longtest.Slow(t)
 	if ranApart(t) {
 		return
 	}
-	seed := part.Seed(t)
+	seed := longtest.Seed(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		r := &jobs{known: map[string]job{}, runs: map[string]int{}}
 		if err := inSites(dir, seed, accounts, r, slots, func(s *sites) { test(t, s, r) }); err != nil {

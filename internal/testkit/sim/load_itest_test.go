@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var (
@@ -39,7 +39,7 @@ const (
 // TestLoad puts a small farm under load, and `make sim-load` a company's and a tenth of it. Each has a process of
 // its own, whose processor time and heap are then the farm's.
 func TestLoad(t *testing.T) {
-	part.Long(t)
+	longtest.Long(t)
 	if *loadReport != "" {
 		simulateLoad(t)
 		return
@@ -63,7 +63,7 @@ func TestLoad(t *testing.T) {
 }
 
 func simulateLoad(t *testing.T) {
-	seed := part.Seed(t)
+	seed := longtest.Seed(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		r, err := Load(LoadOptions{Seed: seed, Dir: dir, Accounts: *loadAccounts, Alone: *loadAlone, For: *loadFor, Sampled: func(s Sample) {
 			if s.At%time.Minute == 0 {
@@ -112,7 +112,7 @@ func loaded(t *testing.T, accounts int) *LoadReport {
 	if *loadProfiles != "" {
 		c.Args = append(c.Args, "-load-profiles", *loadProfiles, "-test.cpuprofile", filepath.Join(*loadProfiles, fmt.Sprintf("load-%d.pprof", accounts)))
 	}
-	c.Env = append(os.Environ(), fmt.Sprintf("GAVEL_TEST_SEED=%d", part.Seed(t)))
+	c.Env = append(os.Environ(), fmt.Sprintf("GAVEL_TEST_SEED=%d", longtest.Seed(t)))
 	c.Stdout, c.Stderr = t.Output(), t.Output()
 	if err := c.Run(); err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 	"gavel/api/seal"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -64,7 +64,7 @@ func hasReport(ctx context.Context, c *api.Client, id build.ID) error {
 	if err != nil {
 		return fmt.Errorf("reading the list of reports: %w", err)
 	}
-	files := must(annex.Decode(raw)).Runs[0].Files
+	files := must(sideoutputs.Decode(raw)).Runs[0].Files
 	if len(files) != 1 {
 		return fmt.Errorf("the build has %d reports", len(files))
 	}

@@ -22,7 +22,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"gavel/coordinator/publish"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/powercut"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -159,11 +159,11 @@ func (c *cutter) build(by *submitter) {
 // The coordinators' disks keep only what was synced. The power fails before each sync of an auctioned build, of a
 // snapshot and of a stop, for one coordinator or for all three. See "Power cuts" in docs/CONTRIBUTING.md.
 func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	if ranApart(t) {
 		return
 	}
-	seed, watch := part.Seed(t), watchSyncs(t)
+	seed, watch := longtest.Seed(t), watchSyncs(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		var c *cutter
 		err := oneMachine.run(dir, seed, 1, reporter{}, 2, func(s *sites) {
@@ -209,7 +209,7 @@ func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
 			}
 		}
 		for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-			some := part.Some(t, 1, kinds[kind])
+			some := longtest.Some(t, 1, kinds[kind])
 			t.Logf("during %s: %d of %d cuts", kind, len(some), len(kinds[kind]))
 			for _, x := range some {
 				if err := c.check(t, x); err != nil {

@@ -16,14 +16,14 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/internal/base/checkout"
-	"gavel/internal/proof/bar"
+	"gavel/internal/farmdir"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/gather"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/origin"
-	"gavel/internal/proof/walk"
-	farmsteps "gavel/internal/protocol/remote"
+	"gavel/internal/proof/requirement"
+	"gavel/internal/proof/webreport"
+	"gavel/internal/protocol/lineageclient"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -64,12 +64,12 @@ type question struct {
 }
 
 // validators returns how many validators the checkers demand.
-func (q question) validators() int { return cmp.Or(q.demand, bar.DefaultValidators) }
+func (q question) validators() int { return cmp.Or(q.demand, requirement.DefaultValidators) }
 
 // line returns the arguments of a check. They have no flag unless the reader demands another count than the default.
 func (q question) line(command string, args ...string) []string {
 	flags := []string{command}
-	if q.validators() != bar.DefaultValidators {
+	if q.validators() != requirement.DefaultValidators {
 		flags = append(flags, "--validators", fmt.Sprint(q.demand))
 	}
 	return slices.Concat(flags, args)
@@ -263,9 +263,9 @@ func (e *episode) writeProof(file, proof, clone string) {
 	defer cancel()
 	farm := e.connect(e.key)
 	defer farm.Close()
-	steps := imageless{farmsteps.Waiting(farm.Client, func(string) {})}
+	steps := imageless{lineageclient.Waiting(farm.Client, func(string) {})}
 	r := &check.Request{Request: dossier.Request{File: file}}
-	o := walk.Options{BazelPath: check.BazelPath(file)}
+	o := gather.Options{BazelPath: check.BazelPath(file)}
 	if clone != "" {
 		r.Checkout = must(check.OpenCheckout(ctx, clone))
 		o.Committed = r.Checkout.Has
@@ -274,7 +274,7 @@ func (e *episode) writeProof(file, proof, clone string) {
 		o.Head = checkout.ReadHead(ctx, filepath.Dir(file)).Commit
 	}
 	sum := sha256.Sum256(must(os.ReadFile(file)))
-	p, _, err := walk.File(ctx, steps, sum, o)
+	p, _, err := gather.File(ctx, steps, sum, o)
 	if err != nil {
 		return
 	}
@@ -287,7 +287,7 @@ func (e *episode) writeProof(file, proof, clone string) {
 }
 
 // imageless is a farm whose jobs name no image, as those of the scenes.
-type imageless struct{ *farmsteps.Farm }
+type imageless struct{ *lineageclient.Farm }
 
 // AddImages implements check.JobFarm.
 func (imageless) AddImages(context.Context, *lineage.Proof) error { return nil }
@@ -367,11 +367,11 @@ func (q question) browse(evidence, content string, cluster *build.ID) reply {
 			given.Parts[entry.Name()] = strings.NewReader(string(must(os.ReadFile(filepath.Join(filepath.Dir(evidence), entry.Name())))))
 		}
 	}
-	a, err := origin.Check(given)
+	a, err := webreport.Check(given)
 	if err != nil {
 		return reply{text: err.Error()}
 	}
-	return reply{passes: a.Verdict == bar.Verified, text: fmt.Sprintf("%s, with %s\n%s\n%s", a.Title, given.Bundle, strings.Join(a.Lines, "\n"), a.Report)}
+	return reply{passes: a.Verdict == requirement.Verified, text: fmt.Sprintf("%s, with %s\n%s\n%s", a.Title, given.Bundle, strings.Join(a.Lines, "\n"), a.Report)}
 }
 
 func exists(path string) bool {

@@ -19,10 +19,10 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/commands"
 	"gavel/coordinator"
 	dialing "gavel/internal/base/dialer"
+	"gavel/internal/farmdir"
 	"gavel/internal/testkit/issuertest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"

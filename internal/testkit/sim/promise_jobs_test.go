@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/commands"
 	"gavel/coordinator/publish"
+	"gavel/internal/farmdir"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/files"
 	"gavel/raftfsm/build"

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var (
@@ -35,9 +35,9 @@ func TestPromise(t *testing.T) {
 		tryFarm(t, uint64(*promiseFarm))
 		return
 	}
-	part.Slow(t)
+	longtest.Slow(t)
 	began := time.Now()
-	first := part.Seed(t) * shapes
+	first := longtest.Seed(t) * shapes
 	count := uint64(shapes)
 	if *promiseFarm >= 0 {
 		first = uint64(*promiseFarm)

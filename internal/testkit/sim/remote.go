@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"gavel/api/secure"
+	"gavel/api/farmtls"
 	"gavel/cas"
 	"gavel/internal/base/retry"
 	"gavel/internal/reapi/pipeline"
@@ -54,7 +54,7 @@ type remote struct {
 func (f *farm) connect(host, address string) (*grpc.ClientConn, error) {
 	transport := insecure.NewCredentials()
 	if strings.HasSuffix(address, ":"+grpcPort) {
-		transport = secure.Dialing(address, nil)
+		transport = farmtls.Dialing(address, nil)
 	}
 	return grpc.NewClient(address, grpc.WithTransportCredentials(transport), f.dialer(host))
 }

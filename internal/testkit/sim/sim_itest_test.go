@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 )
 
 var (
@@ -24,10 +24,10 @@ var (
 // process of its own, because libraries keep things for later that belong to one simulated time.
 func TestFarms(t *testing.T) {
 	if *farms == 1 {
-		simulate(t, part.Seed(t))
+		simulate(t, longtest.Seed(t))
 		return
 	}
-	first := part.Seed(t)
+	first := longtest.Seed(t)
 	turns := make(chan struct{}, runtime.NumCPU())
 	for i := range *farms {
 		t.Run(fmt.Sprint(i+1), func(t *testing.T) {

@@ -18,12 +18,12 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/operate"
 	dialing "gavel/internal/base/dialer"
-	"gavel/internal/protocol/poolsize"
-	"gavel/internal/testkit/part"
+	"gavel/internal/display"
+	"gavel/internal/farmdir"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -44,11 +44,11 @@ const (
 // profiles, after a switch from rules that take no builds. After each move it compares gavel cluster status with what becomes of a
 // real gavel submit.
 func TestStatusSaysWhatBecomesOfABuild(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	if ranApart(t) {
 		return
 	}
-	seed := part.Seed(t)
+	seed := longtest.Seed(t)
 	inBubble(t, func(t *testing.T, dir string) {
 		ctx, cancel := context.WithCancel(context.Background())
 		c := &clinic{world: &world{sites: &sites{simulation: &simulation{random: rand.New(rand.NewPCG(seed, 0))}, ctx: ctx}, t: t}, reached: map[string]int{}}
@@ -238,7 +238,7 @@ func (c *clinic) isOutdated() {
 	time.Sleep(noticing)
 	for _, pool := range append([]string{poolHouse}, c.priced...) {
 		_, refusal := c.tryBuild([]string{"--pool", pool})
-		if a := c.compare(pool); a.CanBuild != poolsize.No || !strings.Contains(a.Says, cure) || !strings.Contains(refusal, cure) {
+		if a := c.compare(pool); a.CanBuild != display.AbilityNo || !strings.Contains(a.Says, cure) || !strings.Contains(refusal, cure) {
 			c.t.Errorf("under older rules the status says %q, and gavel submit %q", a.Says, refusal)
 		}
 	}
@@ -256,7 +256,7 @@ func (c *clinic) play() {
 	}{{"private", c.house, []string{poolHouse}}, {"priced", c.market, c.priced}} {
 		cell := func(answer string) string { return fmt.Sprintf("%s pool: %s", ward.kind, answer) }
 		missing := func(answer string) bool { return c.reached[cell(answer)] == 0 }
-		for moves := 0; moves < leastMoves || slices.ContainsFunc([]string{poolsize.Yes, poolsize.Waits, poolsize.No}, missing); moves++ {
+		for moves := 0; moves < leastMoves || slices.ContainsFunc([]string{display.AbilityYes, display.Waits, display.AbilityNo}, missing); moves++ {
 			if moves == mostMoves {
 				c.t.Fatalf("%d moves have not reached each answer: %v", moves, c.reached)
 			}
@@ -315,32 +315,32 @@ func (c *clinic) playImagesOnly() {
 	}
 	c.asAdmin("pool", "set", poolSecond, "--close")
 	time.Sleep(noticing)
-	if a := c.compare(poolHouse); !slices.Equal(a.Needs, []string{poolsize.NeedsImage}) {
+	if a := c.compare(poolHouse); !slices.Equal(a.Needs, []string{display.NeedsImage}) {
 		c.t.Errorf("of a pool that runs only images, status says %+v", a)
 	}
-	if a := c.compare(poolSecond); a.CanBuild != poolsize.Closed {
+	if a := c.compare(poolSecond); a.CanBuild != display.Closed {
 		c.t.Errorf("of a closed pool, status says %+v", a)
 	}
 }
 
 // compare asks status about a pool, submits a build there, and fails the test if the two disagree.
-func (c *clinic) compare(pool string) poolsize.Ability {
+func (c *clinic) compare(pool string) display.Ability {
 	asked := c.gavel("cluster", "status", "--json", "--can-build", pool, "--key", c.keyOf("requester-1"))
 	var report operate.ClusterReport
 	if err := json.Unmarshal(asked.stdout, &report); err != nil {
 		c.t.Fatalf("%v\n%s", err, asked.text)
 	}
-	a := report.Pools[slices.IndexFunc(report.Pools, func(a poolsize.Ability) bool { return a.Pool == pool })]
+	a := report.Pools[slices.IndexFunc(report.Pools, func(a display.Ability) bool { return a.Pool == pool })]
 	flags := []string{"--pool", pool}
-	if slices.Contains(a.Needs, poolsize.NeedsImage) {
+	if slices.Contains(a.Needs, display.NeedsImage) {
 		flags = append(flags, "--image", "tools")
 	}
 	became, text := c.tryBuild(flags)
 	want := a.CanBuild
-	if want == poolsize.Closed {
-		want = poolsize.No
+	if want == display.Closed {
+		want = display.AbilityNo
 	}
-	if became != want || asked.passes != (became == poolsize.Yes) {
+	if became != want || asked.passes != (became == display.AbilityYes) {
 		c.t.Fatalf("status says %q, and --can-build passes: %t. The build shows %q:\n%s\nafter: %s", a.Says, asked.passes, became, text, strings.Join(c.story, "; "))
 	}
 	return a
@@ -357,7 +357,7 @@ func (c *clinic) tryBuild(flags []string) (answer, text string) {
 	status := commands.Run(ctx, slices.Concat([]string{"submit", "--detach", "--key", key}, flags, []string{dir, "--", fmt.Sprint("test-", c.submitted)}), &stdout, &stderr)
 	text = stdout.String() + stderr.String()
 	if status != client.ExitDone {
-		return poolsize.No, text
+		return display.AbilityNo, text
 	}
 	id := strings.TrimSpace(stdout.String())
 	hasBuilder := func() (has bool) {
@@ -367,10 +367,10 @@ func (c *clinic) tryBuild(flags []string) (answer, text string) {
 		})
 		return has
 	}
-	answer = poolsize.Yes
+	answer = display.AbilityYes
 	for until := time.Now().Add(beginning); !hasBuilder(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(until) {
-			answer, text = poolsize.Waits, text+c.gavel("status", id, "--key", key).text
+			answer, text = display.Waits, text+c.gavel("status", id, "--key", key).text
 			c.mustRun("cancel", id, "--key", key)
 			break
 		}

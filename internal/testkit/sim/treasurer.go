@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc"
 
 	"gavel/api"
+	"gavel/api/farmtls"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/secure"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -58,7 +58,7 @@ type traitor struct {
 func (t *traitor) run(ctx context.Context) {
 	from, to := t.farm.nodes[0], t.farm.nodes[1]
 	address := net.JoinHostPort(to.host, grpcPort)
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(secure.Dialing(address, nil)),
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(farmtls.Dialing(address, nil)),
 		grpc.WithPerRPCCredentials(api.NewCredentials(t.farm.genesis.Digest(), api.AudienceNode(to.key.ID), from.key)),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 			return t.farm.net.dialer(from.host)(ctx, address)

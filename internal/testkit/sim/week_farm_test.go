@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/sizing"
+	"gavel/internal/farmdir"
+	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -310,7 +310,7 @@ func (f *unequalFarm) follow(buyer *client.Farm, id build.ID) (settled []*gavelv
 	for b, err := range buyer.WatchBuild(ctx, id) { // Finish would ask for the leader every three seconds
 		note(must(b, err))
 	}
-	if settled[0].Status == sizing.Stopped {
+	if settled[0].Status == buildsize.Stopped {
 		must(buyer.Finish(ctx, id, note))
 	}
 	return settled

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"gavel/internal/protocol/overview"
-	"gavel/internal/testkit/part"
+	"gavel/internal/display"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/escrow"
 )
 
@@ -22,19 +22,19 @@ const (
 // TestQuotesOfAnIdleFarmAreCloseToTheBills runs each command once. Then it asks for a quote and runs the command again,
 // alone on the farm. The machines have equal speeds, but unequal sizes and rates. The user states no expected time.
 func TestQuotesOfAnIdleFarmAreCloseToTheBills(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for _, pool := range []string{poolMarket, poolRate} {
 		t.Run(laneOfPool[pool], func(t *testing.T) {
 			if ranApart(t) {
 				return
 			}
-			random := rand.New(rand.NewPCG(part.Seed(t), 0))
+			random := rand.New(rand.NewPCG(longtest.Seed(t), 0))
 			fleet := newFleet(random)
 			for i := range fleet {
 				fleet[i].speed = 1
 			}
 			count, longest := 10, 2*time.Minute
-			if part.Whole() {
+			if longtest.Whole() {
 				count, longest = 20, 10*time.Minute
 			}
 			chores := newChores(random, "command", count, longest)
@@ -80,7 +80,7 @@ func (f *unequalFarm) bill(c chore) (paid escrow.Credits) {
 		f.t.Errorf("%v ends as %s, %s: %s", c, last.Verdict, last.Status, last.Reason)
 	}
 	for _, b := range settled {
-		paid += overview.Cost(b)
+		paid += display.Cost(b)
 	}
 	return paid
 }

@@ -12,8 +12,8 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/protocol/overview"
-	"gavel/internal/testkit/part"
+	"gavel/internal/display"
+	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -27,14 +27,14 @@ var laneOfPool = map[string]string{poolHouse: "private", poolMarket: "spot", poo
 // TestUnequalWeek sends bursts of builds to honest machines that differ in size, speed and price.
 // See "The unequal week" in docs/CONTRIBUTING.md.
 func TestUnequalWeek(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	for _, pool := range []string{poolHouse, poolMarket, poolRate} {
 		t.Run(laneOfPool[pool], func(t *testing.T) {
 			t.Parallel()
 			if ranApart(t) {
 				return
 			}
-			seed := part.Seed(t)
+			seed := longtest.Seed(t)
 			inBubble(t, func(t *testing.T, dir string) {
 				w := playWeek(t, dir, seed, pool)
 				t.Logf("%s pool: %v", laneOfPool[pool], w)
@@ -60,7 +60,7 @@ const (
 // because each simulated second costs processor time.
 func newWeek(random *rand.Rand) (days []burst) {
 	longestMinutes := []time.Duration{3, 1, 5, 60, 2, 10, 5}
-	if !part.Whole() {
+	if !longtest.Whole() {
 		longestMinutes = longestMinutes[:1]
 	}
 	for day, minutes := range longestMinutes {
@@ -197,7 +197,7 @@ func (w *week) count(c chore, view *gavelv1.Build, b *build.Build) {
 		runs = append(runs, fmt.Sprintf("%v run on %d processors of speed %.1f: %v, %v after %v", a.Round, s.processors, s.speed, a.State, a.Opening.Summary.Status,
 			time.Duration(max(0, a.CommittedAt-a.StartedAt))*time.Millisecond))
 		paid := slices.ContainsFunc(b.Transfers, func(t build.Transfer) bool { return t.To == a.Worker && t.Amount > 0 })
-		lacking = lacking || s.processors < c.processors && paid && overview.Cost(view) > 0
+		lacking = lacking || s.processors < c.processors && paid && display.Cost(view) > 0
 		slashed = slashed || a.Slashed
 	}
 	line := fmt.Sprintf("%v, %v (%s)", c, b.Verdict, strings.Join(runs, "; "))
@@ -286,7 +286,7 @@ func (w *week) checkBursts(t *testing.T) {
 		report("burst %d misses the ratio of %.2f: it takes %v, which is %.2f times the naive scheduler's %v. With its worst luck, that scheduler takes %v",
 			i+1, mostBurstRatio, w.took[i].Round(time.Second), ratio, w.naive[i].Round(time.Second), w.unlucky[i].Round(time.Second))
 	}
-	if mean := sum / float64(len(ratios)); part.Whole() && mean > mostBurstRatio {
+	if mean := sum / float64(len(ratios)); longtest.Whole() && mean > mostBurstRatio {
 		t.Errorf("the mean ratio of the bursts is %.2f, want at most %.2f", mean, mostBurstRatio)
 	}
 }

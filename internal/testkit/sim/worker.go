@@ -21,8 +21,8 @@ import (
 	"gavel/cas"
 	"gavel/cas/client"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/annex"
-	"gavel/internal/protocol/salted"
+	"gavel/internal/protocol/saltedhash"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -71,7 +71,7 @@ type product struct {
 	contents [][]byte // of its outputs and streams
 	actions  []*action.Action
 	results  []*build.Manifest // of each action
-	annex    annex.Annex
+	annex    sideoutputs.Annex
 	encoded  []byte // the annex; nil unless the action asks for one
 	joined   bool   // it is the result of a shift
 	shift    bool   // as the builder
@@ -355,7 +355,7 @@ func (h *hands) conclude(ctx context.Context, l *gavelv1.Lease) (*product, error
 		}
 	}
 	if l.Salts {
-		if o.Work.Salted, err = salted.Of(p.manifest, build.Salt(h.client.Cluster(), build.ID(l.Build), h.signer.ID), p.contents...); err != nil {
+		if o.Work.Salted, err = saltedhash.Of(p.manifest, build.Salt(h.client.Cluster(), build.ID(l.Build), h.signer.ID), p.contents...); err != nil {
 			return nil, err
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"gavel/api/client/farmdir"
+	"gavel/internal/farmdir"
 	"gavel/internal/tools/bench/fleet"
 	"gavel/internal/tools/bench/load"
 )

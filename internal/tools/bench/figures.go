@@ -22,9 +22,9 @@ var promised = []struct{ dir, pattern, runs string }{
 	{"internal/proof/check", "Check", "10x"},
 	{"verify/tlog", "Append", "100x"},
 	{"cas/disk", "Put", "0.3s"},
-	{"cas/inputs", "Warm", "10x"},
-	{"coordinator/window", "Page", "15x"},
-	{"coordinator/internal/lineageindex", "Recall", "300x"},
+	{"cas/inputcache", "Warm", "10x"},
+	{"coordinator/webui", "Page", "15x"},
+	{"coordinator/lineageindex", "Recall", "300x"},
 	{"sandbox/native", "Start", "150x"},
 	{"sandbox/docker", "Start", "10x"},
 	{"sandbox/oci", "Start", "20x"},
@@ -34,7 +34,7 @@ var promised = []struct{ dir, pattern, runs string }{
 	{"internal/e2e", "ThousandModules", "2x"},
 	{"internal/e2e", "UnchangedJobs", "5x"},
 	{"internal/e2e", "WarmEdit", "5x"},
-	{"internal/e2e/window", "Replay", "2x"},
+	{"internal/e2e/webui", "Replay", "2x"},
 }
 
 // rawFigures is the file that keeps what go test printed.

@@ -17,8 +17,8 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/clock"
 	"gavel/sandbox/cpus"
-	"gavel/sandbox/internal/execpath"
-	"gavel/sandbox/internal/reached"
+	"gavel/sandbox/execpath"
+	"gavel/sandbox/limithit"
 	"gavel/sandbox/oom"
 	"gavel/sandbox/seccomp"
 	"gavel/sandbox/signals"
@@ -111,10 +111,10 @@ func Main() {
 	if kills > 0 && killedAbove() {
 		fail(oom.ErrAbove)
 	}
-	if reached.Refusals("/sys/fs/cgroup")+reached.Refusals("/sys/fs/cgroup/pids") > 0 { // version 2, version 1
+	if limithit.Refusals("/sys/fs/cgroup")+limithit.Refusals("/sys/fs/cgroup/pids") > 0 { // version 2, version 1
 		report(refusedLine)
 	}
-	if reached.Full(order.Dir) {
+	if limithit.Full(order.Dir) {
 		report(fullLine)
 	}
 	report(usedLine(cpus.ChildrenNanos()))

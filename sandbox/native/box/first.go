@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/sandbox/signals"
-	"gavel/sandbox/slack"
+	"gavel/sandbox/timerslack"
 )
 
 // firstName is the name of the first process that commands see.
@@ -30,8 +30,8 @@ var ended atomic.Bool
 
 // runBox is the main function of a sandbox's first process. It never returns.
 func runBox() {
-	slack.Restore()   // this thread starts the commands
-	unix.Umask(0o022) // the other threads would keep the worker's, and some make directories for the command
+	timerslack.Restore() // this thread starts the commands
+	unix.Umask(0o022)    // the other threads would keep the worker's, and some make directories for the command
 	plan, err := awaitPlan()
 	if err == nil {
 		err = buildRoom(plan)

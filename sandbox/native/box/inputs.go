@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/internal/treecopy"
+	"gavel/sandbox/treecopy"
 )
 
 // showInputs mounts the writable input tree at s.Target. The tmpfs at s.Options becomes an overlay's upper layer, or

@@ -10,7 +10,7 @@ import (
 
 	"gavel/sandbox/clock"
 	"gavel/sandbox/cpus"
-	"gavel/sandbox/internal/reached"
+	"gavel/sandbox/limithit"
 	"gavel/sandbox/seccomp"
 )
 
@@ -129,7 +129,7 @@ func (p *Plan) run() Report {
 		var r Report
 		before := cpus.ChildrenNanos() // of a kept box's earlier commands
 		if r, err = p.start(); err == nil {
-			r.CPU, r.Full = cpus.ChildrenNanos()-before, reached.Full(p.WorkRoot)
+			r.CPU, r.Full = cpus.ChildrenNanos()-before, limithit.Full(p.WorkRoot)
 			if p.PollBytes > 0 {
 				r.Begun = peakTasks()
 			}

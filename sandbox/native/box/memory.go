@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/internal/procmem"
+	"gavel/sandbox/proc"
 )
 
 // pollInterval is how long a command may exceed its memory limit if there are no cgroups.
@@ -24,7 +24,7 @@ func watchMemory(p *Plan) {
 	if st := new(unix.Statfs_t); unix.Statfs("/tmp", st) == nil {
 		onDisk = st.Type != unix.TMPFS_MAGIC // WorkRoot is then on disk too
 	}
-	var meter procmem.Meter
+	var meter proc.MemoryMeter
 	if st := new(unix.Stat_t); p.filled > 0 && !onDisk && unix.Stat(p.WorkRoot, st) == nil {
 		meter.InputsDevice = st.Dev
 	}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/internal/treecopy"
+	"gavel/sandbox/treecopy"
 )
 
 // newRoot is the directory in which the new root is built, in this process's own mount namespace. Any host directories

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/sandbox/slack"
+	"gavel/sandbox/timerslack"
 )
 
 // HostBase is the host UID of a sandbox's root, if the worker can choose users. The sandbox's other users follow it, so
@@ -81,12 +81,12 @@ func spawn(q Request, null int, fds []int) {
 	for _, fd := range fds[1:] {
 		files = append(files, uintptr(fd))
 	}
-	late := slack.Box
+	late := timerslack.Box
 	if q.Clock {
-		late = slack.Usual
+		late = timerslack.Usual
 	}
 	pid, pidfd := 0, -1
-	err := slack.With(late, func() (err error) {
+	err := timerslack.With(late, func() (err error) {
 		pid, err = syscall.ForkExec("/proc/self/exe", []string{boxName, strconv.Itoa(len(fds) - 1)}, &syscall.ProcAttr{
 			Env:   []string{"GOGC=off", "GOMAXPROCS=2"}, // a command takes only a few kilobytes, and threads count against its limit
 			Files: files,

@@ -10,7 +10,7 @@ import (
 	"os"
 
 	"gavel/cas/disk"
-	"gavel/internal/base/format"
+	"gavel/internal/base/dataformat"
 	"gavel/internal/store/kv"
 )
 
@@ -23,12 +23,12 @@ func main() {
 }
 
 func list(store string) (err error) {
-	db, err := kv.Open(format.Engine(store), kv.Options{})
+	db, err := kv.Open(dataformat.Engine(store), kv.Options{})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	blobs, err := disk.OpenIn(db, kv.Blobs, format.Files(store, "blobs"), disk.Options{})
+	blobs, err := disk.OpenIn(db, kv.Blobs, dataformat.Files(store, "blobs"), disk.Options{})
 	if err != nil {
 		return err
 	}

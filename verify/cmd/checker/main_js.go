@@ -1,6 +1,6 @@
 // Checker is gavel verify and gavel audit for a browser: verify/page runs it in a Web Worker, once
 // for each check. It takes its job from the object host, which that page's worker.js defines, and
-// answers with an origin.Answer in JSON.
+// answers with an webreport.Answer in JSON.
 package main
 
 import (
@@ -17,9 +17,9 @@ import (
 	"syscall/js"
 
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/origin"
+	"gavel/internal/proof/requirement"
+	"gavel/internal/proof/webreport"
 	"gavel/verify/attest"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
@@ -49,7 +49,7 @@ func main() {
 	host.Call("finish", string(text))
 }
 
-func do(job js.Value) (_ *origin.Answer, err error) {
+func do(job js.Value) (_ *webreport.Answer, err error) {
 	var given dossier.Given
 	if text := job.Get("cluster").String(); text != "" {
 		if given.Cluster, err = parseID("cluster", text); err != nil {
@@ -63,11 +63,11 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 		}
 		given.Recoveries = []dossier.ID{*id}
 	}
-	if given.Validators, err = origin.ParseValidators(job.Get("validators").String()); err != nil {
+	if given.Validators, err = webreport.ParseValidators(job.Get("validators").String()); err != nil {
 		return nil, err
 	}
 	given.AllowTrial = job.Get("trial").Truthy()
-	given.OnThisMachine = job.Get("farm").Truthy() && origin.OnThisMachine(job.Get("farm").String())
+	given.OnThisMachine = job.Get("farm").Truthy() && webreport.OnThisMachine(job.Get("farm").String())
 	switch job.Get("kind").String() {
 	case "audit":
 		if given.Validators != 0 {
@@ -81,12 +81,12 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 		}
 		if report.Clean() && report.Newer.Leaves > 0 {
 			lines := []string{"The replay found no broken rule.", fmt.Sprintf("Newer, and not replayed: %v. Check again in a moment.", &report.Newer)}
-			return &origin.Answer{Ending: origin.Genuine, Verdict: bar.Verified, Title: "The log is correct as far as it was replayed", Lines: lines, Report: report.String()}, nil
+			return &webreport.Answer{Ending: webreport.Genuine, Verdict: requirement.Verified, Title: "The log is correct as far as it was replayed", Lines: lines, Report: report.String()}, nil
 		}
 		if report.Clean() {
-			return &origin.Answer{Ending: origin.Genuine, Verdict: bar.Verified, Title: "The log is correct", Lines: []string{"The replay found no broken rule."}, Report: report.String()}, nil
+			return &webreport.Answer{Ending: webreport.Genuine, Verdict: requirement.Verified, Title: "The log is correct", Lines: []string{"The replay found no broken rule."}, Report: report.String()}, nil
 		}
-		return &origin.Answer{Ending: origin.Tampered, Verdict: bar.Failed, Title: "The log breaks the rules", Lines: []string{"The replay found changed files or broken rules. The report names them."}, Report: report.String()}, nil
+		return &webreport.Answer{Ending: webreport.Tampered, Verdict: requirement.Failed, Title: "The log breaks the rules", Lines: []string{"The replay found changed files or broken rules. The report names them."}, Report: report.String()}, nil
 	case "build":
 		if file := job.Get("file"); file.Truthy() {
 			given.File = open(file)
@@ -94,9 +94,9 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 		if err := fetchDossier(&given, job.Get("build").String()); err != nil {
 			return nil, err
 		}
-		return origin.Check(&given)
+		return webreport.Check(&given)
 	}
-	drop := &origin.Drop{
+	drop := &webreport.Drop{
 		Reader: given, Files: map[string]io.ReaderAt{},
 		Record: job.Get("record").String(), File: job.Get("only").String(), Key: job.Get("key").String(),
 	}
@@ -111,25 +111,25 @@ func do(job js.Value) (_ *origin.Answer, err error) {
 }
 
 func open(file js.Value) io.Reader {
-	return bufio.NewReaderSize(io.NewSectionReader(browserFile{file}, 0, math.MaxInt64), origin.PieceBytes)
+	return bufio.NewReaderSize(io.NewSectionReader(browserFile{file}, 0, math.MaxInt64), webreport.PieceBytes)
 }
 
 // lookUp sends a file's SHA-256 to the farm, and checks the proof or dossier that the farm returns.
-func lookUp(given *dossier.Given, sum lineage.Sum) (*origin.Answer, error) {
+func lookUp(given *dossier.Given, sum lineage.Sum) (*webreport.Answer, error) {
 	raw, err := farm{}.Read(context.Background(), fmt.Sprintf("check/file/%x", sum), lineage.MaxProofBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return origin.NotFound(sum), nil
+		return webreport.NotFound(sum), nil
 	case err != nil:
 		return nil, errors.Unwrap(err) // without the path
 	case lineage.IsProof(raw):
 		given.Bundle, given.Parts = "proof", map[string]io.ReaderAt{"proof": bytes.NewReader(raw)}
-		return origin.OfProof(given, sum)
+		return webreport.OfProof(given, sum)
 	}
 	if err := readDossier(given, raw); err != nil {
 		return nil, err
 	}
-	return origin.OfPublicRecord(given)
+	return webreport.OfPublicRecord(given)
 }
 
 func parseID(of, text string) (*dossier.ID, error) {

@@ -16,10 +16,10 @@ import (
 	"gavel/api/client/release"
 	"gavel/cmd/gavel/cli"
 	commands "gavel/cmd/gavel/proof"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/origin"
+	"gavel/internal/proof/requirement"
+	"gavel/internal/proof/webreport"
 	"gavel/verify/dossier"
 )
 
@@ -39,7 +39,7 @@ const (
 type answer struct {
 	status  int
 	first   string
-	verdict bar.Verdict
+	verdict requirement.Verdict
 }
 
 // reader has the settings of the person who checks.
@@ -111,7 +111,7 @@ func ofProgram(t *testing.T, p program, r reader, args ...string) *answer {
 	status, text := p(t, append(r.flags(), args...)...)
 	again, encoded := p(t, slices.Concat([]string{"--json"}, r.flags(), args)...)
 	var report struct {
-		Verdict  bar.Verdict
+		Verdict  requirement.Verdict
 		Failures []string
 	}
 	if err := json.NewDecoder(strings.NewReader(encoded)).Decode(&report); err != nil || again != status || (len(report.Failures) == 0) != (status == exitGood) {
@@ -136,15 +136,15 @@ func ofPage(t *testing.T, r reader, evidence string) *answer {
 	if r.Cluster != "" {
 		g.Cluster = (*dossier.ID)(must(hex.DecodeString(r.Cluster)))
 	}
-	a := must(origin.Check(g))
-	if passes := a.Ending == origin.Genuine || a.Ending == origin.Unconfirmed; passes != (a.Verdict == bar.Verified) {
+	a := must(webreport.Check(g))
+	if passes := a.Ending == webreport.Genuine || a.Ending == webreport.Unconfirmed; passes != (a.Verdict == requirement.Verified) {
 		t.Errorf("the page shows the verdict %s as %s", a.Verdict, a.Ending)
 	}
 	first := strings.Replace(a.Title, "Genuine", "verified", 1)
 	switch a.Verdict {
-	case bar.Unconfirmed:
+	case requirement.Unconfirmed:
 		first = strings.Replace(first, "Not verified: ", "NOT verified (", 1) + ")"
-	case bar.Failed: // the page has a title for each kind of fault
+	case requirement.Failed: // the page has a title for each kind of fault
 		first = "NOT verified"
 	}
 	return &answer{a.Verdict.Status(), first, a.Verdict}

@@ -26,9 +26,9 @@ import (
 	"syscall"
 
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/base/repeated"
-	"gavel/internal/proof/bar"
+	"gavel/internal/base/repeatedflag"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/requirement"
 	"gavel/verify/audit"
 	"gavel/verify/dossier"
 	"gavel/verify/page"
@@ -69,7 +69,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer, live bool
 	}
 	var result fmt.Stringer
 	var asJSON bool
-	verdict := bar.Verified
+	verdict := requirement.Verified
 	var err error
 	switch command {
 	case "bundle":
@@ -123,7 +123,7 @@ func flags(name, usage string, stderr io.Writer) *flag.FlagSet {
 // parseFlags parses the flags, and rejects a flag with an empty value. An empty value most likely comes from an unset shell
 // variable, and would silently disable a check.
 func parseFlags(f *flag.FlagSet, args []string) (err error) {
-	f.VisitAll(func(g *flag.Flag) { g.Value = repeated.Once(g.Value) })
+	f.VisitAll(func(g *flag.Flag) { g.Value = repeatedflag.Once(g.Value) })
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -140,20 +140,20 @@ func parseFlags(f *flag.FlagSet, args []string) (err error) {
 func defineTrustFlags(f *flag.FlagSet, r *dossier.Request, where string) {
 	r.Recoveries = recoveryids.Accepted()
 	r.ReadEnvironment()
-	f.Var(bar.StrictFlag{Lax: &r.Lax}, "strict", bar.StrictUsage)
-	f.Var(bar.ValidatorsFlag{Validators: &r.Validators}, "validators", bar.ValidatorsUsage)
+	f.Var(requirement.StrictFlag{Lax: &r.Lax}, "strict", requirement.StrictUsage)
+	f.Var(requirement.ValidatorsFlag{Validators: &r.Validators}, "validators", requirement.ValidatorsUsage)
 	f.StringVar(&r.Cluster, "cluster", "", "the farm's `ID` in hex: the genesis must have it")
 	f.StringVar(&r.Genesis, "genesis", "", "the farm's genesis `FILE` (default: the one "+where+", taken as given)")
 	f.StringVar(&r.GroupKey, "group-key", "", "the coordinators' group key in `HEX`")
-	f.Var(repeated.Flag{First: &r.Status, More: &r.MoreStatus}, "status", "a recent status list, `FILE`, that you have from the farm itself; repeat it (default: the one "+where+")")
-	f.Var(repeated.Flag{First: &r.Policy, More: &r.MorePolicies}, "policy", "a `FILE` of demands that must all be kept; repeat it")
+	f.Var(repeatedflag.Flag{First: &r.Status, More: &r.MoreStatus}, "status", "a recent status list, `FILE`, that you have from the farm itself; repeat it (default: the one "+where+")")
+	f.Var(repeatedflag.Flag{First: &r.Policy, More: &r.MorePolicies}, "policy", "a `FILE` of demands that must all be kept; repeat it")
 	f.StringVar(&r.AsOf, "as-of", "", "what stood on `DATE`: 2026-01-31, at its end in UTC, or RFC 3339")
 	f.Var(recoveryids.Flag{IDs: &r.Recoveries}, "recovery", recoveryids.FlagUsage)
 	f.Var((*listFlag)(&r.Witnesses), "witness", "a witness of the log as `NAME=KEY`, its public key in PEM; repeat it")
 	f.IntVar(&r.Quorum, "witness-quorum", 0, "how many witnesses must have cosigned the checkpoint (default: all, or as many as the policy says)")
 }
 
-func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bar.Verdict, bool, error) {
+func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, requirement.Verdict, bool, error) {
 	var r dossier.Request
 	f := flags("bundle", "[flags] BUNDLE FILE", stderr)
 	defineTrustFlags(f, &r, "beside BUNDLE")
@@ -162,10 +162,10 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 	f.BoolVar(&r.Alone, "alone", false, "look at BUNDLE and --key, and at nothing beside it")
 	asJSON := f.Bool("json", false, "print JSON")
 	if err := parseFlags(f, args); err != nil {
-		return nil, bar.Failed, false, err
+		return nil, requirement.Failed, false, err
 	}
 	if f.NArg() != 2 {
-		return nil, bar.Failed, false, errors.New("give BUNDLE and FILE after the flags")
+		return nil, requirement.Failed, false, errors.New("give BUNDLE and FILE after the flags")
 	}
 	r.Bundle, r.File = f.Arg(0), f.Arg(1)
 	report, err := (&check.Request{Request: r}).CheckBundle(ctx, nil)
@@ -173,7 +173,7 @@ func bundle(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer,
 		err = fmt.Errorf("nothing was checked: %w", bad.Err)
 	}
 	if err != nil {
-		return nil, bar.Failed, false, err
+		return nil, requirement.Failed, false, err
 	}
 	return bundleReport{report, r.File}, report.Verdict(), *asJSON, nil
 }
@@ -188,7 +188,7 @@ func (h bundleReport) String() string {
 	return fmt.Sprintf("%s: %s\n%s", h.Headline(), h.file, h.Report)
 }
 
-func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, bar.Verdict, bool, error) {
+func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (fmt.Stringer, requirement.Verdict, bool, error) {
 	var named dossier.Request
 	named.ReadEnvironment()
 	r := audit.Request{Known: slices.Concat(named.Known, named.Own), Out: stderr, Live: live, Recoveries: recoveryids.Accepted()}
@@ -206,10 +206,10 @@ func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (
 	out := f.String("export", "", "copy all that an audit needs into the new directory `OUT`")
 	asJSON := f.Bool("json", false, "print JSON")
 	if err := parseFlags(f, args); err != nil {
-		return nil, bar.Failed, false, err
+		return nil, requirement.Failed, false, err
 	}
 	if f.NArg() != 0 {
-		return nil, bar.Failed, false, fmt.Errorf("%q is one argument too many", f.Arg(0))
+		return nil, requirement.Failed, false, fmt.Errorf("%q is one argument too many", f.Arg(0))
 	}
 	r.Since, r.Receipts = since, receipts
 	var report *audit.Report
@@ -220,7 +220,7 @@ func auditing(ctx context.Context, args []string, stderr io.Writer, live bool) (
 		report, err = r.Audit(ctx)
 	}
 	if err != nil {
-		return nil, bar.Failed, false, err
+		return nil, requirement.Failed, false, err
 	}
 	if *asJSON && report.Resumed > 0 { // the JSON is the same as that of a whole audit
 		fmt.Fprintln(stderr, report.Part())

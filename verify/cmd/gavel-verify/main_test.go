@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/proof/bar"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/part"
+	"gavel/internal/testkit/longtest"
 	"gavel/verify/dossier"
 )
 
@@ -36,7 +36,7 @@ func TestItIsBuiltFromVerifyAlone(t *testing.T) {
 }
 
 func TestAuditFromTheCommandLine(t *testing.T) {
-	part.Slow(t)
+	longtest.Slow(t)
 	w, err := audittest.New(audittest.Options{Seed: 8})
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestAuditFromTheCommandLine(t *testing.T) {
 		}
 		return out.String(), errs.String()
 	}
-	if text, _ := call(bar.Unconfirmed.Status(), "audit", "--state", state, "--dir", dir); !strings.Contains(text, "Audit again with --cluster ID") {
+	if text, _ := call(requirement.Unconfirmed.Status(), "audit", "--state", state, "--dir", dir); !strings.Contains(text, "Audit again with --cluster ID") {
 		t.Error(text)
 	}
 	t.Setenv(dossier.ClusterVariable, fmt.Sprintf("%x", s.Genesis.Digest()))

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/api/client/farmdir"
-	"gavel/internal/proof/bar"
+	"gavel/internal/farmdir"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/origin"
+	"gavel/internal/proof/requirement"
+	"gavel/internal/proof/webreport"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/prooftest"
@@ -110,18 +110,18 @@ func TestAStrictCheckNeedsANamedFarm(t *testing.T) {
 	}
 	for _, c := range []struct {
 		given dossier.Given
-		want  bar.Verdict
+		want  requirement.Verdict
 	}{
-		{dossier.Given{Bundle: dossier.FileSummary}, bar.Unconfirmed},
-		{dossier.Given{Bundle: dossier.FileSummary, Key: dossier.FileClusterKey}, bar.Unconfirmed},
-		{dossier.Given{Bundle: "app.proof"}, bar.Unconfirmed},
-		{dossier.Given{Bundle: dossier.FileSummary, Cluster: &f.World.Cluster}, bar.Verified},
-		{dossier.Given{Bundle: dossier.FileSummary, Build: &id}, bar.Verified}, // the page has asked the reader's farm
+		{dossier.Given{Bundle: dossier.FileSummary}, requirement.Unconfirmed},
+		{dossier.Given{Bundle: dossier.FileSummary, Key: dossier.FileClusterKey}, requirement.Unconfirmed},
+		{dossier.Given{Bundle: "app.proof"}, requirement.Unconfirmed},
+		{dossier.Given{Bundle: dossier.FileSummary, Cluster: &f.World.Cluster}, requirement.Verified},
+		{dossier.Given{Bundle: dossier.FileSummary, Build: &id}, requirement.Verified}, // the page has asked the reader's farm
 	} {
 		g := c.given
 		g.Parts = parts
 		g.File = strings.NewReader("app")
-		if a, err := origin.Check(&g); err != nil || a.Verdict != c.want {
+		if a, err := webreport.Check(&g); err != nil || a.Verdict != c.want {
 			t.Errorf("for %+v the page gives %+v, %v, want %s", c.given, a, err, c.want)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"io"
 	"strings"
 
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
+	"gavel/internal/proof/requirement"
 )
 
 func namesProof(arg string) bool {
@@ -17,7 +17,7 @@ func namesProof(arg string) bool {
 }
 
 // checkProof checks a file against its proof. Flags may come before or after the file's name.
-func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, bar.Verdict, bool, error) {
+func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Stringer, requirement.Verdict, bool, error) {
 	var r check.Request
 	f := flags("FILE", "--proof PROOF [flags]", stderr)
 	defineTrustFlags(f, &r.Request, "in the proof")
@@ -32,7 +32,7 @@ func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Strin
 	var files []string
 	for {
 		if err := parseFlags(f, args); err != nil {
-			return nil, bar.Failed, false, err
+			return nil, requirement.Failed, false, err
 		}
 		if f.NArg() == 0 {
 			break
@@ -40,12 +40,12 @@ func checkProof(ctx context.Context, args []string, stderr io.Writer) (fmt.Strin
 		files, args = append(files, f.Arg(0)), f.Args()[1:]
 	}
 	if len(files) != 1 || r.Proof == "" {
-		return nil, bar.Failed, false, errors.New("give one FILE and its proof: gavel-verify FILE --proof PROOF")
+		return nil, requirement.Failed, false, errors.New("give one FILE and its proof: gavel-verify FILE --proof PROOF")
 	}
 	r.File = files[0]
 	report, err := r.Check(ctx)
 	if err != nil {
-		return nil, bar.Failed, false, fmt.Errorf("nothing was checked: %w", err)
+		return nil, requirement.Failed, false, fmt.Errorf("nothing was checked: %w", err)
 	}
 	return proofReport{report, r.File, *verbose}, report.Verdict(), *asJSON, nil
 }

@@ -16,7 +16,7 @@ import (
 	"gavel/api/client/release"
 	"gavel/cas"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/proof/origin"
+	"gavel/internal/proof/webreport"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
@@ -192,7 +192,7 @@ func (p *published) checkWithoutClone(file string, flags []string, want bool) {
 	status, said := verify(p.T, flags...)
 	small := new(strings.Builder)
 	smallStatus := run(p.Context(), flags, small, io.Discard, false)
-	page, err := origin.Check(given)
+	page, err := webreport.Check(given)
 	p.must(err)
 	headline := map[bool]string{true: "verified, but ", false: "NOT verified"}[want]
 	if status == exitShort { // the count of a file is as strict as that of its release
@@ -201,14 +201,14 @@ func (p *published) checkWithoutClone(file string, flags []string, want bool) {
 	if (status == exitGood) != want || smallStatus != status || !strings.HasPrefix(said, headline) || !strings.HasPrefix(small.String(), headline) {
 		p.Errorf("gavel verify --proof ends with %d:\n%s\ngavel-verify with %d:\n%s", status, said, smallStatus, small)
 	}
-	if page.Ending == origin.Genuine || (page.Ending == origin.Unconfirmed) != want {
+	if page.Ending == webreport.Genuine || (page.Ending == webreport.Unconfirmed) != want {
 		p.Errorf("the page says %v", page.Ending)
 	}
 }
 
 // dropFolder gives the page the whole folder and the farm's id.
 func (p *published) dropFolder(green bool) {
-	d := &origin.Drop{Reader: dossier.Given{Cluster: &p.project.World.Cluster, Recoveries: p.release.Commit.Recoveries}, Files: map[string]io.ReaderAt{}}
+	d := &webreport.Drop{Reader: dossier.Given{Cluster: &p.project.World.Cluster, Recoveries: p.release.Commit.Recoveries}, Files: map[string]io.ReaderAt{}}
 	p.must(fs.WalkDir(os.DirFS(p.folder), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			d.Files["v1/"+name] = bytes.NewReader(p.read(name))
@@ -220,7 +220,7 @@ func (p *published) dropFolder(green bool) {
 	}
 	page, err := d.Check()
 	p.must(err)
-	if red := page.Ending == origin.Rejected || page.Ending == origin.Tampered; red == green || green && page.Ending != origin.Genuine {
+	if red := page.Ending == webreport.Rejected || page.Ending == webreport.Tampered; red == green || green && page.Ending != webreport.Genuine {
 		p.Errorf("the page says of the folder: %s\n%s", page.Title, strings.Join(page.Lines, "\n"))
 	}
 }

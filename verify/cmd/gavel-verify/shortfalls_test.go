@@ -12,10 +12,10 @@ import (
 	"testing"
 
 	"gavel/api/action"
-	"gavel/internal/proof/bar"
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/requirement"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/prooftest"
@@ -57,16 +57,18 @@ var (
 	sound  = audittest.Script{Validators: 2, Priced: true}
 	single = audittest.Script{Validators: 1}
 	warm   = audittest.Script{Validators: 2, Priced: true, Change: func(t *build.Terms) { t.Warm = []string{"cache"} }}
-	wrong  = answer{exitBad, "NOT verified", bar.Failed}
+	wrong  = answer{exitBad, "NOT verified", requirement.Failed}
 )
 
-func short(s headline.Shortfall) answer { return answer{exitShort, s.Refusal(), bar.Unconfirmed} }
+func short(s headline.Shortfall) answer {
+	return answer{exitShort, s.Refusal(), requirement.Unconfirmed}
+}
 
 func passed(first string, caveats ...string) answer {
 	if len(caveats) > 0 {
 		first += ", but " + strings.Join(caveats, ", and ")
 	}
-	return answer{exitGood, first, bar.Verified}
+	return answer{exitGood, first, requirement.Verified}
 }
 
 // ofFiles is the same answer for a proof and a bundle.
@@ -85,7 +87,7 @@ func lowered(caveats ...string) wants {
 }
 
 func demand(validators int) func(*scene, *reader) {
-	return func(_ *scene, r *reader) { r.Validators = bar.Typed(validators) }
+	return func(_ *scene, r *reader) { r.Validators = requirement.Typed(validators) }
 }
 
 func lax(_ *scene, r *reader) { r.Lax = true }

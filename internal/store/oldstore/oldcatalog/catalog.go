@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/cas/small"
+	"gavel/cas/smallfile"
 )
 
 // readBytes is read from the file at a time.
@@ -90,7 +90,7 @@ func (c *Catalog) All() []Change {
 // costs a single system call.
 func (c *Catalog) Follow() error {
 	c.mu.RLock()
-	about, err := small.Stat(c.path)
+	about, err := smallfile.Stat(c.path)
 	current := c.file == nil && errors.Is(err, fs.ErrNotExist) || err == nil && c.isCopyOf(&about) && about.Size < c.read+recordBytes
 	c.mu.RUnlock()
 	if current {
@@ -112,7 +112,7 @@ func (c *Catalog) isCopyOf(about *unix.Stat_t) bool {
 // follow implements Follow. The caller must hold mu. After an error, the in-memory copy is at least as recent as
 // before.
 func (c *Catalog) follow() error {
-	about, err := small.Stat(c.path)
+	about, err := smallfile.Stat(c.path)
 	if err == nil && c.isCopyOf(&about) {
 		err = c.readTo(about.Size)
 		c.length.Store(int64(len(c.entries)))

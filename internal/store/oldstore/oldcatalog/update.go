@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/cas/small"
+	"gavel/cas/smallfile"
 )
 
 // spareRecords is the slack before a catalog file is compacted: it is rewritten once its outdated records exceed its
@@ -74,7 +74,7 @@ func (c *Catalog) update(decide func() []Change, durable bool) (err error) {
 // lock locks the catalog's file, and returns it with its size.
 func (c *Catalog) lock() (*os.File, int64, error) {
 	for {
-		f, err := small.Lock(c.path, os.O_RDWR|os.O_CREATE, unix.LOCK_EX)
+		f, err := smallfile.Lock(c.path, os.O_RDWR|os.O_CREATE, unix.LOCK_EX)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -99,7 +99,7 @@ func (c *Catalog) syncName(f *file) error {
 	if f != nil && c.named.Load() == f {
 		return nil
 	}
-	if err := small.SyncDir(filepath.Dir(c.path)); err != nil {
+	if err := smallfile.SyncDir(filepath.Dir(c.path)); err != nil {
 		return err
 	}
 	c.named.Store(f)
@@ -115,7 +115,7 @@ func (c *Catalog) rewrite() error {
 	}
 	temp := c.path + ".new"
 	_ = os.Remove(temp) // a crash may have left one; if it stays, Create fails
-	err := small.Create(temp, 0o644, raw, unix.Fdatasync)
+	err := smallfile.Create(temp, 0o644, raw, unix.Fdatasync)
 	if err == nil {
 		err = os.Rename(temp, c.path)
 	}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"gavel/cas/small"
+	"gavel/cas/smallfile"
 )
 
 // Dir is the directory of the segments, below that of the store.
@@ -84,7 +84,7 @@ func Replay(store string, restore func(Record) error) error {
 }
 
 func replay(segment string, restore func(Record) error) error {
-	f, err := small.Lock(segment, os.O_RDONLY, syscall.LOCK_EX|syscall.LOCK_NB)
+	f, err := smallfile.Lock(segment, os.O_RDONLY, syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) || errors.Is(err, fs.ErrNotExist) {
 		return nil // its process lives, or has ended in order
 	}

@@ -23,7 +23,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/cas/inputs"
+	"gavel/cas/inputcache"
 	"gavel/cas/tree"
 	"gavel/sandbox"
 	"gavel/sandbox/container/pid1"
@@ -36,7 +36,7 @@ type request struct {
 	Runner        engine.RunnerConfig
 	Inputs        string // a directory
 	Config, Layer string // the files of an image
-	// Specs has the fields of sandbox.Spec and inputs.Options in which each run differs from the usual one.
+	// Specs has the fields of sandbox.Spec and inputcache.Options in which each run differs from the usual one.
 	// A release ignores those that it lacks.
 	Specs []json.RawMessage
 }
@@ -80,7 +80,7 @@ func drive(ctx context.Context, q request) (views []map[string]string) {
 	store := cas.InProcess{Store: must(disk.Open(filepath.Join(dir, "store"), disk.Options{}))}
 	inputRoot, _, err := tree.Upload(ctx, store, q.Inputs, tree.Options{})
 	check(err)
-	cache := must(inputs.Open(filepath.Join(dir, "inputs"), inputs.Config{Volumes: engine.Volumes(ctx, runner, func(string) {})}))
+	cache := must(inputcache.Open(filepath.Join(dir, "inputs"), inputcache.Config{Volumes: engine.Volumes(ctx, runner, func(string) {})}))
 	defer cache.Close()
 	d := runner.Describe()
 	for _, fields := range q.Specs {
@@ -88,7 +88,7 @@ func drive(ctx context.Context, q request) (views []map[string]string) {
 			Root: root, Argv: []string{"sh", "-c", script}, OutputDir: must(os.MkdirTemp(dir, "out")), SourceDateEpoch: epoch,
 			Outputs: []string{"out", "escapes", "fifo", "shut/deep/file", "absent"}, Limits: sandbox.Limits{CPUMillis: 1000, DiskBytes: 64 << 20, MemoryBytes: 256 << 20},
 		}
-		options := inputs.Options{UID: d.InputUID, GID: d.InputGID, Epoch: epoch}
+		options := inputcache.Options{UID: d.InputUID, GID: d.InputGID, Epoch: epoch}
 		check(json.Unmarshal(fields, &s))
 		check(json.Unmarshal(fields, &options))
 		checkout := must(cache.Materialise(ctx, inputRoot, store, options))

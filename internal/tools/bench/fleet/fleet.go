@@ -20,13 +20,13 @@ import (
 	"gavel/api"
 	"gavel/api/action"
 	"gavel/api/client"
-	"gavel/api/client/farmdir"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
 	"gavel/cas"
 	casclient "gavel/cas/client"
 	"gavel/internal/base/retry"
-	"gavel/internal/protocol/joint"
+	"gavel/internal/farmdir"
+	"gavel/internal/protocol/bidbatch"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -157,7 +157,7 @@ func (f *Fleet) hire(asAdmin func(build.Type, wire.Record) error, number int) er
 	if w.Client, err = f.dial(key, number); err != nil {
 		return err
 	}
-	w.answers = joint.NewSender(w.Client, func() build.Rules { return build.Rules(f.info.Rules) })
+	w.answers = bidbatch.NewSender(w.Client, func() build.Rules { return build.Rules(f.info.Rules) })
 	if err := asAdmin(build.TypeAdmit, &build.Admit{Operator: name, Members: []build.Member{{Account: key.ID, Machine: name}}}); err != nil {
 		return err
 	}

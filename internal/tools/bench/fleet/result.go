@@ -11,7 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	casclient "gavel/cas/client"
-	"gavel/internal/protocol/annex"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
 
@@ -25,8 +25,8 @@ type result struct {
 	action   *action.Action
 	manifest *build.Manifest
 	files    [][]byte
-	rows     []build.ID   // the digests of a shift's rows
-	annex    *annex.Annex // nil unless the action asks for side outputs
+	rows     []build.ID         // the digests of a shift's rows
+	annex    *sideoutputs.Annex // nil unless the action asks for side outputs
 	annexed  build.Annexed
 }
 
@@ -94,7 +94,7 @@ func makeUp(a *action.Action, rows []*action.Action) (*result, error) {
 		manifests = append(manifests, m)
 	}
 	if a.Annexed {
-		r.annex = &annex.Annex{Runs: make([]annex.Run, len(commands))}
+		r.annex = &sideoutputs.Annex{Runs: make([]sideoutputs.Run, len(commands))}
 		for i := range r.annex.Runs {
 			r.annex.Runs[i].TookMillis = 1
 		}

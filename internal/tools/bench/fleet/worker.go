@@ -12,8 +12,8 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/internal/protocol/joint"
-	"gavel/internal/protocol/salted"
+	"gavel/internal/protocol/bidbatch"
+	"gavel/internal/protocol/saltedhash"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -25,7 +25,7 @@ import (
 type worker struct {
 	*Fleet
 	*api.Client
-	answers *joint.Sender
+	answers *bidbatch.Sender
 	self    build.Worker
 	key     *keys.Signer
 	price   escrow.Credits // for a core-second; a bid is a hundred times as much
@@ -136,7 +136,7 @@ func (w *worker) build(ctx context.Context, l *gavelv1.Lease) error {
 	}
 	rand.Read(o.Nonce[:])
 	if l.Salts {
-		if o.Work.Salted, err = salted.Of(r.manifest, build.Salt(w.Cluster(), id, w.self.ID), r.files...); err != nil {
+		if o.Work.Salted, err = saltedhash.Of(r.manifest, build.Salt(w.Cluster(), id, w.self.ID), r.files...); err != nil {
 			return err
 		}
 	}

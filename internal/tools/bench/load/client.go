@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"gavel/cas/flow"
+	"gavel/cas/grpctuning"
 )
 
 // client speaks to one server.
@@ -37,7 +37,7 @@ type client struct {
 const maxBatch = 3 << 20
 
 func dial(address string) (*client, error) {
-	conn, err := grpc.NewClient(address, flow.Client(grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+	conn, err := grpc.NewClient(address, grpctuning.Client(grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (c *client) read(ctx context.Context, d *repb.Digest) error {
 		return err
 	}
 	sum := sha256.New()
-	var parts flow.Receiver
+	var parts grpctuning.Receiver
 	defer parts.Release()
 	for {
 		part, err := parts.Read(s)

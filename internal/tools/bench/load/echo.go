@@ -8,7 +8,7 @@ import (
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc"
 
-	"gavel/cas/flow"
+	"gavel/cas/grpctuning"
 )
 
 // echo is a gRPC server that throws uploads away, and answers every download with what it was told. What it
@@ -26,7 +26,7 @@ func startEcho() (*echo, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &echo{server: grpc.NewServer(flow.Server()...)}
+	e := &echo{server: grpc.NewServer(grpctuning.Server()...)}
 	bspb.RegisterByteStreamServer(e.server, e)
 	go func() { _ = e.server.Serve(l) }() // it ends with Stop
 	if e.client, err = dial(l.Addr().String()); err != nil {
@@ -43,7 +43,7 @@ func (e *echo) stop() {
 
 // Write implements bspb.ByteStreamServer.
 func (e *echo) Write(stream bspb.ByteStream_WriteServer) error {
-	var messages flow.Receiver
+	var messages grpctuning.Receiver
 	defer messages.Release()
 	for {
 		m, err := messages.Write(stream)

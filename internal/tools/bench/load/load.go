@@ -12,7 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"gavel/cas/flow"
+	"gavel/cas/grpctuning"
 )
 
 // Options say which server is measured, and how.
@@ -33,7 +33,7 @@ const (
 	Latency    = "one after the other"
 )
 
-func init() { flow.Install() }
+func init() { grpctuning.Install() }
 
 // row is one metric with its limit.
 type row struct {

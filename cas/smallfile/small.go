@@ -1,0 +1,111 @@
+// Package smallfile creates and reads small files with no more system calls than the kernel needs. For
+// each file, package os also asks whether it can be polled, which takes longer than writing it. The
+// package syncs only when SyncDir is called, and only Lock leaves a file open.
+package smallfile
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+
+	"golang.org/x/sys/unix"
+
+	"gavel/internal/base/durable"
+)
+
+// Create creates a file, which must not exist yet, and writes its content. If finish is not nil, it
+// is called with the file's descriptor before the file is closed. Of a file that could not be
+// completed, a part may be left.
+func Create(path string, mode uint32, content []byte, finish func(fd int) error) error {
+	fd, err := open(path, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL, mode)
+	if err != nil {
+		return err
+	}
+	for err == nil && len(content) > 0 {
+		var n int
+		n, err = ignoringEINTR(func() (int, error) { return unix.Write(fd, content) })
+		content = content[max(n, 0):]
+	}
+	if err != nil {
+		err = &fs.PathError{Op: "write", Path: path, Err: err}
+	} else if finish != nil {
+		err = finish(fd)
+	}
+	if closing := unix.Close(fd); err == nil && closing != nil {
+		err = &fs.PathError{Op: "close", Path: path, Err: closing}
+	}
+	return err
+}
+
+// Read fills b with the beginning of a file. It returns io.ErrUnexpectedEOF if the file is shorter than b. Before
+// reading, it calls see with the file's fstat result, and stops if see returns an error.
+func Read(path string, b []byte, see func(*unix.Stat_t) error) error {
+	fd, err := open(path, unix.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	var about unix.Stat_t
+	if err := unix.Fstat(fd, &about); err != nil {
+		return &fs.PathError{Op: "fstat", Path: path, Err: err}
+	}
+	if err := see(&about); err != nil {
+		return err
+	}
+	for len(b) > 0 {
+		n, err := ignoringEINTR(func() (int, error) { return unix.Read(fd, b) })
+		if err != nil {
+			return &fs.PathError{Op: "read", Path: path, Err: err}
+		}
+		if n == 0 {
+			return io.ErrUnexpectedEOF
+		}
+		b = b[n:]
+	}
+	return nil
+}
+
+// Stat is lstat(2). A file that is not there costs no allocation but that of its name.
+func Stat(path string) (about unix.Stat_t, err error) {
+	_, err = ignoringEINTR(func() (int, error) { return 0, unix.Lstat(path, &about) })
+	if err != nil && err != unix.ENOENT {
+		err = &fs.PathError{Op: "lstat", Path: path, Err: err}
+	}
+	return about, err
+}
+
+// SyncDir fsyncs a directory, so that its entries survive a crash.
+func SyncDir(path string) error { return durable.SyncDir(path) }
+
+// Lock opens a file with the given open(2) flags, and locks it with the flock(2) operation `how`. Closing the file, or
+// the end of the process, unlocks it.
+func Lock(path string, flags, how int) (*os.File, error) {
+	fd, err := open(path, flags, 0o644)
+	if err != nil {
+		return nil, err
+	}
+	f := os.NewFile(uintptr(fd), path)
+	if _, err := ignoringEINTR(func() (int, error) { return 0, unix.Flock(fd, how) }); err != nil {
+		return nil, errors.Join(&fs.PathError{Op: "locking", Path: path, Err: err}, f.Close())
+	}
+	return f, nil
+}
+
+func open(path string, flags int, mode uint32) (int, error) {
+	fd, err := ignoringEINTR(func() (int, error) { return unix.Open(path, flags|unix.O_CLOEXEC, mode) })
+	if err != nil {
+		return -1, &os.PathError{Op: "open", Path: path, Err: err}
+	}
+	return fd, nil
+}
+
+// ignoringEINTR repeats a system call as long as a signal interrupts it.
+func ignoringEINTR(call func() (int, error)) (int, error) {
+	for {
+		n, err := call()
+		if err != unix.EINTR {
+			return n, err
+		}
+	}
+}

@@ -1,0 +1,242 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"html"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"gavel/api/client"
+	"gavel/api/farmtls"
+	"gavel/api/refusal"
+	"gavel/cas/tree"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/proving"
+	"gavel/internal/base/checkout"
+	"gavel/internal/base/durable"
+	"gavel/internal/base/newfolder"
+	"gavel/internal/display/words"
+	"gavel/internal/project/placeoutputs"
+	"gavel/internal/project/upload"
+	"gavel/internal/proof/check"
+	"gavel/internal/proof/gather"
+	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/lineageclient"
+	"gavel/raftfsm/build"
+)
+
+// prove saves a task's attestations as attestations/JOB, and the proof of each file that it made as PATH.proof.
+// Only the builds of this run can be steps. Every other input is a source, whoever else has made its bytes.
+func (r *run) prove(ctx context.Context, t *task) error {
+	if t.report.Unsaved {
+		return fmt.Errorf("the attestations of %s are not saved, because you may not write to their directory", t.Name)
+	}
+	builds, err := t.builds()
+	if err != nil {
+		return err
+	}
+	steps, err := gather.Known(ctx, &lineageclient.Farm{Client: t.farm.Client}, builds)
+	if err == nil {
+		err = proving.StepsOf(t.farm).AddImages(ctx, steps)
+	}
+	if err != nil {
+		return fmt.Errorf("gathering the steps of %s: %w", t.Name, refusal.Plain(err))
+	}
+	if err := r.saveAttestations(ctx, t, builds[0], steps); err != nil {
+		return fmt.Errorf("saving the attestations of %s: %w", t.Name, err)
+	}
+	proved, left := provedFiles(t.outputs, t.Outputs())
+	if left > 0 {
+		r.term.Say("%s: its directories have %s, and more than %d get no proofs. gavel release writes one proof for all", t.Name, words.Count(left, "file"), maxProofsInDirs)
+	}
+	for _, m := range proved {
+		if err := r.saveProof(ctx, t, builds[0], steps, m); err != nil {
+			return fmt.Errorf("saving the proof of %s: %w", m.Path, err)
+		}
+	}
+	return nil
+}
+
+// saveAttestations copies the attestations of a task's build into the folder of proofs. Their graph is replaced by
+// `steps`.
+func (r *run) saveAttestations(ctx context.Context, t *task, id build.ID, steps *lineage.Proof) error {
+	if t.report.Summary == "" { // the log did not have the build yet
+		if err := t.farm.RefreshAttestations(ctx, id); err != nil {
+			return err
+		}
+	}
+	to := filepath.Join(r.proofs, client.AttestationsDir, url.QueryEscape(strings.ReplaceAll(t.Name, "/", "-"))+"-"+client.ShortID(t.report.Build))
+	return newfolder.Replace(to, func(dir string) error { // a cached build has been saved before
+		if err := os.CopyFS(dir, os.DirFS(t.farm.Dir.Attestations(t.report.Build))); err != nil {
+			return err
+		}
+		_, err := proving.Write(filepath.Join(dir, lineage.GraphFile), steps, durable.Ordinary)
+		return err
+	})
+}
+
+// saveProof writes the proof of the file m, which the build `id` has made.
+func (r *run) saveProof(ctx context.Context, t *task, id build.ID, steps *lineage.Proof, m upload.Made) error {
+	p := check.Narrow(steps, m.Digest.Sum())
+	for i := range p.Builds { // only the graph needs them
+		p.Builds[i].Provenances = nil
+	}
+	var err error
+	p.Provenance, err = lineageclient.FetchProvenance(ctx, t.farm.Client, p.File, lineage.Step{Build: id, Row: lineage.Alone}, "")
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		t.farm.Tell("the proof has no SLSA provenance, so it names no CI job: %v", refusal.Plain(err))
+	}
+	to := filepath.Join(r.proofs, filepath.FromSlash(t.Dir), filepath.FromSlash(m.Path)+".proof")
+	if err := os.MkdirAll(filepath.Dir(to), 0o777); err != nil {
+		return err
+	}
+	_, err = proving.Write(to, p, durable.Ordinary)
+	return err
+}
+
+// builds returns the build of t, and then the builds whose outputs it got, also indirectly.
+func (t *task) builds() (ids []build.ID, _ error) {
+	seen := map[*task]bool{}
+	for queue := []*task{t}; len(queue) > 0; queue = queue[1:] {
+		next := queue[0]
+		if seen[next] || next != t && len(next.outputs) == 0 {
+			continue
+		}
+		seen[next] = true
+		queue = append(queue, next.needs...)
+		id, err := hex.DecodeString(next.report.Build)
+		if err != nil || len(id) != len(build.ID{}) {
+			return nil, fmt.Errorf("the build of %s has the invalid id %q", next.Name, next.report.Build)
+		}
+		if !slices.Contains(ids, build.ID(id)) { // equal jobs in two directories may share a cached build
+			ids = append(ids, build.ID(id))
+		}
+	}
+	return ids, nil
+}
+
+// maxProofsInDirs limits how many files inside a job's output directories get a proof each. If there are more, none of
+// them gets one. Each proof takes a moment to make, and repeats the same records.
+const maxProofsInDirs = 200
+
+// provedFiles returns the files of a job's result that get a proof each. A file that is itself a declared output always
+// gets one. The non-empty files inside output directories get one only if they are at most maxProofsInDirs. Otherwise
+// the result `left` is their number.
+func provedFiles(made []upload.Made, declared []string) (proved []upload.Made, left int) {
+	var inDirs []upload.Made
+	for _, m := range made {
+		switch {
+		case m.Type != tree.File:
+		case slices.Contains(declared, m.Path):
+			proved = append(proved, m)
+		case m.Digest.Size > 0: // an empty file has no bytes to explain
+			inDirs = append(inDirs, m)
+		}
+	}
+	if len(inDirs) > maxProofsInDirs {
+		return proved, len(inDirs)
+	}
+	return append(proved, inDirs...), 0
+}
+
+// unlikeCommit returns a message if the jobs' files differ from the checked-out commit, and otherwise "".
+func (s *settings) unlikeCommit(ctx context.Context, tasks []*task) string {
+	seen := map[string]bool{}
+	for _, t := range tasks {
+		if seen[t.order.Dir] {
+			continue
+		}
+		seen[t.order.Dir] = true
+		if !checkout.InWorkTree(t.order.Dir) {
+			return t.order.Dir + " is in no git repository"
+		}
+		lines, err := t.changedFiles(ctx)
+		if err != nil {
+			return err.Error()
+		}
+		if len(lines) > 0 {
+			return "these files are not as in the commit: " + words.Paths(lines)
+		}
+	}
+	return ""
+}
+
+// summarise appends a Markdown summary of the run to the file that --summary names.
+func (r *run) summarise(ctx context.Context) error {
+	var pages string
+	if info, err := r.farm.Info(ctx); err == nil { // otherwise the summary has no links
+		pages = cmp.Or(info.PublicPages, farmtls.Pages(info.LogUrl))
+	}
+	f, err := os.OpenFile(r.summary, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o666)
+	if err == nil {
+		_, err = f.WriteString(r.markdown(pages))
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("writing the summary: %w", err)
+	}
+	return nil
+}
+
+// markdown returns the run's summary as Markdown. pages is the base URL of the farm's web pages, or "".
+func (r *run) markdown(pages string) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "### %s\n\n| job | result | time | | build |\n| --- | --- | --- | --- | --- |\n", escapeMarkdown(r.total()))
+	for _, t := range r.tasks {
+		var link string
+		if t.report != nil {
+			link = client.ShortID(t.report.Build)
+			if u, err := url.Parse(pages); err == nil && (u.Scheme == "http" || u.Scheme == "https") {
+				link = fmt.Sprintf("[%s](<%s://%s/build/%s>)", link, u.Scheme, html.EscapeString(u.Host), t.report.Build)
+			}
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", escapeMarkdown(t.Name), t.result(), t.lasted(), escapeMarkdown(t.about(false)), link)
+	}
+	for _, u := range r.unwritten() {
+		fmt.Fprintf(&b, "\n%s\n", escapeMarkdown(placeoutputs.Describe(u)))
+	}
+	if names := r.notRun(); len(names) > 0 {
+		fmt.Fprintf(&b, "\n%s\n", escapeMarkdown(notRunLine(names)))
+	}
+	for _, t := range r.warnedTasks() {
+		fmt.Fprintf(&b, "\n**%s**: %s\n", escapeMarkdown(t.Name), escapeMarkdown(t.warning()))
+	}
+	for _, t := range r.failedTasks() {
+		fmt.Fprintf(&b, "\n**%s**: %s\n\n", escapeMarkdown(t.Name), escapeMarkdown(t.why()))
+		if t.report != nil {
+			log := t.report.LogError
+			if log == nil {
+				log = t.report.LogEnd
+			}
+			for _, line := range log {
+				fmt.Fprintf(&b, "    %s\n", cli.Visible(line)) // no text ends an indented block
+			}
+		}
+	}
+	return b.String() + "\n"
+}
+
+// escapeMarkdown returns text as one line, escaped so that Markdown shows it literally.
+func escapeMarkdown(text string) string {
+	var b strings.Builder
+	for _, c := range strings.Join(strings.Fields(cli.Visible(text)), " ") {
+		if strings.ContainsRune("\\`*_[]<>|&~#$!@", c) {
+			b.WriteByte('\\')
+		}
+		b.WriteRune(c)
+	}
+	return unlinked.Replace(b.String())
+}
+
+// unlinked escapes the URLs in a Markdown text, so that GitHub and GitLab do not turn them into links.
+var unlinked = strings.NewReplacer("://", `\://`, "www.", `www\.`)

@@ -1,0 +1,74 @@
+package poolhealth
+
+import (
+	"fmt"
+
+	"gavel/internal/display/words"
+	"gavel/raftfsm"
+	"gavel/raftfsm/build"
+)
+
+// Loss describes which builds a pool could no longer run after a worker leaves. It returns "" if default builds are not
+// affected, both with the workers' own tools and in images. It iterates over all workers of the pool several times.
+func Loss(st *raftfsm.State, pool *build.Pool, d build.Departure) string {
+	w, known := st.Worker(d.Worker)
+	if !known || !w.In(pool) {
+		return ""
+	}
+	t, err := DefaultTerms(st, pool)
+	if err != nil {
+		return "" // the pool takes no default build anyway
+	}
+	var loss string
+	lost, kept := 0, 0 // of the platforms on which builds begin now
+	var lostPlatform string
+	for _, platform := range append([]string{build.PlatformHost}, takeCensus(st, pool).images()...) {
+		t.Platform = platform
+		before := st.Prospect(t)
+		if !begins(before) {
+			continue
+		}
+		after := st.ProspectAfter(d, t)
+		if begins(after) {
+			kept++
+			if after.AcrossClasses && !before.AcrossClasses {
+				loss = "has too few workers with the same tools. Builds without an image are then compared across classes of tools, and may not be verified"
+			}
+			continue
+		}
+		if lost++; lost == 1 {
+			drain := d
+			drain.Returns = true
+			lostPlatform, loss = platform, describeBlocked(after, st.ProspectAfter(drain, t))
+		}
+	}
+	switch {
+	case loss == "":
+		return ""
+	case lost > 0 && kept > 0:
+		return fmt.Sprintf("pool %s %s. This holds for %s", pool.Name, loss, buildsOn(lostPlatform))
+	}
+	return fmt.Sprintf("pool %s %s", pool.Name, loss)
+}
+
+// describeBlocked describes whether a build that cannot start would wait or be refused, and why. p is the prospect
+// after the worker's removal, and `drained` is the prospect after its drain.
+func describeBlocked(p, drained build.Prospect) string {
+	if p.WaitMillis == 0 && drained.WaitMillis > 0 {
+		return fmt.Sprintf("falls below its minimum. New builds wait for up to %s if the worker is drained, and are refused if it is removed or revoked: %s", words.LastingMillis(drained.WaitMillis), p.Obstacle.Detail)
+	}
+	if p.WaitMillis > 0 {
+		return fmt.Sprintf("falls below its minimum, and new builds wait for up to %s: %s", words.LastingMillis(p.WaitMillis), p.Obstacle.Detail)
+	}
+	return "falls below its minimum, and refuses new builds: " + p.Obstacle.Detail
+}
+
+func buildsOn(platform string) string {
+	switch platform {
+	case build.PlatformHost:
+		return "builds without an image"
+	case storedImage:
+		return "builds in the farm's images"
+	}
+	return "builds in the image " + platform
+}

@@ -1,0 +1,240 @@
+package reapiserver
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/hpke"
+	"crypto/rand"
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"sync"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/test/bufconn"
+
+	"gavel/api"
+	"gavel/api/seal"
+	"gavel/cas"
+	"gavel/cas/blake3names"
+	"gavel/cas/disk"
+	"gavel/cas/server"
+	"gavel/cas/visibility"
+	"gavel/coordinator/actioncache"
+	"gavel/coordinator/answers"
+	"gavel/coordinator/consensus"
+	"gavel/coordinator/duty"
+	"gavel/coordinator/images"
+	"gavel/coordinator/publish"
+	"gavel/coordinator/revokedstreams"
+	"gavel/coordinator/service"
+	"gavel/internal/node/localuser"
+	"gavel/internal/reapi/frontend"
+	"gavel/internal/testkit/kvtest"
+	"gavel/raftfsm"
+	"gavel/raftfsm/beacon"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+	"gavel/raftfsm/wire"
+)
+
+// key is an Ed25519 key that follows from a name.
+type key string
+
+func (k key) private() ed25519.PrivateKey {
+	seed := cas.Of([]byte(k)).Sum()
+	return ed25519.NewKeyFromSeed(seed[:])
+}
+
+func (k key) PublicPKIX() []byte              { return must(x509.MarshalPKIXPublicKey(k.private().Public())) }
+func (k key) Sign(msg []byte) ([]byte, error) { return ed25519.Sign(k.private(), msg), nil }
+func (k key) id() build.ID                    { return build.AccountID(k.PublicPKIX()) }
+
+const coordinator, admin, requester, other key = "coordinator", "admin", "requester", "other"
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// rig is the service of a coordinator whose workers never build. It plays Raft itself, and has no socket.
+type rig struct {
+	*testing.T
+	*Service
+	fsm      *raftfsm.FSM
+	book     string // the file
+	listener *bufconn.Listener
+
+	mu    sync.Mutex // guards what follows
+	index uint64
+	down  error // unless nil, the answer to the next proposal
+}
+
+func newRig(t *testing.T) *rig {
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	r := &rig{T: t, book: filepath.Join(dir, "answers"), listener: bufconn.Listen(1 << 16)}
+	r.found()
+	open := func(name string) *disk.Store {
+		return must(disk.Open(filepath.Join(dir, name), disk.Options{Cache: true}))
+	}
+	db := kvtest.Open(t)
+	store, table := service.Store{Store: open("blobs"), Kept: open("kept")}, blake3names.New(db, filepath.Join(dir, "names"))
+	blobs := service.NewBlobs(store, visibility.NewAccounts(db), must(images.Open(filepath.Join(dir, "images"))), open("layers"), r.fsm)
+	farm := service.New(service.Config{
+		Name: "coordinator", Signer: coordinator, FSM: r.fsm, Consensus: r, Archive: nothing{}, Evidence: nothing{}, Blobs: blobs, Names: table,
+		Logs: must(service.OpenLogs(filepath.Join(dir, "logs"))), Early: true, Direct: true, Log: log,
+	})
+	r.Service = New(Config{
+		Farm: farm, Book: must(answers.Open(r.book, false)), Local: &Local{Key: requester, LogKey: must(seal.GenerateKey()), Shared: true, Machine: "here"}, Log: log,
+		Results: actioncache.Config{Entries: actioncache.OpenEntries(db, nil), AccountOf: blobs.AccountOf, Known: farm.Known, Blobs: blobs, Names: table, Build: farm.Find, Log: log},
+	})
+	storage := server.New(server.Config{Instance: server.Instance{Store: store, Access: blobs.Access()}, AccountFrom: r.Caller, Stream: r.Stream, Names: table, Log: log})
+	uid := func(c net.Conn) (uint32, error) { return c.(origin).uid, nil }
+	g := grpc.NewServer(append(frontend.Guard(), grpc.StreamInterceptor(revokedstreams.Streams), grpc.WaitForHandlers(true), grpc.Creds(localuser.Credentials(insecure.NewCredentials(), uid)))...)
+	farm.Register(g)
+	storage.Register(g)
+	r.Register(g)
+	go g.Serve(origins{r.listener})
+	t.Cleanup(func() { g.Stop(); r.Close(); storage.Close(); r.Book.Close() })
+	return r
+}
+
+// found founds a farm of one coordinator and three workers.
+func (r *rig) found() {
+	secret := must(seal.GenerateKey())
+	public := secret.Public()
+	g := &raftfsm.Genesis{
+		Name: "test", Currency: "credits", Simulated: true, Rules: build.NewestRules, Params: build.DefaultParams(), Drop: 10_000 * escrow.One,
+		Pools:        []build.Pool{{Name: "house", Lane: build.LaneHouse, Domain: build.DomainMachine}},
+		Coordinators: []build.Coordinator{{ID: coordinator.id(), Name: "coordinator", Operator: "c", Key: coordinator.PublicPKIX(), SealKey: public[:]}},
+		AdminKey:     admin.PublicPKIX(), ClusterKey: key("cluster").PublicPKIX(),
+		Founders: []raftfsm.Founder{{Key: requester.PublicPKIX(), Name: "requester", Role: escrow.Requester}, {Key: other.PublicPKIX(), Name: "other", Role: escrow.Requester}},
+	}
+	workers := []string{"w1", "w2", "w3"}
+	for _, w := range workers {
+		g.Founders = append(g.Founders, raftfsm.Founder{Key: key(w).PublicPKIX(), Name: w, Role: escrow.Worker})
+		g.Operators = append(g.Operators, build.Admit{Operator: w, Members: []build.Member{{Account: key(w).id(), Machine: w}}})
+	}
+	check(r.T, g.Sign(admin.Sign))
+	r.fsm = must(raftfsm.New(g))
+	tick := build.Command{Version: build.Version, Type: build.TypeTick, Payload: wire.Encode(&build.Tick{WallMillis: time.Now().UnixMilli()})}
+	_, _, _ = r.Propose(r.Context(), []build.Command{tick}) // tokens expire by its time
+	var ceremony beacon.Ceremony
+	r.fsm.Read(func(st *raftfsm.State) { ceremony = st.Ceremony() })
+	deal := must(must(beacon.NewDealing(rand.Reader, ceremony, 1)).Deal([]hpke.PublicKey{secret.HPKE().PublicKey()}))
+	r.do(coordinator, build.TypeDeal, &build.Deal{Deal: wire.Encode(deal)})
+	r.do(coordinator, build.TypeComplain, &build.Complain{})
+	for _, w := range workers {
+		r.do(key(w), build.TypeRegister, &build.Register{Key: key(w).PublicPKIX(), Name: w, Pool: "house", Operator: w, Machine: w, Class: "linux/amd64/v3", Platforms: []string{"host"}, Slots: 1})
+	}
+}
+
+// request returns the id of the next command of do.
+func (r *rig) request() (id [16]byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	copy(id[:], fmt.Sprint(r.index))
+	return id
+}
+
+// do applies a command, and returns its subject.
+func (r *rig) do(by key, kind build.Type, payload wire.Record) build.ID {
+	r.Helper()
+	m := build.Command{Version: build.Version, Type: kind, Sender: by.id(), Request: r.request(), Payload: wire.Encode(payload)}
+	r.fsm.Read(func(st *raftfsm.State) {
+		m.ValidUntilMillis = st.Now() + commandValidity.Milliseconds()
+		m.Signature = must(by.Sign(m.SigningBytes(st.Cluster())))
+	})
+	out, _, err := r.Propose(r.Context(), []build.Command{m})
+	if err != nil || out[0].Code != build.Done {
+		r.Fatalf("%s: %+v, %v", kind, out, err)
+	}
+	return out[0].Subject
+}
+
+// Propose implements service.Consensus.
+func (r *rig) Propose(_ context.Context, commands []build.Command) (_ []build.Outcome, _ uint64, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err, r.down = r.down, nil; err != nil || len(commands) == 0 {
+		return nil, r.index, err
+	}
+	r.index++
+	return r.fsm.Apply(r.index, wire.Encode(&build.Batch{Commands: commands})), r.index, nil
+}
+
+func (r *rig) ProposeHere(ctx context.Context, commands []build.Command) ([]build.Outcome, uint64, error) {
+	return r.Propose(ctx, commands)
+}
+
+func (r *rig) Status() consensus.Status {
+	return consensus.Status{State: "leader", Term: 1, Leader: consensus.Peer{Name: "coordinator"}}
+}
+
+// nothing is an empty archive and an empty log.
+type nothing struct{ service.Evidence }
+
+func (nothing) Get(build.ID) (*build.Build, error)       { return nil, duty.ErrNotArchived }
+func (nothing) Lookup(build.ID) (*publish.Logged, error) { return nil, nil }
+
+// origin is a connection in memory that looks like one by TCP. Its client first writes where it is and who it is.
+type origin struct {
+	net.Conn
+	ip  net.IP
+	uid uint32
+}
+
+func (o origin) RemoteAddr() net.Addr { return &net.TCPAddr{IP: o.ip} }
+
+type origins struct{ net.Listener }
+
+func (l origins) Accept() (_ net.Conn, err error) {
+	var o origin
+	var ip string
+	if o.Conn, err = l.Listener.Accept(); err == nil {
+		_, err = fmt.Fscanln(o.Conn, &ip, &o.uid)
+	}
+	o.ip = net.ParseIP(ip)
+	return o, err
+}
+
+// The addresses that callers seem to have. Nothing is sent to them.
+const here, elsewhere = "127.0.0.1", "192.0.2.1"
+
+func (r *rig) dialer(ip string, uid int) func(context.Context, string) (net.Conn, error) {
+	return func(ctx context.Context, _ string) (net.Conn, error) {
+		conn, err := r.listener.DialContext(ctx)
+		if err == nil {
+			_, err = fmt.Fprintln(conn, ip, uid)
+		}
+		return conn, err
+	}
+}
+
+// keyless returns the connection of a program without a key.
+func (r *rig) keyless(ip string, uid int) grpc.ClientConnInterface {
+	conn := must(grpc.NewClient("passthrough:memory", grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithContextDialer(r.dialer(ip, uid))))
+	r.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// with returns the connection of a program of this machine that has a key.
+func (r *rig) with(k key) grpc.ClientConnInterface {
+	client := must(api.Dial(r.Context(), api.Options{Endpoints: []string{here + ":1"}, Signer: k, Dial: r.dialer(here, 0)}))
+	r.Cleanup(func() { client.Close() })
+	return client.CASConn()
+}

@@ -1,0 +1,69 @@
+package display
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"gavel/internal/display/words"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/escrow"
+)
+
+// This part of the package formats a pool's rules, settings and outcomes as text. It makes no decisions and never calls
+// a farm. The terminal and the web pages use the same lines, which begin in lower case and have no full stop.
+
+// Rate returns lines that describe how a rate pool bills and limits a run. It returns nil for other kinds of pools.
+func Rate(p *build.Pool) []string {
+	if p.Lane != build.LaneRate {
+		return nil
+	}
+	r := &p.Rate
+	return []string{
+		fmt.Sprintf("rates stand for %s or longer, and a worker that asks more than %s gets no work", words.LastingMillis(r.EpochMillis), r.ValidatorRate),
+		fmt.Sprintf("a run is paid for its time and %s, and each %g GiB of memory count as a core", words.LastingMillis(r.FixedMillis), float64(r.CoreBytes)/(1<<30)),
+		fmt.Sprintf("a run is stopped after %d times its declared time, and not before %s", r.Multiple, words.LastingMillis(int64(r.Multiple)*r.FloorMillis)),
+	}
+}
+
+// Standing is a worker's current rate in a rate pool, in micro-credits per core-second.
+type Standing struct {
+	Worker   string         `json:"worker"`
+	Rate     escrow.Credits `json:"rate"`
+	Eligible bool           `json:"eligible"`
+}
+
+func (s Standing) String() string {
+	if !s.Eligible {
+		return fmt.Sprintf("%s asks %s a core-second, which is too much for this pool", s.Worker, s.Rate)
+	}
+	return fmt.Sprintf("%s asks %s a core-second", s.Worker, s.Rate)
+}
+
+// Rates returns each worker's current price per core-second, the lowest first. It returns nil unless the pool pays by
+// run time.
+func Rates(p *build.Pool, m *build.Market, name func(build.ID) string) (out []Standing) {
+	if p.Lane != build.LaneRate {
+		return nil
+	}
+	for _, a := range m.Rates() {
+		out = append(out, Standing{name(a.Worker), a.Price, a.Price <= p.Rate.ValidatorRate})
+	}
+	slices.SortFunc(out, func(a, b Standing) int { return cmp.Or(cmp.Compare(a.Rate, b.Rate), cmp.Compare(a.Worker, b.Worker)) })
+	return out
+}
+
+// Settings returns a line for each setting in which a pool overrides the farm's defaults.
+func Settings(p *build.Pool) (out []string) {
+	s := &p.Settings
+	if s.OwnFees {
+		out = append(out, fmt.Sprintf("fees are %s for the auctioneer, %s for a validator and %s for an upload", s.AuctioneerFee, s.ValidatorFee, s.UploadFee))
+	}
+	if s.BiddingMillis > 0 {
+		out = append(out, "workers have "+words.LastingMillis(s.BiddingMillis)+" to bid")
+	}
+	if s.Chance > 1 {
+		out = append(out, fmt.Sprintf("the builder is drawn among the %d lowest bids, and paid the next", s.Chance))
+	}
+	return out
+}

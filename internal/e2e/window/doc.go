@@ -1,3 +1,0 @@
-// Package window tests a coordinator's pages in Chromium. It has no code of its own, and nothing imports
-// it. Its tests have the tag itest, and share one farm and one browser.
-package window

@@ -1,0 +1,137 @@
+package buildsize
+
+import (
+	"fmt"
+	"time"
+
+	"gavel/api/refusal"
+	"gavel/internal/display/words"
+	"gavel/raftfsm/auction"
+	"gavel/raftfsm/build"
+	"gavel/raftfsm/draw"
+	"gavel/raftfsm/escrow"
+)
+
+type credits = escrow.Credits
+
+// FlatPrice is the default maximum price of a build in a pool that pays a price for each build, and not by run time.
+const FlatPrice = 10 * escrow.One
+
+// FirstGuess is the run time that is declared for a command with no earlier builds. The value is generous,
+// because a rate pool stops a build that runs far longer than declared, and the whole run is then wasted.
+const FirstGuess = time.Minute
+
+// DefaultRate is the price of a core-second of a worker whose owner has chosen none. It is three quarters of the
+// validators' default rate.
+const DefaultRate credits = 15_000
+
+// CoreMillis returns the amount of work that an auction's bid is for, in millionths of a core-second. A build counts as
+// at least one core, because it occupies a slot.
+func CoreMillis(millis int64, cpuMillis uint32) int64 {
+	return millis * int64(min(max(oneCore, cpuMillis), build.MaxCPUMillis))
+}
+
+// Caps are a user's limits on the price and the budget of one build. If a field is nil, that amount is derived from the
+// build's size.
+type Caps struct{ Price, Budget *credits }
+
+// Estimate is how long a build is expected to run.
+type Estimate struct {
+	Millis int64
+	// Guess is true if Millis is not backed by a comparable earlier run. A pool with flat prices learns a guessed time only
+	// for a build that is larger than a slot. In a pool that pays by run time, a build with a guessed time always gets
+	// validators, unless its sampling rate is 0. The reason is that a build without validators is charged for its declared time.
+	Guess bool
+	// Outran is the time in milliseconds after which an earlier run was stopped, or 0. The next run gets more time.
+	Outran int64
+}
+
+// After returns the estimate for retrying a build that was stopped after millis milliseconds: a guess of twice that
+// time.
+func After(millis int64) Estimate { return Estimate{Millis: 2 * millis, Guess: true, Outran: millis} }
+
+// ForBidders turns a guess into an estimate that Declare writes also in a pool with auctions. The time is at least
+// FirstGuess, but at most what FlatPrice buys for a build of size s.
+func ForBidders(guess Estimate, s build.Size) Estimate {
+	affordable := int64(FlatPrice/build.DefaultRateRules().ValidatorRate) * 1_000_000 / CoreMillis(1, s.CPUMillis)
+	return Estimate{Millis: min(max(guess.Millis, FirstGuess.Milliseconds()), affordable)}
+}
+
+// Declare writes a build's size into the terms t: the cores and memory from s, and the run time from e.
+//
+// In a pool that pays by run time, it also sets the maximum price and the budget to the lowest values that this size
+// needs. It returns an error if these exceed the user's limits, the argument `caps`. In any other pool with prices, it
+// leaves t unchanged if the run time is only a guess and the build fits into a slot. A larger build always declares its
+// size, so that it goes to a machine that is large enough.
+func Declare(t *build.Terms, pool *build.Pool, s build.Size, e Estimate, caps Caps) error {
+	private := pool.Lane == build.LaneHouse // it has no bids, and its statements need the cores
+	if e.Guess && !private && pool.Lane != build.LaneRate && s.Need() != (build.Need{}) {
+		e = ForBidders(e, s)
+	}
+	s.Millis = min(max(1, e.Millis), t.TimeoutMillis)
+	if pool.Lane != build.LaneRate {
+		if !e.Guess || private {
+			t.Size = s
+		}
+		return nil
+	}
+	if e.Guess && t.SamplePPM > 0 {
+		t.SamplePPM = draw.PPM
+	} else if e.Outran > 0 && pool.Rate.Multiple > 1 { // nobody runs it again, so it declares only what is certain
+		s.Millis = min(e.Outran, t.TimeoutMillis)
+	}
+	for t.Size = s; ; {
+		t.Reserve = pool.Rate.Most(t)
+		t.Value, t.Budget = auction.Constant(t.Reserve), pool.LeastBudget(new(build.Params), t)
+		err := caps.check(t, pool)
+		if err == nil || e.Outran == 0 {
+			return err
+		}
+		// A smaller step may fit, and is worth its price while it gives a quarter more time.
+		if t.Size.Millis = t.Size.Millis * 3 / 4; t.Size.Millis == 0 || pool.LimitMillis(t) <= e.Outran+e.Outran/4 {
+			return err
+		}
+	}
+}
+
+func (c Caps) check(t *build.Terms, pool *build.Pool) error {
+	run := fmt.Sprintf("a build of %s, which pool %s stops after %s", words.LastingMillis(t.Size.Millis), pool.Name, words.LastingMillis(pool.LimitMillis(t)))
+	switch {
+	case c.Price != nil && *c.Price < t.Reserve:
+		return refusal.OfOption("max-price", fmt.Errorf("--max-price %s is below %s, the most that the builder can earn for %s", *c.Price, t.Reserve, run))
+	case c.Budget != nil && *c.Budget < t.Budget:
+		return refusal.OfOption("budget", fmt.Errorf("a budget of %s is below %s, the most that the builder, the validators and a dispute can cost for %s", *c.Budget, t.Budget, run))
+	}
+	return nil
+}
+
+// Mark writes the user's limits on price and budget into the terms t, after Declare has priced them. CapsOf can later
+// recover the limits from the farm's record of the build.
+//
+// Without a limit, the terms hold the lowest possible amount. So a limit that equals this amount is stored one
+// micro-credit higher, to tell the two cases apart. No build can cost that extra micro-credit.
+func (c Caps) Mark(t *build.Terms, pool *build.Pool) {
+	if c.Price != nil {
+		t.Reserve = max(*c.Price, t.Reserve+1)
+		if c.Budget != nil { // the least budget includes the maximum price
+			t.Reserve = max(pool.Rate.Most(t)+1, min(t.Reserve, *c.Budget-(t.Budget-pool.Rate.Most(t))))
+		}
+		t.Value, t.Budget = auction.Constant(t.Reserve), pool.LeastBudget(new(build.Params), t)
+	}
+	if c.Budget != nil {
+		t.Budget = max(*c.Budget, t.Budget+1)
+	}
+}
+
+// CapsOf recovers the user's limits on price and budget from the terms of a build, in a pool that pays by run time.
+// Without a limit, these amounts follow from the build's declared size and its value at risk. So any other amount must
+// be the user's limit.
+func CapsOf(t *build.Terms, pool *build.Pool) (c Caps) {
+	if t.Reserve != pool.Rate.Most(t) {
+		c.Price = new(t.Reserve)
+	}
+	if least := pool.LeastBudget(new(build.Params), t); t.Budget != least && t.Budget != max(least, t.RiskBudget()) {
+		c.Budget = new(t.Budget)
+	}
+	return c
+}

@@ -1,0 +1,82 @@
+package proxyserver
+
+import (
+	"bytes"
+	"context"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cas"
+	"gavel/internal/reapi/platform"
+	"gavel/verify/attest"
+)
+
+var (
+	toolsConfig = []byte(`{"config":{"Env":["CC=cc -D=1"]}}`)
+	tools       = platform.Image{Root: "sha256:" + cas.Of(toolsConfig).Hash, Env: []attest.EnvVar{{Name: "CC", Value: "cc -D=1"}}, Bytes: 1234}
+)
+
+// Images is that of an earlier release, which finds exact names.
+func (c *coordinator) Images(_ context.Context, q *gavelv1.ImagesRequest) (*gavelv1.ImagesResponse, error) {
+	if q.Image != "tools" && q.Image != tools.Root {
+		return nil, status.Error(codes.NotFound, "there is no such image")
+	}
+	return &gavelv1.ImagesResponse{Images: []*gavelv1.Image{{Digest: tools.Root, ConfigBytes: uint64(len(toolsConfig)), Bytes: tools.Bytes}}}, nil
+}
+
+// registries pulls an image for two calls.
+type registries struct {
+	gavelv1.UnimplementedRegistriesServer
+	calls atomic.Int32
+}
+
+func (r *registries) Resolve(context.Context, *gavelv1.ResolveImageRequest) (*gavelv1.ResolvedImage, error) {
+	switch r.calls.Add(1) {
+	case 1, 2:
+		return &gavelv1.ResolvedImage{Pulling: true}, nil
+	case 3:
+		return &gavelv1.ResolvedImage{Digest: tools.Root, Env: []string{"CC=cc -D=1"}, Bytes: tools.Bytes}, nil
+	}
+	return nil, status.Error(codes.FailedPrecondition, "asked again")
+}
+
+func TestAProxyWaitsForAPullAndRemembersItsImage(t *testing.T) {
+	onFarm(t, false, func(r *rig) {
+		for range 1000 { // the rig's clock stands still
+			if got, err := r.parts.Store.Image(r.Context(), "docker://tools:1"); err != nil || !reflect.DeepEqual(got, tools) {
+				r.Fatalf("%+v, %v", got, err)
+			}
+		}
+		time.Sleep(platform.ImagesRemembered)
+		if _, err := r.parts.Store.Image(r.Context(), "docker://tools:1"); status.Code(err) != codes.FailedPrecondition {
+			r.Errorf("after a while: %v", err)
+		}
+	})
+}
+
+func TestImagesOfAnEarlierRelease(t *testing.T) {
+	onFarm(t, true, func(r *rig) {
+		if err := r.farm.Store.Put(r.Context(), cas.Of(toolsConfig), bytes.NewReader(toolsConfig)); err != nil {
+			r.Fatal(err)
+		}
+		engines := "sha256:" + strings.Repeat("e", 64)
+		for name, want := range map[string]platform.Image{
+			"tools": tools, "docker://library/tools:latest": tools, tools.Root: tools, "docker://any@" + tools.Root: tools, engines: {Root: engines},
+		} {
+			if got, err := r.parts.Store.Image(r.Context(), name); err != nil || !reflect.DeepEqual(got, want) {
+				r.Errorf("%s: %+v, %v", name, got, err)
+			}
+		}
+		_, err := r.parts.Store.Image(r.Context(), "docker://registry.example/tools:2")
+		if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "gavel image add") || strings.Contains(err.Error(), "allow") {
+			r.Errorf("an unknown image: %v", err)
+		}
+	})
+}

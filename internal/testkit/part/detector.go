@@ -1,6 +1,0 @@
-//go:build race
-
-package part
-
-// detector is true if the race detector is on.
-const detector = true
