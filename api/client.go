@@ -38,8 +38,8 @@ type Options struct {
 	// ReadGenesis parses a genesis and returns the cluster's id and the coordinators' keys, which replace CoordinatorKeys. If it is set, each
 	// coordinator must prove its membership by signing a challenge before the client sends anything else. It requires Cluster to be set.
 	ReadGenesis func(genesis []byte) (cluster [32]byte, coordinators [][]byte, err error)
-	// Patience is how long a call is retried while no coordinator can serve it. 0 means DefaultPatience.
-	Patience time.Duration
+	// Timeout is how long a call is retried while no coordinator can serve it. 0 means DefaultTimeout.
+	Timeout time.Duration
 	// Dial opens a connection to HOST:PORT. If Dial is nil, the client uses TCP, through the proxy in HTTPS_PROXY unless
 	// NO_PROXY lists the host.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -96,14 +96,14 @@ type Client struct {
 // sandbox's limits.
 const UserAgent = "gavel-client"
 
-// Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Patience runs
+// Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Timeout runs
 // out. If an HTTP proxy fails to connect, Dial returns ErrNoCluster immediately.
 func Dial(ctx context.Context, o Options) (*Client, error) {
 	if len(o.Endpoints) == 0 || len(o.Endpoints) > MaxEndpoints {
 		return nil, fmt.Errorf("%d endpoints given, want 1 to %d: choose a farm with --farm DIR", len(o.Endpoints), MaxEndpoints)
 	}
-	if o.Patience == 0 {
-		o.Patience = DefaultPatience
+	if o.Timeout == 0 {
+		o.Timeout = DefaultTimeout
 	}
 	if o.Dial == nil {
 		o.Dial = dialer.Of(ctx)
@@ -115,7 +115,7 @@ func Dial(ctx context.Context, o Options) (*Client, error) {
 		return nil, errors.New("Options.ReadGenesis is set, but Options.Cluster is empty: the genesis cannot be checked without a cluster id")
 	}
 	c := &Client{turns: newTurns(), signer: o.Signer, cluster: o.Cluster, readGenesis: o.ReadGenesis, remembered: o.Rosters, remember: o.Remember, recoveries: o.Recoveries, takesInputs: o.TakesInputs, sandbox: o.Sandbox}
-	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Patience, o.Dial, c.greet)
+	c.conn = newFailover(append([]string(nil), o.Endpoints...), o.Timeout, o.Dial, c.greet)
 	c.farm = gavelv1.NewFarmClient(c.conn)
 	c.conn.addEndpoints(addressesOf(o.Rosters))
 	if len(o.CoordinatorKeys) > 0 && o.ReadGenesis == nil {

@@ -128,7 +128,7 @@ func TestDoErrors(t *testing.T) {
 			farms := startFarm(t, 1)
 			farms[0].send = func(int) (done, error) { return c.answer, c.err }
 			client := dialFarm(t, farms[0].address)
-			client.conn.patience = 200 * time.Millisecond
+			client.conn.timeout = 200 * time.Millisecond
 			_, err := client.Do(t.Context(), build.TypeStake, payload)
 			if err == nil || !c.check(err) {
 				t.Errorf("got %v", err)
@@ -139,9 +139,9 @@ func TestDoErrors(t *testing.T) {
 
 func TestDialSaysThatNobodyIsThere(t *testing.T) {
 	dead := deadEndpoint(t)
-	_, err := Dial(t.Context(), Options{Endpoints: []string{dead}, Patience: 100 * time.Millisecond})
+	_, err := Dial(t.Context(), Options{Endpoints: []string{dead}, Timeout: 100 * time.Millisecond})
 	if !errors.Is(err, ErrNoCluster) || !strings.Contains(err.Error(), "gavel up") || !strings.Contains(err.Error(), dead) {
-		t.Errorf("patience at an end: %v", err)
+		t.Errorf("timeout at an end: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()

@@ -68,7 +68,7 @@ func (r *relay) Self(ctx context.Context, in *gavelv1.SelfRequest) (*gavelv1.Sel
 
 // trusting are the two ways in which a client knows a farm's coordinators.
 func trusting(keys [][]byte) map[string]Options {
-	o := Options{Signer: newSigner(50), Cluster: cluster, Patience: time.Minute}
+	o := Options{Signer: newSigner(50), Cluster: cluster, Timeout: time.Minute}
 	byID, byKeys := o, o
 	byID.ReadGenesis = func([]byte) ([32]byte, [][]byte, error) { return cluster, keys, nil }
 	byKeys.CoordinatorKeys = keys
@@ -108,7 +108,7 @@ func TestRelayedGreeting(t *testing.T) {
 func TestClientRefusesPlainTextFromAnotherMachine(t *testing.T) {
 	farm := startFarm(t, 1)[0]
 	for knows, o := range trusting(farm.keys) {
-		o.Patience = 5 * time.Second // the client tries until it ends
+		o.Timeout = 5 * time.Second // the client tries until it ends
 		afar(&o, serveFarm(t, farm, insecure.NewCredentials()))
 		if _, err := Dial(t.Context(), o); err == nil || !strings.Contains(err.Error(), "does not use TLS, which gavel requires") {
 			t.Errorf("a client that knows %s: %v", knows, err)

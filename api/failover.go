@@ -24,11 +24,11 @@ import (
 )
 
 // failover is a grpc.ClientConnInterface over several coordinators. If one coordinator cannot serve a unary call,
-// failover retries the call at the next one, for up to f.patience. Opening a stream is retried in the same way,
+// failover retries the call at the next one, for up to f.timeout. Opening a stream is retried in the same way,
 // but the caller must reopen a stream that breaks later.
 type failover struct {
-	patience time.Duration
-	dialer   func(ctx context.Context, address string) (net.Conn, error)
+	timeout time.Duration
+	dialer  func(ctx context.Context, address string) (net.Conn, error)
 	// greet checks a coordinator's identity. If the check fails, no call may go to that coordinator.
 	greet     func(context.Context, *link) error
 	keepalive keepalive.ClientParameters
@@ -49,9 +49,9 @@ type failover struct {
 
 var errClosed = status.Error(codes.Canceled, "client is closed")
 
-func newFailover(endpoints []string, patience time.Duration, dialer func(context.Context, string) (net.Conn, error), greet func(context.Context, *link) error) *failover {
+func newFailover(endpoints []string, timeout time.Duration, dialer func(context.Context, string) (net.Conn, error), greet func(context.Context, *link) error) *failover {
 	return &failover{
-		patience: patience, dialer: dialer, greet: greet, given: len(endpoints),
+		timeout: timeout, dialer: dialer, greet: greet, given: len(endpoints),
 		keepalive: keepalive.ClientParameters{Time: keepaliveTime, Timeout: keepaliveTimeout},
 		endpoints: endpoints, conns: make([]*link, len(endpoints)), doubted: make(map[int]bool),
 	}
@@ -177,7 +177,7 @@ func (f *failover) known() int {
 // tryEach calls `try` on one coordinator after another, until a call succeeds or fails with an error that is not
 // retryable. perTry is the timeout for each call; 0 means no timeout. A call that times out counts as unavailable.
 func (f *failover) tryEach(ctx context.Context, method string, perTry time.Duration, try func(context.Context, *grpc.ClientConn, []grpc.CallOption) error) error {
-	deadline := time.Now().Add(f.patience)
+	deadline := time.Now().Add(f.timeout)
 	pauses := retry.Backoff{First: backoffFirst, Most: backoffLast}
 	pause := pauses.Next()
 	tried := make(map[int]bool) // endpoints tried in this round
@@ -287,7 +287,7 @@ func (e *unservedError) Error() string {
 func (e *unservedError) Unwrap() []error { return []error{ErrNoCluster, e.last} }
 
 // GRPCStatus returns a status that stops gRPC clients, such as the blob store client, from retrying the call. More
-// retries are useless, because failover has already retried the call for its full time limit (failover.patience).
+// retries are useless, because failover has already retried the call for its full time limit (failover.timeout).
 func (e *unservedError) GRPCStatus() *status.Status {
 	s := status.New(codes.DeadlineExceeded, e.Error()).Proto()
 	s.Details = status.Convert(e.last).Proto().GetDetails() // lets cas.StoreFailed recognise the error

@@ -188,7 +188,7 @@ func deadEndpoint(t *testing.T) string {
 
 func dialFarm(t *testing.T, endpoints ...string) *Client {
 	t.Helper()
-	c, err := Dial(t.Context(), Options{Endpoints: endpoints, Signer: newSigner(50), Patience: 5 * time.Second})
+	c, err := Dial(t.Context(), Options{Endpoints: endpoints, Signer: newSigner(50), Timeout: 5 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

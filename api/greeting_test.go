@@ -18,7 +18,7 @@ import (
 func TestStrangersAreRefused(t *testing.T) {
 	farms := startFarm(t, 2)
 	genesis := bytes.Join(farms[0].keys, nil) // the fake one has the coordinators' keys alone
-	o := Options{Signer: newSigner(50), Cluster: cluster, Patience: time.Minute, ReadGenesis: func(raw []byte) ([32]byte, [][]byte, error) {
+	o := Options{Signer: newSigner(50), Cluster: cluster, Timeout: time.Minute, ReadGenesis: func(raw []byte) ([32]byte, [][]byte, error) {
 		if !bytes.Equal(raw, genesis) {
 			return [32]byte{1}, nil, nil
 		}
@@ -71,7 +71,7 @@ func TestEachCheckOfTheGreetingCounts(t *testing.T) {
 		{farms[0], farms[1], cluster, "from different coordinators"},
 		{farms[0], farms[0], [32]byte{1}, "its genesis belongs to cluster 01000000"},
 	} {
-		o := Options{Signer: newSigner(50), Cluster: cluster, Patience: time.Minute}
+		o := Options{Signer: newSigner(50), Cluster: cluster, Timeout: time.Minute}
 		o.ReadGenesis = func([]byte) ([32]byte, [][]byte, error) { return c.genesisOf, farms[0].keys, nil }
 		afar(&o, serveFarm(t, c.server, encrypted(t, c.certifiedBy.signer)))
 		err := commandTo(t, o)
@@ -86,7 +86,7 @@ func TestAStrangerBesideADeadServerIsMarked(t *testing.T) {
 	farms := startFarm(t, 2)
 	for other, want := range map[string]bool{farms[1].address: true, deadEndpoint(t): false} {
 		o := foundedBy(farms[0], deadEndpoint(t), other)
-		o.Patience = 500 * time.Millisecond
+		o.Timeout = 500 * time.Millisecond
 		_, err := Dial(t.Context(), o)
 		if errors.As(err, new(interface{ MetStranger() })) != want || !errors.Is(err, ErrNoCluster) || errors.Is(err, ErrStranger) {
 			t.Errorf("with a stranger %v: %v", want, err)

@@ -83,7 +83,7 @@ func (p *polledServer) Check(context.Context, *grpc_health_v1.HealthCheckRequest
 }
 
 // An idle worker makes one call a second, and still leaves a coordinator that is stopped. The stream here has been
-// quiet for longer than the client's patience, which once ended it.
+// quiet for longer than the client's timeout, which once ended it.
 func TestAPollServesAsHealthCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, polled, stopped := network{}, new(polledServer), map[string]*atomic.Bool{"a:7300": {}, "b:7300": {}}
@@ -154,7 +154,7 @@ func TestSlowRefusalsUseUpThePatience(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		open := func(context.Context) (grpc.ServerStreamingClient[int], error) { return slowRefusal{}, nil }
-		receive(ctx, DefaultPatience, open, func(*int, error) bool { return false })
+		receive(ctx, DefaultTimeout, open, func(*int, error) bool { return false })
 		if ctx.Err() != nil {
 			t.Error("the client has tried for an hour")
 		}

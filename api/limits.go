@@ -19,9 +19,9 @@ const (
 	// maxAudienceBytes limits the length of a token's audience. It is enough for "node/" and an id in hex.
 	maxAudienceBytes = 128
 
-	// DefaultPatience is how long a call is retried while no coordinator can
+	// DefaultTimeout is how long a call is retried while no coordinator can
 	// serve it. It is longer than an election or a node's restart.
-	DefaultPatience = 30 * time.Second
+	DefaultTimeout = 30 * time.Second
 	// sendTimeout limits one try to send a command. The next try sends the same
 	// bytes to another coordinator.
 	sendTimeout = 10 * time.Second
@@ -34,9 +34,9 @@ const (
 	// raceHeadStart is how long the client waits for the coordinator that answered last, before it also contacts
 	// the others. RFC 8305 (Happy Eyeballs) recommends this value.
 	raceHeadStart = 250 * time.Millisecond
-	// maxConnectPatience is the longest that a blob transfer waits for a new connection to a coordinator. It allows for
+	// maxConnectTimeout is the longest that a blob transfer waits for a new connection to a coordinator. It allows for
 	// three round trips around the world.
-	maxConnectPatience = 1500 * time.Millisecond
+	maxConnectTimeout = 1500 * time.Millisecond
 	// maxReplaced limits how many broken connections stay open so that their calls can finish.
 	maxReplaced = 8
 	// keepaliveTime is the silence after which gRPC pings a coordinator; gRPC raises it to at least 10 s.

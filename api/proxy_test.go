@@ -18,12 +18,12 @@ func TestAClientReachesTheFarmThroughAProxy(t *testing.T) {
 	}
 }
 
-// A client tried for 30 s in silence, and then asked whether gavel up was running. With a patience of an
+// A client tried for 30 s in silence, and then asked whether gavel up was running. With a timeout of an
 // hour, this test ends only if Dial gives up by itself.
 func TestAProxyThatGivesNoConnectionIsNamedAtOnce(t *testing.T) {
 	p := httpfakes.StartProxy(t, nil)
 	dial := func(want string) {
-		_, err := Dial(t.Context(), Options{Endpoints: []string{"one.example:7300", deadEndpoint(t)}, Patience: time.Hour})
+		_, err := Dial(t.Context(), Options{Endpoints: []string{"one.example:7300", deadEndpoint(t)}, Timeout: time.Hour})
 		p.Blamed(t, err)
 		if !errors.Is(err, ErrNoCluster) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -47,7 +47,7 @@ func TestAProxyThatGivesNoConnectionIsNamedAtOnce(t *testing.T) {
 func TestAProxyThatFailsLaterIsTriedAgain(t *testing.T) {
 	farm := startFarm(t, 1)[0]
 	p := httpfakes.StartProxy(t, map[string]string{"one.example:7300": farm.address})
-	c, err := Dial(t.Context(), Options{Endpoints: []string{"one.example:7300"}, Patience: time.Second})
+	c, err := Dial(t.Context(), Options{Endpoints: []string{"one.example:7300"}, Timeout: time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}

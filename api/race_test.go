@@ -150,14 +150,14 @@ func TestWhoHangsLeavesTimeForAnother(t *testing.T) {
 // What others say counts for more than that one is gone, and the error names each.
 func TestEachSaysWhyItDoesNotServe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, err := Dial(t.Context(), Options{Endpoints: []string{"passthrough:///gone-1:7300", "passthrough:///gone-2:7300"}, Dial: network{}.dial, Patience: time.Second})
+		_, err := Dial(t.Context(), Options{Endpoints: []string{"passthrough:///gone-1:7300", "passthrough:///gone-2:7300"}, Dial: network{}.dial, Timeout: time.Second})
 		if text := fmt.Sprint(err); !strings.Contains(text, "gone-1:7300: it does not answer; ") || !strings.Contains(text, "gone-2") {
 			t.Error(text)
 		}
 	})
 }
 
-// The end of the patience cuts the last try short. The error then says what the tries before it found.
+// The end of the timeout cuts the last try short. The error then says what the tries before it found.
 func TestASlowAnswerIsStillTheCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const cause = "it speaks another language"
@@ -221,7 +221,7 @@ func TestStrangersDoNotEndACall(t *testing.T) {
 	})
 }
 
-// However many calls look for a coordinator at once, each gives up when its patience ends.
+// However many calls look for a coordinator at once, each gives up when its timeout ends.
 func TestManyCallsGiveUpInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := network{}
@@ -239,7 +239,7 @@ func TestManyCallsGiveUpInTime(t *testing.T) {
 			})
 		}
 		calls.Wait()
-		if took := time.Since(began); took > DefaultPatience+2*infoTimeout {
+		if took := time.Since(began); took > DefaultTimeout+2*infoTimeout {
 			t.Errorf("the last one gives up after %v", took)
 		}
 	})

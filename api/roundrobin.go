@@ -137,12 +137,12 @@ func (f *failover) readyAt(at int) *link {
 func (f *failover) connect(ctx context.Context, address string) *link {
 	f.mu.Lock()
 	conn, err := f.dial(address)
-	patience := min(raceHeadStart+2*f.greeting, maxConnectPatience)
+	timeout := min(raceHeadStart+2*f.greeting, maxConnectTimeout)
 	f.mu.Unlock()
 	if err != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = f.open(ctx, conn)
 	f.mu.Lock()

@@ -92,8 +92,8 @@ func TestAVanishedMachineIsNoticed(t *testing.T) {
 		return s.Send(&gavelv1.Build{Version: 2})
 	}
 	c.conn.addEndpoints([]string{farms[1].address})
-	if most := 3 * probeEvery; most >= 5*time.Second {
-		t.Errorf("it is noticed after %v, and an assignment lapses after 5 s", most)
+	if maximum := 3 * probeEvery; maximum >= 5*time.Second {
+		t.Errorf("it is noticed after %v, and an assignment lapses after 5 s", maximum)
 	}
 	// It takes 3 s, and longer on a busy machine. With a connection's usual probes it takes 30 s at least.
 	ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)

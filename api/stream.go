@@ -23,8 +23,8 @@ func isCut(err error) bool {
 }
 
 // receive reads a server stream to its end. If the stream breaks because the coordinator is gone, receive reopens the stream at another coordinator.
-// It yields an error if the server refuses, if ctx ends, or if the stream stays broken for longer than `patience`. A patience of 0 means no limit.
-func receive[M any](ctx context.Context, patience time.Duration, open func(context.Context) (grpc.ServerStreamingClient[M], error), yield func(*M, error) bool) {
+// It yields an error if the server refuses, if ctx ends, or if the stream stays broken for longer than `timeout`. A timeout of 0 means no limit.
+func receive[M any](ctx context.Context, timeout time.Duration, open func(context.Context) (grpc.ServerStreamingClient[M], error), yield func(*M, error) bool) {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream when the consumer stops
 	defer cancel()
 	broken, backoff := time.Now(), retry.Backoff{First: backoffFirst, Most: backoffLast}
@@ -52,7 +52,7 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 		if status.Code(err) == codes.Unauthenticated && !renewed {
 			again, renewed = true, true
 		}
-		if ctx.Err() != nil || !again || (patience > 0 && time.Since(broken) > patience) {
+		if ctx.Err() != nil || !again || (timeout > 0 && time.Since(broken) > timeout) {
 			yield(nil, err)
 			return
 		}
@@ -64,11 +64,11 @@ func receive[M any](ctx context.Context, patience time.Duration, open func(conte
 }
 
 // WatchBuild yields a build's current state, and again after every change. The sequence ends when the build has
-// settled. If no coordinator answers, WatchBuild retries for Options.Patience and then yields one error.
+// settled. If no coordinator answers, WatchBuild retries for Options.Timeout and then yields one error.
 func (c *Client) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.Build, error] {
 	return func(yield func(*gavelv1.Build, error) bool) {
 		var version uint64
-		receive(ctx, c.conn.patience, func(ctx context.Context) (grpc.ServerStreamingClient[gavelv1.Build], error) {
+		receive(ctx, c.conn.timeout, func(ctx context.Context) (grpc.ServerStreamingClient[gavelv1.Build], error) {
 			return c.farm.WatchBuild(ctx, &gavelv1.GetBuildRequest{Build: id[:]})
 		}, func(b *gavelv1.Build, err error) bool {
 			// After a failover, a lagging coordinator may send an older version. Skip it.
@@ -115,7 +115,7 @@ func (c *Client) ReadRunLog(ctx context.Context, id, log [32]byte) iter.Seq2[*ga
 func (c *Client) readLog(ctx context.Context, q *gavelv1.ReadLogRequest) iter.Seq2[*gavelv1.LogChunk, error] {
 	return func(yield func(*gavelv1.LogChunk, error) bool) {
 		next := make(map[string]uint64) // each assignment's next expected offset, used to skip chunks that a reconnect repeats
-		receive(ctx, c.conn.patience, func(ctx context.Context) (grpc.ServerStreamingClient[gavelv1.LogChunk], error) {
+		receive(ctx, c.conn.timeout, func(ctx context.Context) (grpc.ServerStreamingClient[gavelv1.LogChunk], error) {
 			return c.farm.ReadLog(ctx, q)
 		}, func(chunk *gavelv1.LogChunk, err error) bool {
 			if err != nil {

@@ -9,8 +9,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 )
 
-// firstPatience is how long WindowLogin waits for the first endpoint before it tries the others.
-const firstPatience = 2 * time.Second
+// firstTimeout is how long WindowLogin waits for the first endpoint before it tries the others.
+const firstTimeout = 2 * time.Second
 
 // WindowLogin asks for a login link to a coordinator's web pages. The other coordinators accept the login too.
 // WindowLogin prefers the first endpoint, so that the user gets the same address every time.
@@ -31,5 +31,5 @@ func (c *Client) pickFirst(ctx context.Context) {
 	for at := 1; at < c.conn.known(); at++ {
 		others[at] = true
 	}
-	_, _, _, _ = c.conn.pick(ctx, gavelv1.Window_Login_FullMethodName, others, firstPatience) // the next call goes to the picked coordinator
+	_, _, _, _ = c.conn.pick(ctx, gavelv1.Window_Login_FullMethodName, others, firstTimeout) // the next call goes to the picked coordinator
 }

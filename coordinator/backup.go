@@ -35,7 +35,7 @@ import (
 
 const (
 	backupPartBytes = 256 << 10        // the size of one message
-	backupPatience  = 30 * time.Second // how long a backup waits for this node to catch up
+	backupTimeout   = 30 * time.Second // how long a backup waits for this node to catch up
 )
 
 // Backup implements gavelv1.MembershipServer.
@@ -120,7 +120,7 @@ func (n *node) writeBackup(ctx context.Context, to io.Writer, local bool) (err e
 
 // awaitCaughtUp waits until this node has all data that the farm has acknowledged.
 func (w *backupWriter) awaitCaughtUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, backupPatience)
+	ctx, cancel := context.WithTimeout(ctx, backupTimeout)
 	defer cancel()
 	_, _, err := w.members.raft.Load().Propose(ctx, nil)
 	if err != nil {

@@ -30,10 +30,10 @@ import (
 const (
 	// cacheLease is how long a blob is safe from eviction if it is only a cached copy from a storage service.
 	cacheLease = time.Second
-	// indexPatience is how long the file index may take to catch up. indexWait is how long an eviction
+	// indexTimeout is how long the file index may take to catch up. indexWait is how long an eviction
 	// waits for the index.
-	indexPatience = time.Minute
-	indexWait     = time.Second
+	indexTimeout = time.Minute
+	indexWait    = time.Second
 	// knownName is the name of an empty file in the node's directory. The file's modification time is the last time at
 	// which the node knew all blobs that must stay in the store. That time becomes diskbudget.Needs.Known.
 	knownName = "needs-known"
@@ -129,13 +129,13 @@ func (n *node) limitCopies(s *stores, m *mirror.Mirror) {
 		d, _ := cas.ParseDigest(key) // the store has checked it
 		return d
 	}
-	m.Evidence = func(shelf, key string) bool { return shelf == "blobs" && e.Evidence(digest(key)) }
+	m.Evidence = func(mirrored, key string) bool { return mirrored == "blobs" && e.Evidence(digest(key)) }
 	if s.budget.Config().Bytes == 0 {
 		return
 	}
-	m.Wanted = func(shelf string) func(mirror.Stamp) bool {
+	m.Wanted = func(mirrored string) func(mirror.Stamp) bool {
 		return func(of mirror.Stamp) bool {
-			return !n.bounded(s) || shelf != "actions" && shelf != "names" || !e.Evicts(of.Used)
+			return !n.bounded(s) || mirrored != "actions" && mirrored != "names" || !e.Evicts(of.Used)
 		}
 	}
 	m.Choose = map[string]func(context.Context, stamps) func(mirror.Stamp) bool{
@@ -167,7 +167,7 @@ func (n *node) copyEvidence(ctx context.Context) error {
 	if !n.stores.evictor.LeftOut() {
 		return nil
 	}
-	if err := n.lineage.AwaitIndexed(ctx, indexPatience); err != nil {
+	if err := n.lineage.AwaitIndexed(ctx, indexTimeout); err != nil {
 		return err
 	}
 	return n.stores.mirror.CopyAll(ctx)
@@ -182,7 +182,7 @@ func asMaintenance(loop func(context.Context)) func(context.Context) {
 type evictedLogs struct{ *service.Logs }
 
 func (l evictedLogs) Each(ctx context.Context, visit func(bytes int64, written time.Time)) error {
-	return l.Shelf().List(ctx, func(of mirror.Stamp) error {
+	return l.Mirrored().List(ctx, func(of mirror.Stamp) error {
 		visit(int64(of.Version), of.Used)
 		return nil
 	})
@@ -240,7 +240,7 @@ func (s *stores) diskUsage(ctx context.Context) (kept, small int64, err error) {
 func (n *node) needs(s *stores) func(context.Context) (diskbudget.Needs, error) {
 	k := &upToDateTime{path: filepath.Join(n.config.Dir, knownName), asked: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
 	n.startLoop(func(ctx context.Context) {
-		k.run(ctx, func() bool { return n.catchUp.reached.Load() && n.lineage.AwaitIndexed(ctx, indexPatience) == nil })
+		k.run(ctx, func() bool { return n.catchUp.reached.Load() && n.lineage.AwaitIndexed(ctx, indexTimeout) == nil })
 	})
 	here := service.Store{Store: s.here.blobs, Kept: s.here.kept}
 	return func(ctx context.Context) (needs diskbudget.Needs, err error) {

@@ -78,7 +78,7 @@ func (n *node) noteDamage(damage error) {
 func hasWholePeer(s selfcheck.Survey) bool { return s.Whole > 0 }
 
 // awaitPeers waits until there are enough healthy peers to repair the given damage. The callback `enough` decides that
-// from the peers' answers. If the node has no peers, or the wait exceeds peersPatience, awaitPeers returns an error,
+// from the peers' answers. If the node has no peers, or the wait exceeds peersTimeout, awaitPeers returns an error,
 // and the node must not start.
 func (n *node) awaitPeers(ctx context.Context, damage error, enough func(selfcheck.Survey) bool) error {
 	n.noteDamage(damage)
@@ -87,7 +87,7 @@ func (n *node) awaitPeers(ctx context.Context, damage error, enough func(selfche
 	}
 	n.starting.setStep("it has found damage, and waits for the other coordinators")
 	for began := time.Now(); !enough(selfcheck.Ask(ctx, n.links.Set)); {
-		if !retry.Pause(ctx, membersPause) || time.Since(began) > peersPatience {
+		if !retry.Pause(ctx, membersPause) || time.Since(began) > peersTimeout {
 			return fmt.Errorf("%w. Too few other coordinators run and are whole, and nothing was changed: start them first, or %s", damage, restoreAdvice)
 		}
 	}

@@ -80,7 +80,7 @@ func TestAnEngineThatRotsWhileItRunsIsCopiedAgain(t *testing.T) {
 func TestIfAllAreDamagedNoneChangesAnything(t *testing.T) {
 	t.Parallel()
 	c, flip := filledCluster(t)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // in place of peersPatience
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second) // in place of peersTimeout
 	defer cancel()
 	var all sync.WaitGroup
 	for i, config := range c.configs {

@@ -31,11 +31,11 @@ func (c *Config) retentionFile() string { return filepath.Join(c.Dir, "retention
 // takes no lock.
 func (s *stores) retained() storage.Periods { return s.keeper.Now() }
 
-// shelfRetained returns the retention period of the named mirrored store, such as "blobs" or "logs". It is used as
+// mirroredRetained returns the retention period of the named mirrored store, such as "blobs" or "logs". It is used as
 // mirror.Mirror.Retain.
-func (s *stores) shelfRetained(shelf string) time.Duration {
+func (s *stores) mirroredRetained(mirrored string) time.Duration {
 	p := s.retained()
-	switch shelf {
+	switch mirrored {
 	case "blobs", "names", "actions", "assets":
 		return p.Blobs
 	case "jobs":

@@ -49,7 +49,7 @@ func sickCluster(t *testing.T, first Surroundings) (c *cluster, open func(name s
 	t.Cleanup(func() { conn.Close() })
 	return c, func(name string) {
 		key := newKey(t, filepath.Join(t.TempDir(), name))
-		client, err := api.Dial(t.Context(), api.Options{Endpoints: c.endpoints()[1:], Signer: commandKey{key}, Patience: 2 * time.Minute})
+		client, err := api.Dial(t.Context(), api.Options{Endpoints: c.endpoints()[1:], Signer: commandKey{key}, Timeout: 2 * time.Minute})
 		check(t, err)
 		defer client.Close()
 		_, err = client.Do(t.Context(), build.TypeOpen, &build.Open{Key: key.Public, Name: name})
@@ -59,7 +59,7 @@ func sickCluster(t *testing.T, first Surroundings) (c *cluster, open func(name s
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Timeout(time.Minute))
 	defer cancel()
 	for !holds() {
 		if !retry.Pause(ctx, 50*time.Millisecond) {

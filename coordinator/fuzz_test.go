@@ -25,14 +25,14 @@ import (
 )
 
 // A call may have the whole process allocate callBytes, and perSentByte for each byte that its script has
-// sent so far, but never more than mostCallBytes. Each read of the store and each decoded entry allocates, so
-// this bounds the work too, however busy the machine is. callPatience is for work that allocates nothing.
+// sent so far, but never more than maxCallBytes. Each read of the store and each decoded entry allocates, so
+// this bounds the work too, however busy the machine is. callTimeout is for work that allocates nothing.
 const (
-	callBytes     = 48 << 20
-	perSentByte   = 500
-	mostCallBytes = 512 << 20
-	callPatience  = time.Minute
-	maxSteps      = 40
+	callBytes    = 48 << 20
+	perSentByte  = 500
+	maxCallBytes = 512 << 20
+	callTimeout  = time.Minute
+	maxSteps     = 40
 )
 
 // The bits of a script's first byte.
@@ -139,7 +139,7 @@ func (s *script) send(method string, requests ...[]byte) {
 	} else if s.proxied {
 		conn = s.farm.proxy
 	}
-	ctx, cancel := context.WithTimeout(s.t.Context(), longtest.Patience(callPatience))
+	ctx, cancel := context.WithTimeout(s.t.Context(), longtest.Timeout(callTimeout))
 	defer cancel()
 	ctx = metadata.AppendToOutgoingContext(ctx, reapi+"requestmetadata-bin", string(s.encode(&repb.RequestMetadata{ToolInvocationId: "i"})))
 	s.last = nil
@@ -163,14 +163,14 @@ func (s *script) send(method string, requests ...[]byte) {
 	}
 	used := allocated() - before
 	if ctx.Err() != nil {
-		s.t.Fatalf("%s has no answer after %v", method, callPatience)
+		s.t.Fatalf("%s has no answer after %v", method, callTimeout)
 	}
 	if err != io.EOF {
 		s.note(method, status.Convert(err))
 	}
 	s.t.Logf("%s: %v %.200s (%d KiB allocated)", found.Name(), s.last.Code(), s.last.Message(), used>>10)
-	if most := min(callBytes+perSentByte*s.sent, mostCallBytes); used > most {
-		s.t.Fatalf("%s allocates %d MiB after %d bytes were sent, want at most %d MiB", method, used>>20, s.sent, most>>20)
+	if maximum := min(callBytes+perSentByte*s.sent, maxCallBytes); used > maximum {
+		s.t.Fatalf("%s allocates %d MiB after %d bytes were sent, want at most %d MiB", method, used>>20, s.sent, maximum>>20)
 	}
 }
 

@@ -36,8 +36,8 @@ const (
 	// state from the other nodes. If the state differs from theirs again within this time, the machine or the
 	// program is faulty, and the node stops.
 	minRepairGap = 10 * time.Minute
-	// peersPatience is how long a node that finds damaged files at startup waits for undamaged peers.
-	peersPatience = 30 * time.Second
+	// peersTimeout is how long a node that finds damaged files at startup waits for undamaged peers.
+	peersTimeout = 30 * time.Second
 	// refillRests is the pause between two copies of the peers' stores, as a multiple of the last copy's duration.
 	refillRests = 10
 	// startReportEvery is how often a starting node reports its progress.
@@ -49,13 +49,13 @@ const (
 	// day and a half, and a million small blobs take half an hour.
 	//
 	// scrubFirst is the longest delay of the first pass after the node has caught up. The pause after a pass is scrubRests
-	// times the duration of that pass. scrubRestLeast and scrubRestMost are the shortest and the longest such pause.
+	// times the duration of that pass. scrubRestLeast and maxScrubRest are the shortest and the longest such pause.
 	scrubBytesPerSecond = 8 << 20
 	scrubLeastBytes     = 16 << 10
 	scrubFirst          = time.Second
 	scrubRests          = 100
 	scrubRestLeast      = 20 * time.Second
-	scrubRestMost       = 24 * time.Hour
+	maxScrubRest        = 24 * time.Hour
 	// maxLostBlobs limits how many damaged blobs the scrub keeps requesting from peers.
 	maxLostBlobs = 1024
 

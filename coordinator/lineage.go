@@ -66,7 +66,7 @@ func (s indexedBlobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, er
 // So only for such a result does reuse first wait for the lineage index, which knows the refutations.
 func (n *node) reuse(ctx context.Context, account build.ID, b *build.Build) error {
 	if b.Assurance().Warm {
-		if err := n.lineage.AwaitIndexed(ctx, indexPatience); err != nil {
+		if err := n.lineage.AwaitIndexed(ctx, indexTimeout); err != nil {
 			return err
 		}
 	}

@@ -91,9 +91,9 @@ func (n *node) shareOldStore(s *stores) error {
 	}
 	packs := oldblobs.OpenPacks(filepath.Join(n.config.Store, oldblobs.PacksDir))
 	n.onStop(packs.Close)
-	shelves := storage.Shelves(n.config.Store, packs)
-	shelves["logs"] = logs.Shelf()
-	s.mirror.Share(shelves)
+	mirrored := storage.Stores(n.config.Store, packs)
+	mirrored["logs"] = logs.Mirrored()
+	s.mirror.Share(mirrored)
 	return nil
 }
 

@@ -79,11 +79,11 @@ func TestAFarmBehindItsPublicAddress(t *testing.T) {
 		check(t, err)
 		return at
 	}
-	patience, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	timeout, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	for _, each := range c.endpoints() { // a node is ready before it has connected to each peer
 		for asked := c.dial(each, c.member); len(endpoint(asked).MissingPeers) > 0; {
-			if !retry.Pause(patience, 20*time.Millisecond) {
+			if !retry.Pause(timeout, 20*time.Millisecond) {
 				t.Fatalf("%s lacks the certificate of a peer", each)
 			}
 		}

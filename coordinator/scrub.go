@@ -68,7 +68,7 @@ func (n *node) scrub(ctx context.Context) {
 		if ctx.Err() == nil {
 			trouble(errors.Join(tiles, err))
 		}
-		rest = min(max(scrubRests*time.Since(began), scrubRestLeast), scrubRestMost)
+		rest = min(max(scrubRests*time.Since(began), scrubRestLeast), maxScrubRest)
 		if machinefault.Is(tiles) { // the node's fault should end soon after the machine's
 			rest = scrubRestLeast
 		}

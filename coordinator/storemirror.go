@@ -38,7 +38,7 @@ func (n *node) openMirror(s *stores) error {
 		}
 	}
 	m := mirror.New(c)
-	m.Retain = s.shelfRetained
+	m.Retain = s.mirroredRetained
 	n.limitCopies(s, m)
 	n.onStop(m.Close)
 	blobs := func(name string, here *disk.Store, live func() (map[string]bool, error)) *mirror.Blobs {
@@ -68,7 +68,7 @@ func (n *node) openMirror(s *stores) error {
 		s.served.Store, s.swept = all, s.evictor
 	}
 	if s.bucket != nil {
-		m.Add(storage.ShelfName, s.bucket.Shelf(), 0)
+		m.Add(storage.MirroredName, s.bucket.Mirrored(), 0)
 	}
 	s.names = m.Names(s.names, 0)
 	s.logs.Room = s.budget

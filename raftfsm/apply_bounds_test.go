@@ -60,9 +60,9 @@ func TestSnapshotHoldsMoreRequestsThanRules8(t *testing.T) {
 }
 
 func TestBuildsUnderWayAreBounded(t *testing.T) {
-	for rules, most := range map[build.Rules]int{build.RulesGuarded: 16_384, build.RulesAssured: 32_768} {
+	for rules, maximum := range map[build.Rules]int{build.RulesGuarded: 16_384, build.RulesAssured: 32_768} {
 		f := newFarm(t, farmOptions{lane: build.LaneHouse, workers: 3, replicas: 1, under: rules})
-		f.state().evidence.add(make([]uncertifiedBuild, most-1)...)
+		f.state().evidence.add(make([]uncertifiedBuild, maximum-1)...)
 		f.submit(0, f.terms(build.LaneHouse))
 		f.snapshotRestore(0)
 		f.refused(build.CodeBusy, f.command(f.requesters[0], build.TypeSubmit, &build.Submit{Terms: f.terms(build.LaneHouse)}))

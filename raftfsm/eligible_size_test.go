@@ -157,7 +157,7 @@ func TestABuilderMustHaveRoomBesideItsOtherBuilds(t *testing.T) {
 		for _, c := range []struct {
 			cpuMillis uint32
 			gibibytes uint64
-			most      int
+			maximum   int
 		}{{1000, 6, 1}, {5000, 0, 1}, {4000, 3, 2}, {1000, 2, 4}} {
 			f := newSizedFarm(t, lane, "LLLLLLLL")
 			builds := map[ID]int{}
@@ -166,7 +166,7 @@ func TestABuilderMustHaveRoomBesideItsOtherBuilds(t *testing.T) {
 			}
 			for w, n := range builds {
 				cheapest := lane != build.LaneHouse && f.workerIndex(w) == 7
-				if n > c.most || cheapest && n != c.most {
+				if n > c.maximum || cheapest && n != c.maximum {
 					t.Errorf("%v, %+v: worker %d has %d builds at once", lane, c, f.workerIndex(w), n)
 				}
 			}

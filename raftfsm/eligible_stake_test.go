@@ -35,11 +35,11 @@ func TestDecoyBuildDoesNotChooseValidators(t *testing.T) {
 	}
 	params := build.DefaultParams()
 	p := float64(params.PMaxPPM) / 1_000_000
-	most := int(trials*p + 3*math.Sqrt(trials*p*(1-p))) // three standard deviations of sampling error
+	maximum := int(trials*p + 3*math.Sqrt(trials*p*(1-p))) // three standard deviations of sampling error
 	t.Logf("without a decoy %d of %d forged results ended Agreed", plain, trials)
-	if forged > most {
+	if forged > maximum {
 		t.Errorf("with a decoy %d of %d forged results ended Agreed (without: %d), want at most %d (p_max = %.0f %% and sampling error); a decoy cost its requester %v credits, and the four workers gained %v a trial",
-			forged, trials, plain, most, 100*p, cost/trials, gain/trials)
+			forged, trials, plain, maximum, 100*p, cost/trials, gain/trials)
 	}
 }
 

@@ -104,7 +104,7 @@ func winningBids(f *farm, bids []leaseBid, closedAt int64) []leaseBid {
 		return out
 	}
 	var won []leaseBid
-	var most escrow.Credits
+	var maximum escrow.Credits
 	for mask := 1; mask < 1<<len(standing); mask++ {
 		var set []leaseBid
 		var total escrow.Credits
@@ -123,8 +123,8 @@ func winningBids(f *farm, bids []leaseBid, closedAt int64) []leaseBid {
 			continue
 		}
 		slices.SortFunc(set, func(a, b leaseBid) int { return cmp.Compare(a.first, b.first) })
-		if total > most || total == most && bytes.Compare(serial(set), serial(won)) < 0 {
-			won, most = set, total
+		if total > maximum || total == maximum && bytes.Compare(serial(set), serial(won)) < 0 {
+			won, maximum = set, total
 		}
 	}
 	return won

@@ -84,10 +84,10 @@ func (m *ticketModel) catchUp() {
 			f.t.Fatalf("draw %d cannot be made again: %v", d.Number, err)
 		}
 		var list []int // one for each ticket in the draw
-		most := map[int]uint64{}
+		maximum := map[int]uint64{}
 		for _, h := range d.Holdings {
 			buyer := slices.IndexFunc(f.requesters, func(k []byte) bool { return build.AccountID(k) == h.Owner })
-			most[buyer] = h.Most
+			maximum[buyer] = h.Most
 			for _, owner := range m.box {
 				if owner == buyer {
 					list = append(list, buyer)
@@ -111,7 +111,7 @@ func (m *ticketModel) catchUp() {
 			list = slices.Delete(list, at, at+1)
 			at = slices.Index(m.box, drawn)
 			m.box = slices.Delete(m.box, at, at+1)
-			if most[drawn]--; most[drawn] == 0 { // it has slots for all that it builds
+			if maximum[drawn]--; maximum[drawn] == 0 { // it has slots for all that it builds
 				list = slices.DeleteFunc(list, func(b int) bool { return b == drawn })
 			}
 		}

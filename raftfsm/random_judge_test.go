@@ -143,8 +143,8 @@ func (c *oddities) turn() {
 			c.send(m)
 		}
 	case 4:
-		most := escrow.Credits(c.rng.IntN(2)*c.rng.IntN(60)) * credit
-		c.send(c.command(c.workers[c.rng.IntN(len(c.workers))], build.TypeLimit, &build.Limit{Most: most}))
+		maximum := escrow.Credits(c.rng.IntN(2)*c.rng.IntN(60)) * credit
+		c.send(c.command(c.workers[c.rng.IntN(len(c.workers))], build.TypeLimit, &build.Limit{Most: maximum}))
 	case 5:
 		if m, ok := c.cancel(); ok {
 			c.send(m)

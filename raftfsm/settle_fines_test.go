@@ -12,18 +12,18 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// mostTimesBill is how many times the requester's bill an honest worker can lose in a validated build, unless it is
+// maxTimesBill is how many times the requester's bill an honest worker can lose in a validated build, unless it is
 // slashed: eight fees for a dispute, against two validators that may be paid for a quarter of the time.
-const mostTimesBill = 16
+const maxTimesBill = 16
 
 // A guess of one minute cost 4.8 credits in fines on a job that paid 0.002, and a high maximum price or value at risk
 // raised fines for free. Here honest workers of speeds 1 to 4 stall and run flaky tests, under any declaration.
 func TestNoDeclarationRaisesAFineForFree(t *testing.T) {
 	for _, lane := range []build.Lane{build.LaneSpot, build.LaneRate} {
-		if worst := worstLoss(t, lane, build.NewestRules, longtest.Runs(2_000, 60)); worst > mostTimesBill || worst < 1 {
-			t.Errorf("%v: a worker lost %d times the bill, want 1 to %d", lane, worst, mostTimesBill)
+		if worst := worstLoss(t, lane, build.NewestRules, longtest.Runs(2_000, 60)); worst > maxTimesBill || worst < 1 {
+			t.Errorf("%v: a worker lost %d times the bill, want 1 to %d", lane, worst, maxTimesBill)
 		}
-		if worst := worstLoss(t, lane, build.RulesAssured, 30); worst <= mostTimesBill {
+		if worst := worstLoss(t, lane, build.RulesAssured, 30); worst <= maxTimesBill {
 			t.Errorf("%v: a worker lost only %d times the bill under rules 9, so these builds show nothing", lane, worst)
 		}
 	}

@@ -162,11 +162,11 @@ func (s *State) poolFor(requester ID, name string, grace bool) (*build.Pool, bui
 // settled builds whose certificate the coordinators have yet to sign. Otherwise the settled builds would
 // pile up without limit whenever the coordinators cannot sign.
 func (s *State) roomForBuild() build.Outcome {
-	most := MaxLive
+	maximum := MaxLive
 	if s.Rules().Has(build.RuleHigherBounds) {
-		most = MaxUnderWay
+		maximum = MaxUnderWay
 	}
-	if n := s.builds.liveCount() + s.evidence.uncertified() + s.oldGroups.uncertified(); n >= most {
+	if n := s.builds.liveCount() + s.evidence.uncertified() + s.oldGroups.uncertified(); n >= maximum {
 		return build.Refuse(build.CodeBusy, "the farm is full: %d builds are under way or waiting for their certificate; try again later", n)
 	}
 	return build.Outcome{}

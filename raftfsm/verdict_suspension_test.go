@@ -303,7 +303,7 @@ func TestFlakyBuildsSuspendNobody(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, oneIn := range []int{3, 8} {
 		f := houseFarm(t, 0, 4)
-		most := uint32(0)
+		maximum := uint32(0)
 		for range 150 {
 			first := map[int]bool{}
 			f.houseBuild(2, func(w int, a *build.Attempt) (string, build.Status) {
@@ -316,11 +316,11 @@ func TestFlakyBuildsSuspendNobody(t *testing.T) {
 			})
 			for _, k := range f.workers {
 				points, _ := f.state().PenaltyPoints(build.AccountID(k))
-				most = max(most, points)
+				maximum = max(maximum, points)
 			}
 		}
-		if most == 0 || most >= build.SuspensionPoints {
-			t.Errorf("with an odd result in one run of %d, a worker had %d points", oneIn, most)
+		if maximum == 0 || maximum >= build.SuspensionPoints {
+			t.Errorf("with an odd result in one run of %d, a worker had %d points", oneIn, maximum)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 // offerTerms holds the parts of a worker's offer that the worker must not reduce while it is leased.
 type offerTerms struct {
 	platforms []string
-	most      escrow.Credits // the most stake at risk for one build
+	maximum   escrow.Credits // the most stake at risk for one build
 	leaving   escrow.Credits // stake that is being withdrawn
 	tools     string         // its class of tools
 	profiles  []build.Profile
@@ -35,7 +35,7 @@ func (s *State) changeOffer(w *build.Worker, command func() build.Outcome) build
 	dropped := slices.ContainsFunc(before.platforms, func(p string) bool { return !slices.Contains(now.platforms, p) })
 	dropped = dropped || slices.ContainsFunc(before.profiles, func(p build.Profile) bool { return !slices.Contains(now.profiles, p) })
 	shrunk := len(before.profiles) > 0 && now.room.Below(before.room) // the first statement takes nothing back
-	if dropped || shrunk || now.tools != before.tools || w.Draining || w.MinFee > s.leaseFee(w) || now.most < before.most || now.leaving > before.leaving {
+	if dropped || shrunk || now.tools != before.tools || w.Draining || w.MinFee > s.leaseFee(w) || now.maximum < before.maximum || now.leaving > before.leaving {
 		w.LeasedTo = ID{}
 		s.participants.touch(kindWorker, w.ID)
 	}

@@ -80,22 +80,22 @@ func (l *CappedLog) Write(p []byte) (int, error) {
 // returns the number of bytes forwarded. If a line ends shortly before the head is full, the head ends with
 // that line.
 func (l *CappedLog) passHead(p []byte) int {
-	most := l.limit - l.last
-	early := most
+	maximum := l.limit - l.last
+	early := maximum
 	if l.last > 0 {
-		early -= min(logLineBytes, most/4)
+		early -= min(logLineBytes, maximum/4)
 	}
 	if l.passed+int64(len(p)) <= early {
 		l.pass(p)
 		return len(p)
 	}
-	from, to := max(0, early-l.passed), min(int64(len(p)), most-l.passed)
+	from, to := max(0, early-l.passed), min(int64(len(p)), maximum-l.passed)
 	if i := bytes.IndexByte(p[from:to], '\n'); i >= 0 {
 		to = from + int64(i) + 1
-		most = l.passed + to
+		maximum = l.passed + to
 	}
 	l.pass(p[:to])
-	if l.passed >= most {
+	if l.passed >= maximum {
 		l.tail = &logTail{size: int(l.limit - l.passed)}
 	}
 	return int(to)

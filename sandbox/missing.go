@@ -113,10 +113,10 @@ func (c *collector) wasInput(p string) bool {
 	return liesBeneath(inputs, path.Join(c.spec.outputBase(), p)) // a link among the inputs may name a file of this machine
 }
 
-// entriesOf lists up to `most` entries of a directory. If the directory cannot be
+// entriesOf lists up to `maximum` entries of a directory. If the directory cannot be
 // read, it returns none.
-func entriesOf(base int, dir string, most int) []os.DirEntry {
-	if most <= 0 {
+func entriesOf(base int, dir string, maximum int) []os.DirEntry {
+	if maximum <= 0 {
 		return nil
 	}
 	fd, err := openBeneath(base, dir, unix.O_RDONLY|unix.O_DIRECTORY)
@@ -125,6 +125,6 @@ func entriesOf(base int, dir string, most int) []os.DirEntry {
 	}
 	d := os.NewFile(uintptr(fd), dir)
 	defer d.Close()
-	entries, _ := d.ReadDir(most) // use the entries that were read before an error
+	entries, _ := d.ReadDir(maximum) // use the entries that were read before an error
 	return entries
 }

@@ -85,15 +85,15 @@ func (s Spec) validateCommand() error {
 }
 
 func (s Spec) validateOutputs() error {
-	most := maxOutputs
+	maximum := maxOutputs
 	if s.Wide {
-		most = maxWideOutputs
+		maximum = maxWideOutputs
 	}
 	if s.OutputsAtRoot && s.Anew {
 		return refuse("the options OutputsAtRoot (output paths start at the input root) and Anew (outputs must be recreated) cannot be combined")
 	}
-	if len(s.Outputs) > most {
-		return refuse("%d outputs are declared; at most %d are allowed, so declare their directory instead", len(s.Outputs), most)
+	if len(s.Outputs) > maximum {
+		return refuse("%d outputs are declared; at most %d are allowed, so declare their directory instead", len(s.Outputs), maximum)
 	}
 	seen := make(map[string]bool, len(s.Outputs))
 	for _, o := range s.Outputs {

@@ -20,7 +20,7 @@ import (
 )
 
 // abandon gives the assignment back, so that the farm need not wait for it to expire.
-func (w *workshop) abandon(ctx context.Context, l assignment, why error) error {
+func (w *executor) abandon(ctx context.Context, l assignment, why error) error {
 	w.log.Error("giving up the assignment", "build", full(l.build), "lease", short(l.id), "why", why)
 	w.giveReason(ctx, l, why)
 	return w.sendOrLog(ctx, build.TypeAbandon, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
@@ -43,7 +43,7 @@ func (f farmClient) GiveReason(ctx context.Context, in *gavelv1.GiveReasonReques
 
 // giveReason tells the farm why the worker abandons an assignment. Call it before sending the command that abandons it,
 // because that command may end the build. If the call fails, only the reason is lost.
-func (w *workshop) giveReason(ctx context.Context, l assignment, why error) {
+func (w *executor) giveReason(ctx context.Context, l assignment, why error) {
 	to, ok := w.cluster.(reasonTaker)
 	if !ok {
 		return

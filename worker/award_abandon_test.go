@@ -31,11 +31,11 @@ func TestSaysWhyBeforeItGivesUp(t *testing.T) {
 	for _, builder := range []bool{true, false} {
 		b := newBench(t, nil)
 		farm := &reasonFarm{fakeFarm: b.farm}
-		b.w.workshop.cluster = farm
+		b.w.executor.cluster = farm
 		b.runner.run = func(_ context.Context, s sandbox.Spec) (sandbox.Result, error) {
 			return sandbox.Result{}, fmt.Errorf("%w: mounting %s: no such device", sandbox.ErrRefused, s.OutputDir)
 		}
-		if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", builder))); err != nil {
+		if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", builder))); err != nil {
 			t.Fatal(err)
 		}
 		if got := strings.Join(farm.reasons, "|"); got != "refused by the sandbox: mounting [path]: no such device" || len(b.farm.of(build.TypeAbandon)) != 1 {

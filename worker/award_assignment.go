@@ -52,7 +52,7 @@ type assignment struct {
 	bidMillis     int64 // the build's declared run time; set only if this worker won the auction
 	// due is nil unless the assignment is deferred, which lets it wait for idle time. due is cancelled when the farm wants it to run now.
 	due context.Context
-	// start tells the farm, in the background, that the command is starting. Only the first call has an effect. workshop.serve sets it.
+	// start tells the farm, in the background, that the command is starting. Only the first call has an effect. executor.serve sets it.
 	start func()
 }
 
@@ -94,8 +94,8 @@ func assignmentOf(m *gavelv1.Lease, farmMillis int64) (assignment, error) {
 	return l, l.action.Validate()
 }
 
-// workshop carries out assignments: it waits for a slot, runs the build, stores the result and commits to it.
-type workshop struct {
+// executor carries out assignments: it waits for a slot, runs the build, stores the result and commits to it.
+type executor struct {
 	id, farm   build.ID
 	cluster    Farm
 	disk       *diskprobe.Probe
@@ -103,7 +103,7 @@ type workshop struct {
 	trials     *selfTest
 	slash      *slashStop
 	stateDB    records
-	executor   Executor
+	jobRunner  JobRunner
 	blobs      blobs
 	attester   *attester
 	classes    classes
@@ -123,7 +123,7 @@ type workshop struct {
 
 // serve builds an assignment and commits to the result. If an earlier call or an earlier worker process has finished the
 // build, serve reuses that result. It returns nil when the assignment needs no more work.
-func (w *workshop) serve(ctx context.Context, l assignment) error {
+func (w *executor) serve(ctx context.Context, l assignment) error {
 	defer func() { // last, so that the commitment does not wait for it
 		if err := os.RemoveAll(w.kept.workDir(l.id)); err != nil {
 			w.log.Warn("the build's work directory could not be removed", "build", full(l.build), "why", err)
@@ -169,7 +169,7 @@ func (w *workshop) serve(ctx context.Context, l assignment) error {
 }
 
 // fulfil fills r with the result to commit to. It runs the build, unless this worker won the auction with a result that it already had.
-func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) error {
+func (w *executor) fulfil(ctx context.Context, l assignment, r *attemptRecord) error {
 	if err := w.stoppedFor(l); err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (w *workshop) fulfil(ctx context.Context, l assignment, r *attemptRecord) e
 // produce runs an assignment's build, and saves the data for the commitment in r and in the state database. A deferred
 // validation may run while the machine is idle. A validation may also run in an extra slot while the normal ones are
 // taken. Any other build waits for a normal slot. An error that wraps errUnfit means that another worker should try.
-func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) error {
+func (w *executor) produce(ctx context.Context, l assignment, r *attemptRecord) error {
 	place := w.slotsFor(ctx, l).queueWhen(ctx, l.due)
 	defer place.leave()
 	j := &Job{Lease: l.id, Build: l.build, Action: l.action, Platform: l.platform, Builder: l.builder, Again: l.again, Rules: l.rules, Vary: l.vary, Account: l.account, Dir: w.kept.workDir(l.id), Log: io.Discard}
@@ -235,7 +235,7 @@ func (w *workshop) produce(ctx context.Context, l assignment, r *attemptRecord) 
 }
 
 // inSlot runs the job in a regular slot. If this is the builder's first run, it also streams the command's log to the farm.
-func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, error) {
+func (w *executor) inSlot(ctx context.Context, l assignment, j *Job) (*Product, error) {
 	end := func(context.Context, bool) {}
 	if l.builder && !l.again {
 		j.Log, end = w.openLog(l)
@@ -249,7 +249,7 @@ func (w *workshop) inSlot(ctx context.Context, l assignment, j *Job) (*Product, 
 // repeat executes j. For a recheck, it runs the job up to l.runs times, and stops when a result differs from
 // the one that this worker committed to earlier. Such a difference shows that the build is nondeterministic.
 // The farm then does not blame workers for disagreeing.
-func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, error) {
+func (w *executor) repeat(ctx context.Context, l assignment, j *Job) (*Product, error) {
 	first, known := build.ID{}, false
 	if l.runs > 1 {
 		var kept build.ID
@@ -287,7 +287,7 @@ func (w *workshop) repeat(ctx context.Context, l assignment, j *Job) (*Product, 
 
 // executeWithRetries executes j, and retries after an error that may be temporary, up to runTries tries in all. If the sandbox has
 // failed, a self-test of the sandbox decides whether another try can help.
-func (w *workshop) executeWithRetries(ctx context.Context, j *Job) (*Product, error) {
+func (w *executor) executeWithRetries(ctx context.Context, j *Job) (*Product, error) {
 	wait := retryFirst
 	for n := 1; ; n++ {
 		p, err := w.execute(ctx, j)
@@ -319,7 +319,7 @@ func (w *workshop) executeWithRetries(ctx context.Context, j *Job) (*Product, er
 // openLog opens the assignment's log. New text is appended to any earlier part that the farm or this machine has. After
 // the last write, the caller must call the returned function `end`, and pass whether the build has a result. That
 // function does not block: the rest of the log is sent in the background.
-func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Context, built bool)) {
+func (w *executor) openLog(l assignment) (log io.Writer, end func(ctx context.Context, built bool)) {
 	s, again, err := w.logs.open(l)
 	if err != nil {
 		w.log.Warn("the build's log could not be opened, so the text that the command prints is lost", "build", full(l.build), "lease", short(l.id), "why", err)
@@ -338,18 +338,18 @@ func (w *workshop) openLog(l assignment) (log io.Writer, end func(ctx context.Co
 }
 
 // sendStart tells the farm that the command has started. It is safe to call more than once.
-func (w *workshop) sendStart(ctx context.Context, l assignment) error {
+func (w *executor) sendStart(ctx context.Context, l assignment) error {
 	return w.sendOrLog(ctx, build.TypeStart, &build.LeaseRef{Build: l.build, Lease: l.id}, l)
 }
 
 // sendOrLog is like send, but logs a refusal instead of returning it. So it fails only when ctx ends.
-func (w *workshop) sendOrLog(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
+func (w *executor) sendOrLog(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
 	return w.ignoreRefusal(w.send(ctx, kind, m, l), kind, l)
 }
 
 // ignoreRefusal logs err and returns nil if err is a refusal by the farm, which the worker cannot act on. It returns any
 // other err.
-func (w *workshop) ignoreRefusal(err error, kind build.Type, l assignment) error {
+func (w *executor) ignoreRefusal(err error, kind build.Type, l assignment) error {
 	if !refused(err) {
 		return err
 	}
@@ -358,8 +358,8 @@ func (w *workshop) ignoreRefusal(err error, kind build.Type, l assignment) error
 }
 
 // send sends a command until the farm applies it or refuses it permanently, or until ctx ends.
-func (w *workshop) send(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
-	backoff := retry.Backoff{First: retryFirst, Most: retryMost}
+func (w *executor) send(ctx context.Context, kind build.Type, m wire.Record, l assignment) error {
+	backoff := retry.Backoff{First: retryFirst, Most: maxRetry}
 	for {
 		_, err := w.cluster.Do(ctx, kind, m)
 		if err == nil || refused(err) {

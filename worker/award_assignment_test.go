@@ -62,14 +62,14 @@ func TestAssignmentIsTakenUpAfterRestart(t *testing.T) {
 				return nil
 			}
 			l := b.parsed(b.assignment("l", true))
-			if err := b.w.workshop.serve(ctx, l); err == nil {
+			if err := b.w.executor.serve(ctx, l); err == nil {
 				t.Fatal("the lease was served although the machine died")
 			}
 			cancel()
 			b.wrap, b.farm.answer = nil, nil
 			b.restart()
 			l.started = true
-			if err := b.w.workshop.serve(t.Context(), l); err != nil {
+			if err := b.w.executor.serve(t.Context(), l); err != nil {
 				t.Fatal(err)
 			}
 			runs, want := b.runner.count(), 2
@@ -99,13 +99,13 @@ func TestRecheckBuildsAfresh(t *testing.T) {
 	b := newBench(t, nil)
 	text := "first"
 	b.runner.run = func(_ context.Context, s sandbox.Spec) (sandbox.Result, error) { return writeOutputs(s, text) }
-	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
+	if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
 		t.Fatal(err)
 	}
 	text = "second"
 	again := b.parsed(b.assignment("l again", true))
 	again.again = true
-	if err := b.w.workshop.serve(t.Context(), again); err != nil {
+	if err := b.w.executor.serve(t.Context(), again); err != nil {
 		t.Fatal(err)
 	}
 	c := b.commits()
@@ -129,9 +129,9 @@ func TestHeartbeatsContinueWhileQueued(t *testing.T) {
 		return n
 	}
 	synctest.Test(t, func(t *testing.T) {
-		w := *b.w.workshop
+		w := *b.w.executor
 		w.slots = newSlots(1) // of this bubble
-		w.executor = executorFunc(func(ctx context.Context, j *Job) (*Product, error) {
+		w.jobRunner = runnerFunc(func(ctx context.Context, j *Job) (*Product, error) {
 			heard := j.Begin(ctx)
 			time.Sleep(10 * time.Second) // the bubble's clock
 			if err := engine.ClearDir(j.Outputs()); err != nil {
@@ -166,9 +166,9 @@ func TestHeartbeatsContinueWhileQueued(t *testing.T) {
 	}
 }
 
-type executorFunc func(context.Context, *Job) (*Product, error)
+type runnerFunc func(context.Context, *Job) (*Product, error)
 
-func (f executorFunc) Execute(ctx context.Context, j *Job) (*Product, error) { return f(ctx, j) }
+func (f runnerFunc) Execute(ctx context.Context, j *Job) (*Product, error) { return f(ctx, j) }
 
 // What this machine cannot build is given up, so that another need not wait.
 func TestGivesUpWhatItCannotBuild(t *testing.T) {
@@ -179,7 +179,7 @@ func TestGivesUpWhatItCannotBuild(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, nil)
 			b.runner.run = func(context.Context, sandbox.Spec) (sandbox.Result, error) { return sandbox.Result{}, err }
-			if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
+			if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
 				t.Fatal(err)
 			}
 			if len(b.farm.of(build.TypeAbandon)) != 1 || len(b.commits()) != 0 {
@@ -252,12 +252,12 @@ func TestRecheckLooksForAnotherResult(t *testing.T) {
 				}
 				return writeOutputs(s, c.results[n-1])
 			}
-			if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
+			if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
 				t.Fatal(err)
 			}
 			recheck := b.assignment("recheck", false)
 			recheck.Again, recheck.Runs = true, build.RecheckRuns
-			if err := b.w.workshop.serve(t.Context(), b.parsed(recheck)); err != nil {
+			if err := b.w.executor.serve(t.Context(), b.parsed(recheck)); err != nil {
 				t.Fatal(err)
 			}
 			if b.runner.count() != c.runs {
@@ -274,7 +274,7 @@ func TestRecheckLooksForAnotherResult(t *testing.T) {
 
 func TestASmallResultLeavesNoWorkDirectory(t *testing.T) {
 	b := newBench(t, nil)
-	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil || len(b.commits()) != 1 {
+	if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil || len(b.commits()) != 1 {
 		t.Fatalf("%d commitments: %v", len(b.commits()), err)
 	}
 	if left, err := os.ReadDir(filepath.Join(b.dir, "work")); err != nil || len(left) != 0 {

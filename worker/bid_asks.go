@@ -210,7 +210,7 @@ func (w *worker) askedAsks(ds []duty, a *gavelv1.Assignments) []duty {
 	// A metered pool pays by a build's duration, and a build in an extra slot would slow the other builds
 	// down. So the worker grants no extra slots in such a pool. This has an effect only under rules older than
 	// build.RuleSeatsBeside.
-	w.workshop.neighbours.refuseExtraSlots(slices.ContainsFunc(a.Asks, func(d *gavelv1.AskDuty) bool { return d.Metered && !d.Rate }))
+	w.executor.neighbours.refuseExtraSlots(slices.ContainsFunc(a.Asks, func(d *gavelv1.AskDuty) bool { return d.Metered && !d.Rate }))
 	for _, d := range a.Asks {
 		if !d.Sealed || w.bidder.outdated(d) {
 			key := dutyKey{dutySeal, w.bidder.askKey(d.Pool, d.Epoch)}

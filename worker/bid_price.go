@@ -179,7 +179,7 @@ func accountKey(account string) build.ID { return wire.NewHasher("overrun").Text
 
 // noteOverrun remembers an account if the worker priced its build by the
 // declared or guessed time and the build took far longer.
-func (w *workshop) noteOverrun(l assignment, p *Product) {
+func (w *executor) noteOverrun(l assignment, p *Product) {
 	if fixedPay := l.sealTo != nil && l.allowance.millis == 0; l.builder && fixedPay { // not in a private pool or a rate pool
 		l.bidMillis = cmp.Or(l.bidMillis, w.guessedMillis)
 	}

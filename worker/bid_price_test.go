@@ -35,7 +35,7 @@ func TestPricePerSecondFollowsTheTerms(t *testing.T) {
 		b.runner.run = taking(ran)
 		m := b.assignment(account, true)
 		m.Account, m.DeclaredMillis = []byte(account), 5000
-		if err := b.w.workshop.serve(t.Context(), b.parsed(m)); err != nil {
+		if err := b.w.executor.serve(t.Context(), b.parsed(m)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -123,10 +123,10 @@ func TestRateHoldsInAuctions(t *testing.T) {
 	check("half a core", &gavelv1.Size{Millis: 10_000, CpuMillis: 500}, 150_000)
 	check("no size", nil, 900_000)
 	l := assignment{builder: true, account: "ann"}
-	b.w.workshop.noteOverrun(l, &Product{ran: time.Hour})
+	b.w.executor.noteOverrun(l, &Product{ran: time.Hour})
 	check("after a long private build", nil, 900_000)
 	l.sealTo = new(build.ID)
-	b.w.workshop.noteOverrun(l, &Product{ran: 4 * time.Minute})
+	b.w.executor.noteOverrun(l, &Product{ran: 4 * time.Minute})
 	check("after an overrun of the guess", nil, 54*escrow.One)
 }
 

@@ -120,7 +120,7 @@ func (b *bidder) offeredCommitment(auction build.ID) (build.ID, error) {
 
 // offeredResult reports whether this worker's bid for a build offered a result that the worker already had.
 // If so, it also returns the record of that offer.
-func (w *workshop) offeredResult(id build.ID) (r finishedRecord, found bool, err error) {
+func (w *executor) offeredResult(id build.ID) (r finishedRecord, found bool, err error) {
 	err = eachPromise(w.stateDB, func(_ build.ID, f *finishedRecord) {
 		if f.Build == id {
 			r, found = *f, true
@@ -132,7 +132,7 @@ func (w *workshop) offeredResult(id build.ID) (r finishedRecord, found bool, err
 // handOver prepares the commitment for an assignment that the worker won by offering a result which it already had. It
 // builds nothing. If that result is gone, the error wraps errUnfit, because the worker may not commit to any other
 // result.
-func (w *workshop) handOver(ctx context.Context, l assignment, f *finishedRecord, r *attemptRecord) error {
+func (w *executor) handOver(ctx context.Context, l assignment, f *finishedRecord, r *attemptRecord) error {
 	var from attemptRecord
 	found, err := w.stateDB.Get(bucketAttempts, f.From, &from)
 	if err != nil {

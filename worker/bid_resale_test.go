@@ -32,7 +32,7 @@ func (b *bench) auctionFor(name string) (*gavelv1.Auction, *gavelv1.Lease) {
 func (b *bench) buildOnce(name string) assignment {
 	b.t.Helper()
 	l := b.parsed(b.assignment(name, false))
-	if err := b.w.workshop.serve(b.t.Context(), l); err != nil {
+	if err := b.w.executor.serve(b.t.Context(), l); err != nil {
 		b.t.Fatal(err)
 	}
 	return l
@@ -100,7 +100,7 @@ func TestFinishedResultIsBidAndHandedOver(t *testing.T) {
 		t.Fatalf("the bid opened as %+v: want a finished result at its price and at once", opened)
 	}
 	l := b.parsed(granted)
-	if err := b.w.workshop.serve(t.Context(), l); err != nil {
+	if err := b.w.executor.serve(t.Context(), l); err != nil {
 		t.Fatal(err)
 	}
 	commits := b.commits()
@@ -167,7 +167,7 @@ func TestFinishedResultIsNotBidInVain(t *testing.T) {
 	}
 	again := b.parsed(granted)
 	again.again = true
-	if err := b.w.workshop.serve(t.Context(), again); err != nil {
+	if err := b.w.executor.serve(t.Context(), again); err != nil {
 		t.Fatal(err)
 	}
 	if n := b.runner.count(); n != 2 {
@@ -185,7 +185,7 @@ func TestStalePromiseIsWithdrawn(t *testing.T) {
 	if err := b.bid(later, 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.w.workshop.serve(t.Context(), b.parsed(granted)); err != nil {
+	if err := b.w.executor.serve(t.Context(), b.parsed(granted)); err != nil {
 		t.Fatal(err)
 	}
 	if n := b.runner.count(); n != 2 {
@@ -222,7 +222,7 @@ func TestPromisedResultStays(t *testing.T) {
 			b.restart()
 			b.w.kept.limit = 0
 			b.tidyAt(begun.Add(longest))
-			if err := b.w.workshop.serve(t.Context(), b.parsed(granted)); err != nil {
+			if err := b.w.executor.serve(t.Context(), b.parsed(granted)); err != nil {
 				t.Fatal(err)
 			}
 			if n := len(b.farm.of(build.TypeAbandon)); n != 0 || b.runner.count() != 1 || len(b.commits()) != 2 {
@@ -264,7 +264,7 @@ func TestPinEndsWithTheBuild(t *testing.T) {
 	if b.keeps(first.id) {
 		t.Error("the result stays although its build is over")
 	}
-	if _, found, err := b.w.workshop.offeredResult(won); found || err != nil {
+	if _, found, err := b.w.executor.offeredResult(won); found || err != nil {
 		t.Errorf("the promise stays although its build is over: %v", err)
 	}
 }
@@ -354,7 +354,7 @@ func TestPromisesAreBounded(t *testing.T) {
 func TestLostPromiseIsGivenUp(t *testing.T) {
 	b := newBench(t, sellsFinished)
 	_, granted := b.promiseAndLose()
-	if err := b.w.workshop.serve(t.Context(), b.parsed(granted)); err != nil {
+	if err := b.w.executor.serve(t.Context(), b.parsed(granted)); err != nil {
 		t.Fatal(err)
 	}
 	if n := len(b.farm.of(build.TypeAbandon)); n != 1 || b.runner.count() != 1 {
@@ -417,7 +417,7 @@ func TestIsolatedResultIsNotSoldAgain(t *testing.T) {
 	b := newBench(t, sellsFinished)
 	first := b.assignment("first", false)
 	first.Isolated = true
-	if err := b.w.workshop.serve(t.Context(), b.parsed(first)); err != nil {
+	if err := b.w.executor.serve(t.Context(), b.parsed(first)); err != nil {
 		t.Fatal(err)
 	}
 	a, _ := b.auctionFor("second")

@@ -367,7 +367,7 @@ func (b *bench) stop() {
 		b.cancelLoop = nil
 	}
 	if b.w != nil {
-		b.w.workshop.logs.close()
+		b.w.executor.logs.close()
 	}
 	if b.stateDB != nil {
 		_ = b.stateDB.Close()
@@ -413,7 +413,7 @@ func (b *bench) parsed(m *gavelv1.Lease) assignment {
 // printed is what the requester reads of an assignment's log, once nothing more is sent.
 func (b *bench) printed(l assignment) string {
 	b.t.Helper()
-	logs := b.w.workshop.logs
+	logs := b.w.executor.logs
 	logs.mu.Lock()
 	s := logs.streams[l.id]
 	logs.mu.Unlock()

@@ -20,10 +20,10 @@ const (
 	// engine within 10 s.
 	pingEvery   = 2 * time.Second
 	pingTimeout = 7 * time.Second
-	// trialTimeout limits the sandbox's self-test, and is long enough for a busy machine. trialPauseMost is the longest
+	// trialTimeout limits the sandbox's self-test, and is long enough for a busy machine. maxTrialPause is the longest
 	// pause between self-tests while the sandbox does not start.
-	trialTimeout   = 30 * time.Second
-	trialPauseMost = 16 * time.Second
+	trialTimeout  = 30 * time.Second
+	maxTrialPause = 16 * time.Second
 
 	maxConfigBytes = 64 << 10
 
@@ -55,12 +55,12 @@ const (
 	// The wait before each chunk is logGather plus the log's age divided by logGatherShare. So the log of a
 	// build that runs for a week has at most 65 thousand chunks, and encrypting them adds 3 MB.
 	logGatherShare = 10_000
-	// logRetryMost is the longest pause between tries to send a log. Clients that follow a log wait longer
+	// maxLogRetry is the longest pause between tries to send a log. Clients that follow a log wait longer
 	// than this for its end.
-	logRetryMost = 2 * time.Second
-	// logPatience is how long the worker tries to send the end of a log before it
+	maxLogRetry = 2 * time.Second
+	// logTimeout is how long the worker tries to send the end of a log before it
 	// deletes the log.
-	logPatience = 24 * time.Hour
+	logTimeout = 24 * time.Hour
 
 	// maxExtraSlots limits how many validations a worker may run in addition, while all its normal slots are taken. Each
 	// may need as much memory and processor time as a build in a normal slot.
@@ -68,28 +68,28 @@ const (
 	// defaultExtraSlots is the default number of validations that a worker may run in addition, while all its normal slots
 	// are taken. There are several, so that a quick validation need not wait behind a few long ones.
 	defaultExtraSlots = 4
-	// extraPatience is how long a validation waits for a normal slot before it
+	// extraTimeout is how long a validation waits for a normal slot before it
 	// takes an extra slot on a busy machine.
-	extraPatience = 3 * time.Second
+	extraTimeout = 3 * time.Second
 	// These constants govern extra slots, in which a worker runs validations while all its normal slots are taken.
 	//
-	// extraMost is how long a build may run in an extra slot, under protocol rules older than build.RuleSeatsBeside. Under
+	// maxExtra is how long a build may run in an extra slot, under protocol rules older than build.RuleSeatsBeside. Under
 	// those rules an extra slot is granted only if every running build can be delayed by a further extraLeast.
 	//
 	// extraLook is the first pause before a waiting build checks again for a free extra slot. The pause doubles each time,
-	// up to extraLookMost.
-	extraMost     = 10 * time.Second
-	extraLeast    = 2 * time.Second
-	extraLook     = 50 * time.Millisecond
-	extraLookMost = time.Second
-	// lostMost limits how long a build may be delayed by extra validations, which run while all slots are taken. The limit
+	// up to maxExtraLook.
+	maxExtra     = 10 * time.Second
+	extraLeast   = 2 * time.Second
+	extraLook    = 50 * time.Millisecond
+	maxExtraLook = time.Second
+	// maxLost limits how long a build may be delayed by extra validations, which run while all slots are taken. The limit
 	// applies under protocol rules older than build.RuleSeatsBeside. The worker adds the delay to the build's time limit,
 	// but the farm waits only for the original limit plus a grace period (one minute by default). The delay and the sending
 	// of the commitment must both fit into that period.
 	//
-	// For the same reason, lostMost limits how much longer a run may take because it waits for a processor, in a pool that
+	// For the same reason, maxLost limits how much longer a run may take because it waits for a processor, in a pool that
 	// charges by the core-second.
-	lostMost = 30 * time.Second
+	maxLost = 30 * time.Second
 	// sharedLeast protects builds with short time limits from added load. While a build of normal priority with a limit
 	// below sharedLeast is running, a validation cannot start at once beyond the worker's normal slots. Such a build ends
 	// soon anyway.
@@ -104,11 +104,11 @@ const (
 	// that the fraction idleShare of them is idle.
 	idleProcessors = 1.5
 	idleShare      = 0.75
-	// idlePatience is how long a deferred validation waits for a fully idle machine. After that, the validation starts as
+	// idleTimeout is how long a deferred validation waits for a fully idle machine. After that, the validation starts as
 	// soon as the idle processors number idleLeast. So a machine that is never fully idle still works off its deferred
 	// validations. Otherwise their number would reach the farm's limit, which would delay new builds.
-	idlePatience = 15 * time.Second
-	idleLeast    = 0.5
+	idleTimeout = 15 * time.Second
+	idleLeast   = 0.5
 	// idleLookHolds is how long the worker trusts a measurement that found the machine idle. After that time, builds of
 	// normal priority may have started, on this worker or on another worker of the machine.
 	idleLookHolds = 800 * time.Millisecond
@@ -120,16 +120,16 @@ const (
 	// rootsEvery is how often the runner is asked which root file systems it offers.
 	rootsEvery = 30 * time.Second
 	// toolsSettle is how long the worker waits before it reads the machine's tools after they change. The
-	// wait doubles up to toolsSettleMost, and is reset when nothing has changed for toolsQuiet.
-	toolsSettle     = 25 * time.Millisecond
-	toolsSettleMost = 8 * time.Second
-	toolsQuiet      = 2 * time.Second
+	// wait doubles up to maxToolsSettle, and is reset when nothing has changed for toolsQuiet.
+	toolsSettle    = 25 * time.Millisecond
+	maxToolsSettle = 8 * time.Second
+	toolsQuiet     = 2 * time.Second
 	// housekeepEvery is how often outputs that are no longer wanted are removed.
 	housekeepEvery = time.Minute
 
-	// retryFirst and retryMost are the first and the longest pause between tries of a task.
+	// retryFirst and maxRetry are the first and the longest pause between tries of a task.
 	retryFirst = 200 * time.Millisecond
-	retryMost  = 10 * time.Second
+	maxRetry   = 10 * time.Second
 	// repeatAfter is how long the worker waits before it repeats a successful task that
 	// the farm still lists. The farm may have made the list before the task succeeded.
 	repeatAfter = 5 * time.Second

@@ -18,14 +18,14 @@ import (
 
 // execute runs a job once. A builder's first run streams its log. Any other run keeps the log in its Product, because
 // the farm asks for that log only if the results differ.
-func (w *workshop) execute(ctx context.Context, j *Job) (*Product, error) {
+func (w *executor) execute(ctx context.Context, j *Job) (*Product, error) {
 	if j.Builder && !j.Again {
-		return w.executor.Execute(ctx, j)
+		return w.jobRunner.Execute(ctx, j)
 	}
 	printed := new(bytes.Buffer)
 	log := sandbox.NewEndedLog(printed, buildlog.MaxLogBytes)
 	j.Log = log
-	p, err := w.executor.Execute(ctx, j)
+	p, err := w.jobRunner.Execute(ctx, j)
 	log.End()
 	if p != nil && p.shift == nil {
 		p.printed = printed
@@ -53,13 +53,13 @@ func (w *worker) askedLogs(ds []duty, a *gavelv1.Assignments) []duty {
 			w.log.Error("ill-formed request for a log", "why", err)
 			continue
 		}
-		ds = append(ds, duty{key: dutyKey{dutyLog, l.assignment}, once: true, run: func(ctx context.Context) error { return w.workshop.sendWanted(ctx, l) }})
+		ds = append(ds, duty{key: dutyKey{dutyLog, l.assignment}, once: true, run: func(ctx context.Context) error { return w.executor.sendWanted(ctx, l) }})
 	}
 	return ds
 }
 
 // sendWanted sends the log and the reports of a kept result. It returns nil if another try cannot help.
-func (w *workshop) sendWanted(ctx context.Context, l wantedLog) error {
+func (w *executor) sendWanted(ctx context.Context, l wantedLog) error {
 	p, err := w.kept.readResult(l.assignment)
 	if err != nil { // after a restart the farm also lists logs that were sent long ago
 		w.log.Debug("the farm asks for a log that this worker no longer has", "build", full(l.build), "lease", short(l.assignment), "why", err)
@@ -82,7 +82,7 @@ func (w *workshop) sendWanted(ctx context.Context, l wantedLog) error {
 var errUnsendable = errors.New("preparing the log")
 
 // sendReports sends a result's report files. It also sends an empty list, so that no reader waits for one.
-func (w *workshop) sendReports(ctx context.Context, l wantedLog, p localResult) error {
+func (w *executor) sendReports(ctx context.Context, l wantedLog, p localResult) error {
 	var files []build.Output
 	if p.annex != nil && len(p.annex.Runs) == 1 {
 		files = p.annex.Runs[0].Files
@@ -112,7 +112,7 @@ func shortened(log []byte, limit int64) []byte {
 }
 
 // sendWhole encrypts a finished text, and sends it as the log with an id. It skips the chunks that the farm already has.
-func (w *workshop) sendWhole(ctx context.Context, l wantedLog, id build.ID, text []byte) error {
+func (w *executor) sendWhole(ctx context.Context, l wantedLog, id build.ID, text []byte) error {
 	mark := [][]byte{nil} // an empty chunk begins and ends a log
 	chunks := slices.Concat(mark, slices.Collect(slices.Chunk(text, logChunkBytes)), mark)
 	for next := uint64(0); next < uint64(len(chunks)); {

@@ -26,7 +26,7 @@ func validated(t *testing.T, printed string) (*answering, assignment, wantedLog)
 	}
 	l := b.parsed(b.assignment("l", false))
 	l.action, l.account, l.rules = b.rows[1].Digest, "a", build.RulesAssured
-	b.put(b.w.workshop.serve(t.Context(), l))
+	b.put(b.w.executor.serve(t.Context(), l))
 	b.restart()
 	return b, l, wantedLog{build: l.build, assignment: l.id, key: b.sealKeys[0].Public()}
 }
@@ -39,7 +39,7 @@ func TestAValidatorSendsItsLogAndReportsOnlyWhenAsked(t *testing.T) {
 			t.Fatal("a validator sent its log unasked")
 		}
 		for range 2 { // the farm still asks after a restart
-			b.put(b.w.workshop.sendWanted(t.Context(), wanted))
+			b.put(b.w.executor.sendWanted(t.Context(), wanted))
 		}
 		if got := b.printed(l); got != printed || len(b.farm.chunks[l.id]) < 2 {
 			t.Errorf("the requester reads %d bytes, want %d between two marks", len(got), len(printed))
@@ -54,11 +54,11 @@ func TestAValidatorSendsItsLogAndReportsOnlyWhenAsked(t *testing.T) {
 
 func TestAValidatorKeepsBothEndsOfALongLog(t *testing.T) {
 	printed := "first\n" + strings.Repeat("line\n", buildlog.MaxLogBytes/4) + "last\n"
-	for limit, most := range map[int64]int{0: buildlog.MaxLogBytes, 1 << 20: 1 << 20} {
+	for limit, maximum := range map[int64]int{0: buildlog.MaxLogBytes, 1 << 20: 1 << 20} {
 		b, l, wanted := validated(t, printed)
 		wanted.bytes = limit
-		b.put(b.w.workshop.sendWanted(t.Context(), wanted))
-		if got := b.printed(l); len(got) > most+1000 || !strings.HasPrefix(got, "first\n") || !strings.HasSuffix(got, "last\n") {
+		b.put(b.w.executor.sendWanted(t.Context(), wanted))
+		if got := b.printed(l); len(got) > maximum+1000 || !strings.HasPrefix(got, "first\n") || !strings.HasSuffix(got, "last\n") {
 			t.Errorf("with the limit %d the log has %d bytes, or lacks an end", limit, len(got))
 		}
 	}
@@ -69,7 +69,7 @@ func TestAWorkerSendsALogAgainUnlessTheFarmRefusesIt(t *testing.T) {
 	b, _, wanted := validated(t, "FAIL\n")
 	for code, again := range map[codes.Code]bool{codes.PermissionDenied: false, codes.Unavailable: true} {
 		b.farm.onLog = func() error { return status.Error(code, "no") }
-		if err := b.w.workshop.sendWanted(t.Context(), wanted); (err != nil) != again {
+		if err := b.w.executor.sendWanted(t.Context(), wanted); (err != nil) != again {
 			t.Errorf("%v gives %v", code, err)
 		}
 	}

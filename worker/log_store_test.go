@@ -18,7 +18,7 @@ func TestCommitmentDoesNotWaitForTheLog(t *testing.T) {
 		b := newBench(t, nil)
 		b.farm.setLog(errors.New("no room"))
 		l := b.parsed(b.assignment("l", true))
-		if err := b.w.workshop.serve(t.Context(), l); err != nil {
+		if err := b.w.executor.serve(t.Context(), l); err != nil {
 			t.Fatal(err)
 		}
 		if len(b.commits()) != 1 {
@@ -29,14 +29,14 @@ func TestCommitmentDoesNotWaitForTheLog(t *testing.T) {
 		}
 		b.farm.setLog(nil)
 		if restarted {
-			if err := b.w.workshop.logs.resume(); err != nil {
+			if err := b.w.executor.logs.resume(); err != nil {
 				t.Fatal(err)
 			}
 		}
 		if got := b.printed(l); got != "built 2 outputs\n" {
 			t.Errorf("restarted %v: the farm has %q", restarted, got)
 		}
-		if _, err := os.Stat(b.w.workshop.logs.path(l.id)); !errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(b.w.executor.logs.path(l.id)); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("restarted %v: a log that the farm has is still here (%v)", restarted, err)
 		}
 	}
@@ -59,16 +59,16 @@ func TestLogOfAResultIsWhole(t *testing.T) {
 	b.open()
 	b.farm.setLog(errors.New("no room"))
 	l := b.parsed(b.assignment("l", true))
-	if err := b.w.workshop.serve(ctx, l); err == nil {
+	if err := b.w.executor.serve(ctx, l); err == nil {
 		t.Fatal("the lease was served by a process that has ended")
 	}
 	b.wrap = nil
 	b.restart()
 	b.farm.setLog(nil)
-	if err := b.w.workshop.logs.resume(); err != nil {
+	if err := b.w.executor.logs.resume(); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.w.workshop.serve(t.Context(), l); err != nil {
+	if err := b.w.executor.serve(t.Context(), l); err != nil {
 		t.Fatal(err)
 	}
 	if got := b.printed(l); got != "built 2 outputs\n" || b.runner.count() != 1 {
@@ -81,7 +81,7 @@ func TestLogOfAResultIsWhole(t *testing.T) {
 func TestUnfinishedLogsWaitForTheirAssignments(t *testing.T) {
 	b := newBench(t, nil)
 	l := b.parsed(b.assignment("l", true))
-	s, _, err := b.w.workshop.logs.open(l)
+	s, _, err := b.w.executor.logs.open(l)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestUnfinishedLogsWaitForTheirAssignments(t *testing.T) {
 	}
 	s.suspend()
 	b.restart()
-	logs := b.w.workshop.logs
+	logs := b.w.executor.logs
 	if err := logs.resume(); err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +107,7 @@ func TestUnfinishedLogsWaitForTheirAssignments(t *testing.T) {
 			t.Fatalf("%+v: %v", c, err)
 		}
 		if c.asked { // taken up again
-			if err := b.w.workshop.serve(t.Context(), l); err != nil {
+			if err := b.w.executor.serve(t.Context(), l); err != nil {
 				t.Fatal(err)
 			}
 			got := b.printed(l)

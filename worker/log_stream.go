@@ -43,11 +43,11 @@ func startLog(ctx context.Context, spool *logSpool, kept int64, seal func(uint64
 	send func(context.Context, uint64, [][]byte) (uint64, error)) *logStream {
 	ctx, stop := context.WithCancel(ctx)
 	l := &logStream{spool: spool, seal: seal, append: send, began: time.Now(), ready: make(chan struct{}, 1), ended: make(chan struct{}), stop: stop}
-	most, least := int64(logAssignmentBytes), int64(logAssignmentLeastBytes)
+	maximum, least := int64(logAssignmentBytes), int64(logAssignmentLeastBytes)
 	if kept > 0 { // in the proportions of the defaults
-		most, least = kept+kept/8, kept/16
+		maximum, least = kept+kept/8, kept/16
 	}
-	l.CappedLog = sandbox.NewEndedLog(logTaker{l}, max(most-spool.bytes(), least))
+	l.CappedLog = sandbox.NewEndedLog(logTaker{l}, max(maximum-spool.bytes(), least))
 	go l.run(ctx)
 	return l
 }
@@ -122,7 +122,7 @@ func (l *logStream) run(ctx context.Context) {
 	defer l.stop()
 	next, known := position{at: logHeadBytes}, false // if known is true, the farm holds exactly the chunks before next
 	var closedAt time.Time
-	backoff := retry.Backoff{First: retryFirst, Most: logRetryMost}
+	backoff := retry.Backoff{First: retryFirst, Most: maxLogRetry}
 	for ctx.Err() == nil {
 		closed := l.isClosed()
 		if closed && closedAt.IsZero() {
@@ -143,7 +143,7 @@ func (l *logStream) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			backoff.Reset()
-		case closedForGood(err), closed && time.Since(closedAt) > logPatience:
+		case closedForGood(err), closed && time.Since(closedAt) > logTimeout:
 			l.drop()
 			return
 		default:
@@ -188,11 +188,11 @@ func (l *logStream) gather(ctx context.Context, sent int64) {
 // whether the worker knows how many chunks the farm has. If it is false, read returns only the file's first chunk,
 // whose sending finds that out.
 func (l *logStream) read(from position, known bool) (batch [][]byte, after position, err error) {
-	most := logChunksAtOnce
+	maximum := logChunksAtOnce
 	if !known {
-		from, most = position{at: logHeadBytes}, 1
+		from, maximum = position{at: logHeadBytes}, 1
 	}
-	for end := l.spool.bytes(); from.at < end && len(batch) < most; from.index++ {
+	for end := l.spool.bytes(); from.at < end && len(batch) < maximum; from.index++ {
 		chunk, err := l.spool.chunk(from.at)
 		if err != nil {
 			return nil, from, fmt.Errorf("%w: %w", errSpoolBroken, err)

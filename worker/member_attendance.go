@@ -21,10 +21,10 @@ const (
 	// which happens after 30 s.
 	defaultGraceSeconds = 25
 	maxGraceSeconds     = 24 * 3600
-	// farewellPatience is how long an idle worker waits at exit for a connection to the farm, and for the farm to
-	// acknowledge its goodbye. slowPatience is how long the worker waits for a connected farm to acknowledge the drain.
-	farewellPatience = 2 * time.Second
-	slowPatience     = 10 * time.Second
+	// farewellTimeout is how long an idle worker waits at exit for a connection to the farm, and for the farm to
+	// acknowledge its goodbye. slowTimeout is how long the worker waits for a connected farm to acknowledge the drain.
+	farewellTimeout = 2 * time.Second
+	slowTimeout     = 10 * time.Second
 	// drainLook is how often a draining worker checks whether it is done.
 	drainLook = 20 * time.Millisecond
 )
@@ -105,7 +105,7 @@ func (w *worker) attend(ctx context.Context) (why error) {
 			return why
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, farewellPatience)
+	ctx, cancel := context.WithTimeout(ctx, farewellTimeout)
 	defer cancel()
 	if err := w.leave(ctx, last); err != nil {
 		w.log.Warn("ends without a goodbye", "why", err)
@@ -129,14 +129,14 @@ func (w *worker) drain(ctx context.Context) (heard bool) {
 		if heard = w.connected.Load() && (a.Attendance.GetLeaving() || a.Attendance.GetExpired()); heard {
 			silent = time.Now()
 		}
-		patience := farewellPatience
+		timeout := farewellTimeout
 		if w.connected.Load() {
-			patience = slowPatience
+			timeout = slowTimeout
 		}
 		switch {
 		case running == 0 && heard && !isStillNeeded(a):
 			return true
-		case running == 0 && !isStillNeeded(a) && time.Since(silent) > patience, !a.Registered:
+		case running == 0 && !isStillNeeded(a) && time.Since(silent) > timeout, !a.Registered:
 			return false
 		case time.Since(began) >= grace:
 			if running > 0 || isStillNeeded(a) {

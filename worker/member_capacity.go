@@ -56,8 +56,8 @@ func (w *worker) measureRoom() {
 		free = int64(left) + w.inputs.Bytes() - diskSpareBytes // cached trees make way
 	}
 	inputs := free / 2 // each input is there as a blob and in a tree
-	if w.mostCopy > 0 {
-		inputs = min(inputs, w.mostCopy/2) // a copy also takes whole pages and entries, which a build's terms do not count
+	if w.maxCopy > 0 {
+		inputs = min(inputs, w.maxCopy/2) // a copy also takes whole pages and entries, which a build's terms do not count
 	}
 	was, limit := w.room(), min(c.CacheBytes, build.MaxRoomBytes)
 	now := build.Room{

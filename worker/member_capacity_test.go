@@ -40,7 +40,7 @@ func TestRoomForCopiedInputsFollowsMemory(t *testing.T) {
 	b := newBench(t, func(c *Config) { c.CacheBytes, c.MemoryBytes = 64<<20, 16<<20 })
 	for runner, want := range map[sandbox.Runner]uint64{b.runner: 64 << 20, copyingRunner{b.runner}: 8 << 20} {
 		w := &worker{config: b.config, runner: runner, log: b.w.log}
-		if err := w.connect(b.cluster, b.stateDB, nil, b.farm, nil, b.w.workshop.attester, nil); err != nil {
+		if err := w.connect(b.cluster, b.stateDB, nil, b.farm, nil, b.w.executor.attester, nil); err != nil {
 			t.Fatal(err)
 		}
 		w.measureRoom()

@@ -61,7 +61,7 @@ func (b *bench) recordedClass(l assignment) string {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	statement, err := b.w.workshop.attester.statement(&Job{Build: l.build, Builder: l.builder, class: class}, &Product{Action: b.action, Manifest: m}, o)
+	statement, err := b.w.executor.attester.statement(&Job{Build: l.build, Builder: l.builder, class: class}, &Product{Action: b.action, Manifest: m}, o)
 	if err != nil || keys.Verify(b.signer.Public, attest.Payload(statement), o.Signature) != nil {
 		b.t.Errorf("the farm has recorded %s, and the statement names another class (%v)", class, err)
 	}
@@ -71,7 +71,7 @@ func (b *bench) recordedClass(l assignment) string {
 func (b *bench) build(name string) assignment {
 	b.t.Helper()
 	l := b.parsed(b.assignment(name, true))
-	if err := b.w.workshop.serve(b.t.Context(), l); err != nil {
+	if err := b.w.executor.serve(b.t.Context(), l); err != nil {
 		b.t.Fatal(err)
 	}
 	return l

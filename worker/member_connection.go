@@ -92,8 +92,8 @@ func refused(err error) bool {
 // backup. It waits until that recovery has been accepted.
 const acceptPause = 2 * time.Second
 
-// redialFirst and redialMost bound the pause between tries to reach the farm. A try that a proxy refuses takes no time.
-const redialFirst, redialMost = 250 * time.Millisecond, 5 * time.Second
+// redialFirst and maxRedial bound the pause between tries to reach the farm. A try that a proxy refuses takes no time.
+const redialFirst, maxRedial = 250 * time.Millisecond, 5 * time.Second
 
 // quietWait is how long a starting worker waits for a coordinator before it says which addresses do not answer.
 const quietWait = 5 * time.Second
@@ -125,7 +125,7 @@ func dial(ctx context.Context, c Config, in Surroundings, stated build.Sandbox, 
 	}
 	dir := farmdir.Dir(c.Dir)
 	dir.Follow(&o, func(err error) { log.Warn("the present coordinators will not be known after a restart", "why", err) })
-	backoff := retry.Backoff{First: redialFirst, Most: redialMost}
+	backoff := retry.Backoff{First: redialFirst, Most: maxRedial}
 	for untold := progress; ; untold = nil { // only the first try tells, so that a proxy's error is not replaced
 		farm, err := dialAndTell(ctx, o, untold)
 		if api.Unaccepted(err) { // the worker continues by itself once somebody accepts the recovery

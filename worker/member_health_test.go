@@ -66,7 +66,7 @@ func TestTrialsNoticeAFaultAndItsEnd(t *testing.T) {
 		after(10*time.Second, build.SickSandbox)
 		after(time.Hour, build.SickSandbox)
 		engine.startsNothing.Store(false)
-		after(trialPauseMost+pingEvery, build.Healthy)
+		after(maxTrialPause+pingEvery, build.Healthy)
 	})
 }
 
@@ -79,7 +79,7 @@ func TestOnlyTheWorkersOwnTrialMakesItSick(t *testing.T) {
 		b.runner.run = func(context.Context, sandbox.Spec) (sandbox.Result, error) {
 			return sandbox.Result{}, fmt.Errorf("%w: the container did not start", sandbox.ErrUnavailable)
 		}
-		if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
+		if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
 			t.Fatal(err)
 		}
 		if b.w.offers("host") == broken || b.runner.count() != wantRuns || len(b.farm.of(build.TypeAbandon)) != 1 {
@@ -152,7 +152,7 @@ func TestABuildThatFindsNoRoomGetsThatOfTheCaches(t *testing.T) {
 		}
 		return sandbox.Result{Status: sandbox.Exited, ExitCode: 1}, nil
 	}
-	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
+	if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
 		t.Fatal(err)
 	}
 	if b.runner.count() != runTries || len(b.farm.of(build.TypeAbandon)) > 0 {

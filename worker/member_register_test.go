@@ -116,7 +116,7 @@ func TestResultsKeepTheirProfile(t *testing.T) {
 	}
 	l := b.assignment("first", true)
 	l.SandboxProfile = "1-one-user"
-	if err := b.w.workshop.serve(t.Context(), b.parsed(l)); err != nil {
+	if err := b.w.executor.serve(t.Context(), b.parsed(l)); err != nil {
 		t.Fatal(err)
 	}
 	for profile, want := range map[string]bool{"": false, "1": false, "1-one-user": true} {

@@ -37,7 +37,7 @@ func (t *selfTest) watch(ctx context.Context) {
 	if t.ping == nil && t.start == nil {
 		return
 	}
-	pause := retry.Backoff{First: pingEvery, Most: trialPauseMost}
+	pause := retry.Backoff{First: pingEvery, Most: maxTrialPause}
 	for retry.Pause(ctx, pingEvery) {
 		switch t.health().sickness {
 		case build.Healthy:

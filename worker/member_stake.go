@@ -24,10 +24,10 @@ type owedRecord struct{ Request [16]byte }
 func (r *owedRecord) Code(c *wire.Coder) { c.Bytes16(&r.Request) }
 
 const (
-	// depositFirst and depositMost are the shortest and longest pause between two tries to deposit a
+	// depositFirst and maxDeposit are the shortest and longest pause between two tries to deposit a
 	// stake. Each try that the farm refuses adds an entry to the farm's log.
 	depositFirst = 5 * time.Second
-	depositMost  = 5 * time.Minute
+	maxDeposit   = 5 * time.Minute
 )
 
 // shortOfFunds reports whether the farm refused a command because the account cannot pay.
@@ -102,7 +102,7 @@ func (w *worker) untilDeposit() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	wait := w.depositWait
-	w.depositWait = min(max(2*wait, depositFirst), depositMost)
+	w.depositWait = min(max(2*wait, depositFirst), maxDeposit)
 	return wait
 }
 
@@ -126,20 +126,20 @@ const rulesLook = 10 * time.Second
 // rules older than build.RulesSecured do not support the command, and may give the worker any
 // build.
 func (w *worker) limitRisk(ctx context.Context) error {
-	most := escrow.Credits(w.config.MaxStake)
-	_, err := w.cluster.Do(ctx, build.TypeLimit, &build.Limit{Most: most})
+	maximum := escrow.Credits(w.config.MaxStake)
+	_, err := w.cluster.Do(ctx, build.TypeLimit, &build.Limit{Most: maximum})
 	var r *api.RefusedError
 	if errors.As(err, &r) && r.Code == build.CodeMalformed {
-		if most > 0 && !w.unlimited.Swap(true) {
-			w.log.Warn("the farm's rules know no max_stake, so a build may lock all of the stake: the admin can switch them with gavel cluster rules newest", "max_stake", most)
+		if maximum > 0 && !w.unlimited.Swap(true) {
+			w.log.Warn("the farm's rules know no max_stake, so a build may lock all of the stake: the admin can switch them with gavel cluster rules newest", "max_stake", maximum)
 		}
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("limiting the stake for one build to %s credits: %w", most, err)
+		return fmt.Errorf("limiting the stake for one build to %s credits: %w", maximum, err)
 	}
 	if w.unlimited.Swap(false) {
-		w.log.Info("the farm's rules know max_stake now", "max_stake", most)
+		w.log.Info("the farm's rules know max_stake now", "max_stake", maximum)
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (b *toolbox) current() tools {
 // watch checks the tools for changes until ctx ends. The worker reports each change to the farm, which adds an
 // entry to the farm's log. So watch checks less often while the tools keep changing.
 func (b *toolbox) watch(ctx context.Context) {
-	pauses := retry.Backoff{First: toolsSettle, Most: toolsSettleMost}
+	pauses := retry.Backoff{First: toolsSettle, Most: maxToolsSettle}
 	pauses.Next() // the shortest pause follows only a quiet time
 	for quiet := time.Now(); b.wait(ctx); quiet = time.Now() {
 		if time.Since(quiet) >= toolsQuiet {

@@ -147,7 +147,7 @@ func (d *duties) end(key dutyKey, t *task, err error, cancelled bool) {
 	case err == nil:
 		t.done, t.waits, t.failures, t.notBefore = true, false, 0, time.Now().Add(repeatAfter)
 	default:
-		t.notBefore = time.Now().Add(min(retryMost, retryFirst<<min(t.failures, 16)))
+		t.notBefore = time.Now().Add(min(maxRetry, retryFirst<<min(t.failures, 16)))
 		t.failures++
 		again := t.waits
 		if t.waits = errors.Is(err, errWaits); !cancelled && !(again && t.waits) {

@@ -34,7 +34,7 @@ type worker struct {
 	caches   *warmdirs.Store // nil if builds are always cold
 	images   *imageFetcher   // nil if the runner does not accept images
 	bidder   *bidder
-	workshop *workshop
+	executor *executor
 	direct   *answerer // nil if the farm is not reached through an api.Client
 	uploader uploader
 	kept     *keptResults
@@ -59,7 +59,7 @@ type worker struct {
 	latest atomic.Pointer[gavelv1.Assignments] // the newest list of duties, by farm time
 
 	measured atomic.Pointer[build.Room] // see measureRoom
-	mostCopy int64                      // see memory.mostCopy; 0 unless the sandbox copies the inputs of every build
+	maxCopy  int64                      // see memory.maxCopy; 0 unless the sandbox copies the inputs of every build
 
 	connected atomic.Bool // the stream of duties from the farm is open
 	unlimited atomic.Bool // the farm's rules did not support max_stake
@@ -89,10 +89,10 @@ func (w *worker) nudge() { retry.Wake(w.wake) }
 // loop carries out the farm's requests until ctx ends. It then waits for all running
 // tasks to end.
 func (w *worker) loop(ctx context.Context) {
-	if err := w.workshop.logs.resume(); err != nil {
+	if err := w.executor.logs.resume(); err != nil {
 		w.log.Warn("the rest of earlier logs is lost", "why", err)
 	}
-	defer w.workshop.logs.close() // runs after all builds have ended
+	defer w.executor.logs.close() // runs after all builds have ended
 	var background sync.WaitGroup
 	background.Go(func() { w.follow(ctx) })
 	background.Go(func() { w.watchRoots(ctx) })
@@ -121,7 +121,7 @@ func (w *worker) loop(ctx context.Context) {
 }
 
 func (w *worker) saveEstimates() {
-	if err := w.workshop.estimates.save(); err != nil {
+	if err := w.executor.estimates.save(); err != nil {
 		w.log.Warn("durations are not remembered", "why", err)
 	}
 }
@@ -205,7 +205,7 @@ func (w *worker) dutiesFrom(a *gavelv1.Assignments) []duty {
 
 func (w *worker) askedAssignments(ds []duty, a *gavelv1.Assignments) []duty {
 	w.deferred = w.deferred.follow(a.Leases)
-	w.workshop.neighbours.share(!slices.ContainsFunc(a.Leases, func(l *gavelv1.Lease) bool { return !build.Rules(l.Rules).Has(build.RuleSeatsBeside) }))
+	w.executor.neighbours.share(!slices.ContainsFunc(a.Leases, func(l *gavelv1.Lease) bool { return !build.Rules(l.Rules).Has(build.RuleSeatsBeside) }))
 	for _, m := range a.Leases {
 		l, err := assignmentOf(m, a.FarmMillis)
 		if err != nil {
@@ -213,7 +213,7 @@ func (w *worker) askedAssignments(ds []duty, a *gavelv1.Assignments) []duty {
 			continue
 		}
 		l.due = w.deferred[l.id].due
-		ds = append(ds, duty{key: dutyKey{dutyAssignment, l.id}, run: func(ctx context.Context) error { return w.workshop.serve(ctx, l) }})
+		ds = append(ds, duty{key: dutyKey{dutyAssignment, l.id}, run: func(ctx context.Context) error { return w.executor.serve(ctx, l) }})
 	}
 	return ds
 }
@@ -295,12 +295,12 @@ func (w *worker) housekeep(ctx context.Context) {
 		if a == nil {
 			continue
 		}
-		w.workshop.answers.tidy(now)
+		w.executor.answers.tidy(now)
 		asked, busy := listedIDs(a)
 		if err := w.kept.tidy(now, asked, busy); err != nil {
 			w.log.Warn("housekeeping failed", "why", err)
 		}
-		if err := w.workshop.logs.tidy(time.Now(), asked); err != nil {
+		if err := w.executor.logs.tidy(time.Now(), asked); err != nil {
 			w.log.Warn("housekeeping of logs failed", "why", err)
 		}
 	}

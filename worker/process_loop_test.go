@@ -71,7 +71,7 @@ func TestRefusals(t *testing.T) {
 			}
 			return nil
 		}
-		if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
+		if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
 			t.Fatal(err)
 		}
 		if tries != want {
@@ -83,7 +83,7 @@ func TestRefusals(t *testing.T) {
 // serve fulfils an assignment and returns its opening.
 func (b *bench) serve(name string, builder bool) *build.Opening {
 	b.t.Helper()
-	if err := b.w.workshop.serve(b.t.Context(), b.parsed(b.assignment(name, builder))); err != nil {
+	if err := b.w.executor.serve(b.t.Context(), b.parsed(b.assignment(name, builder))); err != nil {
 		b.t.Fatal(err)
 	}
 	c := b.commits()

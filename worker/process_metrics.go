@@ -59,7 +59,7 @@ func (m metrics) watch(w *worker, inputs func() int64) {
 	if r == nil {
 		return
 	}
-	r.Gauge("gavel_worker_busy_slots", "Slots in which a build runs.", nil, func(set monitoring.Set) { set(float64(w.workshop.slots.busy.Load())) })
+	r.Gauge("gavel_worker_busy_slots", "Slots in which a build runs.", nil, func(set monitoring.Set) { set(float64(w.executor.slots.busy.Load())) })
 	r.Gauge("gavel_worker_connected", "1 while the farm tells the worker what to do, otherwise 0.", nil, func(set monitoring.Set) {
 		if w.connected.Load() {
 			set(1)

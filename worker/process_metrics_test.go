@@ -39,7 +39,7 @@ func TestMetrics(t *testing.T) {
 	b.runner.run = func(context.Context, sandbox.Spec) (sandbox.Result, error) {
 		return sandbox.Result{}, errors.Join(errUnfit, errors.New("no room"))
 	}
-	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("third", false))); err != nil {
+	if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("third", false))); err != nil {
 		t.Fatal(err)
 	}
 	values := read()

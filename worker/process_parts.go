@@ -27,7 +27,7 @@ type Parts struct {
 	// Farm accepts the worker's commands and reports its duties.
 	Farm Farm
 	// Executor makes the results that the worker commits to.
-	Executor Executor
+	Executor JobRunner
 
 	// Simulated is true if all machines of the farm are processes on one machine. The
 	// caller may read this field and those below, but changes to them have no effect.

@@ -29,14 +29,14 @@ func TestReplacedPartsAreUsed(t *testing.T) {
 	b.replace = func(p *Parts) error {
 		inner := p.Executor
 		p.Farm = counting{p.Farm, &commands}
-		p.Executor = executorFunc(func(ctx context.Context, j *Job) (*Product, error) {
+		p.Executor = runnerFunc(func(ctx context.Context, j *Job) (*Product, error) {
 			jobs.Add(1)
 			return inner.Execute(ctx, j)
 		})
 		return nil
 	}
 	b.open()
-	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
+	if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", true))); err != nil {
 		t.Fatal(err)
 	}
 	if jobs.Load() != 1 || b.runner.count() != 1 || commands.Load() == 0 || len(b.commits()) != 1 {

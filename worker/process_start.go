@@ -210,7 +210,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 	if err := w.assemble(ctx, signer, from, farm, in.Replace); err != nil {
 		return nil, err
 	}
-	w.direct = &answerer{farm: farm, workshop: w.workshop, content: *from, pushed: pushed}
+	w.direct = &answerer{farm: farm, executor: w.executor, content: *from, pushed: pushed}
 	counts.watch(w, cache.Bytes)
 	return w, nil
 }
@@ -282,9 +282,9 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		shared.allowCopies()
 	}
 	if copies {
-		w.mostCopy = shared.mostCopy
+		w.maxCopy = shared.maxCopy
 	}
-	own := &sandboxExecutor{
+	own := &sandboxRunner{
 		blobs: from, runner: timeExtendingRunner{w.runner, beside}, images: w.images, caches: w.caches, log: w.log, neighbours: beside, memory: shared, copies: copies,
 		machineBytes: c.machineBytesFor,
 		rowsAtOnce:   rowsAtOnce(c.Slots), otherBuilds: c.Slots - 1 + min(1, *c.ExtraSeats),
@@ -295,7 +295,7 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 			return err
 		}
 	}
-	own.inlines = p.Executor == Executor(own)
+	own.inlines = p.Executor == JobRunner(own)
 	price := c.pricer()
 	w.disk.Dir, w.disk.Spare = c.Dir, diskSpareBytes
 	w.cluster = p.Farm
@@ -311,13 +311,13 @@ func (w *worker) connect(farm build.ID, rs records, from blobs, to Farm, lodge l
 		offered: func() []string { platforms, _ := w.offered(); return platforms },
 		class:   func() string { return w.toolbox.current().class(w.rules()) },
 	}
-	w.workshop = &workshop{
-		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, freeRoom: w.freeForBuild, trials: &w.trials, slash: &w.slash, stateDB: rs, executor: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
+	w.executor = &executor{
+		id: id, farm: farm, cluster: p.Farm, disk: &w.disk, freeRoom: w.freeForBuild, trials: &w.trials, slash: &w.slash, stateDB: rs, jobRunner: p.Executor, blobs: from, attester: a, classes: w, lodge: lodge,
 		estimates: estimates, slots: newSlots(c.Slots), neighbours: beside, kept: w.kept, answers: newAnswers(c.answerBytes()), log: w.log,
 		logs: newLogStore(filepath.Join(c.Dir, "logs"), p.Farm, w.log), metrics: w.metrics,
 	}
-	w.workshop.guessedMillis = guessedMillis(price)
-	w.workshop.idle = newIdleTime(beside.machine, w.workshop.slots, c.Slots)
+	w.executor.guessedMillis = guessedMillis(price)
+	w.executor.idle = newIdleTime(beside.machine, w.executor.slots, c.Slots)
 	return nil
 }
 

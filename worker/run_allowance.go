@@ -130,13 +130,13 @@ func (r *sizedRunner) delays() time.Duration {
 
 // discountWaiting adjusts a command's time limit so that waiting for a processor does not count. It is for pools that
 // charge by the core-second. The farm does not extend its own deadline for such waiting. So the job may exceed its
-// allowed time only by the duration lostMost.
+// allowed time only by the duration maxLost.
 func (r *sizedRunner) discountWaiting(s *sandbox.Spec) *machineload.Stopwatch {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now().Add(-r.delays()) // the farm does give time for builds in extra slots
 	if r.until.IsZero() {
-		r.until = now.Add(time.Duration(r.allowance.millis)*time.Millisecond + lostMost)
+		r.until = now.Add(time.Duration(r.allowance.millis)*time.Millisecond + maxLost)
 	}
 	left := r.until.Sub(now)
 	if r.heldUp != nil {

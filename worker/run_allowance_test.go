@@ -46,7 +46,7 @@ func TestRunKeepsToItsSizeAndSaysItsTime(t *testing.T) {
 			m := b.assignment("sized", true)
 			m.Rules, m.LimitMillis, m.Size = uint32(c.rules), 10_000, &gavelv1.Size{Millis: 2500, CpuMillis: 1500, MemoryBytes: 1 << 28}
 			l := b.parsed(m)
-			if err := b.w.workshop.serve(t.Context(), l); err != nil {
+			if err := b.w.executor.serve(t.Context(), l); err != nil {
 				t.Fatal(err)
 			}
 			if o := b.opening(b.commits()[0]); o.Work.Millis != c.millis || o.Summary.Status != c.status {
@@ -67,14 +67,14 @@ func TestRunKeepsToItsSizeAndSaysItsTime(t *testing.T) {
 // run of a recheck. The limit is for all rows together.
 func TestShiftSaysTheTimeOfAllRows(t *testing.T) {
 	b := newAnswering(t)
-	b.w.workshop.executor.(*sandboxExecutor).rowsAtOnce = 1
+	b.w.executor.jobRunner.(*sandboxRunner).rowsAtOnce = 1
 	check := func(name string, each time.Duration, change func(*assignment), millis uint32, status build.Status) {
 		t.Helper()
 		b.runner.run = taking(each)
 		l := b.parsed(b.assignment(name, true))
 		l.action, l.account, l.rules = b.shift.Digest, "a", build.NewestRules
 		change(&l)
-		b.put(b.w.workshop.serve(t.Context(), l))
+		b.put(b.w.executor.serve(t.Context(), l))
 		if o := b.opening(b.commits()[len(b.commits())-1]); o.Work.Millis != millis || o.Summary.Status != status {
 			t.Errorf("%s: %v after %d ms, want %v after %d", name, o.Summary.Status, o.Work.Millis, status, millis)
 		}
@@ -103,7 +103,7 @@ func TestWaitingEndsBeforeTheFarmsBound(t *testing.T) {
 	if res, err := r.Run(t.Context(), sandbox.Spec{}); err != nil || res.RunNanos != int64(3*time.Second) || limit != 10*time.Second {
 		t.Errorf("6 s of processor time on 2 cores count as %v, with a limit of %v: %v", time.Duration(res.RunNanos), limit, err)
 	}
-	r.until = r.until.Add(-lostMost - 5*time.Second) // it has waited so long
+	r.until = r.until.Add(-maxLost - 5*time.Second) // it has waited so long
 	if _, err := r.Run(t.Context(), sandbox.Spec{}); err != nil || limit <= 0 || limit > 5*time.Second {
 		t.Errorf("the next row has a limit of %v, want at most 5 s: %v", limit, err)
 	}
@@ -124,18 +124,18 @@ func TestTimeoutNamesTheDeclaredCores(t *testing.T) {
 
 // A default build ran on a worker in a container of 600 MiB, and the kernel killed the worker.
 func TestACommandGetsNoMoreMemoryThanItsMachineHas(t *testing.T) {
-	for most, want := range map[int64]int64{0: 2 << 30, 600 << 20: 472 << 20, 2 << 30: 2 << 30} {
+	for maximum, want := range map[int64]int64{0: 2 << 30, 600 << 20: 472 << 20, 2 << 30: 2 << 30} {
 		b := newBench(t, nil)
 		b.runner.run = func(_ context.Context, s sandbox.Spec) (sandbox.Result, error) {
 			if s.Limits.Memory() != want || s.Limits.MemoryBytes != 2<<30 {
-				t.Errorf("a machine with %d bytes gives the command %+v, want a stop at %d", most, s.Limits, want)
+				t.Errorf("a machine with %d bytes gives the command %+v, want a stop at %d", maximum, s.Limits, want)
 			}
 			return sandbox.Result{Status: sandbox.OOM}, nil
 		}
-		r := &sizedRunner{Runner: b.runner, machineBytes: func(limit int64) int64 { return stopBytes(limit, most) }, ran: map[string]time.Duration{}}
+		r := &sizedRunner{Runner: b.runner, machineBytes: func(limit int64) int64 { return stopBytes(limit, maximum) }, ran: map[string]time.Duration{}}
 		res, err := r.Run(t.Context(), sandbox.Spec{})
 		if err != nil || strings.Contains(res.Detail, "no more memory") != (want < 2<<30) {
-			t.Errorf("a machine with %d bytes: %q, %v", most, res.Detail, err)
+			t.Errorf("a machine with %d bytes: %q, %v", maximum, res.Detail, err)
 		}
 	}
 }

@@ -165,7 +165,7 @@ func (n *neighbourTracker) share(shares bool) {
 }
 
 // extraSlot lets a build with the limits l run although all normal slots are taken. The caller gives the extra slot
-// back by calling `leave`, which is nil if the request is refused. The result `most` is how long the build may keep the
+// back by calling `leave`, which is nil if the request is refused. The result `maximum` is how long the build may keep the
 // slot, or 0 for no limit.
 //
 // The request is refused if no extra slot is free, or if the machine lacks the memory for the limits of all running
@@ -173,30 +173,30 @@ func (n *neighbourTracker) share(shares bool) {
 //
 // The request is also refused if the build needs several runs, or if the added load could make a running build hit its
 // time limit. If the farm extends deadlines for such load (n.shares), these two reasons lapse once the build has waited
-// for extraPatience.
+// for extraTimeout.
 //
-// If another extra slot is in use, the build must always wait for extraPatience first. Short builds finish sooner when
+// If another extra slot is in use, the build must always wait for extraTimeout first. Short builds finish sooner when
 // they run one after another.
-func (n *neighbourTracker) extraSlot(l sandbox.Limits, waited time.Duration, oneRun bool) (leave func(), most time.Duration) {
+func (n *neighbourTracker) extraSlot(l sandbox.Limits, waited time.Duration, oneRun bool) (leave func(), maximum time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	patient := waited < extraPatience
+	patient := waited < extraTimeout
 	if n.closed && !n.shares || n.extra >= n.extraSlots || n.extra > 0 && patient {
 		return nil, 0
 	}
 	n.measure()
-	most = extraMost
+	maximum = maxExtra
 	own := l.WithDefaults().MemoryBytes
 	bytes := own + n.granted // this also counts memory that running builds already use, which errs on the safe side
 	for t, limits := range n.running {
-		most = min(most, t.spare-(n.lost-t.from))
+		maximum = min(maximum, t.spare-(n.lost-t.from))
 		bytes += limits.MemoryBytes
 	}
-	if (most < extraLeast || !oneRun) && (patient || !n.shares) {
+	if (maximum < extraLeast || !oneRun) && (patient || !n.shares) {
 		return nil, 0
 	}
 	if n.shares {
-		most = 0
+		maximum = 0
 	}
 	if free, err := n.machine.FreeBytes(); err != nil || free < bytes {
 		return nil, 0
@@ -209,7 +209,7 @@ func (n *neighbourTracker) extraSlot(l sandbox.Limits, waited time.Duration, one
 		n.settle()
 		n.extra--
 		n.granted -= own
-	}), most
+	}), maximum
 }
 
 // timeExtendingRunner is a runner that extends a command's time limit by the time that other work has cost the command.
@@ -229,7 +229,7 @@ type timeExtendingRunner struct {
 func (f timeExtendingRunner) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	spare := time.Duration(0) // the delay that this command can afford; 0 holds back new extra slots, but not those already in use
 	if s.Limits.Timeout() >= sharedLeast || s.Yield != nil {
-		spare = lostMost
+		spare = maxLost
 	}
 	t := f.neighbours.begin(s.Limits, spare)
 	defer t.end()

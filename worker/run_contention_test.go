@@ -47,9 +47,9 @@ func TestTimeLimitGrowsByWhatIsLost(t *testing.T) {
 					if !retry.Pause(t.Context(), time.Second) || c.beside == 0 {
 						return
 					}
-					leave, most := n.extraSlot(sandbox.Limits{}, extraPatience, true)
-					if leave == nil || most != extraMost {
-						t.Errorf("no extra seat for %v", most)
+					leave, maximum := n.extraSlot(sandbox.Limits{}, extraTimeout, true)
+					if leave == nil || maximum != maxExtra {
+						t.Errorf("no extra seat for %v", maximum)
 						return
 					}
 					retry.Pause(t.Context(), c.beside)
@@ -77,32 +77,32 @@ func TestExtraSlotsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNeighbours(1, 2)
 		n.machine = &fakeMachine{free: 1 << 40}
-		host := n.begin(sandbox.Limits{}, lostMost)
+		host := n.begin(sandbox.Limits{}, maxLost)
 		var shared time.Duration
 		for {
-			leave, most := n.extraSlot(sandbox.Limits{}, extraPatience, true)
+			leave, maximum := n.extraSlot(sandbox.Limits{}, extraTimeout, true)
 			if leave == nil {
 				break
 			}
-			second, _ := n.extraSlot(sandbox.Limits{}, extraPatience, true)
-			if third, _ := n.extraSlot(sandbox.Limits{}, extraPatience, true); second == nil || third != nil {
+			second, _ := n.extraSlot(sandbox.Limits{}, extraTimeout, true)
+			if third, _ := n.extraSlot(sandbox.Limits{}, extraTimeout, true); second == nil || third != nil {
 				t.Fatal("not two extra seats")
 			}
-			time.Sleep(most)
-			shared += most
+			time.Sleep(maximum)
+			shared += maximum
 			leave()
 			second()
 		}
-		if lost := host.lost(); lost != shared || lost > lostMost || lost < lostMost-extraLeast {
-			t.Errorf("lost %v in %v, want at most %v", lost, shared, lostMost)
+		if lost := host.lost(); lost != shared || lost > maxLost || lost < maxLost-extraLeast {
+			t.Errorf("lost %v in %v, want at most %v", lost, shared, maxLost)
 		}
 		host.end()
 		short := n.begin(sandbox.Limits{}, 0)
-		if leave, _ := n.extraSlot(sandbox.Limits{}, extraPatience, true); leave != nil {
+		if leave, _ := n.extraSlot(sandbox.Limits{}, extraTimeout, true); leave != nil {
 			t.Error("an extra seat beside a build that has no time to lose")
 		}
 		short.end()
-		if leave, _ := n.extraSlot(sandbox.Limits{}, extraPatience, true); leave == nil {
+		if leave, _ := n.extraSlot(sandbox.Limits{}, extraTimeout, true); leave == nil {
 			t.Error("no extra seat when they have ended")
 		}
 	})
@@ -116,8 +116,8 @@ func TestSharedTimeLimitGrowsByTheOthersPart(t *testing.T) {
 		n.machine = &fakeMachine{free: 1 << 40}
 		n.share(true)
 		for range 2 {
-			if leave, most := n.extraSlot(sandbox.Limits{}, extraPatience, true); leave == nil || most != 0 {
-				t.Fatalf("no extra seat without an end, but %v", most)
+			if leave, maximum := n.extraSlot(sandbox.Limits{}, extraTimeout, true); leave == nil || maximum != 0 {
+				t.Fatalf("no extra seat without an end, but %v", maximum)
 			}
 		}
 		r := &fakeRunner{run: func(_ context.Context, s sandbox.Spec) (sandbox.Result, error) {

@@ -59,7 +59,7 @@ func await(ctx, due context.Context) error {
 
 // renew sends the heartbeats of an assignment until `stop` is called. If the farm lets the assignment wait for idle
 // time, the heartbeats begin only when the farm asks for it to run.
-func (w *workshop) renew(ctx context.Context, l assignment) (stop func()) {
+func (w *executor) renew(ctx context.Context, l assignment) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var beating sync.WaitGroup
 	beating.Go(func() {
@@ -81,7 +81,7 @@ func (w *workshop) renew(ctx context.Context, l assignment) (stop func()) {
 //
 // The result nil, nil means that the caller must run the build: the job did not run here, or must run again. inIdleTime
 // returns that result only after the build has joined the queue for a slot.
-func (w *workshop) inIdleTime(ctx context.Context, l assignment, j *Job, place *slotRequest) (p *Product, err error) {
+func (w *executor) inIdleTime(ctx context.Context, l assignment, j *Job, place *slotRequest) (p *Product, err error) {
 	if j.idle != nil {
 		w.log.Info("builds in idle time", "build", full(l.build), "lease", short(l.id))
 		p, err = w.runWithoutSlot(ctx, j, place, l.start, j.idle.end, 0)

@@ -37,7 +37,7 @@ const (
 // run_directcache.go.
 type answerer struct {
 	farm     *api.Client
-	workshop *workshop
+	executor *executor
 	content  content
 	pushed   *memcache.Blobs
 }
@@ -81,7 +81,7 @@ func (d *answerer) offer(ctx context.Context, address string) {
 	defer func() { _ = closeIt() }() // no call is under way
 	for {
 		err := d.serve(ctx, conn)
-		d.workshop.log.Debug("a coordinator asks for no direct answers now", "address", address, "why", err)
+		d.executor.log.Debug("a coordinator asks for no direct answers now", "address", address, "why", err)
 		wait := feedPause
 		if code := status.Code(err); code == codes.FailedPrecondition || code == codes.Unimplemented || code == codes.PermissionDenied {
 			wait = directMembersEvery
@@ -136,7 +136,7 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 	var id build.ID
 	_, _ = rand.Read(id[:]) // never fails
 	j := &Job{
-		Lease: id, Build: id, Platform: call.Platform, Builder: true, Direct: true, Account: string(call.Account), Dir: d.workshop.kept.workDir(id), from: from,
+		Lease: id, Build: id, Platform: call.Platform, Builder: true, Direct: true, Account: string(call.Account), Dir: d.executor.kept.workDir(id), from: from,
 		Begin: beginWith(func() {}),
 	}
 	p, said, err := d.execute(ctx, call, j)
@@ -157,13 +157,13 @@ func (d *answerer) answer(ctx context.Context, stream directStream, calls <-chan
 			return errors.Join(err, os.RemoveAll(j.Dir))
 		}
 	}
-	d.workshop.answers.keep(j, p, said.Log) // keep before sending, because the shift may be assigned right after the last message
+	d.executor.answers.keep(j, p, said.Log) // keep before sending, because the shift may be assigned right after the last message
 	return stream.Send(last)
 }
 
 // execute runs the action of a call, and returns the result and the signed answer.
 func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job) (*Product, *gavelv1.DirectAnswer, error) {
-	w := d.workshop
+	w := d.executor
 	var sum build.ID
 	if err := idOf(call.ActionDigest, &sum); err != nil {
 		return nil, nil, err
@@ -181,7 +181,7 @@ func (d *answerer) execute(ctx context.Context, call *gavelv1.DirectCall, j *Job
 	log := new(boundedLog)
 	j.Log = log
 	class := w.classes.beginBuild()
-	p, err := w.executor.Execute(ctx, j)
+	p, err := w.jobRunner.Execute(ctx, j)
 	if err != nil {
 		return nil, nil, err
 	}

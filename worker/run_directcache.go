@@ -192,7 +192,7 @@ func (r answeredRows) widen(p *Product, rows int) {
 // useAnswers returns a function that reuses stored direct answers for an assignment of many short actions. The function
 // moves the outputs of the answered actions into the job's directory. useAnswers returns nil if the assignment has no
 // direct answers.
-func (w *workshop) useAnswers(l assignment) func([]*action.Action, string) (answeredRows, error) {
+func (w *executor) useAnswers(l assignment) func([]*action.Action, string) (answeredRows, error) {
 	if !l.answered {
 		return nil
 	}
@@ -204,7 +204,7 @@ func (w *workshop) useAnswers(l assignment) func([]*action.Action, string) (answ
 // slotsFor returns the slots for which an assignment must queue, which are normally w.slots. The exception is a build
 // of many short actions that this worker has all run already for direct answers. No command will run then, so slotsFor
 // returns a new, free slot.
-func (w *workshop) slotsFor(ctx context.Context, l assignment) *slots {
+func (w *executor) slotsFor(ctx context.Context, l assignment) *slots {
 	if !l.answered {
 		return w.slots
 	}

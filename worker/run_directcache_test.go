@@ -74,7 +74,7 @@ func (b *answering) answer(account string, rows ...int) map[int][]byte {
 	for _, i := range rows {
 		sum, stream := b.rows[i].Digest.Sum(), new(recorder)
 		call := &gavelv1.DirectCall{ActionDigest: sum[:], ActionBytes: uint64(b.rows[i].Digest.Size), Platform: "host", Account: []byte(account)}
-		if err := (&answerer{workshop: b.w.workshop}).answer(b.t.Context(), stream, nil, call, nil); err != nil || stream.last.Declined != "" {
+		if err := (&answerer{executor: b.w.executor}).answer(b.t.Context(), stream, nil, call, nil); err != nil || stream.last.Declined != "" {
 			b.t.Fatal(err, stream.last)
 		}
 		signed[i] = stream.last.Manifest
@@ -89,11 +89,11 @@ func (b *answering) build(name string, answered bool) (assignment, []*build.Mani
 	l.action, l.account, l.answered = b.shift.Digest, "a", answered
 	ctx, cancel := context.WithTimeout(b.t.Context(), 20*time.Second)
 	defer cancel()
-	b.put(b.w.workshop.serve(ctx, l))
+	b.put(b.w.executor.serve(ctx, l))
 	kept, err := b.w.kept.readResult(l.id)
 	b.put(err)
-	b.put(kept.upload(ctx, b.w.workshop.blobs)) // which compares each file with its digest
-	rows, err := action.Split(kept.manifest, len(b.rows), func(d cas.Digest) ([]byte, error) { return b.w.workshop.blobs.Read(ctx, d) })
+	b.put(kept.upload(ctx, b.w.executor.blobs)) // which compares each file with its digest
+	rows, err := action.Split(kept.manifest, len(b.rows), func(d cas.Digest) ([]byte, error) { return b.w.executor.blobs.Read(ctx, d) })
 	b.put(err)
 	return l, rows
 }
@@ -113,7 +113,7 @@ func TestAnsweredShiftRunsNothingAndNeedsNoSlot(t *testing.T) {
 		signed[i] = m
 	}
 	after := time.Now().UnixMilli()
-	release, err := b.w.workshop.slots.take(t.Context())
+	release, err := b.w.executor.slots.take(t.Context())
 	b.put(err)
 	defer release()
 	time.Sleep(2 * time.Millisecond)
@@ -147,7 +147,7 @@ func TestWhichAnswersAreUsed(t *testing.T) {
 		"after a newer one":      {"a", []int{0, 1, 2}, func(b *answering) { b.answer("a", 1) }, true, 2},
 		"after an upgrade":       {"a", []int{0, 1, 2}, func(b *answering) { b.tools.Store(&newTools) }, true, 0},
 		"after a restart":        {"a", []int{0, 1, 2}, func(b *answering) { b.restartStamped() }, true, 0},
-		"after an hour":          {"a", []int{0, 1, 2}, func(b *answering) { b.w.workshop.answers.tidy(time.Now().Add(answerAge)) }, true, 0},
+		"after an hour":          {"a", []int{0, 1, 2}, func(b *answering) { b.w.executor.answers.tidy(time.Now().Add(answerAge)) }, true, 0},
 		"whose files were taken": {"a", []int{0, 1, 2}, func(b *answering) { b.put(os.RemoveAll(filepath.Join(b.dir, "work"))) }, true, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestWhichAnswersAreUsed(t *testing.T) {
 					used++
 				}
 			}
-			if kept := b.w.workshop.answers.byKey.Len(); used != c.used || b.workDirs() != kept {
+			if kept := b.w.executor.answers.byKey.Len(); used != c.used || b.workDirs() != kept {
 				t.Errorf("%d answers were used, want %d; %d are kept, in %d directories", used, c.used, kept, b.workDirs())
 			}
 		})
@@ -172,7 +172,7 @@ func TestShiftWithARowToRunWaitsForASlot(t *testing.T) {
 	b := newAnswering(t)
 	b.answer("a", 0, 1)
 	l := assignment{action: b.shift.Digest, account: "a", answered: true}
-	if b.w.workshop.slotsFor(t.Context(), l) != b.w.workshop.slots {
+	if b.w.executor.slotsFor(t.Context(), l) != b.w.executor.slots {
 		t.Error("a row runs beside the slots")
 	}
 }

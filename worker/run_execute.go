@@ -119,14 +119,14 @@ type Product struct {
 	printed *bytes.Buffer // the log; nil for a shift, and if the log was streamed
 }
 
-// Executor builds a job.
-type Executor interface {
+// JobRunner builds a job.
+type JobRunner interface {
 	Execute(ctx context.Context, j *Job) (*Product, error)
 }
 
-// sandboxExecutor is the default Executor. It fetches the inputs, runs the command in a sandbox and reads
+// sandboxRunner is the default Executor. It fetches the inputs, runs the command in a sandbox and reads
 // the outputs.
-type sandboxExecutor struct {
+type sandboxRunner struct {
 	blobs        blobs
 	runner       sandbox.Runner
 	images       *imageFetcher   // nil if the runner does not accept images
@@ -144,7 +144,7 @@ type sandboxExecutor struct {
 }
 
 // Execute implements Executor. An error that wraps errUnfit must not be retried.
-func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error) {
+func (s *sandboxRunner) Execute(ctx context.Context, j *Job) (*Product, error) {
 	own := *s
 	s = &own
 	if j.from != nil {
@@ -245,7 +245,7 @@ func (s *sandboxExecutor) Execute(ctx context.Context, j *Job) (*Product, error)
 
 // memoryOf returns how much of the machine's memory the command of an action may take: its limit, and
 // a copy of its inputs. Every runner makes such a copy for varied builds.
-func (s *sandboxExecutor) memoryOf(ctx context.Context, j *Job, a *action.Action) (int64, error) {
+func (s *sandboxRunner) memoryOf(ctx context.Context, j *Job, a *action.Action) (int64, error) {
 	limit := j.allowance.limits(a).MemoryBytes
 	if !s.copies && j.Vary == 0 {
 		return limit, nil
@@ -258,20 +258,20 @@ func (s *sandboxExecutor) memoryOf(ctx context.Context, j *Job, a *action.Action
 }
 
 // copyBytes returns how much memory a copy of an action's inputs takes. The error wraps errUnfit if the worker has less.
-func (s *sandboxExecutor) copyBytes(ctx context.Context, a *action.Action) (int64, error) {
+func (s *sandboxRunner) copyBytes(ctx context.Context, a *action.Action) (int64, error) {
 	copied, err := s.blobs.CopyBytes(ctx, a.InputRoot)
 	if err != nil {
 		return 0, fmt.Errorf("listing the input tree: %w", err)
 	}
-	if copied > s.memory.mostCopy {
-		return 0, fmt.Errorf("%w: a copy of the inputs takes %d bytes of memory, but this worker has %d for it; upload less, or raise the worker's memory_bytes", errUnfit, copied, s.memory.mostCopy)
+	if copied > s.memory.maxCopy {
+		return 0, fmt.Errorf("%w: a copy of the inputs takes %d bytes of memory, but this worker has %d for it; upload less, or raise the worker's memory_bytes", errUnfit, copied, s.memory.maxCopy)
 	}
 	return copied, nil
 }
 
 // checkDependencies refuses an action that declares a package as a dependency but lacks it in its inputs. Otherwise this
 // worker would sign a false provenance statement.
-func (s *sandboxExecutor) checkDependencies(ctx context.Context, a *action.Action) error {
+func (s *sandboxRunner) checkDependencies(ctx context.Context, a *action.Action) error {
 	if len(a.Dependencies) == 0 {
 		return nil
 	}

@@ -23,7 +23,7 @@ var errNotQuick = errors.New("the build exceeded the time limit for extra build 
 
 // runInExtraSlot runs a validation in an extra slot, if one becomes free before a normal slot does. It
 // returns nil, nil if the caller must build in a normal slot.
-func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, place *slotRequest) (*Product, error) {
+func (w *executor) runInExtraSlot(ctx context.Context, l assignment, j *Job, place *slotRequest) (*Product, error) {
 	if l.builder || place.ready() {
 		return nil, nil
 	}
@@ -32,14 +32,14 @@ func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 		return nil, nil // the build fetches the action again in a normal slot, and reports the error then
 	}
 	limits, since := l.allowance.limits(a), time.Now()
-	pauses := retry.Backoff{First: extraLook, Most: extraLookMost}
+	pauses := retry.Backoff{First: extraLook, Most: maxExtraLook}
 	for {
-		if leave, most := w.neighbours.extraSlot(limits, time.Since(since), l.vary == 0 && l.runs <= 1); leave != nil {
+		if leave, maximum := w.neighbours.extraSlot(limits, time.Since(since), l.vary == 0 && l.runs <= 1); leave != nil {
 			defer leave()
 			j.beside = true
 			w.log.Info("builds beside its slots", "build", full(l.build), "lease", short(l.id))
-			if most > 0 {
-				return w.runWithoutSlot(ctx, j, place, l.start, leave, most)
+			if maximum > 0 {
+				return w.runWithoutSlot(ctx, j, place, l.start, leave, maximum)
 			}
 			go func() {
 				<-place.granted // a normal slot is granted, or the build has ended
@@ -57,12 +57,12 @@ func (w *workshop) runInExtraSlot(ctx context.Context, l assignment, j *Job, pla
 }
 
 // runWithoutSlot runs a build that holds none of the worker's normal slots. The build either has an extra slot, or runs
-// while the machine is idle. The argument `most` limits how long it may run that way; 0 means no limit.
+// while the machine is idle. The argument `maximum` limits how long it may run that way; 0 means no limit.
 //
 // If a normal slot becomes free meanwhile, the build moves there and the limit no longer applies. runWithoutSlot then
 // calls `leave`, which gives up the extra slot or the permission to use idle time. The result nil, nil means that the
 // caller must run the build again in a normal slot.
-func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *slotRequest, start, leave func(), most time.Duration) (*Product, error) {
+func (w *executor) runWithoutSlot(ctx context.Context, j *Job, place *slotRequest, start, leave func(), maximum time.Duration) (*Product, error) {
 	run, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	j.Begin = beginWith(func() {})
@@ -76,8 +76,8 @@ func (w *workshop) runWithoutSlot(ctx context.Context, j *Job, place *slotReques
 		ended <- end{p, err}
 	}()
 	var over <-chan time.Time
-	if most > 0 {
-		over = time.After(most)
+	if maximum > 0 {
+		over = time.After(maximum)
 	}
 	granted, kept := place.granted, false
 	for {

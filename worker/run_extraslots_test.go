@@ -62,13 +62,13 @@ func TestExtraSlotsBesideASlot(t *testing.T) {
 			second.vary, second.again = c.vary, c.builder // a recheck shows no log
 			var runs atomic.Int32
 			synctest.Test(t, func(t *testing.T) {
-				w := *b.w.workshop
+				w := *b.w.executor
 				w.slots, w.neighbours = newSlots(1), newNeighbours(1, 1) // of this bubble
 				w.neighbours.machine = &fakeMachine{free: 1 << 40}
 				if c.change != nil {
 					c.change(w.neighbours)
 				}
-				w.executor = executorFunc(func(ctx context.Context, j *Job) (*Product, error) {
+				w.jobRunner = runnerFunc(func(ctx context.Context, j *Job) (*Product, error) {
 					runs.Add(1)
 					heard := j.Begin(ctx)
 					takes := c.second
@@ -119,30 +119,30 @@ func TestSeatsOfAnyLengthRunBesideASlot(t *testing.T) {
 		takes, done time.Duration
 		change      func(*assignment)
 	}
-	patience := extraPatience + extraLookMost
+	timeout := extraTimeout + maxExtraLook
 	for name, c := range map[string]struct {
 		free  int64
 		seats []seat
 	}{
 		"long":    {1 << 40, []seat{{2 * time.Minute, 2 * time.Minute, nil}}},
-		"recheck": {1 << 40, []seat{{time.Minute, time.Minute + patience, func(l *assignment) { l.again, l.runs = true, 3 }}}},
-		"varied":  {1 << 40, []seat{{time.Minute, time.Minute + patience, func(l *assignment) { l.vary = build.VaryPath }}}},
-		"several": {1 << 40, []seat{{5 * time.Minute, 5 * time.Minute, nil}, {4 * time.Minute, 4*time.Minute + patience, nil}, {time.Second, time.Second + patience, nil}}},
+		"recheck": {1 << 40, []seat{{time.Minute, time.Minute + timeout, func(l *assignment) { l.again, l.runs = true, 3 }}}},
+		"varied":  {1 << 40, []seat{{time.Minute, time.Minute + timeout, func(l *assignment) { l.vary = build.VaryPath }}}},
+		"several": {1 << 40, []seat{{5 * time.Minute, 5 * time.Minute, nil}, {4 * time.Minute, 4*time.Minute + timeout, nil}, {time.Second, time.Second + timeout, nil}}},
 		"memory for one": {3 << 30, []seat{
-			{time.Minute, time.Minute, nil}, {time.Second, time.Minute + time.Second + extraLookMost, nil},
-			{time.Second, time.Second + patience, func(l *assignment) { l.allowance.memoryBytes = 1 << 28 }},
+			{time.Minute, time.Minute, nil}, {time.Second, time.Minute + time.Second + maxExtraLook, nil},
+			{time.Second, time.Second + timeout, func(l *assignment) { l.allowance.memoryBytes = 1 << 28 }},
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, nil)
 			synctest.Test(t, func(t *testing.T) {
-				w := *b.w.workshop
+				w := *b.w.executor
 				w.slots, w.neighbours = newSlots(1), newNeighbours(1, defaultExtraSlots)
 				w.neighbours.machine = &fakeMachine{free: c.free}
 				w.neighbours.share(true)
 				w.neighbours.refuseExtraSlots(true) // a metered pool no longer keeps seats out
 				var takes sync.Map
-				w.executor = executorFunc(func(ctx context.Context, j *Job) (*Product, error) {
+				w.jobRunner = runnerFunc(func(ctx context.Context, j *Job) (*Product, error) {
 					d, first := takes.LoadAndDelete(j.Lease)
 					if err := j.Begin(ctx)(); err != nil || !first {
 						t.Errorf("a build begins again, or cannot begin: %v", err)
@@ -161,7 +161,7 @@ func TestSeatsOfAnyLengthRunBesideASlot(t *testing.T) {
 					}
 					takes.Store(l.id, s.takes)
 					all.Go(func() {
-						if err := w.serve(t.Context(), l); err != nil || time.Since(begun) > s.done || time.Since(begun) < s.done-extraLookMost {
+						if err := w.serve(t.Context(), l); err != nil || time.Since(begun) > s.done || time.Since(begun) < s.done-maxExtraLook {
 							t.Errorf("build %d ended after %v, want %v: %v", i, time.Since(begun), s.done, err)
 						}
 					})

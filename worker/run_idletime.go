@@ -105,7 +105,7 @@ func untilLook() time.Duration {
 
 // measureIdle starts to measure whether the machine is idle enough for a deferred validation. The returned function
 // ends the measurement and gives the answer. The argument `since` is when the validation began to wait. Normally
-// idleProcessors must be idle, but idleLeast suffices after a wait of idlePatience.
+// idleProcessors must be idle, but idleLeast suffices after a wait of idleTimeout.
 func (i *idleTime) measureIdle(since time.Time) func() bool {
 	begun, taken := time.Now(), i.slots.taken.Load()
 	before, unknown := i.machine.Idle()
@@ -115,7 +115,7 @@ func (i *idleTime) measureIdle(since time.Time) func() bool {
 			return i.slots.taken.Load() == taken && i.slots.busy.Load() == 0
 		}
 		need := min(idleProcessors, idleShare*float64(i.processors))
-		if time.Since(since) >= idlePatience {
+		if time.Since(since) >= idleTimeout {
 			need = idleLeast
 		}
 		return float64(after-before) >= need*float64(time.Since(begun))

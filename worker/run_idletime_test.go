@@ -45,7 +45,7 @@ type idleBench struct {
 	*bench
 	t        *testing.T
 	ctx      context.Context // ends if a rebuild never gets its turn
-	shop     workshop
+	shop     executor
 	machine  *loadedMachine
 	begun    time.Time
 	serving  sync.WaitGroup
@@ -59,12 +59,12 @@ type idleBench struct {
 func withIdleBench(t *testing.T, rows int, test func(b *idleBench)) {
 	outside := newBench(t, nil)
 	synctest.Test(t, func(t *testing.T) {
-		b := &idleBench{bench: outside, t: t, shop: *outside.w.workshop, machine: &loadedMachine{since: time.Now()}, begun: time.Now(), rows: map[build.ID][]string{}}
+		b := &idleBench{bench: outside, t: t, shop: *outside.w.executor, machine: &loadedMachine{since: time.Now()}, begun: time.Now(), rows: map[build.ID][]string{}}
 		w := &b.shop
 		w.slots, w.neighbours = newSlots(1), newNeighbours(1, 0)
 		w.idle = newIdleTime(b.machine, w.slots, 1)
 		w.idle.processors = 2
-		w.executor = executorFunc(func(ctx context.Context, j *Job) (*Product, error) {
+		w.jobRunner = runnerFunc(func(ctx context.Context, j *Job) (*Product, error) {
 			heard := j.Begin(ctx)
 			for range rows {
 				j.idle.pause()

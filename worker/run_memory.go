@@ -17,15 +17,15 @@ import (
 // inputs or its warm cache are copied into memory, it reserves their size too.
 //
 // Commands that do not fit wait in order of arrival, so that small ones cannot starve a large one. A command that needs
-// more than the whole budget runs alone. But a command whose copied inputs exceed the field mostCopy does not run at
+// more than the whole budget runs alone. But a command whose copied inputs exceed the field maxCopy does not run at
 // all.
 type memory struct {
 	sem   *semaphore.Weighted
 	total int64
 	slots int64
-	// mostCopy is the size limit for a command's copy of its inputs. The worker enforces it because no cgroup limits such a
+	// maxCopy is the size limit for a command's copy of its inputs. The worker enforces it because no cgroup limits such a
 	// copy.
-	mostCopy int64
+	maxCopy int64
 
 	mu       sync.Mutex
 	rebuilds map[*idleTurn]bool // rebuilds in idle time that hold memory; guarded by mu
@@ -35,7 +35,7 @@ type memory struct {
 // budget is then at least the default memory limit times the number of slots, so that builds with
 // the default limit never wait.
 func newMemory(total int64, slots int) (*memory, error) {
-	mostCopy := total
+	maxCopy := total
 	if total == 0 {
 		var err error
 		if total, err = (machineload.Machine{}).FreeBytes(); err != nil {
@@ -44,9 +44,9 @@ func newMemory(total int64, slots int) (*memory, error) {
 		total = max(total, int64(slots)*sandbox.DefaultLimits.MemoryBytes)
 		// A default budget may exceed the machine. Linux, too, gives a tmpfs half of the memory.
 		machine, _ := machineload.Machine{}.TotalBytes() // 0 means unknown
-		mostCopy = min(total, cmp.Or(machine/2, total))
+		maxCopy = min(total, cmp.Or(machine/2, total))
 	}
-	return &memory{sem: semaphore.NewWeighted(total), total: total, slots: int64(slots), mostCopy: mostCopy, rebuilds: map[*idleTurn]bool{}}, nil
+	return &memory{sem: semaphore.NewWeighted(total), total: total, slots: int64(slots), maxCopy: maxCopy, rebuilds: map[*idleTurn]bool{}}, nil
 }
 
 // usualCopyBytes is the memory that the default budget adds per slot for a copy of the inputs.
@@ -126,12 +126,12 @@ func (m *memory) lend(t *idleTurn, n int64) bool {
 	return true
 }
 
-// takeFree reserves memory for up to `most` commands with this limit, without waiting. It takes only free
+// takeFree reserves memory for up to `maximum` commands with this limit, without waiting. It takes only free
 // memory that nobody is waiting for. It leaves enough free for `others` builds with the default memory
 // limit.
-func (m *memory) takeFree(limit int64, most, others int) (n int, release func()) {
+func (m *memory) takeFree(limit int64, maximum, others int) (n int, release func()) {
 	left := int64(others) * sandbox.DefaultLimits.MemoryBytes
-	for n < most && m.sem.TryAcquire(limit+left) {
+	for n < maximum && m.sem.TryAcquire(limit+left) {
 		m.sem.Release(left)
 		n++
 	}

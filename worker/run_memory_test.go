@@ -75,11 +75,11 @@ func TestRowsTakeOnlyFreeMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ most, others, want int }{{7, 0, 4}, {7, 1, 3}, {2, 1, 2}, {7, 4, 0}, {0, 0, 0}} {
-		n, release := m.takeFree(each, c.most, c.others)
+	for _, c := range []struct{ maximum, others, want int }{{7, 0, 4}, {7, 1, 3}, {2, 1, 2}, {7, 4, 0}, {0, 0, 0}} {
+		n, release := m.takeFree(each, c.maximum, c.others)
 		release()
 		if n != c.want {
-			t.Errorf("of %d rows %d have memory beside %d other builds, want %d", c.most, n, c.others, c.want)
+			t.Errorf("of %d rows %d have memory beside %d other builds, want %d", c.maximum, n, c.others, c.want)
 		}
 	}
 }
@@ -112,7 +112,7 @@ func TestCopiedInputsAreReserved(t *testing.T) {
 		vary   build.Dimensions
 		want   int64
 	}{{false, 0, 0}, {true, 0, copied}, {false, build.VaryUID, copied}} {
-		s, j := &sandboxExecutor{blobs: &content{fetcher: local, cache: cache}, copies: c.copies, memory: &memory{mostCopy: copied}}, &Job{}
+		s, j := &sandboxRunner{blobs: &content{fetcher: local, cache: cache}, copies: c.copies, memory: &memory{maxCopy: copied}}, &Job{}
 		j.Vary = c.vary
 		got, err := s.memoryOf(t.Context(), j, &action.Action{InputRoot: root})
 		if err != nil || got != sandbox.DefaultLimits.MemoryBytes+c.want {
@@ -146,7 +146,7 @@ func TestNoCopyBeyondTheBudget(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := &action.Action{Root: sandbox.HostRoot, Argv: []string{"true"}, TimeoutMillis: 60_000}
-	s := &sandboxExecutor{blobs: hugeTree{}, memory: budget, copies: true, log: slog.New(slog.DiscardHandler)}
+	s := &sandboxRunner{blobs: hugeTree{}, memory: budget, copies: true, log: slog.New(slog.DiscardHandler)}
 	if _, err := s.memoryOf(t.Context(), &Job{}, a); !errors.Is(err, errUnfit) {
 		t.Errorf("with a sandbox that always copies: %v", err)
 	}
@@ -174,7 +174,7 @@ func TestDefaultCopyFitsTheMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.allowCopies()
-	if m.mostCopy != machine/2 {
-		t.Errorf("a copy may take %d of %d bytes", m.mostCopy, machine)
+	if m.maxCopy != machine/2 {
+		t.Errorf("a copy may take %d of %d bytes", m.maxCopy, machine)
 	}
 }

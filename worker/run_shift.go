@@ -30,7 +30,7 @@ func rowsAtOnce(slots int) int {
 }
 
 // shift executes a job that is a shift: one build that contains many short actions.
-func (s *sandboxExecutor) shift(ctx context.Context, j *Job, a *action.Action, runner *sizedRunner, small contents) (*Product, error) {
+func (s *sandboxRunner) shift(ctx context.Context, j *Job, a *action.Action, runner *sizedRunner, small contents) (*Product, error) {
 	rows, err := a.ReadRows(func(d cas.Digest) ([]byte, error) { return s.blobs.Read(ctx, d) })
 	if errors.Is(err, action.ErrMalformed) {
 		err = fmt.Errorf("%w: %w", errUnfit, err)
@@ -138,7 +138,7 @@ type rowInputs struct {
 
 // materialiseAhead writes the input trees of the actions in `rows` to disk, in the background and in order. It sends
 // each directory on the returned channel, and stays a few actions ahead of the receiver.
-func (s *sandboxExecutor) materialiseAhead(ctx context.Context, rows []*action.Action, p build.Profile) <-chan rowInputs {
+func (s *sandboxRunner) materialiseAhead(ctx context.Context, rows []*action.Action, p build.Profile) <-chan rowInputs {
 	out := make(chan rowInputs, rowsAhead)
 	go func() {
 		defer close(out)

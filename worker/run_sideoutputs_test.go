@@ -43,10 +43,10 @@ func (b *answering) delivered(a *action.Action, change func(*assignment)) (*buil
 	if change != nil {
 		change(&l)
 	}
-	b.put(b.w.workshop.serve(b.t.Context(), l))
+	b.put(b.w.executor.serve(b.t.Context(), l))
 	o := b.opening(b.commits()[0])
 	b.restart()
-	w := b.w.workshop
+	w := b.w.executor
 	d := deliverer{cluster: w.cluster, stateDB: w.stateDB, blobs: w.blobs, kept: w.kept, slots: w.slots, log: w.log}
 	b.put(d.Upload(b.t.Context(), upload{assignment: l.id, build: l.build, result: o.Summary.Digest()}))
 	x, err := sideoutputs.Decode(b.stored(sideoutputs.Digest(&o.Annex)))
@@ -108,7 +108,7 @@ func TestRowsKeepTheirRuns(t *testing.T) {
 	}
 	recheck := b.parsed(b.assignment("again", false))
 	recheck.action, recheck.rules, recheck.again, recheck.runs, recheck.rows.plan = b.shift.Digest, build.RulesAssured, true, 2, "kkk"
-	b.put(b.w.workshop.serve(t.Context(), recheck))
+	b.put(b.w.executor.serve(t.Context(), recheck))
 	if again := b.opening(b.commits()[1]); b.runner.count() != 3 || again.Annex.Sum != o.Annex.Sum {
 		t.Errorf("a recheck that keeps all rows has %+v after %d runs", again.Annex, b.runner.count())
 	}

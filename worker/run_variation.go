@@ -156,7 +156,7 @@ var errLimit = errors.New("a rebuild with a changed environment hit a time or re
 
 // explore runs a build once more in a varied environment. If the result differs from `fixed`, the result in the usual
 // environment, explore finds out which aspects of the environment are the cause.
-func (s *sandboxExecutor) explore(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, fixed *build.Manifest) (build.Findings, error) {
+func (s *sandboxRunner) explore(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, fixed *build.Manifest) (build.Findings, error) {
 	if fixed.Status != build.StatusExited || fixed.ExitCode != 0 {
 		return build.Findings{}, nil // a failed build has no outputs to compare
 	}
@@ -188,7 +188,7 @@ func (s *sandboxExecutor) explore(ctx context.Context, j *Job, a *action.Action,
 }
 
 // rebuild runs a job's command in another environment and returns its result's digest.
-func (s *sandboxExecutor) rebuild(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, v sandbox.Variation) (build.ID, error) {
+func (s *sandboxRunner) rebuild(ctx context.Context, j *Job, a *action.Action, spec sandbox.Spec, v sandbox.Variation) (build.ID, error) {
 	spec.Variation, spec.OutputDir, spec.Log = v, filepath.Join(j.Dir, variedName), nil
 	if spec.VariesInputs() {
 		if _, err := s.copyBytes(ctx, a); err != nil {

@@ -29,16 +29,16 @@ func (w *worker) openWarm() (*warmdirs.Store, error) {
 }
 
 // warmKey returns the key of a job's cache. A copy in memory must also fit the command's memory limit, as its outputs must.
-func (s *sandboxExecutor) warmKey(j *Job, a *action.Action, spec *sandbox.Spec) warmdirs.Key {
+func (s *sandboxRunner) warmKey(j *Job, a *action.Action, spec *sandbox.Spec) warmdirs.Key {
 	key := warmdirs.Key{Owner: j.warm.owner, Image: spec.Root, Dirs: j.warm.dirs, Bytes: spec.Limits.WithDefaults().DiskBytes}
 	if s.caches.Copies() {
-		key.Bytes = min(key.Bytes, j.allowance.limits(a).MemoryBytes, s.memory.mostCopy)
+		key.Bytes = min(key.Bytes, j.allowance.limits(a).MemoryBytes, s.memory.maxCopy)
 	}
 	return key
 }
 
 // reserveMemory waits until the budget has room for a command that needs so many bytes, and for the copy of its cache.
-func (s *sandboxExecutor) reserveMemory(ctx context.Context, j *Job, key warmdirs.Key, bytes int64) (release func(), err error) {
+func (s *sandboxRunner) reserveMemory(ctx context.Context, j *Job, key warmdirs.Key, bytes int64) (release func(), err error) {
 	if len(j.warm.dirs) == 0 || j.Again {
 		return s.memory.takeFor(ctx, j.idle, bytes)
 	}
@@ -58,7 +58,7 @@ func (s *sandboxExecutor) reserveMemory(ctx context.Context, j *Job, key warmdir
 //
 // If the job repeats a build because the workers' results differed, the cache may have been the cause. warmUp then
 // deletes the cache, and the command runs without one.
-func (s *sandboxExecutor) warmUp(ctx context.Context, j *Job, key warmdirs.Key, spec *sandbox.Spec) (done func(ran bool)) {
+func (s *sandboxRunner) warmUp(ctx context.Context, j *Job, key warmdirs.Key, spec *sandbox.Spec) (done func(ran bool)) {
 	nothing := func(bool) {}
 	if len(j.warm.dirs) == 0 {
 		return nothing

@@ -55,7 +55,7 @@ func (s *slashStop) now() slashRecord {
 // stoppedFor returns errSlashed if the worker must give up an assignment, because it has stopped after losing stake for
 // a forgery. It returns nil for a request to repeat an earlier build after a disagreement, because that repetition can
 // only clear the worker.
-func (w *workshop) stoppedFor(l assignment) error {
+func (w *executor) stoppedFor(l assignment) error {
 	if w.slash.now().Stopped && !l.again {
 		return errSlashed
 	}

@@ -84,7 +84,7 @@ func TestASlashedWorkerCommitsOnlyToRechecks(t *testing.T) {
 	recheck := b.assignment("recheck", false)
 	recheck.Again = true
 	for _, l := range []*gavelv1.Lease{b.assignment("running", false), b.assignment("later", false), recheck} {
-		if err := b.w.workshop.serve(t.Context(), b.parsed(l)); err != nil {
+		if err := b.w.executor.serve(t.Context(), b.parsed(l)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -16,9 +16,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// lockPatience is how long to wait for a worker that is exiting. The kernel releases the lock when
+// lockTimeout is how long to wait for a worker that is exiting. The kernel releases the lock when
 // that worker's process ends.
-const lockPatience = 2 * time.Second
+const lockTimeout = 2 * time.Second
 
 // lockDir makes this process the only worker in dir until the returned file is closed. The
 // file contains the process id, so that a second worker can name the first one in its error.
@@ -27,7 +27,7 @@ func lockDir(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("locking the worker's directory: %w", err)
 	}
-	for deadline := time.Now().Add(lockPatience); ; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(lockTimeout); ; time.Sleep(50 * time.Millisecond) {
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 		if !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(deadline) {
 			break

@@ -59,7 +59,7 @@ func TestAShiftOfShortActionsLeavesOneFile(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			b := &answering{bench: newBench(t, nil)}
 			b.collecting(c.repeats)
-			b.w.workshop.executor.(*sandboxExecutor).inlines = c.inline
+			b.w.executor.jobRunner.(*sandboxRunner).inlines = c.inline
 			for i := range 50 {
 				row := *b.action
 				row.Argv, row.Outputs = []string{"make", fmt.Sprint("row ", i)}, []string{"bazel-out/k8-fastbuild/bin/out"}
@@ -73,7 +73,7 @@ func TestAShiftOfShortActionsLeavesOneFile(t *testing.T) {
 			}
 			l := b.parsed(b.assignment("shift", false))
 			l.action = shift.Digest
-			b.put(b.w.workshop.serve(t.Context(), l))
+			b.put(b.w.executor.serve(t.Context(), l))
 			taken, counted := du.Bytes(b.w.kept.path(l.id)), b.w.kept.used.Load()
 			info, err := os.Stat(b.w.kept.path(l.id))
 			b.put(err)
@@ -118,7 +118,7 @@ func TestKeptResultsStayWithinTheirLimitOfDisk(t *testing.T) {
 	k := b.w.kept
 	k.limit = 8 * du.BlockBytes
 	for i := range 20 {
-		b.put(b.w.workshop.serve(t.Context(), b.parsed(b.assignment(fmt.Sprint(i), false))))
+		b.put(b.w.executor.serve(t.Context(), b.parsed(b.assignment(fmt.Sprint(i), false))))
 		select {
 		case <-k.full:
 			b.put(k.tidy(time.Now(), nil, nil))
@@ -144,7 +144,7 @@ func TestAResultNewerThanTheListsStays(t *testing.T) {
 	b := &answering{bench: newBench(t, nil)}
 	b.w.kept.limit = 0
 	l, read := b.parsed(b.assignment("l", false)), time.Now().Add(-time.Millisecond)
-	b.put(b.w.workshop.serve(t.Context(), l))
+	b.put(b.w.executor.serve(t.Context(), l))
 	b.put(b.w.kept.tidy(read, nil, nil))
 	if _, err := b.w.kept.readResult(l.id); err != nil {
 		t.Error(err)
@@ -154,12 +154,12 @@ func TestAResultNewerThanTheListsStays(t *testing.T) {
 func TestADamagedPackDeliversNoWrongContent(t *testing.T) {
 	b := &answering{bench: newBench(t, nil)}
 	l := b.parsed(b.assignment("l", false))
-	b.put(b.w.workshop.serve(t.Context(), l))
+	b.put(b.w.executor.serve(t.Context(), l))
 	raw, err := os.ReadFile(b.w.kept.path(l.id))
 	b.put(errors.Join(err, os.WriteFile(b.w.kept.path(l.id), bytes.Replace(raw, []byte("honest"), []byte("rotten"), 1), 0o600)))
 	kept, err := b.w.kept.readResult(l.id)
 	b.put(err)
-	if _, _, err := kept.smallBlobs(); err == nil || kept.upload(t.Context(), b.w.workshop.blobs) == nil {
+	if _, _, err := kept.smallBlobs(); err == nil || kept.upload(t.Context(), b.w.executor.blobs) == nil {
 		t.Error("the damage was not noticed")
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 // conclude prepares the commitment to the result p. It creates and signs the opening (the data to reveal later) with the
 // given nonce, and encrypts a copy for the coordinators. All of this is on disk when conclude returns.
-func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
+func (w *executor) conclude(l assignment, j *Job, p *Product, nonce build.ID, r *attemptRecord) error {
 	o := build.Opening{
 		Summary: p.Manifest.Summarise(), StartedWallMillis: p.Started.UnixMilli(), FinishedWallMillis: p.Finished.UnixMilli(), Nonce: nonce,
 		Findings: p.Findings, Warm: p.Warm, Work: build.Work{Millis: workMillis(j.Rules, p.ran)},
@@ -48,7 +48,7 @@ func (w *workshop) conclude(l assignment, j *Job, p *Product, nonce build.ID, r 
 
 // commit sends the commitment until the farm accepts or refuses it. It does not wait for the reply to the Start command, so the farm may refuse the
 // commitment because Start is late or was lost in a crash. In that case commit sends Start and then the commitment again.
-func (w *workshop) commit(ctx context.Context, l assignment, r *attemptRecord) error {
+func (w *executor) commit(ctx context.Context, l assignment, r *attemptRecord) error {
 	m := &build.Commit{Build: l.build, Lease: l.id, Commitment: r.Commitment, Lodged: r.Lodged, LeftOut: r.LeftOut}
 	err := w.classes.asClass(ctx, r.Class, func() error {
 		err := w.send(ctx, build.TypeCommit, m, l)
@@ -120,7 +120,7 @@ func (p localResult) salted(ctx context.Context, salt build.ID) (build.ID, error
 // salt sets p.Salted, a digest of the outputs that is salted for this build and worker. The digest proves that the
 // worker has the outputs. salt does nothing if the assignment needs no such digest, or if the Executor has set it
 // already.
-func (w *workshop) salt(ctx context.Context, l assignment, j *Job, p *Product) (err error) {
+func (w *executor) salt(ctx context.Context, l assignment, j *Job, p *Product) (err error) {
 	if l.salts && p.Salted == (build.ID{}) {
 		p.Salted, err = p.localResult(j).salted(ctx, build.Salt(w.farm, l.build, w.id))
 	}

@@ -21,7 +21,7 @@ func TestCommitOpensAndIsSigned(t *testing.T) {
 		t.Run(fmt.Sprint("builder ", builder), func(t *testing.T) {
 			b := newBench(t, nil)
 			l := b.parsed(b.assignment("l", builder))
-			if err := b.w.workshop.serve(t.Context(), l); err != nil {
+			if err := b.w.executor.serve(t.Context(), l); err != nil {
 				t.Fatal(err)
 			}
 			if len(b.farm.of(build.TypeStart)) != 1 {
@@ -115,7 +115,7 @@ func TestCommitmentOvertakesItsStart(t *testing.T) {
 		}
 		return nil
 	}
-	if err := b.w.workshop.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
+	if err := b.w.executor.serve(t.Context(), b.parsed(b.assignment("l", false))); err != nil {
 		t.Fatal(err)
 	}
 	if len(b.commits()) != 1 || starts.Load() != 2 {
@@ -137,7 +137,7 @@ func TestStartThatACrashHasLostIsSentAgain(t *testing.T) {
 		return errors.New("no cluster")
 	}
 	l := b.parsed(b.assignment("l", false))
-	if err := b.w.workshop.serve(ctx, l); err == nil {
+	if err := b.w.executor.serve(ctx, l); err == nil {
 		t.Fatal("the assignment was served although the machine died")
 	}
 	b.restart()
@@ -147,7 +147,7 @@ func TestStartThatACrashHasLostIsSentAgain(t *testing.T) {
 		}
 		return nil
 	}
-	if err := b.w.workshop.serve(t.Context(), l); err != nil || len(b.commits()) != 1 || b.runner.count() != 1 {
+	if err := b.w.executor.serve(t.Context(), l); err != nil || len(b.commits()) != 1 || b.runner.count() != 1 {
 		t.Errorf("%d commitments after %d runs, want 1 and 1: %v", len(b.commits()), b.runner.count(), err)
 	}
 }
@@ -158,7 +158,7 @@ func TestOneWriteBeforeACommitment(t *testing.T) {
 	writes := 0
 	b.stateDB.synced = func() { writes++ }
 	l := b.parsed(b.assignment("l", false))
-	if err := b.w.workshop.serve(t.Context(), l); err != nil || writes != 1 {
+	if err := b.w.executor.serve(t.Context(), l); err != nil || writes != 1 {
 		t.Fatalf("%d writes, want 1: %v", writes, err)
 	}
 	b.loop()

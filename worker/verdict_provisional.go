@@ -63,7 +63,7 @@ func uploadEarly(ctx context.Context, conn grpc.ClientConnInterface, attempts in
 
 // deliverEarly gives the requester the result that this worker has just committed to. A failure is
 // only logged, because the requester can still wait for the verdict.
-func (w *workshop) deliverEarly(ctx context.Context, l assignment, r *attemptRecord) {
+func (w *executor) deliverEarly(ctx context.Context, l assignment, r *attemptRecord) {
 	to, ok := w.cluster.(earlyTaker)
 	if !ok {
 		return
@@ -86,7 +86,7 @@ func (w *workshop) deliverEarly(ctx context.Context, l assignment, r *attemptRec
 	}
 }
 
-func (w *workshop) sendEarly(ctx context.Context, to earlyTaker, l assignment, r *attemptRecord) error {
+func (w *executor) sendEarly(ctx context.Context, to earlyTaker, l assignment, r *attemptRecord) error {
 	p, err := w.kept.readResult(l.id)
 	if err != nil {
 		return err

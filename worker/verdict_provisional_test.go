@@ -48,7 +48,7 @@ func TestEarlyResultOutlastsItsAssignment(t *testing.T) {
 			}
 			return ctx.Err()
 		}
-		farm, shop, m := &earlyFarm{fakeFarm: b.farm}, *b.w.workshop, b.assignment("build", true)
+		farm, shop, m := &earlyFarm{fakeFarm: b.farm}, *b.w.executor, b.assignment("build", true)
 		shop.cluster, m.Early = farm, true
 		if err := shop.serve(ctx, b.parsed(m)); err == nil || farm.taken != want {
 			t.Errorf("after %q: %d early results, want %d: %v", cause, farm.taken, want, err)

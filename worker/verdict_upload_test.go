@@ -71,7 +71,7 @@ func TestUploadOnlyAfterTheVerdict(t *testing.T) {
 func TestUploadRefusesAnotherResult(t *testing.T) {
 	b := newBench(t, nil)
 	l := b.parsed(b.assignment("l", false))
-	if err := b.w.workshop.serve(t.Context(), l); err != nil {
+	if err := b.w.executor.serve(t.Context(), l); err != nil {
 		t.Fatal(err)
 	}
 	for _, u := range []upload{
@@ -133,7 +133,7 @@ func TestKeptOutputsAreTidied(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		l := b.parsed(b.assignment(name, false))
 		l.build = id("build " + name)
-		if err := b.w.workshop.serve(t.Context(), l); err != nil {
+		if err := b.w.executor.serve(t.Context(), l); err != nil {
 			t.Fatal(err)
 		}
 		assignments = append(assignments, l)
@@ -208,7 +208,7 @@ func TestDeliveryUploadsOnlyWhatOneCallLeaves(t *testing.T) {
 	} {
 		b := newBench(t, nil)
 		l := b.parsed(b.assignment("l", false))
-		if err := b.w.workshop.serve(t.Context(), l); err != nil {
+		if err := b.w.executor.serve(t.Context(), l); err != nil {
 			t.Fatal(err)
 		}
 		c.farm.Farm, b.w.uploader.(*deliverer).cluster = b.farm, c.farm

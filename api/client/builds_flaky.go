@@ -40,8 +40,8 @@ type Flaky struct {
 	Convicted bool `json:"convicted,omitempty"`
 }
 
-// flakyPatience is how long Farm.Flaky waits for a worker to upload a differing result. The results of old builds may never arrive.
-const flakyPatience = 2 * time.Second
+// flakyTimeout is how long Farm.Flaky waits for a worker to upload a differing result. The results of old builds may never arrive.
+const flakyTimeout = 2 * time.Second
 
 // Flaky lists this account's actions whose results differed in recent builds, newest first.
 func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
@@ -63,7 +63,7 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 			return nil, err
 		}
 		compared := sync.OnceValue(func() []*diff.Report {
-			bounded, cancel := context.WithTimeout(ctx, flakyPatience)
+			bounded, cancel := context.WithTimeout(ctx, flakyTimeout)
 			defer cancel()
 			answer, err := compareBuild(bounded, store, b, o)
 			if err != nil {

@@ -67,10 +67,10 @@ func DiffBuild(ctx context.Context, farm, key, name string, o diff.Options) (*Di
 		return nil, f.explainHiddenBlob(ctx, b, cas.ErrNotFound)
 	}
 	if err == nil && me.owns(b) && len(buildlog.Failing(b)) > 0 {
-		patience, cancel := context.WithTimeout(ctx, shownPatience)
+		timeout, cancel := context.WithTimeout(ctx, shownTimeout)
 		defer cancel()
 		s := runSource{build: b, read: f.runReader(ctx, b), declaresReports: len(storedAction(ctx, store, b).NotCompared()) > 0}
-		answer.FailingRun = s.awaitFailingRun(ctx, patience)
+		answer.FailingRun = s.awaitFailingRun(ctx, timeout)
 	}
 	return answer, err
 }
@@ -96,10 +96,10 @@ func CompareResults(ctx context.Context, store cas.Store, b *gavelv1.Build, o di
 		return nil, fmt.Errorf("build %s is %s and has no results to compare yet. To see its progress, run `gavel status`", shortBuild(b), b.State)
 	}
 	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
-	patience, cancel := context.WithTimeout(ctx, wait)
+	timeout, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for _, group := range byResult(others) {
-		r, err := compareParties(ctx, patience, store, a, group, o)
+		r, err := compareParties(ctx, timeout, store, a, group, o)
 		switch {
 		case errors.Is(err, cas.ErrNotFound):
 			answer.Missing = append(answer.Missing, namesOf(group))
@@ -137,11 +137,11 @@ func namesOf(parties []*party) string {
 }
 
 // compareParties compares the result of worker a with the result that a group of other workers got. If a file is
-// missing, it retries until the context `patience` is done. The error then wraps cas.ErrNotFound.
-func compareParties(ctx, patience context.Context, store cas.Store, a *party, group []*party, o diff.Options) (*diff.Report, error) {
+// missing, it retries until the context `timeout` is done. The error then wraps cas.ErrNotFound.
+func compareParties(ctx, timeout context.Context, store cas.Store, a *party, group []*party, o diff.Options) (*diff.Report, error) {
 	for {
 		r, err := compareOnce(ctx, store, a, group, o)
-		if !errors.Is(err, cas.ErrNotFound) || !retry.Pause(patience, evidenceEvery) {
+		if !errors.Is(err, cas.ErrNotFound) || !retry.Pause(timeout, evidenceEvery) {
 			return r, err
 		}
 	}

@@ -19,9 +19,9 @@ import (
 const (
 	// EvidencePatience is how long gavel waits for workers to upload a result that differs.
 	EvidencePatience = 5 * time.Second
-	// shownPatience replaces EvidencePatience in Farm.Report. It is shorter because Farm.Report is usually called long
+	// shownTimeout replaces EvidencePatience in Farm.Report. It is shorter because Farm.Report is usually called long
 	// after the build has settled, when a missing result will probably never be uploaded.
-	shownPatience = time.Second
+	shownTimeout  = time.Second
 	evidenceEvery = 200 * time.Millisecond
 )
 

@@ -24,13 +24,13 @@ func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Bui
 	if own := slices.DeleteFunc(slices.Clone(others), func(p *party) bool { return !chosen(p.attempt) }); len(own) > 0 {
 		others = own // if own is empty, no chosen result differs from `a`, so compare all differing results
 	}
-	patience, cancel := context.WithTimeout(ctx, EvidencePatience)
+	timeout, cancel := context.WithTimeout(ctx, EvidencePatience)
 	defer cancel()
 	for _, group := range byResult(others) {
 		o := group[0]
 		// The log entry and the worker's upload arrive shortly after the verdict. A recheck's result is never uploaded.
 		comes := b.Delivered && chosen(o.attempt) && o.attempt.Round != build.RoundRecheck.String()
-		for !(f.readDeliveredManifest(ctx, a) && o.read(ctx, store)) && comes && retry.Pause(patience, evidenceEvery) {
+		for !(f.readDeliveredManifest(ctx, a) && o.read(ctx, store)) && comes && retry.Pause(timeout, evidenceEvery) {
 		}
 		x, y, note := a.manifest, o.manifest, "Only the account that submitted the build can read its files"
 		if x == nil || y == nil {

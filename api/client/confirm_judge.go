@@ -23,9 +23,9 @@ import (
 
 // Each form of the check only lists results. Package gate judges them, and this file turns its findings into a Confirmed.
 
-// inputPatience is how long a check waits for the verdict of an unfinished build that has rebuilt one of the input
+// inputTimeout is how long a check waits for the verdict of an unfinished build that has rebuilt one of the input
 // files.
-const inputPatience = 2 * time.Minute
+const inputTimeout = 2 * time.Minute
 
 // checkList collects the results that package gate is to check (a gate.Question), plus details that only the Confirmed
 // report needs.
@@ -68,7 +68,7 @@ func (l *checkList) omitIfUnpriced(b *givenBuild) {
 }
 
 func (f *Farm) evidence() gate.Farm {
-	return &lineageclient.Farm{Client: f.Client, Patience: inputPatience}
+	return &lineageclient.Farm{Client: f.Client, Timeout: inputTimeout}
 }
 
 // checker returns a function that checks the farm's evidence in the same way as gavel verify FILE.

@@ -36,8 +36,8 @@ const attestationsFirst = 15 * time.Millisecond
 
 // fetchAttestations fetches a build's attestations. It retries until three things are true: the transparency log has
 // the build, the status list records the withdrawal if there was one, and workers have uploaded any results that
-// differ. When the context `patience` is done, it returns the incomplete answer.
-func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*gavelv1.AttestationsResponse, error) {
+// differ. When the context `timeout` is done, it returns the incomplete answer.
+func fetchAttestations(ctx, timeout context.Context, f *Farm, b *gavelv1.Build) (*gavelv1.AttestationsResponse, error) {
 	pauses := retry.Backoff{First: attestationsFirst, Most: evidenceEvery}
 	for {
 		answer, err := f.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: b.Id})
@@ -45,7 +45,7 @@ func fetchAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build)
 			return nil, fmt.Errorf("fetching the attestations: %w", refusal.Plain(err))
 		}
 		complete := len(answer.Attestations) >= expectedAttestations(b) && answer.Logged && !lacksWithdrawal([]byte(answer.Status), b)
-		if complete || !pauses.Pause(patience) {
+		if complete || !pauses.Pause(timeout) {
 			return answer, nil
 		}
 	}
@@ -85,19 +85,19 @@ type savedEvidence struct {
 
 // saveAttestations saves a build's attestations in the farm's directory. It does not wait for the verdicts of earlier
 // steps, because those can take minutes.
-func saveAttestations(ctx, patience context.Context, f *Farm, b *gavelv1.Build) (*savedEvidence, error) {
+func saveAttestations(ctx, timeout context.Context, f *Farm, b *gavelv1.Build) (*savedEvidence, error) {
 	// Only the owner may read the directory, because attestations show environment variables. An error here shows up again when they are saved.
 	_ = os.MkdirAll(f.Dir.Attestations(""), 0o700)
-	return saveAttestationsTo(ctx, patience, f, &lineageclient.Farm{Client: f.Client}, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
+	return saveAttestationsTo(ctx, timeout, f, &lineageclient.Farm{Client: f.Client}, b, f.Dir.Attestations(hex.EncodeToString(b.Id)))
 }
 
 // saveAttestationsTo fetches a build's attestations and writes them into dir, so that they can be verified without the
 // farm. It writes NAME.sigstore.json and NAME.pub for each worker, the transparency log's files about the build, and
 // the graph of the earlier steps, which it gets from `steps`. No other function writes a build's attestations.
 // It overwrites existing files, but keeps a status list that the farm signed and that is newer than the fetched one.
-func saveAttestationsTo(ctx, patience context.Context, f *Farm, steps lineage.Farm, b *gavelv1.Build, dir string) (*savedEvidence, error) {
+func saveAttestationsTo(ctx, timeout context.Context, f *Farm, steps lineage.Farm, b *gavelv1.Build, dir string) (*savedEvidence, error) {
 	out := &savedEvidence{bundles: []string{}}
-	got, err := fetchAttestations(ctx, patience, f, b)
+	got, err := fetchAttestations(ctx, timeout, f, b)
 	if b.Verdict == build.Cancelled.String() && status.Code(err) == codes.PermissionDenied {
 		return out, nil // the admin may cancel another account's build, which then has no attestations
 	}

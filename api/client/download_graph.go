@@ -33,9 +33,9 @@ func (f *Farm) RefreshAttestations(ctx context.Context, id [32]byte) error {
 	if err != nil {
 		return fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
 	}
-	patience, cancel := context.WithTimeout(ctx, time.Second)
+	timeout, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	saved, err := saveAttestationsTo(ctx, patience, f, f.waitingSteps(), b, dir)
+	saved, err := saveAttestationsTo(ctx, timeout, f, f.waitingSteps(), b, dir)
 	if err != nil {
 		return err
 	}

@@ -77,9 +77,9 @@ func (f *Farm) DownloadInputs(ctx context.Context, id [32]byte, dir string) erro
 			return err
 		}
 	}
-	patience, cancel := context.WithTimeout(ctx, time.Second)
+	timeout, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	saved, err := saveAttestationsTo(ctx, patience, f, f.waitingSteps(), b, filepath.Join(dir, AttestationsDir))
+	saved, err := saveAttestationsTo(ctx, timeout, f, f.waitingSteps(), b, filepath.Join(dir, AttestationsDir))
 	if err != nil {
 		return err
 	}

@@ -39,12 +39,12 @@ type Invite struct {
 
 // Invite creates an invitation. It needs the admin's key. Only a reusable invitation changes the farm state.
 func (f *Farm) Invite(ctx context.Context, o *Invite) (*invitation.Invitation, error) {
-	most := MaxInvitationLife
+	maximum := MaxInvitationLife
 	if o.Reuse != nil {
-		most = MaxReusableLife
+		maximum = MaxReusableLife
 	}
-	if o.Life <= 0 || o.Life > most {
-		return nil, refusal.Malformed("--expires %v: want more than 0 and at most %.0fh", o.Life, most.Hours())
+	if o.Life <= 0 || o.Life > maximum {
+		return nil, refusal.Malformed("--expires %v: want more than 0 and at most %.0fh", o.Life, maximum.Hours())
 	}
 	info, accounts, err := f.requireAdmin(ctx, "invitations")
 	if err != nil {

@@ -17,7 +17,7 @@ const runReadTimeout = 30 * time.Second
 // RunLog returns the log of one of the given runs of b, and the run that it belongs to. It waits up to `wait` for a log
 // that has not arrived yet. The builder's first run is read with OpenLog instead.
 func (f *Farm) RunLog(ctx context.Context, b *gavelv1.Build, runs buildlog.Runs, wait time.Duration) (buildlog.Run, []byte, error) {
-	patience, cancel := context.WithTimeout(ctx, wait)
+	timeout, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	read := f.runReader(ctx, b)
 	for {
@@ -25,7 +25,7 @@ func (f *Farm) RunLog(ctx context.Context, b *gavelv1.Build, runs buildlog.Runs,
 		switch {
 		case err == nil:
 			return run, text, nil
-		case errors.Is(err, buildlog.ErrMissing) && len(runs.Asked()) > 0 && retry.Pause(patience, evidenceEvery):
+		case errors.Is(err, buildlog.ErrMissing) && len(runs.Asked()) > 0 && retry.Pause(timeout, evidenceEvery):
 		case ctx.Err() != nil:
 			return run, nil, ctx.Err()
 		default:

@@ -349,7 +349,7 @@ func (o *Order) maxPrice(pool *gavelv1.Pool) (escrow.Credits, error) {
 
 // batchPrice returns the highest price that a build can have in a batch pool, or --max-price if that is higher.
 func (o *Order) batchPrice(pool string, rules *build.BatchRules) (escrow.Credits, error) {
-	most := rules.Most(o.Action.TimeoutMillis)
+	maximum := rules.Most(o.Action.TimeoutMillis)
 	why, cheaper := fmt.Sprintf("the reserve price of pool %s", pool), ""
 	if rules.Metered {
 		timeout := words.LastingMillis(o.Action.TimeoutMillis)
@@ -357,12 +357,12 @@ func (o *Order) batchPrice(pool string, rules *build.BatchRules) (escrow.Credits
 		cheaper = ", or a shorter --timeout"
 	}
 	switch {
-	case most > MaxAmount:
+	case maximum > MaxAmount:
 		return 0, refusal.OfOption("timeout", refusal.Malformed("%s is more than %s credits, the highest amount that the farm accepts: give a shorter --timeout", why, MaxAmount))
 	case o.MaxPrice == nil:
-		return most, nil
-	case *o.MaxPrice < most:
-		return 0, refusal.OfOption("max-price", refusal.Malformed("--max-price %s is below %s, which is %s. Give --max-price %s%s", *o.MaxPrice, most, why, most, cheaper))
+		return maximum, nil
+	case *o.MaxPrice < maximum:
+		return 0, refusal.OfOption("max-price", refusal.Malformed("--max-price %s is below %s, which is %s. Give --max-price %s%s", *o.MaxPrice, maximum, why, maximum, cheaper))
 	}
 	return *o.MaxPrice, nil
 }

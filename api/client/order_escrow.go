@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// escrowPauseFirst is the first pause between two looks at the balance. It doubles up to escrowPauseMost.
+	// escrowPauseFirst is the first pause between two looks at the balance. It doubles up to maxEscrowPause.
 	escrowPauseFirst = 200 * time.Millisecond
-	escrowPauseMost  = 2 * time.Second
+	maxEscrowPause   = 2 * time.Second
 	// maxUnexplained is how often in a row a build is sent again although no escrow explains its refusal. Another
 	// coordinator may know a newer balance, but the credits may also be owed to somebody.
 	maxUnexplained = 3
@@ -77,7 +77,7 @@ func (f *Farm) newEscrowWaiter(farm gavelv1.FarmClient) *escrowWaiter {
 // build should be sent again. It returns false if the account's escrow cannot make up the difference, if the farm does
 // not answer, or if ctx ends.
 func (w *escrowWaiter) await(ctx context.Context, need escrow.Credits) bool {
-	pauses := retry.Backoff{First: escrowPauseFirst, Most: escrowPauseMost}
+	pauses := retry.Backoff{First: escrowPauseFirst, Most: maxEscrowPause}
 	w.unexplained++
 	for w.readFunds(ctx) == nil {
 		if w.funds.held > 0 {

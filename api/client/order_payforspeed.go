@@ -28,14 +28,14 @@ func (o *Order) setValueOfSpeed(t *build.Terms, pool *gavelv1.Pool) error {
 // startMillis is the time allowed for the auction and for fetching inputs, in addition to the command's run time.
 const startMillis = 60_000
 
-// fallingValue returns a step function that starts at `most` and falls by about perMinute each minute. It stops falling at the value 0 or at the
+// fallingValue returns a step function that starts at `maximum` and falls by about perMinute each minute. It stops falling at the value 0 or at the
 // time lastMillis, whichever comes first. The start time of step i grows with i², so the early steps are narrow enough to distinguish short builds.
-func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.ValueFunction {
-	v := auction.Constant(most)
-	if perMinute <= 0 || most <= 0 {
+func fallingValue(maximum, perMinute escrow.Credits, lastMillis int64) auction.ValueFunction {
+	v := auction.Constant(maximum)
+	if perMinute <= 0 || maximum <= 0 {
 		return v
 	}
-	zero := new(big.Int).Mul(big.NewInt(int64(most)), big.NewInt(60_000))
+	zero := new(big.Int).Mul(big.NewInt(int64(maximum)), big.NewInt(60_000))
 	zero.Add(zero, big.NewInt(int64(perMinute)-1)).Div(zero, big.NewInt(int64(perMinute)))
 	if zero.Cmp(big.NewInt(lastMillis)) < 0 {
 		lastMillis = zero.Int64()
@@ -45,9 +45,9 @@ func fallingValue(most, perMinute escrow.Credits, lastMillis int64) auction.Valu
 		start := lastMillis * i * i / (n * n)
 		lost, err := perMinute.MulDivFloor(start, 60_000)
 		if err != nil {
-			lost = most
+			lost = maximum
 		}
-		if value := max(0, most-lost); value < v.Steps[len(v.Steps)-1].Value {
+		if value := max(0, maximum-lost); value < v.Steps[len(v.Steps)-1].Value {
 			v.Steps = append(v.Steps, auction.Step{StartMillis: uint64(start), Value: value})
 		}
 	}

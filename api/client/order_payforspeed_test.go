@@ -15,16 +15,16 @@ import (
 func TestFallingValueFollowsItsLine(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 5_000 {
-		most, perMinute, last := escrow.Credits(r.Int64N(2<<r.IntN(54))), escrow.Credits(r.Int64N(2<<r.IntN(54))), 60_000+r.Int64N(2<<r.IntN(26))
-		v := fallingValue(most, perMinute, last)
-		if err := v.Validate(most); err != nil {
-			t.Fatalf("%v less %v a minute until %d ms: %v", most, perMinute, last, err)
+		maximum, perMinute, last := escrow.Credits(r.Int64N(2<<r.IntN(54))), escrow.Credits(r.Int64N(2<<r.IntN(54))), 60_000+r.Int64N(2<<r.IntN(26))
+		v := fallingValue(maximum, perMinute, last)
+		if err := v.Validate(maximum); err != nil {
+			t.Fatalf("%v less %v a minute until %d ms: %v", maximum, perMinute, last, err)
 		}
-		line := func(millis int64) float64 { return max(0, float64(most)-float64(perMinute)*float64(millis)/60_000) }
+		line := func(millis int64) float64 { return max(0, float64(maximum)-float64(perMinute)*float64(millis)/60_000) }
 		at := r.Int64N(last) >> r.IntN(20)
-		rounding := 2 + float64(most)/1e9
+		rounding := 2 + float64(maximum)/1e9
 		if above := float64(v.At(uint64(at))) - line(at); above < -rounding || above > (line(0)-line(last))/30+float64(perMinute)/30_000+rounding {
-			t.Fatalf("%v less %v a minute until %d ms: at %d ms the value is %v", most, perMinute, last, at, v.At(uint64(at)))
+			t.Fatalf("%v less %v a minute until %d ms: at %d ms the value is %v", maximum, perMinute, last, at, v.At(uint64(at)))
 		}
 	}
 }

@@ -154,7 +154,7 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, large []*gavelv1.Worker,
 		return b.Pool != d.pool.Name || b.Payment <= 0 || b.State != build.Settled.String()
 	}
 	sales := slices.DeleteFunc(list.Builds, unpaid) // filter here too, because coordinators of earlier releases ignore the request's SoldIn filter
-	usual := func(figure func(*gavelv1.Build) int64, most escrow.Credits) escrow.Credits {
+	usual := func(figure func(*gavelv1.Build) int64, maximum escrow.Credits) escrow.Credits {
 		var all []int64
 		for _, b := range sales {
 			if !small[b.Winner] {
@@ -162,9 +162,9 @@ func (f *Farm) quoteFlat(ctx context.Context, d *draft, large []*gavelv1.Worker,
 			}
 		}
 		if q.PriceKnown = len(all) > 0; !q.PriceKnown {
-			return most
+			return maximum
 		}
-		return min(most, escrow.Credits(buildsize.Median(all)))
+		return min(maximum, escrow.Credits(buildsize.Median(all)))
 	}
 	t, params := d.terms, buildsize.Params(d.info).In(d.rules)
 	switch {

@@ -38,10 +38,10 @@ func TestQuotedPriceIsTheNextPresentOperatorsBid(t *testing.T) {
 	}
 	sellers := presentSellers(workers, build.DomainOperator, nil, []*gavelv1.Build{sale}, nil)
 	for _, c := range []struct {
-		most, want escrow.Credits
-		chance     uint32
+		maximum, want escrow.Credits
+		chance        uint32
 	}{{10, 4, 0}, {10, 5, 2}, {10, 5, 9}, {3, 3, 0}} {
-		if got := auctionPrice(sellers, &build.Terms{Reserve: c.most}, c.chance); got != c.want {
+		if got := auctionPrice(sellers, &build.Terms{Reserve: c.maximum}, c.chance); got != c.want {
 			t.Errorf("%+v: the price is %d", c, got)
 		}
 	}

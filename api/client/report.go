@@ -341,11 +341,11 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	if (r.Failed() || r.hasFailedTest()) && !disputed {
 		r.explainLog(ctx, f, b, b.Status)
 	}
-	patience, cancel := context.WithTimeout(ctx, wait)
+	timeout, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	difference := explainDifference(patience, store, b)
+	difference := explainDifference(timeout, store, b)
 	if disputed {
-		r.explainFailingRun(ctx, patience, f, b, len(storedAction(ctx, store, b).NotCompared()) > 0)
+		r.explainFailingRun(ctx, timeout, f, b, len(storedAction(ctx, store, b).NotCompared()) > 0)
 	}
 	if r.Failed() {
 		r.Reason = sentences(r.Reason, r.jvmAdvice(ctx, store, b))
@@ -361,10 +361,10 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 		r.OneProcessor = oneProcessorAdvice(storedAction(ctx, store, b))
 	}
 	if disputed { // a missing log must not use up the time for the attestations
-		patience, cancel = context.WithTimeout(ctx, wait)
+		timeout, cancel = context.WithTimeout(ctx, wait)
 		defer cancel()
 	}
-	saved, err := saveAttestations(ctx, patience, f, b)
+	saved, err := saveAttestations(ctx, timeout, f, b)
 	if notWritable(err) {
 		saved, r.Unsaved = &savedEvidence{bundles: []string{}}, true
 	} else if err != nil {

@@ -41,7 +41,7 @@ func DeadLinks(m *build.Manifest) (dead []DeadLink) {
 // resolveSymlinks resolves a chain of symlinks and returns the final target. For a symlink loop it returns p
 // itself, so the link is not reported: it was already broken during the build, and no extra --output would fix it.
 func resolveSymlinks(links map[string]string, p string) string {
-	const most = 40 // the most links that Linux follows
+	const maximum = 40 // the most links that Linux follows
 	begun, at, rest := p, ".", strings.Split(p, "/")
 	for n := 0; len(rest) > 0; {
 		next := path.Join(at, rest[0])
@@ -51,7 +51,7 @@ func resolveSymlinks(links map[string]string, p string) string {
 			at = next
 			continue
 		}
-		if n++; n > most {
+		if n++; n > maximum {
 			return begun
 		}
 		rest = append(strings.Split(target, "/"), rest...)

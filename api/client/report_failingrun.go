@@ -192,11 +192,11 @@ func (c reportContents) Open(_ context.Context, d cas.Digest) (io.ReadCloser, er
 	return io.NopCloser(bytes.NewReader(c[d])), nil
 }
 
-// awaitFailingRun is like failingRun, but tries again until nothing is pending or the context `patience` is done.
-func (s runSource) awaitFailingRun(ctx, patience context.Context) *FailingRun {
+// awaitFailingRun is like failingRun, but tries again until nothing is pending or the context `timeout` is done.
+func (s runSource) awaitFailingRun(ctx, timeout context.Context) *FailingRun {
 	for {
 		x, pending := s.failingRun(ctx)
-		if !pending || !retry.Pause(patience, evidenceEvery) {
+		if !pending || !retry.Pause(timeout, evidenceEvery) {
 			return x
 		}
 	}
@@ -204,9 +204,9 @@ func (s runSource) awaitFailingRun(ctx, patience context.Context) *FailingRun {
 
 // explainFailingRun adds the failing run to the report of a build whose results differ. The run's log and tests take
 // the place of the builder's.
-func (r *Report) explainFailingRun(ctx, patience context.Context, f *Farm, b *gavelv1.Build, declaresReports bool) {
+func (r *Report) explainFailingRun(ctx, timeout context.Context, f *Farm, b *gavelv1.Build, declaresReports bool) {
 	s := runSource{build: b, read: f.runReader(ctx, b), declaresReports: declaresReports, delivered: r.Delivered, deliveredTests: r.Tests}
-	x := s.awaitFailingRun(ctx, patience)
+	x := s.awaitFailingRun(ctx, timeout)
 	r.FailingRun = x
 	r.Reason = sentences(r.Reason, x.Sentences())
 	if !x.Delivered {

@@ -13,7 +13,7 @@ import (
 
 // jvmAdvice returns advice for a failed command whose JVM has run out of memory, or "". The report must have its log.
 func (r *Report) jvmAdvice(ctx context.Context, store *client.Client, b *gavelv1.Build) string {
-	ctx, cancel := context.WithTimeout(ctx, logPatience)
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
 	a := storedAction(ctx, store, b)
 	limit := sandbox.Limits{MemoryBytes: a.Limits.MemoryBytes}.WithDefaults().MemoryBytes

@@ -21,14 +21,14 @@ import (
 const (
 	// shownLineBytes is the length at which lines from a failed build's log are truncated.
 	shownLineBytes = 400
-	// logPatience is how long a report waits for a log that is long, or that the builder is still sending.
-	logPatience = 5 * time.Second
+	// logTimeout is how long a report waits for a log that is long, or that the builder is still sending.
+	logTimeout = 5 * time.Second
 )
 
-// explainLog adds the error and the last lines of the builder's log to the report. It gives up after logPatience,
+// explainLog adds the error and the last lines of the builder's log to the report. It gives up after logTimeout,
 // so that a slow log does not delay the report.
 func (r *Report) explainLog(ctx context.Context, f *Farm, b *gavelv1.Build, status string) {
-	ctx, cancel := context.WithTimeout(ctx, logPatience)
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
 	log := new(logExcerpt)
 	for part, err := range f.OpenLog(ctx, [32]byte(b.Id), true) {
@@ -75,7 +75,7 @@ func errorAboveEnd(lines []errorlines.Line) (text []string) {
 
 // emptySubmodules returns a message that names the empty submodules in a build's inputs, or "" if there are none.
 func emptySubmodules(ctx context.Context, store *client.Client, b *gavelv1.Build) string {
-	ctx, cancel := context.WithTimeout(ctx, logPatience)
+	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
 	empty := submodules.Empty(ctx, store, storedAction(ctx, store, b).InputRoot)
 	if len(empty) == 0 {

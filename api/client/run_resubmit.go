@@ -21,17 +21,17 @@ import (
 	"gavel/raftfsm/wire"
 )
 
-// absentPatience is how long a submission waits for absent workers, and absentPause is the time between two tries.
+// absentTimeout is how long a submission waits for absent workers, and absentPause is the time between two tries.
 const (
-	absentPatience = 2 * time.Minute
-	absentPause    = time.Second
+	absentTimeout = 2 * time.Minute
+	absentPause   = time.Second
 )
 
-// startPatience is how long a submission waits for a new farm's coordinators to generate their key.
-const startPatience = 15 * time.Second
+// startTimeout is how long a submission waits for a new farm's coordinators to generate their key.
+const startTimeout = 15 * time.Second
 
 // submit calls send, which must submit the terms t. If the farm refuses because workers are absent, submit retries for up to
-// absentPatience. If the farm refuses because the cached result is gone from the store, submit clears t.Cached and retries.
+// absentTimeout. If the farm refuses because the cached result is gone from the store, submit clears t.Cached and retries.
 func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, send func() (*gavelv1.Receipt, error)) (*gavelv1.Receipt, error) {
 	absent := func() bool {
 		all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
@@ -45,13 +45,13 @@ func (f *Farm) submit(ctx context.Context, t *build.Terms, pool *gavelv1.Pool, s
 			f.Tell("the cached result of this build was removed from the farm's store or turned out to be wrong, so the build runs again")
 			t.Cached = false
 			continue
-		case ok && refused.Code == build.CodeNotReady && time.Since(begun) < startPatience:
-		case !ok || !t.MayPass(refused.Code) || time.Since(begun) >= absentPatience:
+		case ok && refused.Code == build.CodeNotReady && time.Since(begun) < startTimeout:
+		case !ok || !t.MayPass(refused.Code) || time.Since(begun) >= absentTimeout:
 			return receipt, err
 		case !absent():
 			return send() // the workers may have come back since the refusal
 		case !told:
-			f.Tell("%s. Some workers do not answer, so gavel tries again for up to %s", refused.Detail, words.Lasting(absentPatience))
+			f.Tell("%s. Some workers do not answer, so gavel tries again for up to %s", refused.Detail, words.Lasting(absentTimeout))
 			told = true
 		}
 		if !retry.Pause(ctx, absentPause) {

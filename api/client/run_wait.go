@@ -73,14 +73,14 @@ func timeoutCause(ctx context.Context, err error) error {
 // deadline counts as a timeout.
 const deadlineSlack = 100 * time.Millisecond
 
-// majorityInterval is the time between two checks that the farm has a leader. majorityPatience is how long Wait
+// majorityInterval is the time between two checks that the farm has a leader. majorityTimeout is how long Wait
 // tolerates a farm without a leader before it fails. An election takes only a second or two.
 const (
 	majorityInterval = 3 * time.Second
-	majorityPatience = 30 * time.Second
+	majorityTimeout  = 30 * time.Second
 )
 
-// watchMajority calls `lost` when the farm has had no leader for majorityPatience, which means that no majority of the coordinators
+// watchMajority calls `lost` when the farm has had no leader for majorityTimeout, which means that no majority of the coordinators
 // is running. Without this check Wait would never end, because an isolated coordinator keeps reporting its last known state.
 func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) {
 	since := time.Now()
@@ -91,8 +91,8 @@ func (f *Farm) watchMajority(ctx context.Context, lost context.CancelCauseFunc) 
 		switch {
 		case err == nil && c.Leader != "":
 			since = time.Now()
-		case time.Since(since) > majorityPatience:
-			lost(fmt.Errorf("%w: no leader was seen for %v, so half or more of the coordinators are probably down or cannot be reached", api.ErrNoCluster, majorityPatience))
+		case time.Since(since) > majorityTimeout:
+			lost(fmt.Errorf("%w: no leader was seen for %v, so half or more of the coordinators are probably down or cannot be reached", api.ErrNoCluster, majorityTimeout))
 			return
 		}
 		retry.Pause(ctx, majorityInterval)
@@ -106,7 +106,7 @@ func (f *Farm) Report(ctx context.Context, id [32]byte) (*Report, error) {
 		return nil, fmt.Errorf("asking for build %s: %w", shortid.Of(id), refusal.Plain(err))
 	}
 	if b.State == build.Settled.String() || b.State == build.Pricing.String() {
-		return Gather(ctx, f, b, shownPatience)
+		return Gather(ctx, f, b, shownTimeout)
 	}
 	r := NewReport(b)
 	r.Overview = f.overviewOf(ctx, b)

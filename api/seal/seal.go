@@ -41,12 +41,12 @@ func Lodgement(coordinators []build.Coordinator, cluster, buildID, assignment, c
 		}
 		l.Sealed = append(l.Sealed, sealed)
 	}
-	lodged, most := wire.Encode(&l), build.MaxLodgedBytes
+	lodged, maximum := wire.Encode(&l), build.MaxLodgedBytes
 	if len(opening.Rows) > 0 || opening.Annex.Present() {
-		most = build.MaxShiftLodgedBytes
+		maximum = build.MaxShiftLodgedBytes
 	}
-	if len(lodged) > most {
-		return nil, fmt.Errorf("a commitment's opening encrypted for %d coordinators has %d bytes, but at most %d fit in a commit command", len(coordinators), len(lodged), most)
+	if len(lodged) > maximum {
+		return nil, fmt.Errorf("a commitment's opening encrypted for %d coordinators has %d bytes, but at most %d fit in a commit command", len(coordinators), len(lodged), maximum)
 	}
 	return lodged, nil
 }

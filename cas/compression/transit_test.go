@@ -41,15 +41,15 @@ func TestPackAndUnpack(t *testing.T) {
 	text := []byte(strings.Repeat("int main(void) { return 0; }\n", 50_000))
 	for name, c := range map[string]struct {
 		content []byte
-		most    int // bytes of the packed form
+		maximum int // bytes of the packed form
 	}{
 		"nothing": {nil, 20}, "a byte": {[]byte{0}, 20}, "a chunk": {noise(chunkBytes), chunkBytes + 20}, "noise": {noise(5*chunkBytes + 7), 5*chunkBytes + 200},
 		"a hole": {make([]byte, 16<<20), 10_000}, "ones": {bytes.Repeat([]byte{1}, chunkBytes+1), 100}, "a text": {text, len(text)},
 		"both": {append(append(noise(1000), make([]byte, 40*chunkBytes)...), noise(1000)...), 10_000},
 	} {
 		packed, err := io.ReadAll(Pack(iotest.HalfReader(bytes.NewReader(c.content))))
-		if err != nil || len(packed) > c.most || len(packed) == 0 {
-			t.Errorf("%s: %d bytes, %v; want at most %d", name, len(packed), err, c.most)
+		if err != nil || len(packed) > c.maximum || len(packed) == 0 {
+			t.Errorf("%s: %d bytes, %v; want at most %d", name, len(packed), err, c.maximum)
 		}
 		if got := unpack(t, bytes.NewReader(packed)); !bytes.Equal(got, c.content) {
 			t.Errorf("%s: %d bytes come out, want %d", name, len(got), len(c.content))

@@ -63,7 +63,7 @@ func advanceModTime(path string, to time.Time) error {
 	}
 	defer f.Close()
 	// The use is recorded without the lock too, if the file system has no locks or a frozen process holds it.
-	for began := time.Now(); errors.Is(hostos.TryLock(f), syscall.EWOULDBLOCK) && time.Since(began) < useLockPatience; {
+	for began := time.Now(); errors.Is(hostos.TryLock(f), syscall.EWOULDBLOCK) && time.Since(began) < useLockTimeout; {
 		time.Sleep(time.Millisecond)
 	}
 	if info, err := f.Stat(); err != nil || !to.After(info.ModTime()) {

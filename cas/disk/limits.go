@@ -18,7 +18,7 @@ const (
 	// useGranularity is the minimum time between two updates of a cached blob's last-use time. Recording every read would
 	// cost more than an inexact eviction order does.
 	useGranularity = time.Minute
-	// useLockPatience is how long an update of a file's last-use time waits for the lock that another process holds on the
+	// useLockTimeout is how long an update of a file's last-use time waits for the lock that another process holds on the
 	// file.
-	useLockPatience = time.Second
+	useLockTimeout = time.Second
 )

@@ -29,7 +29,7 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 		return err
 	}
 	bytes := du.BlockBytes + diskBytes(loaded, loaded.Root) // with the directory around the root
-	building, shelf := c.newPath(), treesName
+	building, blobDir := c.newPath(), treesName
 	w := writer{dir: filepath.Join(building, rootName), options: t.key.options, blobs: through}
 	volume := !t.key.options.NoVolume && suitsVolume(loaded.Totals) && c.canMountVolumes()
 	if !volume && bytes > smallTreeBytes {
@@ -53,14 +53,14 @@ func (c *Cache) materialise(ctx context.Context, t *cachedTree, from cas.Fetcher
 		return err
 	}
 	if volume {
-		shelf, err = volumesName, w.writeVolume(ctx, building, loaded)
+		blobDir, err = volumesName, w.writeVolume(ctx, building, loaded)
 		for last := ""; errors.Is(err, cas.ErrNotFound) && err.Error() != last; { // once for each blob; see writer.large
 			last, err = err.Error(), w.writeVolume(ctx, building, loaded)
 		}
 	} else if err = os.Mkdir(building, 0o755); err == nil {
 		err = w.write(ctx, loaded)
 	}
-	dir := filepath.Join(c.dir, shelf, t.key.name(bytes))
+	dir := filepath.Join(c.dir, blobDir, t.key.name(bytes))
 	if err == nil {
 		err = c.trimIfDue(ctx)
 	}
@@ -129,11 +129,11 @@ func (c *Cache) trimIfDue(ctx context.Context) error {
 		return nil
 	}
 	defer c.trim.Unlock()
-	most := max(0, c.config.BlobBytes-c.config.BlobBytes/trimFraction-storeBytes)
-	if err := c.packs.Trim(most / packsFraction); err != nil {
+	maximum := max(0, c.config.BlobBytes-c.config.BlobBytes/trimFraction-storeBytes)
+	if err := c.packs.Trim(maximum / packsFraction); err != nil {
 		return err
 	}
-	if err := c.blobs.Trim(ctx, most-c.packs.Bytes()); err != nil {
+	if err := c.blobs.Trim(ctx, maximum-c.packs.Bytes()); err != nil {
 		return err
 	}
 	c.fetched.Store(0)

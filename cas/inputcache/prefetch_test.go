@@ -11,18 +11,18 @@ import (
 	"gavel/cas/tree"
 )
 
-// shelfOfBlobs is a fetcher that counts its calls.
-type shelfOfBlobs struct {
+// dirOfBlobs is a fetcher that counts its calls.
+type dirOfBlobs struct {
 	blobs map[cas.Digest][]byte
 	calls int
 }
 
-func (s *shelfOfBlobs) add(raw []byte) cas.Digest {
+func (s *dirOfBlobs) add(raw []byte) cas.Digest {
 	s.blobs[cas.Of(raw)] = raw
 	return cas.Of(raw)
 }
 
-func (s *shelfOfBlobs) Fetch(_ context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
+func (s *dirOfBlobs) Fetch(_ context.Context, ds []cas.Digest, sink func(cas.Digest, io.Reader) error) error {
 	s.calls++
 	for _, d := range ds {
 		if err := sink(d, bytes.NewReader(s.blobs[d])); err != nil {
@@ -40,7 +40,7 @@ func TestSubtreesOfAPrefetchedTreeNeedNoFetch(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	from := &shelfOfBlobs{blobs: map[cas.Digest][]byte{}}
+	from := &dirOfBlobs{blobs: map[cas.Digest][]byte{}}
 	var root tree.Directory
 	for i := range 5 {
 		name, err := tree.NewComponent(fmt.Sprint(i))

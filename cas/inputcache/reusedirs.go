@@ -48,11 +48,11 @@ func (c *Cache) takeDonor(o Options, listing *tree.Tree) (g graft) {
 	donors := slices.DeleteFunc(slices.Clone(c.donors), func(d donor) bool { return !usable(d.tree) })
 	c.mu.Unlock()
 	var best *cachedTree
-	var most int64
+	var maximum int64
 	for _, d := range donors { // without the lock: the size of a complete tree never changes
 		common := map[string]bool{}
-		if bytes := findCommonDirs(listing, d.listing, listing.Root, d.listing.Root, "", common); bytes > max(most, d.tree.bytes/2) {
-			best, most, g.common = d.tree, bytes, common
+		if bytes := findCommonDirs(listing, d.listing, listing.Root, d.listing.Root, "", common); bytes > max(maximum, d.tree.bytes/2) {
+			best, maximum, g.common = d.tree, bytes, common
 		}
 	}
 	c.mu.Lock()

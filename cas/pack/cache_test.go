@@ -57,9 +57,9 @@ func TestCacheIsAMapThatMayForget(t *testing.T) {
 			}
 			c = openCache(t, dir)
 		case 2:
-			most := r.Int64N(c.Bytes() + 1)
-			if err := c.Trim(most); err != nil || c.Bytes() > most {
-				t.Fatalf("trimmed to %d bytes, %d are left: %v", most, c.Bytes(), err)
+			maximum := r.Int64N(c.Bytes() + 1)
+			if err := c.Trim(maximum); err != nil || c.Bytes() > maximum {
+				t.Fatalf("trimmed to %d bytes, %d are left: %v", maximum, c.Bytes(), err)
 			}
 			clear(there)
 		case 3: // a disk loses something

@@ -24,9 +24,9 @@ const (
 	wholeBytes = 1 << 20
 	// minPackedBytes is the smallest blob of a batch that is worth compressing.
 	minPackedBytes = 128
-	// othersPatience is how long an upload waits for a slot while other accounts use all slots. It is shorter than Bazel's
+	// othersTimeout is how long an upload waits for a slot while other accounts use all slots. It is shorter than Bazel's
 	// timeout for a call.
-	othersPatience = 30 * time.Second
+	othersTimeout = 30 * time.Second
 	// offeredBatchBytes is the maximum batch size that GetCapabilities announces. The server also accepts larger batches,
 	// up to cas.MaxBatchBytes.
 	//

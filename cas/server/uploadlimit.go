@@ -30,7 +30,7 @@ func newUploadLimiter(each, all int) *uploadLimiter {
 }
 
 // acquire waits for an upload slot. If the account is at its own limit, acquire waits until ctx ends. If all of the
-// server's slots are taken, it waits at most othersPatience.
+// server's slots are taken, it waits at most othersTimeout.
 func (t *uploadLimiter) acquire(ctx context.Context, account [32]byte) (release func(), err error) {
 	own := t.join(account)
 	select {
@@ -46,7 +46,7 @@ func (t *uploadLimiter) acquire(ctx context.Context, account [32]byte) (release 
 	select {
 	case t.all <- struct{}{}:
 		return func() { <-t.all; giveBack() }, nil
-	case <-time.After(othersPatience):
+	case <-time.After(othersTimeout):
 		err = status.Error(codes.Unavailable, "this server is busy with the uploads of other accounts; try again")
 	case <-ctx.Done():
 		err = ctx.Err()

@@ -114,7 +114,7 @@ func TestBadPackedUploadsAreRefused(t *testing.T) {
 		if _, err := sendPacked(t, c, name(strings.ReplaceAll(what, " ", "-")), 0, data, true); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("%s: %v", what, err)
 		}
-		if took := time.Since(begun); took > longtest.Patience(time.Minute) {
+		if took := time.Since(begun); took > longtest.Timeout(time.Minute) {
 			t.Errorf("%s took %v", what, took)
 		}
 	}

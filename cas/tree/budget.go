@@ -40,8 +40,8 @@ func (b *Budget) Decode(raw []byte, m proto.Message) error {
 }
 
 func (b *Budget) addEntries(n int64) error {
-	if most := b.limits.orDefault().Entries; b.entries.Add(n) > most {
-		return fmt.Errorf("%w: the tree has more than %d entries", cas.ErrTooLarge, most)
+	if maximum := b.limits.orDefault().Entries; b.entries.Add(n) > maximum {
+		return fmt.Errorf("%w: the tree has more than %d entries", cas.ErrTooLarge, maximum)
 	}
 	return nil
 }

@@ -31,8 +31,8 @@ import (
 	"gavel/internal/testkit/longtest"
 )
 
-// patience limits the time for a hostile tree, which has a few hundred messages at most.
-const patience = 20 * time.Second
+// timeout limits the time for a hostile tree, which has a few hundred messages at most.
+const timeout = 20 * time.Second
 
 // serve runs a blob server over a store of its own and connects to it.
 func serve(t *testing.T) (*client.Client, repb.ContentAddressableStorageClient) {
@@ -83,7 +83,7 @@ func TestHostileTreesAtEveryEntryPoint(t *testing.T) {
 		}
 	}()
 	for i, h := range tree.HostileTrees(t) {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		for d, b := range h.Blobs {
 			if d == cas.Empty {
 				continue
@@ -137,7 +137,7 @@ func walked(t *testing.T, ctx context.Context, raw repb.ContentAddressableStorag
 		page, err := pages.Recv()
 		if err != nil {
 			if !errors.Is(err, io.EOF) && ctx.Err() != nil {
-				t.Errorf("%s: the server walked for more than %v", h.Name, patience)
+				t.Errorf("%s: the server walked for more than %v", h.Name, timeout)
 			}
 			break
 		}

@@ -54,7 +54,7 @@ type Blobs interface {
 type Config struct {
 	Entries *Entries      // from OpenEntries
 	Dir     string        // without Entries, the directory of an engine for this cache alone
-	Copies  *mirror.Shelf // from Mirrored; nil if Dir is not mirrored
+	Copies  *mirror.Store // from Mirrored; nil if Dir is not mirrored
 	Caller  func(context.Context) ([32]byte, error)
 	// AccountOf returns the account of a caller. A caller may be one of several users of an account (see scope.Users), and
 	// each user's results are kept separate. If AccountOf is nil, every caller is an account.

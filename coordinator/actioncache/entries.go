@@ -46,9 +46,9 @@ func OpenEntries(db *kv.DB, m *mirror.Mirror) *Entries {
 	return mirroredrows.Open(actions, rows.New(db, kv.Actions), m)
 }
 
-// Mirrored registers a cache that has a directory of its own with the mirror. It returns the shelf to use as
+// Mirrored registers a cache that has a directory of its own with the mirror. It returns the store to use as
 // Config.Copies.
-func Mirrored(m *mirror.Mirror, dir string, retain time.Duration) *mirror.Shelf {
+func Mirrored(m *mirror.Mirror, dir string, retain time.Duration) *mirror.Store {
 	return m.Add(actions.Name, mirroredrows.Open(actions, oldrows.Actions.Alone(dir), nil), retain)
 }
 

@@ -175,8 +175,8 @@ type description struct {
 // clients to upload the action before its result, but the build tool Please never does.
 func (s uploads) describe(ctx context.Context, caller build.ID, n name) (out description) {
 	view := s.config.view(caller, n)
-	decode := func(d cas.Digest, most int64, m proto.Message) bool {
-		if d.Size > most {
+	decode := func(d cas.Digest, maximum int64, m proto.Message) bool {
+		if d.Size > maximum {
 			return false
 		}
 		raw, err := cas.ReadAll(ctx, view, d)

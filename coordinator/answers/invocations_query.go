@@ -18,9 +18,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// restPatience is how long to wait for the remaining coordinators after a majority has answered. They are worth waiting
+// restTimeout is how long to wait for the remaining coordinators after a majority has answered. They are worth waiting
 // for, because only the coordinator that gave a direct answer knows whether that answer is still being confirmed.
-const restPatience = time.Second
+const restTimeout = time.Second
 
 // report is one coordinator's record of an invocation, or the error that it returned.
 type report struct {
@@ -83,7 +83,7 @@ func (s *Server) gather(ctx context.Context, account build.ID, invocation string
 	reports := []report{{s.Farm.Name, roster.Own > 0, own, time.Now(), err}}
 	for range others {
 		if _, err := merge(reports, roster.Majority); err == nil {
-			defer time.AfterFunc(restPatience, cancel).Stop()
+			defer time.AfterFunc(restTimeout, cancel).Stop()
 		}
 		reports = append(reports, <-arrived)
 	}

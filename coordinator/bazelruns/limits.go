@@ -30,6 +30,6 @@ const (
 
 	// tidyEvery is how often expired runs are removed.
 	tidyEvery = 10 * time.Minute
-	// spreadPatience is how long a sender of notes waits for the other coordinators. The copying goes on after it.
-	spreadPatience = 2 * time.Second
+	// spreadTimeout is how long a sender of notes waits for the other coordinators. The copying goes on after it.
+	spreadTimeout = 2 * time.Second
 )

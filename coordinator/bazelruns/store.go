@@ -83,7 +83,7 @@ func (s *Store) Take(ctx context.Context, from Teller, coordinator [32]byte, bat
 	ctx = context.WithoutCancel(ctx)
 	var written [][]byte
 	defer func() { // after the lock is free
-		ctx, cancel := context.WithTimeout(ctx, spreadPatience)
+		ctx, cancel := context.WithTimeout(ctx, spreadTimeout)
 		defer cancel()
 		s.table.spread(ctx, written)
 	}()

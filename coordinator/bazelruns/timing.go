@@ -50,7 +50,7 @@ type Timing struct {
 	SpanMillis, BusyMillis int64
 }
 
-func clamp(millis, most int64) int64 { return max(0, min(millis, most)) }
+func clamp(millis, maximum int64) int64 { return max(0, min(millis, maximum)) }
 
 // phasesOf splits an action's answer time into phases. The phases are measured by three different clocks, so it cuts
 // them to fit into the total.

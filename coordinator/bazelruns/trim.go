@@ -121,14 +121,14 @@ func (s *Store) runsToKeep(runs []*Run, now time.Time) map[runKey]bool {
 	}
 	slices.Reverse(holders) // of two that hold as much, the one that was silent for longer loses
 	for total > s.limit-s.slack() {
-		most := holders[0]
+		maximum := holders[0]
 		for _, h := range holders {
-			if h.bytes > most.bytes {
-				most = h
+			if h.bytes > maximum.bytes {
+				maximum = h
 			}
 		}
-		oldest := most.runs[len(most.runs)-1]
-		most.runs, most.bytes, total = most.runs[:len(most.runs)-1], most.bytes-oldest.weight(), total-oldest.weight()
+		oldest := maximum.runs[len(maximum.runs)-1]
+		maximum.runs, maximum.bytes, total = maximum.runs[:len(maximum.runs)-1], maximum.bytes-oldest.weight(), total-oldest.weight()
 	}
 	stay := map[runKey]bool{}
 	for _, h := range holders {

@@ -128,12 +128,12 @@ func (x *Index) Run(ctx context.Context, log *slog.Logger) {
 }
 
 // Current reports whether the index's counts include all builds of the transparency log. It first asks the goroutine in
-// Index.Run to index the newest builds, and waits at most pagePatience for that.
+// Index.Run to index the newest builds, and waits at most pageTimeout for that.
 func (x *Index) Current(ctx context.Context) bool {
 	if x.DB == nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, pagePatience)
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
 	defer cancel()
 	done := make(chan bool, 1)
 	select {

@@ -39,6 +39,6 @@ const (
 	// interval at which old hours and workers are removed.
 	followPause = 10 * time.Second
 	tidyPause   = time.Hour
-	// pagePatience is how long a page waits for the newest builds to be indexed.
-	pagePatience = time.Second
+	// pageTimeout is how long a page waits for the newest builds to be indexed.
+	pageTimeout = time.Second
 )

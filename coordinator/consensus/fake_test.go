@@ -198,7 +198,7 @@ func (w *fakeWires) Forward(ctx context.Context, leader Peer, commands []build.C
 // steady is for clusters that must not lose their leader to a busy processor.
 var (
 	fast   = Timing{Election: 200 * time.Millisecond, Lease: 200 * time.Millisecond}
-	steady = Timing{Election: longtest.Patience(700 * time.Millisecond), Lease: longtest.Patience(700 * time.Millisecond)}
+	steady = Timing{Election: longtest.Timeout(700 * time.Millisecond), Lease: longtest.Timeout(700 * time.Millisecond)}
 )
 
 // cluster is n nodes on loopback addresses.
@@ -355,7 +355,7 @@ func insist(ctx context.Context, node func() *Node, m build.Command) error {
 }
 
 func testContext(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(30*time.Second))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Timeout(30*time.Second))
 	t.Cleanup(cancel)
 	return ctx
 }

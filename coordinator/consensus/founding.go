@@ -234,7 +234,7 @@ func (f *founding) pollOnce(t transport) error {
 // run polls the peers until the cluster is founded, ctx ends, or the answers show that this node has
 // lost its disk.
 func (f *founding) run(ctx context.Context, t transport) error {
-	backoff := retry.Backoff{First: askFirst, Most: askMost}
+	backoff := retry.Backoff{First: askFirst, Most: maxAsk}
 	for !f.done() {
 		f.ask(ctx, t)
 		if err := f.advance(); err != nil || f.done() {

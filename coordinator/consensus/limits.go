@@ -53,9 +53,9 @@ const (
 	minQuiet = 30 * time.Second
 	maxQuiet = 2 * time.Hour
 
-	// restartPatience is the longest that farm time is paused after an outage of all coordinators, to give workers time to
+	// restartTimeout is the longest that farm time is paused after an outage of all coordinators, to give workers time to
 	// reconnect.
-	restartPatience = 15 * time.Second
+	restartTimeout = 15 * time.Second
 
 	// lazyTicks is the longest gap between two ticks (commands that advance farm time) while a deadline is near, counted in
 	// tick intervals. After that gap a tick is sent even if no other command has arrived. So clients that read the state
@@ -108,11 +108,11 @@ const (
 	logCacheEntries = 256
 
 	// askTimeout is the timeout for one round of polling the peers before the cluster is founded. Running
-	// peers answer in milliseconds. askFirst and askMost are the shortest and longest pause between
+	// peers answer in milliseconds. askFirst and maxAsk are the shortest and longest pause between
 	// rounds.
 	askTimeout = time.Second
 	askFirst   = 20 * time.Millisecond
-	askMost    = time.Second
+	maxAsk     = time.Second
 
 	// writePause is the pause before a failed write of the term or a vote is retried.
 	writePause = 200 * time.Millisecond

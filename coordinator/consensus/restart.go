@@ -32,7 +32,7 @@ func (r *restart) pausesTime() bool {
 		if r.began.IsZero() {
 			r.began = time.Now()
 		}
-		r.over = time.Since(r.began) >= restartPatience || !r.unrenewed()
+		r.over = time.Since(r.began) >= restartTimeout || !r.unrenewed()
 	}
 	return !r.over
 }

@@ -25,7 +25,7 @@ func TestARestartWaitsOnceAndNotForEver(t *testing.T) {
 		unrenewed = true
 		r.replayed.Store(true)
 		want(r, true, "the log has an assignment")
-		time.Sleep(restartPatience - time.Millisecond)
+		time.Sleep(restartTimeout - time.Millisecond)
 		want(r, true, "just before the limit")
 		time.Sleep(time.Millisecond)
 		want(r, false, "the worker has not come back")
@@ -51,7 +51,7 @@ func TestFarmTimeWaitsForWorkersAfterARestart(t *testing.T) {
 	var unrenewed atomic.Bool
 	c.unrenewed = unrenewed.Load
 	// ticks waits for three more ticks, and returns the most time that one of them has added.
-	ticks := func(n *Node) (most int64) {
+	ticks := func(n *Node) (maximum int64) {
 		t.Helper()
 		f, from := c.fsms[n.config.Name], -1
 		f.setPending(true)
@@ -59,13 +59,13 @@ func TestFarmTimeWaitsForWorkersAfterARestart(t *testing.T) {
 			if from < 0 {
 				from = len(s.Elapsed)
 			}
-			most = slices.Max(append([]int64{0}, s.Elapsed[from:]...))
+			maximum = slices.Max(append([]int64{0}, s.Elapsed[from:]...))
 			return len(s.Elapsed) >= from+3
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return most
+		return maximum
 	}
 
 	unrenewed.Store(true)

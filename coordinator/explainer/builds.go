@@ -28,7 +28,7 @@ func (s *Server) explainAnyBuild(ctx context.Context, caller build.ID, in *gavel
 		return nil, err
 	}
 	if b.Requester == caller && in.Row == nil && s.Submitted(ctx, b) {
-		return s.OfBuild(ctx, b, callPatience)
+		return s.OfBuild(ctx, b, callTimeout)
 	}
 	runs, err := s.farm.TeamInvocations(ctx, "")
 	if err != nil {
@@ -42,7 +42,7 @@ func (s *Server) explainAnyBuild(ctx context.Context, caller build.ID, in *gavel
 		}
 		asked := requestedActions(&r, in)
 		if slices.ContainsFunc(asked, func(n *gavelv1.InvocationNote) bool { return n.Kind != gavelv1.InvocationNote_KIND_CACHED }) {
-			return s.OfActions(ctx, &r, asked, callPatience)
+			return s.OfActions(ctx, &r, asked, callTimeout)
 		}
 	}
 	if b.Requester != caller {
@@ -126,7 +126,7 @@ func (s *Server) predecessorOf(ctx context.Context, b *build.Build, a *action.Ac
 }
 
 // OfBuild explains a build of gavel submit that the caller has submitted.
-func (s *Server) OfBuild(ctx context.Context, b *build.Build, patience time.Duration) (*gavelv1.Explanation, error) {
+func (s *Server) OfBuild(ctx context.Context, b *build.Build, timeout time.Duration) (*gavelv1.Explanation, error) {
 	a := s.actionOf(ctx, b)
 	if a == nil {
 		return nil, status.Errorf(codes.NotFound, "the store no longer has the command of build %.6x", b.ID)
@@ -137,7 +137,7 @@ func (s *Server) OfBuild(ctx context.Context, b *build.Build, patience time.Dura
 	}
 	run, searched := asRun(b), false
 	e, err := s.trace(ctx, explain.Question{
-		Run: run, Asked: run.Actions, Subject: "This build", Patience: patience,
+		Run: run, Asked: run.Actions, Subject: "This build", Timeout: timeout,
 		Page: func(*gavelv1.InvocationNote) string { return fmt.Sprintf("/build/%x", b.ID) },
 		Earlier: func(ctx context.Context) (*explain.Run, error) {
 			if searched {

@@ -26,9 +26,9 @@ import (
 )
 
 const (
-	// PagePatience limits the time spent on comparisons for a web page. callPatience is the limit for a command.
-	PagePatience = 2 * time.Second
-	callPatience = 20 * time.Second
+	// PageTimeout limits the time spent on comparisons for a web page. callTimeout is the limit for a command.
+	PageTimeout = 2 * time.Second
+	callTimeout = 20 * time.Second
 	// maxAtOnce limits the comparisons that a Server runs at once. Each may hold the notes of many invocations in memory.
 	maxAtOnce = 2
 	// keptFor is how long an explanation is cached. A live web page asks for it every few seconds.
@@ -85,7 +85,7 @@ func (s *Server) Explain(ctx context.Context, in *gavelv1.ExplainRequest) (*gave
 	r, err := s.findRun(ctx, caller, in.Invocation)
 	if in.Invocation == "" && in.Action == "" && (err == nil || status.Code(err) == codes.NotFound) {
 		if b := s.newestBuild(ctx, caller); b != nil && (r == nil || s.began(b).After(r.First)) {
-			return s.OfBuild(ctx, b, callPatience)
+			return s.OfBuild(ctx, b, callTimeout)
 		}
 	}
 	if err == nil {
@@ -98,7 +98,7 @@ func (s *Server) Explain(ctx context.Context, in *gavelv1.ExplainRequest) (*gave
 	if len(asked) == 0 && (in.Action != "" || len(in.Build) > 0) {
 		return nil, status.Error(codes.FailedPrecondition, "this invocation did not send the action to the farm. Bazel skips the actions that are up to date on its own machine")
 	}
-	return s.OfActions(ctx, r, asked, callPatience)
+	return s.OfActions(ctx, r, asked, callTimeout)
 }
 
 // findRun returns the invocation whose id begins with a prefix, or the caller's own newest.
@@ -148,20 +148,20 @@ func (s *Server) OfRun(ctx context.Context, r *bazelruns.Run) (*gavelv1.Explanat
 		return nil, err
 	}
 	return s.answers.Get(ctx, cacheKey{caller, r.Account, r.ID, len(r.Actions)}, func() (*gavelv1.Explanation, bool, error) {
-		e, err := s.OfActions(ctx, r, r.Actions, PagePatience)
+		e, err := s.OfActions(ctx, r, r.Actions, PageTimeout)
 		return e, true, err
 	})
 }
 
 // OfActions explains why the actions in `asked` ran instead of coming from the cache. They belong to the invocation r.
 // The notes of r must be loaded, and the caller must be allowed to see r.
-func (s *Server) OfActions(ctx context.Context, r *bazelruns.Run, asked []*gavelv1.InvocationNote, patience time.Duration) (*gavelv1.Explanation, error) {
+func (s *Server) OfActions(ctx context.Context, r *bazelruns.Run, asked []*gavelv1.InvocationNote, timeout time.Duration) (*gavelv1.Explanation, error) {
 	runs, err := s.farm.TeamInvocations(ctx, "")
 	if err != nil {
 		return nil, err
 	}
 	q := explain.Question{
-		Run: s.runOf(r), Asked: withHits(asked), Earlier: s.earlierRuns(r, runs), Patience: patience,
+		Run: s.runOf(r), Asked: withHits(asked), Earlier: s.earlierRuns(r, runs), Timeout: timeout,
 		Page: func(n *gavelv1.InvocationNote) string { return bazelruns.ActionPage(r.ID, n) },
 	}
 	if r.Jobs() {
@@ -227,7 +227,7 @@ func (s *Server) earlierRuns(r *bazelruns.Run, newestFirst []*bazelruns.Run) fun
 }
 
 // trace runs the comparisons for a question with the caller's rights. It first waits for a free slot, for at most
-// q.Patience.
+// q.Timeout.
 func (s *Server) trace(ctx context.Context, q explain.Question) (*gavelv1.Explanation, error) {
 	caller, err := s.farm.Caller(ctx)
 	if err != nil {
@@ -236,7 +236,7 @@ func (s *Server) trace(ctx context.Context, q explain.Question) (*gavelv1.Explan
 	select {
 	case s.turns <- struct{}{}:
 		defer func() { <-s.turns }()
-	case <-time.After(q.Patience):
+	case <-time.After(q.Timeout):
 		return nil, status.Error(codes.ResourceExhausted, "this coordinator is busy with other comparisons; try again")
 	case <-ctx.Done():
 		return nil, status.FromContextError(ctx.Err()).Err()

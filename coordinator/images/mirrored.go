@@ -54,7 +54,7 @@ func (v revision) sum() uint32 {
 // mirrored is the registry as a mirror.Local. Its keys are the paths of files in the registry.
 type mirrored struct {
 	registry *Registry
-	shelf    *mirror.Shelf
+	mirrored *mirror.Store
 	changed  []string // keys that the running change has written; guarded by registry.changing
 
 	mu        sync.Mutex // guards revisions and their files; never held during a call of a peer
@@ -75,7 +75,7 @@ func (r *Registry) Mirror(ctx context.Context, with *mirror.Mirror) error {
 			return fmt.Errorf("opening the image registry: %w", err)
 		}
 	}
-	m.shelf, r.mirrored = with.Add("images", m, 0), m
+	m.mirrored, r.mirrored = with.Add("images", m, 0), m
 	return errors.Join(disk.SyncDir(m.revisionFile("")), disk.SyncDir(r.dir))
 }
 
@@ -203,7 +203,7 @@ func (r *Registry) replicate(ctx context.Context) error {
 	if r.mirrored == nil {
 		return nil
 	}
-	err := r.mirrored.shelf.Spread(ctx, r.mirrored.changed...)
+	err := r.mirrored.mirrored.Spread(ctx, r.mirrored.changed...)
 	if err == nil {
 		r.mirrored.changed = nil
 	}
@@ -216,14 +216,14 @@ func (r *Registry) Refresh(ctx context.Context) error {
 	if r.mirrored == nil {
 		return nil
 	}
-	return r.mirrored.shelf.FetchAll(ctx)
+	return r.mirrored.mirrored.FetchAll(ctx)
 }
 
 // Fetch gets the latest record of one image from the other coordinators, and returns that image. root is the image's
 // digest.
 func (r *Registry) Fetch(ctx context.Context, root string) (*Image, error) {
 	if key := "records/" + strings.TrimPrefix(root, "sha256:") + ".json"; r.mirrored != nil && fileKeys().MatchString(key) {
-		if err := r.mirrored.shelf.Fetch(ctx, key); err != nil {
+		if err := r.mirrored.mirrored.Fetch(ctx, key); err != nil {
 			return nil, err
 		}
 	}

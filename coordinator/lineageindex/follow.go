@@ -151,8 +151,8 @@ func (q *question) catchUp() error {
 }
 
 // indexed waits until the index has every build that has settled in this coordinator's farm state.
-func (s *Server) indexed(ctx context.Context, patience time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (s *Server) indexed(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var items uint64
 	awaited := map[build.ID]bool{}

@@ -29,9 +29,9 @@ const (
 	batchPause = 10 * time.Second
 	// askPause is how often a query polls while it waits for the log.
 	askPause = 10 * time.Millisecond
-	// askPatience is how long a query waits for the log and the index. searchPatience is the same for the web pages.
-	askPatience    = time.Minute
-	searchPatience = 3 * time.Second
+	// askTimeout is how long a query waits for the log and the index. searchTimeout is the same for the web pages.
+	askTimeout    = time.Minute
+	searchTimeout = 3 * time.Second
 	// peerTimeout bounds the wait for another coordinator's record of answers.
 	peerTimeout = 5 * time.Second
 	// hopePause is how often a query that waits for the index checks whether waiting is hopeless, for example because the

@@ -143,9 +143,9 @@ func merged[In, Out any, P message[Out]](ctx context.Context, p *inProcess, in I
 	return all, p.s.publicError(cmp.Or(err, q.failed))
 }
 
-// Made returns up to `limit` builds that delivered a file. It checks no rights, because the log makes this public. Made waits up to searchPatience for the index.
+// Made returns up to `limit` builds that delivered a file. It checks no rights, because the log makes this public. Made waits up to searchTimeout for the index.
 func (s *Server) Made(ctx context.Context, file lineage.Sum, limit int) (ids []build.ID, err error) {
-	behind := s.indexed(ctx, searchPatience)
+	behind := s.indexed(ctx, searchTimeout)
 	makers, err := s.Index.makers(file, build.ID{}, func(owner) bool { return false })
 	seen := map[build.ID]bool{}
 	for _, m := range makers {

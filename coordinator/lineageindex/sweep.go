@@ -22,7 +22,7 @@ type keeping struct {
 
 // Sweep implements storage.Store. It deletes nothing while the index lags behind the settled builds.
 func (k keeping) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
-	if err := k.indexed(ctx, askPatience); err != nil {
+	if err := k.indexed(ctx, askTimeout); err != nil {
 		return 0, 0, fmt.Errorf("cannot list the blobs that proofs need: %w", err)
 	}
 	since := k.keptSince()
@@ -30,8 +30,8 @@ func (k keeping) Sweep(ctx context.Context, before time.Time, keep func(hash str
 }
 
 // AwaitIndexed waits until the index has every build that has settled in this coordinator's farm state.
-func (s *Server) AwaitIndexed(ctx context.Context, patience time.Duration) error {
-	return s.indexed(ctx, patience)
+func (s *Server) AwaitIndexed(ctx context.Context, timeout time.Duration) error {
+	return s.indexed(ctx, timeout)
 }
 
 // Empty reports whether no log item has been indexed. It also returns true if the index cannot be read.

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// patience is how long to wait for a coordinator that does not answer, as it may be starting.
-	patience = 3 * time.Second
+	// timeout is how long to wait for a coordinator that does not answer, as it may be starting.
+	timeout  = 3 * time.Second
 	askPause = 200 * time.Millisecond
 )
 
@@ -20,7 +20,7 @@ const (
 func Patiently(ctx context.Context, call func() error) error {
 	for begun := time.Now(); ; {
 		err := call()
-		if status.Code(err) != codes.Unavailable || time.Since(begun) > patience {
+		if status.Code(err) != codes.Unavailable || time.Since(begun) > timeout {
 			return err
 		}
 		if !retry.Pause(ctx, askPause) {

@@ -18,8 +18,8 @@ import (
 
 // Blobs is a blob store that is mirrored on all coordinators.
 type Blobs struct {
-	shelf *Shelf
-	here  *disk.Store
+	mirrored *Store
+	here     *disk.Store
 }
 
 var (
@@ -38,7 +38,7 @@ func (m *Mirror) Blobs(name string, here *disk.Store, retain time.Duration, live
 // Missing implements cas.Store. Every blob of ds that it does not return is stored on a majority of the coordinators.
 func (b *Blobs) Missing(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 	ds = slices.DeleteFunc(cas.Unique(ds), func(d cas.Digest) bool { return d == cas.Empty })
-	return b.shelf.missing(ctx, ds, cas.Digest.String, b.here.Missing)
+	return b.mirrored.missing(ctx, ds, cas.Digest.String, b.here.Missing)
 }
 
 // Open implements cas.Store. If a blob is absent or damaged here, Open first copies it from a peer.
@@ -52,25 +52,25 @@ func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	if errors.Is(err, cas.ErrNotFound) && routine && times[d.String()].IsZero() {
 		ctx = cas.Routine(ctx, cas.LastUses{d.String(): time.Now()})
 	}
-	if errors.Is(err, cas.ErrNotFound) && routine && b.shelf.copyUnused(ctx, d.String()) {
+	if errors.Is(err, cas.ErrNotFound) && routine && b.mirrored.copyUnused(ctx, d.String()) {
 		r, err = b.here.Open(ctx, d)
 	}
 	if errors.Is(err, cas.ErrNotFound) {
 		// Wait for the slower peers too: now that the local copy is lost, only a minority may still have the blob.
-		if err = b.shelf.fetch(ctx, []string{d.String()}, true); err == nil {
+		if err = b.mirrored.fetch(ctx, []string{d.String()}, true); err == nil {
 			r, err = b.here.Open(ctx, d)
 		}
 	}
 	if err == nil && !routine && d != cas.Empty {
-		b.shelf.used(d)
+		b.mirrored.used(d)
 	}
-	return r, b.shelf.wrapLocalError(err)
+	return r, b.mirrored.wrapLocalError(err)
 }
 
 // ReadMany implements bulk.Reader. It reads only this machine's copies, and asks no peer.
 func (b *Blobs) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
 	found := b.here.ReadMany(ctx, ds)
-	b.shelf.used(slices.Collect(maps.Keys(found))...)
+	b.mirrored.used(slices.Collect(maps.Keys(found))...)
 	return found
 }
 
@@ -83,22 +83,22 @@ func (b *Blobs) Put(ctx context.Context, d cas.Digest, r io.Reader) error {
 func (b *Blobs) PutNoting(ctx context.Context, d cas.Digest, r io.Reader, note func() error) error {
 	if d.Validate() != nil || d.Size == 0 || d.Size > linkBytes {
 		if err := b.here.PutNoting(ctx, d, r, note); err != nil || d == cas.Empty {
-			return b.shelf.wrapLocalError(err)
+			return b.mirrored.wrapLocalError(err)
 		}
-		return b.shelf.Spread(ctx, d.String())
+		return b.mirrored.Spread(ctx, d.String())
 	}
 	content := make([]byte, d.Size) // use a new buffer, because a write to a slow peer may still read it after this call returns
 	if _, err := io.ReadFull(cas.Verify(d, r), content); err != nil {
 		return err
 	}
-	batch := &gavelv1.MirrorItems{Shelf: b.shelf.name, Items: []*gavelv1.MirrorItem{{Key: d.String(), Content: content}}}
-	return b.shelf.send(ctx, batch, func() error { return b.here.PutNoting(ctx, d, bytes.NewBuffer(content), note) })
+	batch := &gavelv1.MirrorItems{Shelf: b.mirrored.name, Items: []*gavelv1.MirrorItem{{Key: d.String(), Content: content}}}
+	return b.mirrored.send(ctx, batch, func() error { return b.here.PutNoting(ctx, d, bytes.NewBuffer(content), note) })
 }
 
 // PutAll implements cas.Batcher. It writes all blobs to this machine's disk. Meanwhile it sends the peers as many small
 // blobs as fit into one message.
 func (b *Blobs) PutAll(ctx context.Context, blobs []cas.Content) (errs []error) {
-	batch, total, sent := &gavelv1.MirrorItems{Shelf: b.shelf.name}, 0, make([]bool, len(blobs))
+	batch, total, sent := &gavelv1.MirrorItems{Shelf: b.mirrored.name}, 0, make([]bool, len(blobs))
 	for i, c := range blobs {
 		if n := len(c.Data); n > 0 && n <= linkBytes && total < batchBytes && len(batch.Items) < maxKeys && cas.Of(c.Data) == c.Digest {
 			batch.Items = append(batch.Items, &gavelv1.MirrorItem{Key: c.Digest.String(), Content: bytes.Clone(c.Data)})
@@ -119,15 +119,15 @@ func (b *Blobs) PutAll(ctx context.Context, blobs []cas.Content) (errs []error) 
 	}
 	var err error
 	if len(batch.Items) > 0 {
-		err = b.shelf.send(ctx, batch, here)
+		err = b.mirrored.send(ctx, batch, here)
 	} else {
 		err = here()
 	}
 	if err == nil {
-		err = b.shelf.Spread(ctx, rest...)
+		err = b.mirrored.Spread(ctx, rest...)
 	}
 	for i := range errs {
-		errs[i] = cmp.Or(b.shelf.wrapLocalError(errs[i]), err)
+		errs[i] = cmp.Or(b.mirrored.wrapLocalError(errs[i]), err)
 	}
 	return errs
 }

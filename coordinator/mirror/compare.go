@@ -29,8 +29,8 @@ const (
 	everything
 )
 
-// compare copies the items of a shelf that a peer has and this machine lacks.
-func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) error {
+// compare copies the items of a store that a peer has and this machine lacks.
+func (s *Store) compare(ctx context.Context, with members.Peer, copies extent) error {
 	if copies == nothing && s.retained() == 0 {
 		return nil
 	}
@@ -47,16 +47,16 @@ func (s *Shelf) compare(ctx context.Context, with members.Peer, copies extent) e
 	return s.copyFrom(ctx, with, copies, wanted)
 }
 
-// copyFrom lists a peer's shelf once, and copies the items that are absent or outdated here. An absent item is copied only
+// copyFrom lists a peer's store once, and copies the items that are absent or outdated here. An absent item is copied only
 // if the filter `chosen` accepts it or Mirror.Evidence requires it.
-func (s *Shelf) copyFrom(ctx context.Context, with members.Peer, copies extent, chosen func(Stamp) bool) error {
+func (s *Store) copyFrom(ctx context.Context, with members.Peer, copies extent, chosen func(Stamp) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	began := time.Now() // ages are subtracted from this time, so that a slow listing does not make a use look more recent
 	pages, err := client(with).List(ctx, &gavelv1.MirrorListRequest{Shelf: s.name})
 	for err == nil {
 		var page *gavelv1.MirrorStamps
-		// A coordinator of an earlier release may not have this shelf. There is then nothing to copy.
+		// A coordinator of an earlier release may not have this store. There is then nothing to copy.
 		if page, err = pages.Recv(); err == io.EOF || status.Code(err) == codes.FailedPrecondition || s.mirror.shares(err) {
 			return nil
 		}
@@ -67,7 +67,7 @@ func (s *Shelf) copyFrom(ctx context.Context, with members.Peer, copies extent, 
 	return fmt.Errorf("comparing %s: %w", s.name, err)
 }
 
-func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*gavelv1.MirrorStamp, began time.Time, copies extent, chosen func(Stamp) bool) error {
+func (s *Store) comparePage(ctx context.Context, with members.Peer, stamps []*gavelv1.MirrorStamp, began time.Time, copies extent, chosen func(Stamp) bool) error {
 	var lacking []string
 	var highest uint64
 	retain, times, wanted := s.retained(), cas.LastUses{}, func(Stamp) bool { return true }
@@ -95,7 +95,7 @@ func (s *Shelf) comparePage(ctx context.Context, with members.Peer, stamps []*ga
 	return s.pull(cas.Routine(ctx, times), with, lacking, highest)
 }
 
-// compareAll compares all shelves with each peer that answers, one peer at a time, so that nothing is copied twice. It
+// compareAll compares all stores with each peer that answers, one peer at a time, so that nothing is copied twice. It
 // returns an error unless it reaches a majority. The result `failed` is true if any comparison was interrupted.
 func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, err error) {
 	select {
@@ -112,7 +112,7 @@ func (m *Mirror) compareAll(ctx context.Context, copies extent) (failed bool, er
 	for len(r.Open) > 0 {
 		a := <-r.Answers // check sets its own timeout
 		wasWhole := refills && a.Err == nil && m.isWhole(ctx, a.From)
-		for _, s := range m.allShelves() {
+		for _, s := range m.allStores() {
 			if a.Err == nil {
 				a.Err = s.compare(ctx, a.From, copies)
 				failed = failed || a.Err != nil

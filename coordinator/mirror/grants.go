@@ -21,7 +21,7 @@ func (m *Mirror) Grants(here *visibility.Accounts) visibility.ManyAccess {
 
 type grants struct {
 	*visibility.Accounts
-	shelf *Shelf
+	store *Store
 }
 
 // grantKey returns a function that maps a digest to the key of the account's grant for that blob: ACCOUNT/HASH/SIZE.
@@ -42,14 +42,14 @@ func parseGrant(key string) ([32]byte, cas.Digest, error) {
 
 func (g grants) MayRead(ctx context.Context, account [32]byte, d cas.Digest) (bool, error) {
 	if ok, err := g.Accounts.MayRead(ctx, account, d); ok || err != nil {
-		return ok, g.shelf.wrapLocalError(err)
+		return ok, g.store.wrapLocalError(err)
 	}
 	closed, err := g.Unreadable(ctx, account, []cas.Digest{d})
 	return err == nil && len(closed) == 0, err
 }
 
 func (g grants) Unreadable(ctx context.Context, account [32]byte, ds []cas.Digest) ([]cas.Digest, error) {
-	return g.shelf.missing(ctx, ds, grantKey(account), func(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
+	return g.store.missing(ctx, ds, grantKey(account), func(ctx context.Context, ds []cas.Digest) ([]cas.Digest, error) {
 		return g.Accounts.Unreadable(ctx, account, ds)
 	})
 }
@@ -57,11 +57,11 @@ func (g grants) Unreadable(ctx context.Context, account [32]byte, ds []cas.Diges
 func (g grants) Grant(ctx context.Context, account [32]byte, ds []cas.Digest) error {
 	here, synced := deferwait.Collect(ctx)
 	if err := g.Accounts.Grant(here, account, ds); err != nil {
-		return g.shelf.wrapLocalError(err)
+		return g.store.wrapLocalError(err)
 	}
 	spread := make(chan error, 1)
-	go func() { spread <- g.shelf.Spread(ctx, keysOf(ds, grantKey(account))...) }()
-	return deferwait.Do(ctx, func() error { return cmp.Or(g.shelf.wrapLocalError(synced()), <-spread) })
+	go func() { spread <- g.store.Spread(ctx, keysOf(ds, grantKey(account))...) }()
+	return deferwait.Do(ctx, func() error { return cmp.Or(g.store.wrapLocalError(synced()), <-spread) })
 }
 
 // localGrants implements Local for this machine's grants, the records that say which account may read which blob. An

@@ -12,13 +12,13 @@ const (
 	// confirmedFor is how long this node remembers that a majority of the coordinators has an item. During that time it
 	// does not ask the peers about the item, so they may learn of the item's next use that much later.
 	//
-	// maxConfirmed limits how many items of one Shelf are added to this cache in half of that time.
+	// maxConfirmed limits how many items of one Store are added to this cache in half of that time.
 	confirmedFor = 4 * time.Second
 	maxConfirmed = 32 << 10
 	// usesPause is the shortest time between two reports of used blobs to the peers. maxUses limits the blobs that are tracked.
 	usesPause = 20 * time.Millisecond
 	maxUses   = 1 << 16
-	// mergeWait is the longest that a call to the peers is held back while the previous call for the same Shelf is still
+	// mergeWait is the longest that a call to the peers is held back while the previous call for the same Store is still
 	// running. During the wait, the items of other callers are added to the call.
 	mergeWait = 5 * time.Millisecond
 	// maxKeys limits the keys of one message. With the longest keys, that is about 1 MiB.

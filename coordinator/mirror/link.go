@@ -11,7 +11,7 @@ import (
 
 // Beside tells b where other coordinators on this machine keep their copies of this store: `dir` maps a name to a directory. Large
 // blobs are then hard-linked from there, so they need no transfer and are stored only once. Call Beside before Register.
-func (b *Blobs) Beside(dir func(coordinator string) string) { b.shelf.links = &links{b.here, dir} }
+func (b *Blobs) Beside(dir func(coordinator string) string) { b.mirrored.links = &links{b.here, dir} }
 
 // links hard-links blobs into this store from the stores of other coordinators on the same machine.
 type links struct {

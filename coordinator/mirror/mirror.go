@@ -16,7 +16,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// Local is this machine's copy of a shelf, the items of one kind. It must validate keys, because they come from other
+// Local is this machine's copy of a store, the items of one kind. It must validate keys, because they come from other
 // machines.
 type Local interface {
 	// Version returns an item's version, or 0 if it is absent. It records a use at the given time,
@@ -48,7 +48,7 @@ type Item struct {
 type Stamp struct {
 	Key     string
 	Version uint64
-	Used    time.Time // zero on a shelf that is not swept
+	Used    time.Time // zero in a store that is not swept
 }
 
 // Config configures New.
@@ -66,20 +66,20 @@ type Config struct {
 // Mirror keeps one coordinator's stores in sync with those of its peers. It is safe for concurrent use.
 type Mirror struct {
 	// Wanted, unless nil, limits which missing items this machine copies when it compares its store with a peer's. It gets
-	// the name of a Shelf, such as "blobs", and returns a filter for the items. It is called again for each batch of items.
+	// the name of a Store, such as "blobs", and returns a filter for the items. It is called again for each batch of items.
 	// An item that somebody reads is copied regardless of the filter. Set Wanted before the first comparison.
-	Wanted func(shelf string) func(Stamp) bool
-	// Retain, unless nil, returns the current retention time of a shelf's unused items. It overrides the time that was
+	Wanted func(store string) func(Stamp) bool
+	// Retain, unless nil, returns the current retention time of a store's unused items. It overrides the time that was
 	// passed to Add. Set it before the first comparison.
-	Retain func(shelf string) time.Duration
+	Retain func(store string) time.Duration
 	// Choose limits what this machine copies from its peers, for data that may not fit on its disk. A key is the name of a
-	// Shelf, which is one type of mirrored item, such as blobs. The value is a function that returns a filter for the items
+	// Store, which is one type of mirrored item, such as blobs. The value is a function that returns a filter for the items
 	// to copy, or nil to copy nothing. To decide, that function may call `lacking`, which lists the items that this machine
 	// does not have. Set Choose before the mirror first compares its items with a peer's.
 	Choose map[string]func(ctx context.Context, lacking func(visit func(Stamp))) func(Stamp) bool
 	// Evidence, unless nil, reports whether an item is needed for proofs. When this machine compares its store with a
 	// peer's, it copies such an item however old the item is, and even if space is short.
-	Evidence func(shelf, key string) bool
+	Evidence func(store, key string) bool
 
 	config  Config
 	life    context.Context // cancelled by Close
@@ -90,8 +90,8 @@ type Mirror struct {
 	loss atomic.Int32 // whether this store has lost items; one of the constants `whole`, `partial` and `emptied`
 
 	mu       sync.Mutex // guards the fields below
-	shelves  []*Shelf
-	earlier  map[string]Earlier // the shared directory's shelves; set by Share
+	stores   []*Store
+	earlier  map[string]Earlier // the shared directory's stores; set by Share
 	peers    map[build.ID]*peerState
 	reading  map[string]chan struct{} // large items that are being copied here; a channel is closed when its copy ends
 	compared <-chan struct{}          // the value of Members.Changed when the last complete comparison began
@@ -106,7 +106,7 @@ type peerState struct {
 	missed  bool   // the peer missed a write, and has not been told yet
 }
 
-// New returns a Mirror that mirrors nothing yet. Add each Shelf (a type of item, such as blobs or logs) before calling
+// New returns a Mirror that mirrors nothing yet. Add each Store (a type of item, such as blobs or logs) before calling
 // Register and Run.
 func New(c Config) *Mirror {
 	m := &Mirror{
@@ -123,8 +123,8 @@ func (m *Mirror) Close() error {
 	return nil
 }
 
-// Shelf is one kind of mirrored item, such as blobs or logs, across all coordinators.
-type Shelf struct {
+// Store is one kind of mirrored item, such as blobs or logs, across all coordinators.
+type Store struct {
 	mirror *Mirror
 	name   string
 	local  Local
@@ -137,27 +137,27 @@ type Shelf struct {
 	haves     merger[string, *majority.Round[[]uint64]]
 }
 
-// Add starts to mirror a shelf. retain is how long its unused items are kept; 0 means forever.
-func (m *Mirror) Add(name string, local Local, retain time.Duration) *Shelf {
+// Add starts to mirror a store. retain is how long its unused items are kept; 0 means forever.
+func (m *Mirror) Add(name string, local Local, retain time.Duration) *Store {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := &Shelf{mirror: m, name: name, local: local, retain: retain, confirmed: new(confirmed)}
-	m.shelves = append(m.shelves, s)
+	s := &Store{mirror: m, name: name, local: local, retain: retain, confirmed: new(confirmed)}
+	m.stores = append(m.stores, s)
 	return s
 }
 
 // retained returns how long unused items are kept; 0 means forever.
-func (s *Shelf) retained() time.Duration {
+func (s *Store) retained() time.Duration {
 	if s.mirror.Retain != nil {
 		return s.mirror.Retain(s.name)
 	}
 	return s.retain
 }
 
-func (m *Mirror) allShelves() []*Shelf {
+func (m *Mirror) allStores() []*Store {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.shelves
+	return m.stores
 }
 
 func (m *Mirror) peer(id build.ID, use func(*peerState)) {
@@ -170,11 +170,11 @@ func (m *Mirror) peer(id build.ID, use func(*peerState)) {
 }
 
 // wrapLocalError adds the store's name to an error if the error comes from this machine's files.
-func (s *Shelf) wrapLocalError(err error) error { return s.mirror.config.Disk.OfFiles(err) }
+func (s *Store) wrapLocalError(err error) error { return s.mirror.config.Disk.OfFiles(err) }
 
 // Failed converts an error of this machine's files to a *cas.StoreError, which makes clients try another coordinator.
 // It returns nil for any other error, and if s is nil.
-func (s *Shelf) Failed(err error) error {
+func (s *Store) Failed(err error) error {
 	if s != nil {
 		if err = s.wrapLocalError(err); cas.StoreFailed(err) {
 			return err
@@ -184,7 +184,7 @@ func (s *Shelf) Failed(err error) error {
 }
 
 // versions returns this machine's versions of the items, and marks the items as used.
-func (s *Shelf) versions(keys []string) (out []uint64, err error) {
+func (s *Store) versions(keys []string) (out []uint64, err error) {
 	out = make([]uint64, len(keys))
 	now := time.Now()
 	for i, key := range keys {

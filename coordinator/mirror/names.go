@@ -15,14 +15,14 @@ func (m *Mirror) Names(here *blake3names.Table, retain time.Duration) *blake3nam
 	return here.WithCopies(nameCopies{m.Add("names", localNames{here}, retain)})
 }
 
-type nameCopies struct{ shelf *Shelf }
+type nameCopies struct{ store *Store }
 
 func (c nameCopies) Fetch(ctx context.Context, others []cas.Digest) error {
-	return c.shelf.Fetch(ctx, keysOf(others, cas.Digest.String)...)
+	return c.store.Fetch(ctx, keysOf(others, cas.Digest.String)...)
 }
 
 func (c nameCopies) Spread(ctx context.Context, other cas.Digest) error {
-	return c.shelf.Spread(ctx, other.String())
+	return c.store.Spread(ctx, other.String())
 }
 
 // localNames is the Local of the name table. An item's key is a blob's BLAKE3 digest, and its content is the blob's SHA-256 in hex.

@@ -64,11 +64,11 @@ func (m *Mirror) Refill(ctx context.Context) (all bool, err error) {
 func (m *Mirror) isWhole(ctx context.Context, p members.Peer) bool {
 	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(ctx, certainHeader, "1"), checkLimit)
 	defer cancel()
-	shelves := m.allShelves()
-	if len(shelves) == 0 {
+	stores := m.allStores()
+	if len(stores) == 0 {
 		return false
 	}
-	_, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: shelves[0].name})
+	_, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: stores[0].name})
 	return err == nil
 }
 

@@ -27,8 +27,8 @@ func (m *Mirror) Register(g grpc.ServiceRegistrar, caller func(context.Context) 
 	gavelv1.RegisterMirrorServer(g, &server{mirror: m, caller: caller})
 }
 
-// admit authenticates a call and checks its number of keys. It returns the named shelf and the calling coordinator's id.
-func (s *server) admit(ctx context.Context, name string, keys int) (*Shelf, build.ID, error) {
+// admit authenticates a call and checks its number of keys. It returns the named store and the calling coordinator's id.
+func (s *server) admit(ctx context.Context, name string, keys int) (*Store, build.ID, error) {
 	id, err := s.caller(ctx)
 	if err != nil {
 		return nil, id, err
@@ -36,9 +36,9 @@ func (s *server) admit(ctx context.Context, name string, keys int) (*Shelf, buil
 	if keys > maxKeys {
 		return nil, id, status.Errorf(codes.InvalidArgument, "%d keys in one call, at most %d are allowed", keys, maxKeys)
 	}
-	for _, shelf := range s.mirror.allShelves() {
-		if shelf.name == name {
-			return shelf, id, nil
+	for _, store := range s.mirror.allStores() {
+		if store.name == name {
+			return store, id, nil
 		}
 	}
 	return nil, id, status.Errorf(codes.FailedPrecondition, "this coordinator does not mirror items of kind %.40q; it stores its blobs in %s", name, s.mirror.config.Place)
@@ -59,27 +59,27 @@ func (s *server) Check(ctx context.Context, q *gavelv1.MirrorCheckRequest) (*gav
 }
 
 func (s *server) Have(ctx context.Context, q *gavelv1.MirrorKeys) (*gavelv1.MirrorVersions, error) {
-	shelf, _, err := s.admit(ctx, q.Shelf, len(q.Keys))
+	store, _, err := s.admit(ctx, q.Shelf, len(q.Keys))
 	if err != nil {
 		return nil, err
 	}
 	if !s.mirror.absenceIsReliable(asksCertain(ctx)) {
 		return nil, errEmptied
 	}
-	versions, err := shelf.versions(q.Keys)
+	versions, err := store.versions(q.Keys)
 	return &gavelv1.MirrorVersions{Versions: versions}, err
 }
 
 func (s *server) Get(ctx context.Context, q *gavelv1.MirrorKeys) (*gavelv1.MirrorItems, error) {
-	shelf, _, err := s.admit(ctx, q.Shelf, len(q.Keys))
+	store, _, err := s.admit(ctx, q.Shelf, len(q.Keys))
 	if err != nil {
 		return nil, err
 	}
-	return shelf.pack(ctx, q.Keys)
+	return store.pack(ctx, q.Keys)
 }
 
 func (s *server) Take(ctx context.Context, q *gavelv1.MirrorItems) (*gavelv1.MirrorTakeResponse, error) {
-	shelf, id, err := s.admit(ctx, q.Shelf, len(q.Items))
+	store, id, err := s.admit(ctx, q.Shelf, len(q.Items))
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (s *server) Take(ctx context.Context, q *gavelv1.MirrorItems) (*gavelv1.Mir
 	if !ok {
 		return nil, status.Error(codes.PermissionDenied, "the caller is not another coordinator of this cluster")
 	}
-	whole, err := shelf.unpack(ctx, from, q)
+	whole, err := store.unpack(ctx, from, q)
 	if err == nil && !whole {
 		err = status.Error(codes.NotFound, "the caller no longer has the items that it offered")
 	}
@@ -95,11 +95,11 @@ func (s *server) Take(ctx context.Context, q *gavelv1.MirrorItems) (*gavelv1.Mir
 }
 
 func (s *server) Read(q *gavelv1.MirrorReadRequest, to grpc.ServerStreamingServer[gavelv1.MirrorPart]) error {
-	shelf, _, err := s.admit(to.Context(), q.Shelf, 1)
+	store, _, err := s.admit(to.Context(), q.Shelf, 1)
 	if err != nil {
 		return err
 	}
-	r, size, err := shelf.local.Open(to.Context(), q.Key, q.From)
+	r, size, err := store.local.Open(to.Context(), q.Key, q.From)
 	if err == nil {
 		defer r.Close()
 		err = sendParts(r, size, to)
@@ -107,7 +107,7 @@ func (s *server) Read(q *gavelv1.MirrorReadRequest, to grpc.ServerStreamingServe
 	if errors.Is(err, cas.ErrNotFound) {
 		return status.Error(codes.NotFound, err.Error())
 	}
-	return shelf.wrapLocalError(err)
+	return store.wrapLocalError(err)
 }
 
 func sendParts(r io.Reader, size int64, to grpc.ServerStreamingServer[gavelv1.MirrorPart]) error {
@@ -126,7 +126,7 @@ func sendParts(r io.Reader, size int64, to grpc.ServerStreamingServer[gavelv1.Mi
 }
 
 func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServer[gavelv1.MirrorStamps]) error {
-	shelf, _, err := s.admit(to.Context(), q.Shelf, 0)
+	store, _, err := s.admit(to.Context(), q.Shelf, 0)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServe
 		return trouble
 	}
 	page, began := &gavelv1.MirrorStamps{}, time.Now()
-	err = shelf.local.List(to.Context(), func(of Stamp) error {
+	err = store.local.List(to.Context(), func(of Stamp) error {
 		stamp := &gavelv1.MirrorStamp{Key: of.Key, Version: of.Version}
 		if !of.Used.IsZero() {
 			stamp.UnusedMillis = max(0, began.Sub(of.Used).Milliseconds())
@@ -151,7 +151,7 @@ func (s *server) List(q *gavelv1.MirrorListRequest, to grpc.ServerStreamingServe
 		return to.Send(full)
 	})
 	if err != nil {
-		return shelf.wrapLocalError(err)
+		return store.wrapLocalError(err)
 	}
 	return to.Send(page)
 }

@@ -12,7 +12,7 @@ import (
 	"gavel/cas"
 )
 
-// Earlier is a shelf in the directory that coordinators of earlier releases share instead of mirroring. Its methods work like those of Local.
+// Earlier is a store in the directory that coordinators of earlier releases share instead of mirroring. Its methods work like those of Local.
 type Earlier interface {
 	Version(key string, used time.Time) (uint64, error)
 	Open(ctx context.Context, key string, from uint64) (content io.ReadCloser, size int64, err error)
@@ -20,12 +20,12 @@ type Earlier interface {
 }
 
 // Share lets this node work beside older coordinators, which share a directory and do not mirror. The directory counts as
-// those coordinators' copy: each write also goes to it, and each lookup reads it first. `shelves` holds the directory's
-// shelves by name. A nil map ends the sharing.
-func (m *Mirror) Share(shelves map[string]Earlier) {
+// those coordinators' copy: each write also goes to it, and each lookup reads it first. `stores` holds the directory's
+// stores by name. A nil map ends the sharing.
+func (m *Mirror) Share(stores map[string]Earlier) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.earlier = shelves
+	m.earlier = stores
 }
 
 func (m *Mirror) shared() map[string]Earlier {
@@ -52,7 +52,7 @@ func (m *Mirror) Unmirrored() (names []string) {
 }
 
 // syncShared syncs items between this machine and the shared directory, so that both have the newer version of each.
-func (s *Shelf) syncShared(ctx context.Context, keys ...string) error {
+func (s *Store) syncShared(ctx context.Context, keys ...string) error {
 	old := s.mirror.shared()[s.name]
 	if old == nil {
 		return nil
@@ -74,7 +74,7 @@ func (s *Shelf) syncShared(ctx context.Context, keys ...string) error {
 	return nil
 }
 
-// copyItem copies an item from the shelf `from` to the shelf `to`. version is the version that `to` has now.
+// copyItem copies an item from the store `from` to the store `to`. version is the version that `to` has now.
 func copyItem(ctx context.Context, from, to Earlier, key string, version uint64) error {
 	r, _, err := from.Open(ctx, key, version)
 	if err != nil {

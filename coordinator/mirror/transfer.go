@@ -19,7 +19,7 @@ import (
 )
 
 // pack reads the items with the given keys into one message, in order. It stops when the message is full.
-func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, error) {
+func (s *Store) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, error) {
 	batch, total := &gavelv1.MirrorItems{Shelf: s.name}, 0
 	for _, key := range keys[:min(len(keys), maxKeys)] {
 		item, err := s.item(ctx, key)
@@ -37,7 +37,7 @@ func (s *Shelf) pack(ctx context.Context, keys []string) (*gavelv1.MirrorItems, 
 }
 
 // item reads a local item for a batch. A large item is only marked as large, and has no content.
-func (s *Shelf) item(ctx context.Context, key string) (*gavelv1.MirrorItem, error) {
+func (s *Store) item(ctx context.Context, key string) (*gavelv1.MirrorItem, error) {
 	item := &gavelv1.MirrorItem{Key: key, Large: true}
 	if s.links.possible(key) {
 		return item, nil
@@ -56,7 +56,7 @@ func (s *Shelf) item(ctx context.Context, key string) (*gavelv1.MirrorItem, erro
 
 // unpack stores a peer's batch, and reads its large items from the peer. whole is false if the
 // peer no longer has one of the items.
-func (s *Shelf) unpack(ctx context.Context, from members.Peer, batch *gavelv1.MirrorItems) (whole bool, err error) {
+func (s *Store) unpack(ctx context.Context, from members.Peer, batch *gavelv1.MirrorItems) (whole bool, err error) {
 	var small []Item
 	var large []string
 	var gone atomic.Bool
@@ -85,7 +85,7 @@ func (s *Shelf) unpack(ctx context.Context, from members.Peer, batch *gavelv1.Mi
 }
 
 // pull copies items from a peer, and skips those that the peer no longer has.
-func (s *Shelf) pull(ctx context.Context, from members.Peer, keys []string, enough uint64) error {
+func (s *Store) pull(ctx context.Context, from members.Peer, keys []string, enough uint64) error {
 	for len(keys) > 0 {
 		call, _, end := s.mirror.transfer(ctx, from)
 		batch, err := client(from).Get(call, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
@@ -106,7 +106,7 @@ func (s *Shelf) pull(ctx context.Context, from members.Peer, keys []string, enou
 
 // read copies a large item from a peer. Concurrent callers for the same item take turns. If `enough` is not 0 and this
 // machine already has at least that version, read does nothing.
-func (s *Shelf) read(ctx context.Context, from members.Peer, key string, enough uint64) error {
+func (s *Store) read(ctx context.Context, from members.Peer, key string, enough uint64) error {
 	leave, err := s.mirror.lockItem(ctx, s.name+"/"+key)
 	if err != nil {
 		return err

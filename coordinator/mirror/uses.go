@@ -28,14 +28,14 @@ type uses struct {
 func (b *Blobs) ShareUses(every func() time.Duration) (run func(context.Context)) {
 	u := &uses{every: every, wake: make(chan struct{}, 1), untold: map[cas.Digest]struct{}{}}
 	u.told = caches.NewLRU[cas.Digest, time.Time](maxUses)
-	b.shelf.uses = u
+	b.mirrored.uses = u
 	return func(ctx context.Context) {
 		for retry.Pause(ctx, usesPause) && retry.PauseOr(ctx, compareEvery, u.wake) {
 			u.mu.Lock()
 			ds := slices.Collect(maps.Keys(u.untold))
 			clear(u.untold)
 			u.mu.Unlock()
-			if _, err := b.shelf.confirm(ctx, ds, cas.Digest.String); err != nil {
+			if _, err := b.mirrored.confirm(ctx, ds, cas.Digest.String); err != nil {
 				for _, d := range ds {
 					u.told.Remove(d) // the next read or comparison reports the use again
 				}
@@ -45,7 +45,7 @@ func (b *Blobs) ShareUses(every func() time.Duration) (run func(context.Context)
 }
 
 // used queues blobs for the next report of ShareUses.
-func (s *Shelf) used(ds ...cas.Digest) {
+func (s *Store) used(ds ...cas.Digest) {
 	u := s.uses
 	if u == nil || len(ds) == 0 {
 		return
@@ -67,7 +67,7 @@ func (s *Shelf) used(ds ...cas.Digest) {
 }
 
 // copyUnused copies an item from the first peer that has it, without marking the item as used there. It reports success.
-func (s *Shelf) copyUnused(ctx context.Context, key string) bool {
+func (s *Store) copyUnused(ctx context.Context, key string) bool {
 	for _, p := range s.mirror.roster().Others {
 		var away bool
 		s.mirror.peer(p.ID, func(p *peerState) { away = p.away })

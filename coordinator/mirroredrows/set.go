@@ -38,7 +38,7 @@ type Kind struct {
 type Set struct {
 	Kind
 	Table  *rows.Table
-	Copies *mirror.Shelf // nil if the rows are not mirrored
+	Copies *mirror.Store // nil if the rows are not mirrored
 }
 
 // Open returns the set that is stored in a table. If m is not nil, the set is mirrored, and Mirror.Retain says how long

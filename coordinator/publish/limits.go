@@ -33,8 +33,8 @@ const (
 	witnessTimeout = 3 * time.Second
 	// retryPause is the pause before a failed step is tried again.
 	retryPause = 500 * time.Millisecond
-	// lostPatience is how long the log waits for peers to supply a missing blob before the wait is reported as a fault.
-	lostPatience = time.Minute
+	// lostTimeout is how long the log waits for peers to supply a missing blob before the wait is reported as a fault.
+	lostTimeout = time.Minute
 	// checkpointPause is the pause between two checkpoints, since each needs signatures
 	// from other nodes.
 	checkpointPause = 100 * time.Millisecond

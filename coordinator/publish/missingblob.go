@@ -58,11 +58,11 @@ func (p *Publisher) noteStall(err error) {
 }
 
 // Faults reports whether a missing blob keeps this node from extending its transparency log. The returned text names
-// the blob and says what to do. A node with peers waits for the duration lostPatience before it reports anything,
+// the blob and says what to do. A node with peers waits for the duration lostTimeout before it reports anything,
 // because a peer may still supply the blob, or the log's leaves that are derived from the blob.
 func (p *Publisher) Faults() []string {
 	s := p.stalled.Load()
-	if s == nil || time.Since(s.since) < lostPatience && len(p.peers()) > 0 {
+	if s == nil || time.Since(s.since) < lostTimeout && len(p.peers()) > 0 {
 		return nil
 	}
 	return []string{"its transparency log waits: " + s.lost.Error()}

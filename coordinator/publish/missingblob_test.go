@@ -48,7 +48,7 @@ func TestALogThatWaitsForALostBlobSaysSo(t *testing.T) {
 	if len(other.Faults()) > 0 {
 		t.Errorf("peers may still bring the blob, and the node says %q", other.Faults())
 	}
-	s.since = s.since.Add(-lostPatience)
+	s.since = s.since.Add(-lostTimeout)
 	other.stalled.Store(&s)
 	other.noteStall(s.lost)
 	said := strings.Join(other.Faults(), "")

@@ -20,8 +20,8 @@ const (
 	// attachedEntryBytes extra. The limit is small because the client may not want any of the outputs.
 	attachedBytes      = 256 << 10
 	attachedEntryBytes = 512
-	// attachPatience is how long a build update waits for the blobs to attach. The client fetches the missing ones itself.
-	attachPatience = time.Second
+	// attachTimeout is how long a build update waits for the blobs to attach. The client fetches the missing ones itself.
+	attachTimeout = time.Second
 	// maxAttached is how many results a stream remembers having sent.
 	maxAttached = 1024
 	// maxAttaching is how many build updates of one stream may hold blobs at once. Further updates are sent without blobs,
@@ -80,7 +80,7 @@ func (a attacher) send(ctx context.Context, m *gavelv1.Watched, send func(*gavel
 // Blobs are added until the size limit is reached, in this order: manifest, annex, output streams, output files.
 // Unreadable blobs are left out.
 func (a attacher) read(ctx context.Context, lists []cas.Digest) (blobs [][]byte) {
-	ctx, cancel := context.WithTimeout(ctx, attachPatience)
+	ctx, cancel := context.WithTimeout(ctx, attachTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	got, room := map[cas.Digest][]byte{}, int64(attachedBytes)

@@ -26,9 +26,9 @@ import (
 const (
 	// commandValidity is how long a command may take to be applied.
 	commandValidity = 5 * time.Minute
-	// patience is how long a call is retried while the cluster has no leader or no working store. againAfter is the pause
+	// timeout is how long a call is retried while the cluster has no leader or no working store. againAfter is the pause
 	// between tries.
-	patience   = api.DefaultPatience
+	timeout    = api.DefaultTimeout
 	againAfter = 100 * time.Millisecond
 )
 
@@ -78,7 +78,7 @@ func retryWhileUnavailable(ctx context.Context, call func() error) error {
 		if code := status.Code(err); code != codes.Aborted && code != codes.Unavailable {
 			return err
 		}
-		if time.Since(begun) > patience || !retry.Pause(ctx, againAfter) {
+		if time.Since(begun) > timeout || !retry.Pause(ctx, againAfter) {
 			return fmt.Errorf("%w: %w", api.ErrNoCluster, err)
 		}
 	}

@@ -31,9 +31,9 @@ const (
 	slowLooks = 16
 
 	// After handing over leadership, a node waits at least restFirst before it does so again. The wait doubles each time,
-	// up to restMost. So a fault that all nodes share does not keep leadership moving.
+	// up to maxRest. So a fault that all nodes share does not keep leadership moving.
 	restFirst = 5 * time.Second
-	restMost  = 5 * time.Minute
+	maxRest   = 5 * time.Minute
 
 	// clockWarning is the smallest difference between two clocks that is reported. Beyond clockLimit, tokens are refused
 	// (see api.Authenticate).

@@ -138,14 +138,14 @@ func (m *Monitor) evaluateLoop(ctx context.Context) {
 // handOver transfers leadership whenever the current verdict says that this node should resign.
 func (m *Monitor) handOver(ctx context.Context) {
 	var last time.Time
-	rests := retry.Backoff{First: restFirst, Most: restMost}
+	rests := retry.Backoff{First: restFirst, Most: maxRest}
 	for retry.Pause(ctx, lookEvery) {
 		v := m.now.Load()
 		if v.resign == nil || !m.config.Raft.HandOver(func(id string) bool { return slices.Contains(v.successors, id) }) {
 			continue
 		}
 		m.config.Log.Warn("another coordinator has taken the lead", "why", v.resign)
-		if time.Since(last) > 2*restMost {
+		if time.Since(last) > 2*maxRest {
 			rests.Reset()
 		}
 		last = time.Now()

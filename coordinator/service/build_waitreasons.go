@@ -46,10 +46,10 @@ func isPricedOut(b *build.Build, now int64) bool {
 // whyPricedOut names the amount that a build needs, and the ceiling that forbids it.
 func whyPricedOut(b *build.Build) []string {
 	p := b.PricedOut
-	patience := (p.Until - b.SubmittedAt + 999) / 1000 * 1000
+	timeout := (p.Until - b.SubmittedAt + 999) / 1000 * 1000
 	return []string{
 		fmt.Sprintf("the cheapest free worker asks %s credits, but few workers are free, so the price has a ceiling of %s", p.Bid, p.Ceiling),
-		fmt.Sprintf("the build starts when a cheaper worker is free, or when the ceiling ends, %s after its submission", words.LastingMillis(patience)),
+		fmt.Sprintf("the build starts when a cheaper worker is free, or when the ceiling ends, %s after its submission", words.LastingMillis(timeout)),
 	}
 }
 

@@ -57,7 +57,7 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 		if err != nil {
 			return err
 		}
-		most, err := s.mayLog(stream.Context(), caller, id, assignment)
+		maximum, err := s.mayLog(stream.Context(), caller, id, assignment)
 		if err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 		} else if w.assignment != assignment {
 			return status.Error(codes.InvalidArgument, "one stream can only carry the log of one assignment")
 		}
-		w.most = most
+		w.maximum = maximum
 		if err := w.append(m.Offset, m.Data); err != nil {
 			return err
 		}
@@ -84,18 +84,18 @@ func (s *Server) AppendLog(stream grpc.ClientStreamingServer[gavelv1.AppendLogRe
 }
 
 // mayLog returns the size that a log may reach, or an error if the caller may not write to that log.
-func (s *Server) mayLog(ctx context.Context, caller, id, assignment build.ID) (most int64, err error) {
+func (s *Server) mayLog(ctx context.Context, caller, id, assignment build.ID) (maximum int64, err error) {
 	var now int64
 	known := false
 	s.FSM.Read(func(st *raftfsm.State) {
 		now = st.Now()
 		if b, ok := st.Build(id); ok {
 			known = true
-			most, err = checkLogWriter(b, caller, assignment, now)
+			maximum, err = checkLogWriter(b, caller, assignment, now)
 		}
 	})
 	if known {
-		return most, err
+		return maximum, err
 	}
 	b, err := s.FindHere(ctx, id)
 	if err != nil {
@@ -109,16 +109,16 @@ func (s *Server) mayLog(ctx context.Context, caller, id, assignment build.ID) (m
 }
 
 // checkLogWriter returns the size that one of b's logs may reach, or why a worker may not write to it.
-func checkLogWriter(b *build.Build, worker, assignment build.ID, now int64) (most int64, err error) {
+func checkLogWriter(b *build.Build, worker, assignment build.ID, now int64) (maximum int64, err error) {
 	a := attemptFor(b, assignment, worker)
-	most = maxLogBytes
+	maximum = maxLogBytes
 	switch {
 	case a != nil && isBuilders(a):
 	case b.Verdict == 0: // another coordinator may already know the assignment or the verdict
 		return 0, status.Errorf(codes.Aborted, "no builder has assignment %s here, and the build has no verdict yet", shortid.Of(assignment))
 	default:
 		a = senderOf(b, assignment)
-		most = buildlog.MaxSealedBytes
+		maximum = buildlog.MaxSealedBytes
 	}
 	switch {
 	case a == nil || a.Worker != worker:
@@ -126,7 +126,7 @@ func checkLogWriter(b *build.Build, worker, assignment build.ID, now int64) (mos
 	case logClosed(b, now), !a.Active() && a.State != build.AttemptCommitted && a.State != build.AttemptOpened:
 		return 0, status.Error(codes.FailedPrecondition, "the build's log is closed")
 	}
-	return most, nil
+	return maximum, nil
 }
 
 // ReadLog sends a build's encrypted log to its requester, or to a teammate if the team shares its logs. If `follow` is

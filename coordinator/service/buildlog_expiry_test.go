@@ -51,7 +51,7 @@ func TestAFlatStoreHasOneFileForALogAndKeepsOldOnes(t *testing.T) {
 	write(1, 1)
 	write(2, 0)
 	sizes := map[string]uint64{}
-	check(t, l.Shelf().List(t.Context(), func(s mirror.Stamp) error { sizes[s.Key] += s.Version; return nil }))
+	check(t, l.Mirrored().List(t.Context(), func(s mirror.Stamp) error { sizes[s.Key] += s.Version; return nil }))
 	if len(sizes) != 2 || sizes[logKey(build.ID{1}, build.ID{1})] != 18 || sizes[logKey(build.ID{2}, build.ID{2})] != 9 || filepath.Dir(l.path(build.ID{2}, build.ID{2})) != l.dir {
 		t.Errorf("the logs are %v, and the new one is %s", sizes, l.path(build.ID{2}, build.ID{2}))
 	}

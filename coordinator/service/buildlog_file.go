@@ -42,7 +42,7 @@ type Logs struct {
 
 	dir     string
 	ends    logEnds
-	copies  *mirror.Shelf // nil unless the logs are mirrored
+	copies  *mirror.Store // nil unless the logs are mirrored
 	journal *logJournal   // nil unless OpenJournal has succeeded
 }
 
@@ -91,10 +91,10 @@ func (l *Logs) builderLimit() int64 {
 
 // checkGrowth returns a gRPC error if a log may not grow from the size `from` to the size `to`. most is the
 // limit for the log's writer.
-func (l *Logs) checkGrowth(from, to, most int64) error {
-	most = min(most, cmp.Or(2*l.builderLimit(), maxLogBytes)) // encryption and further tries add to the bound
-	if to > most {
-		return status.Errorf(codes.FailedPrecondition, "the log has reached its limit of %d bytes; the rest is dropped", most)
+func (l *Logs) checkGrowth(from, to, maximum int64) error {
+	maximum = min(maximum, cmp.Or(2*l.builderLimit(), maxLogBytes)) // encryption and further tries add to the bound
+	if to > maximum {
+		return status.Errorf(codes.FailedPrecondition, "the log has reached its limit of %d bytes; the rest is dropped", maximum)
 	}
 	if l.Room == nil {
 		return nil
@@ -123,12 +123,12 @@ func (l *Logs) pathOf(key string) string {
 // coordinator may still be writing the last chunks.
 type logWriter struct {
 	logEnd
-	copies            *mirror.Shelf
+	copies            *mirror.Store
 	logs              *Logs
 	path              string
 	build, assignment build.ID
 	file              *os.File
-	most              int64 // the size up to which append lets the log grow
+	maximum           int64 // the size up to which append lets the log grow
 }
 
 func (l *Logs) writer(id, assignment build.ID) (*logWriter, error) {
@@ -141,7 +141,7 @@ func (l *Logs) writer(id, assignment build.ID) (*logWriter, error) {
 		return nil, err
 	}
 	end, _ := l.ends.Get(path) // if the end is not cached, it is found by reading the file
-	w := &logWriter{copies: l.copies, logs: l, path: path, build: id, assignment: assignment, file: f, logEnd: end, most: maxLogBytes}
+	w := &logWriter{copies: l.copies, logs: l, path: path, build: id, assignment: assignment, file: f, logEnd: end, maximum: maxLogBytes}
 	if info, err := f.Stat(); err == nil && info.Size() < w.size { // somebody removed the log
 		w.logEnd = logEnd{}
 	}
@@ -206,7 +206,7 @@ func (w *logWriter) append(offset uint64, data []byte) error {
 			return status.Errorf(codes.OutOfRange, "log chunk %d is out of order: resume at chunk %d", offset, w.chunks)
 		}
 		record := append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...)
-		if err := w.logs.checkGrowth(w.size, w.size+int64(len(record)), w.most); err != nil {
+		if err := w.logs.checkGrowth(w.size, w.size+int64(len(record)), w.maximum); err != nil {
 			return err
 		}
 		if err := w.write(record); err != nil {

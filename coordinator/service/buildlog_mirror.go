@@ -25,10 +25,10 @@ import (
 )
 
 // Mirror adds the logs to the mirror m. Call it before the logs are used.
-func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", l.Shelf(), l.Retain) }
+func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", l.Mirrored(), l.Retain) }
 
-// Shelf returns the interface through which a mirror reads and writes the logs.
-func (l *Logs) Shelf() mirror.Local { return localLogs{l} }
+// Mirrored returns the interface through which a mirror reads and writes the logs.
+func (l *Logs) Mirrored() mirror.Local { return localLogs{l} }
 
 func logKey(id, assignment build.ID) string { return fmt.Sprintf("%x/%x", id[:], assignment[:]) }
 

@@ -124,7 +124,7 @@ func TestLogsAndTheirCopiesAreAdmitted(t *testing.T) {
 	key := logKey(id, build.ID{2})
 	for _, room.refusal = range []error{nil, status.Error(codes.ResourceExhausted, "")} {
 		content := bytes.NewBufferString(chunk)
-		check(t, l.Shelf().Put(cas.Routine(t.Context(), cas.LastUses{key: written}), []mirror.Item{{Key: key, From: uint64(room.admitted - 14), Content: content}}))
+		check(t, l.Mirrored().Put(cas.Routine(t.Context(), cas.LastUses{key: written}), []mirror.Item{{Key: key, From: uint64(room.admitted - 14), Content: content}}))
 	}
 	if info, err := os.Stat(l.pathOf(key)); err != nil || info.Size() != 5 || !info.ModTime().Equal(written) || room.admitted != 14+5 {
 		t.Errorf("the copy is %+v (%v), and %d bytes were admitted", info, err, room.admitted)

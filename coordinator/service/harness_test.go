@@ -235,7 +235,7 @@ func (f *farm) dial(name string) *party {
 	f.t.Helper()
 	p := &party{signer: keyOf(name)}
 	var err error
-	p.Client, err = api.Dial(f.t.Context(), api.Options{Endpoints: []string{f.address}, Signer: p.signer, Patience: 2 * time.Second})
+	p.Client, err = api.Dial(f.t.Context(), api.Options{Endpoints: []string{f.address}, Signer: p.signer, Timeout: 2 * time.Second})
 	check(f.t, err)
 	f.t.Cleanup(func() { p.Client.Close() })
 	p.blobs, err = client.New([]grpc.ClientConnInterface{p.CASConn()}, client.Options{})

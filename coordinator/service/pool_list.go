@@ -145,8 +145,8 @@ func poolsInOrder(st *raftfsm.State) []*build.Pool {
 
 // PrivatePool returns the name of the first open private pool, or "" if the farm has none. It also counts the pool's
 // domains (independent parties: operators or machines) that have a worker that accepts builds. The count stops at the
-// argument `most`.
-func (s *Server) PrivatePool(most int) (name string, domains uint32) {
+// argument `maximum`.
+func (s *Server) PrivatePool(maximum int) (name string, domains uint32) {
 	s.FSM.Read(func(st *raftfsm.State) {
 		pools := poolsInOrder(st)
 		i := slices.IndexFunc(pools, func(p *build.Pool) bool {
@@ -159,7 +159,7 @@ func (s *Server) PrivatePool(most int) (name string, domains uint32) {
 		var seen []string
 		works := poolhealth.Working(st, pools[i])
 		for _, w := range st.Workers() {
-			if d := w.DomainIn(pools[i]); len(seen) < most && works(w) && !slices.Contains(seen, d) {
+			if d := w.DomainIn(pools[i]); len(seen) < maximum && works(w) && !slices.Contains(seen, d) {
 				seen = append(seen, d)
 			}
 		}

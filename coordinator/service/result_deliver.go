@@ -210,8 +210,8 @@ func (s *Server) Deliver(ctx context.Context, in *gavelv1.DeliverRequest) (*gave
 // worker has revealed its result. It waits briefly for that, because this coordinator may lag behind the
 // coordinator that asked the worker for the outputs.
 func (s *Server) awaitOpenedAttempt(ctx context.Context, id, lease, worker build.ID) (*build.Build, int, error) {
-	patience := time.NewTimer(appearTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(appearTimeout)
+	defer timeout.Stop()
 	for {
 		changed := s.FSM.Changed()
 		b, err := s.FindHere(ctx, id)
@@ -229,7 +229,7 @@ func (s *Server) awaitOpenedAttempt(ctx context.Context, id, lease, worker build
 		}
 		select {
 		case <-changed:
-		case <-patience.C:
+		case <-timeout.C:
 			return nil, 0, status.Error(codes.FailedPrecondition, "this assignment is not expected to deliver outputs now")
 		case <-ctx.Done():
 			return nil, 0, status.FromContextError(ctx.Err()).Err()

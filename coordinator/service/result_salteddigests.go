@@ -14,10 +14,10 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// saltPatience is how long a check of salted digests (a saltPass) keeps running, or keeps its outcome cached,
+// saltTimeout is how long a check of salted digests (a saltPass) keeps running, or keeps its outcome cached,
 // after the last caller has stopped waiting. The check reads all bytes of a result, so it may be slow. A peer
 // waits only seconds for an answer and then asks again, so the check must outlive the call.
-const saltPatience = 30 * time.Second
+const saltTimeout = 30 * time.Second
 
 // errUploaderLacked means that a worker's uploaded outputs do not match the salted digest that it revealed earlier. A
 // salted digest is a hash of the outputs with a value that differs for each worker. It shows that the worker really had
@@ -65,7 +65,7 @@ func (s *saltPasses) await(ctx context.Context, key saltKey, find func(context.C
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if p.waiters--; p.waiters == 0 {
-			p.idle.Reset(saltPatience)
+			p.idle.Reset(saltTimeout)
 		}
 	}()
 	select {
@@ -92,7 +92,7 @@ func (s *saltPasses) begin(key saltKey, find func(context.Context) ([]uint32, er
 	if s.passes == nil {
 		s.passes = map[saltKey]*saltPass{}
 	}
-	s.passes[key], p.idle = p, time.AfterFunc(saltPatience, forget)
+	s.passes[key], p.idle = p, time.AfterFunc(saltTimeout, forget)
 	go func() {
 		defer close(p.done)
 		if p.lacking, p.err = find(ctx); p.err != nil {

@@ -232,8 +232,8 @@ func (s *Server) Find(ctx context.Context, id build.ID) (*build.Build, error) { 
 // for an unknown build, because this node may be behind. It returns NotFound only after this node has applied all
 // entries committed before the call.
 func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
-	patience := time.NewTimer(appearTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(appearTimeout)
+	defer timeout.Stop()
 	for {
 		changed := s.FSM.Changed()
 		if b, err := s.FindHere(ctx, id); b != nil || err != nil {
@@ -242,7 +242,7 @@ func (s *Server) find(ctx context.Context, id build.ID) (*build.Build, error) {
 		select {
 		case <-changed:
 			continue
-		case <-patience.C:
+		case <-timeout.C:
 		case <-ctx.Done():
 			return nil, status.FromContextError(ctx.Err()).Err()
 		}

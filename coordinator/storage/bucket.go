@@ -60,7 +60,7 @@ type BucketConfig struct {
 	Retained func() Periods
 	// Leads reports whether this coordinator is the one that removes blobs.
 	Leads func() bool
-	// Peers returns the other coordinators, which serve Store.Shelf.
+	// Peers returns the other coordinators, which serve BucketStore.Mirrored.
 	Peers func() map[build.ID]gavelv1.MirrorClient
 }
 

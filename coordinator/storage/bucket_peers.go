@@ -19,11 +19,11 @@ import (
 // A coordinator asks its peers before it asks the bucket. They answer from their rows and their memory alone.
 
 const (
-	// ShelfName is the name of the mirror shelf through which coordinators ask each other about blobs in the bucket. A key
+	// MirroredName is the name of the mirror store through which coordinators ask each other about blobs in the bucket. A key
 	// is askNote or askContent, followed by a digest.
-	ShelfName  = "bucket"
-	askNote    = "n"
-	askContent = "c"
+	MirroredName = "bucket"
+	askNote      = "n"
+	askContent   = "c"
 	// peerTimeout is how long to wait for a peer's answer. peerRest is how long a peer is left alone after it has failed to
 	// answer in time.
 	peerTimeout = time.Second
@@ -32,9 +32,9 @@ const (
 	askedAtOnce = 1024
 )
 
-// Shelf returns the view through which peers query this coordinator's knowledge of the bucket. The view lists no keys,
+// Mirrored returns the view through which peers query this coordinator's knowledge of the bucket. The view lists no keys,
 // so the mirrors never copy it when they compare their stores.
-func (s *BucketStore) Shelf() mirror.Local { return peerView{s} }
+func (s *BucketStore) Mirrored() mirror.Local { return peerView{s} }
 
 type peerView struct{ of *BucketStore }
 
@@ -78,7 +78,7 @@ func (s *BucketStore) askPeers(ctx context.Context, kind string, ds []cas.Digest
 		calls.Go(func() {
 			all := true
 			for rest := ds; len(rest) > 0; {
-				q, began := &gavelv1.MirrorKeys{Shelf: ShelfName}, time.Now()
+				q, began := &gavelv1.MirrorKeys{Shelf: MirroredName}, time.Now()
 				for _, d := range rest[:min(len(rest), askedAtOnce)] {
 					q.Keys = append(q.Keys, kind+d.String())
 				}

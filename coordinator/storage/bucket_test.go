@@ -47,7 +47,7 @@ func (p peer) Get(ctx context.Context, q *gavelv1.MirrorKeys, _ ...grpc.CallOpti
 	a := &gavelv1.MirrorItems{}
 	for _, key := range q.Keys[:min(len(q.Keys), 7)] {
 		item := &gavelv1.MirrorItem{Key: key}
-		if r, _, err := p.of.Shelf().Open(ctx, key, 0); err == nil {
+		if r, _, err := p.of.Mirrored().Open(ctx, key, 0); err == nil {
 			item.Content, _ = io.ReadAll(r)
 		}
 		a.Items = append(a.Items, item)

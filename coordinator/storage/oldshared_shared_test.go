@@ -58,7 +58,7 @@ func TestBothReleasesSeeEveryUpload(t *testing.T) {
 		checkShared(t, err)
 		defer here.Close()
 		view := visibility.NewView(nodes[0].Blobs("blobs", here, 0, nil), nodes[0].Grants(visibility.NewAccounts(kvtest.Open(t))), account)
-		nodes[0].Share(Shelves(old, packs))
+		nodes[0].Share(Stores(old, packs))
 
 		for _, content := range []string{"new", strings.Repeat("new ", 200_000)} {
 			d := cas.Of([]byte(content))

@@ -18,9 +18,9 @@ import (
 	"gavel/internal/store/oldstore/oldrows"
 )
 
-// Shelves opens the old shared store in dir for the mirror. It returns one entry for each type of item: "blobs", "kept"
+// Stores opens the old shared store in dir for the mirror. It returns one entry for each type of item: "blobs", "kept"
 // (blobs that are kept forever) and "grants" (rights to read blobs). Those are the names that the mirror uses.
-func Shelves(dir string, packs *oldblobs.Packs) map[string]mirror.Earlier {
+func Stores(dir string, packs *oldblobs.Packs) map[string]mirror.Earlier {
 	return map[string]mirror.Earlier{
 		"blobs":  blobs{filepath.Join(dir, "blobs"), packs},
 		"kept":   blobs{filepath.Join(dir, "kept"), nil},

@@ -36,15 +36,15 @@ type chartPoint struct {
 	y escrow.Credits
 }
 
-// newChart returns a chart whose x axis runs from `from` to `to`, for amounts of credits up to `most`.
-func newChart(title string, from, to int64, most escrow.Credits) *chart {
-	return newChartOf(title, from, to, int64(most), func(n int64) string { return escrow.Credits(n).String() })
+// newChart returns a chart whose x axis runs from `from` to `to`, for amounts of credits up to `maximum`.
+func newChart(title string, from, to int64, maximum escrow.Credits) *chart {
+	return newChartOf(title, from, to, int64(maximum), func(n int64) string { return escrow.Credits(n).String() })
 }
 
 // newChartOf is like newChart, for amounts of any unit. label formats an amount for the y axis.
-func newChartOf(title string, from, to, most int64, label func(int64) string) *chart {
-	step := roundStep(most)
-	c := &chart{Title: title, from: from, to: to, top: (max(0, most)/step + 1) * step}
+func newChartOf(title string, from, to, maximum int64, label func(int64) string) *chart {
+	step := roundStep(maximum)
+	c := &chart{Title: title, from: from, to: to, top: (max(0, maximum)/step + 1) * step}
 	for n := range c.top/step + 1 {
 		c.Ys = append(c.Ys, chartMark{chartBottom - scaled(n*step, c.top, chartHeight), label(n * step)})
 	}
@@ -52,11 +52,11 @@ func newChartOf(title string, from, to, most int64, label func(int64) string) *c
 }
 
 // roundStep returns the spacing of an axis's ticks: the smallest of 1, 2, 5, 10, 20, … for which five steps exceed
-// `most`.
-func roundStep(most int64) int64 {
+// `maximum`.
+func roundStep(maximum int64) int64 {
 	for power := int64(1); ; power *= 10 {
 		for _, step := range []int64{power, 2 * power, 5 * power} {
-			if most/step < 5 {
+			if maximum/step < 5 {
 				return step
 			}
 		}

@@ -84,17 +84,17 @@ func (c *clearing) Chart() *chart {
 	widest := 3*units + 9
 	var supply []chartPoint
 	var end int64
-	var most escrow.Credits
+	var maximum escrow.Credits
 	for _, o := range c.Offers {
 		if end < widest {
 			supply = append(supply, chartPoint{end, o.Price})
-			end, most = end+int64(min(o.Capacity, uint64(widest-end))), max(most, o.Price, o.Paid)
+			end, maximum = end+int64(min(o.Capacity, uint64(widest-end))), max(maximum, o.Price, o.Paid)
 		}
 	}
-	if c.Reserve/2 <= most {
-		most = max(most, c.Reserve)
+	if c.Reserve/2 <= maximum {
+		maximum = max(maximum, c.Reserve)
 	}
-	drawn := newChart(c.Title+": demand and supply, in credits over builds", 0, max(end, units+1), most)
+	drawn := newChart(c.Title+": demand and supply, in credits over builds", 0, max(end, units+1), maximum)
 	for x := int64(0); x <= drawn.to; x += roundStep(drawn.to / 2) {
 		drawn.mark(x, strconv.FormatInt(x, 10))
 	}

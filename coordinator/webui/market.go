@@ -67,12 +67,12 @@ func paidChart(builds []loggedBuild) *chart {
 		return nil
 	}
 	var points []chartPoint
-	var most escrow.Credits
+	var maximum escrow.Credits
 	for _, b := range builds {
-		points, most = append(points, chartPoint{b.Build.SettledAt, b.Build.Payment}), max(most, b.Build.Payment)
+		points, maximum = append(points, chartPoint{b.Build.SettledAt, b.Build.Payment}), max(maximum, b.Build.Payment)
 	}
 	last := len(builds) - 1
-	c := newChart("What builders were paid, in credits over time", points[0].x, points[last].x, most)
+	c := newChart("What builders were paid, in credits over time", points[0].x, points[last].x, maximum)
 	c.mark(c.from, builds[0].When())
 	if c.to > c.from {
 		c.mark(c.to, builds[last].When())

@@ -111,12 +111,12 @@ func (p *poolMarket) Prices() *chart {
 	if len(index) == 0 {
 		return nil
 	}
-	var most escrow.Credits
+	var maximum escrow.Credits
 	kinds := map[build.QuoteKind][]chartPoint{}
 	for _, q := range index {
-		kinds[q.Kind], most = append(kinds[q.Kind], chartPoint{q.At, q.Amount}), max(most, q.Amount)
+		kinds[q.Kind], maximum = append(kinds[q.Kind], chartPoint{q.At, q.Amount}), max(maximum, q.Amount)
 	}
-	c := newChart("The last prices of pool "+p.Rules.Name+", in credits over time", index[0].At, index[len(index)-1].At, most)
+	c := newChart("The last prices of pool "+p.Rules.Name+", in credits over time", index[0].At, index[len(index)-1].At, maximum)
 	for _, at := range slices.Compact([]int64{c.from, c.to}) {
 		c.mark(at, p.When(at))
 	}

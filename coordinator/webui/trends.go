@@ -175,22 +175,22 @@ func newTrends(period trendPeriod, now time.Time, hours []buildindex.Totals, run
 // barChart returns a chart with a bar for each step whose measure is known. It returns nil if no step has a known
 // measure.
 func barChart(title string, steps []trendStep, of func(trendStep) measure) *chart {
-	values, most, known := make([]int64, len(steps)), int64(0), false
+	values, maximum, known := make([]int64, len(steps)), int64(0), false
 	for i, s := range steps {
 		values[i] = -1
 		if of(s).whole > 0 {
 			values[i], known = of(s).value(), true
 		}
-		most = max(most, values[i])
+		maximum = max(maximum, values[i])
 	}
 	if !known {
 		return nil
 	}
 	kind := of(steps[0])
 	if kind.share {
-		most = 99 // the axis ends at the next round number
+		maximum = 99 // the axis ends at the next round number
 	}
-	c := newChartOf(title, 0, int64(len(steps)), most, kind.format)
+	c := newChartOf(title, 0, int64(len(steps)), maximum, kind.format)
 	c.mark(c.from, steps[0].Name)
 	c.mark(c.to, steps[len(steps)-1].Name)
 	c.Bars = c.bars(values)

@@ -108,9 +108,9 @@ func newWaterfall(r *run, t bazelruns.Timing) *waterfall {
 // drawnSteps returns the actions that a waterfall chart shows: the longest on the critical path, and then the longest
 // of the others. Each group is sorted by start time.
 func drawnSteps(t bazelruns.Timing) []*bazelruns.Step {
-	longest := func(steps []*bazelruns.Step, most int) []*bazelruns.Step {
+	longest := func(steps []*bazelruns.Step, maximum int) []*bazelruns.Step {
 		slices.SortStableFunc(steps, func(a, b *bazelruns.Step) int { return cmp.Compare(b.Millis(), a.Millis()) })
-		steps = steps[:min(len(steps), most)]
+		steps = steps[:min(len(steps), maximum)]
 		slices.SortStableFunc(steps, func(a, b *bazelruns.Step) int { return cmp.Compare(a.BeganMillis, b.BeganMillis) })
 		return steps
 	}

@@ -50,10 +50,10 @@ func (d Draw) Enough(validators int) bool {
 }
 
 // Validators returns the smallest number of validators that keeps the chance of a forgery acceptable, as judged by
-// [Draw.Enough]. It tries the numbers from d.Ordered up to the argument `most`. If none suffices, it returns d.Ordered
+// [Draw.Enough]. It tries the numbers from d.Ordered up to the argument `maximum`. If none suffices, it returns d.Ordered
 // and false.
-func (d Draw) Validators(most int) (n int, ok bool) {
-	for n := d.Ordered; n <= most; n++ {
+func (d Draw) Validators(maximum int) (n int, ok bool) {
+	for n := d.Ordered; n <= maximum; n++ {
 		if d.Enough(n) {
 			return n, true
 		}

@@ -13,17 +13,17 @@ import (
 
 // Architecture returns the architecture of a pool, such as "linux/arm64": the one in its class, or else the one of most
 // of its working parties. It returns "" if the farm's description does not tell.
-func Architecture(pool *gavelv1.Pool) (most string) {
+func Architecture(pool *gavelv1.Pool) (maximum string) {
 	if named := build.ArchitectureOf(pool.GetClass()); named != "" {
 		return named
 	}
 	domains := pool.GetKindDomains()
 	for _, kind := range slices.Sorted(maps.Keys(domains)) {
-		if kind == build.ArchitectureOf(kind) && domains[kind] > domains[most] {
-			most = kind
+		if kind == build.ArchitectureOf(kind) && domains[kind] > domains[maximum] {
+			maximum = kind
 		}
 	}
-	return most
+	return maximum
 }
 
 // Processor returns the processor of the named pool's workers as Go names it, such as "arm64", or "" if it is unknown.

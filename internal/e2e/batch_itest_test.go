@@ -122,8 +122,8 @@ func TestBatchIsPricedByEachRule(t *testing.T) {
 				}
 			}
 			for _, a := range f.Conserved().Accounts { // each pool's next epoch has an ask of every worker, with a bond of the reserve
-				if most := int64(all) * 3 * int64(escrow.One); a.Role == "escrow" || a.Role == "worker" && a.Held > most || a.Role != "worker" && a.Held != 0 {
-					t.Errorf("held beyond %d for asks: %+v", most, a)
+				if maximum := int64(all) * 3 * int64(escrow.One); a.Role == "escrow" || a.Role == "worker" && a.Held > maximum || a.Role != "worker" && a.Held != 0 {
+					t.Errorf("held beyond %d for asks: %+v", maximum, a)
 				}
 			}
 		})

@@ -47,8 +47,8 @@ const (
 	submits  = 64
 	// idleFor is how long the processor time of a farm without work is watched.
 	idleFor = 5 * time.Second
-	// benchPatience bounds all of a benchmark.
-	benchPatience = 3 * time.Minute
+	// benchTimeout bounds all of a benchmark.
+	benchTimeout = 3 * time.Minute
 )
 
 // benchClient is a farm's client under a name that leaves its method Farm in sight.
@@ -249,7 +249,7 @@ func (f *benchFarm) ticks(b *testing.B) (sum int64) {
 // to the medians: their ratios to the sum of the waits that the protocol cannot
 // do without, of which the round trips are measured in the same run.
 func BenchmarkIdleFarm(b *testing.B) {
-	ctx, cancel := context.WithTimeout(b.Context(), benchPatience)
+	ctx, cancel := context.WithTimeout(b.Context(), benchTimeout)
 	defer cancel()
 	f := startBenchFarm(ctx, b)
 	f.run(ctx, b, -1) // caches are empty only once
@@ -307,7 +307,7 @@ func shown(of func(func(*lifetime) time.Duration) time.Duration) string {
 // BenchmarkSubmits tells how many submits a farm takes in a second, and how many
 // builds it settles, with everything on this one machine.
 func BenchmarkSubmits(b *testing.B) {
-	ctx, cancel := context.WithTimeout(b.Context(), benchPatience)
+	ctx, cancel := context.WithTimeout(b.Context(), benchTimeout)
 	defer cancel()
 	f := startBenchFarm(ctx, b)
 	first, err := f.Submit(ctx, f.order(b, "cp in out", 0))

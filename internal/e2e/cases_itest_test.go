@@ -30,7 +30,7 @@ func TestEverydayCases(t *testing.T) {
 	for _, script := range scripts {
 		t.Run(strings.TrimSuffix(filepath.Base(script), ".sh"), func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 2*farmtest.FarmPatience)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*farmtest.FarmTimeout)
 			defer cancel()
 			c := exec.CommandContext(ctx, script, binary, f.Dir)
 			// The processes that a script started end with it, because some are farms.

@@ -148,7 +148,7 @@ func playImagesComeAndGo(t *testing.T) {
 		t.Errorf("report: %+v", r)
 	}
 	// For a few seconds an image that a build asked for stays.
-	for deadline := time.Now().Add(farmtest.FarmPatience); len(gone.Images) == 0 && time.Now().Before(deadline); time.Sleep(time.Second) {
+	for deadline := time.Now().Add(farmtest.FarmTimeout); len(gone.Images) == 0 && time.Now().Before(deadline); time.Sleep(time.Second) {
 		f.Ask(&gone, "image", "gc", "--dry-run")
 	}
 	f.Ask(&gone, "image", "gc")

@@ -24,7 +24,7 @@ const (
 // BenchmarkUnchangedJobs commits a change that no job reads, and runs gavel run. Each job reads its own part. The limit
 // is sha256sum of all parts.
 func BenchmarkUnchangedJobs(b *testing.B) {
-	ctx, cancel := context.WithTimeout(b.Context(), 3*benchPatience)
+	ctx, cancel := context.WithTimeout(b.Context(), 3*benchTimeout)
 	defer cancel()
 	dir, sources := manyParts(b)
 	farm := startBenchFarm(ctx, b, "--private")

@@ -38,7 +38,7 @@ func playCandleAuction(t *testing.T) {
 	var leases market.LeaseReport
 	reserved := map[string]int64{"team-1": 2, "team-2": 6, "team-3": 12, "team-4": 20}
 	late := 0
-	for deadline := time.Now().Add(farmtest.FarmPatience); time.Now().Before(deadline); time.Sleep(250 * time.Millisecond) {
+	for deadline := time.Now().Add(farmtest.FarmTimeout); time.Now().Before(deadline); time.Sleep(250 * time.Millisecond) {
 		f.Ask(&leases, "lease", "list", "--pool", "ahead")
 		if leases.Closed != nil {
 			break
@@ -243,7 +243,7 @@ func playRestartInTheMiddleOfMarkets(t *testing.T) {
 		t.Errorf("report: %+v", r)
 	}
 	var leases market.LeaseReport
-	for deadline := time.Now().Add(farmtest.FarmPatience); time.Now().Before(deadline) && leases.Closed == nil; time.Sleep(250 * time.Millisecond) {
+	for deadline := time.Now().Add(farmtest.FarmTimeout); time.Now().Before(deadline) && leases.Closed == nil; time.Sleep(250 * time.Millisecond) {
 		f.Ask(&leases, "lease", "list", "--pool", "ahead")
 	}
 	if leases.Closed == nil || len(leases.Closed.Won) != 1 {

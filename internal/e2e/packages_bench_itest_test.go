@@ -23,7 +23,7 @@ const modules = 1000
 // BenchmarkThousandModules changes one line of a project and builds it again: with its modules
 // from go.sum, and with the same modules in vendor/. The limit is the vendored build.
 func BenchmarkThousandModules(b *testing.B) {
-	ctx, cancel := context.WithTimeout(b.Context(), 3*benchPatience)
+	ctx, cancel := context.WithTimeout(b.Context(), 3*benchTimeout)
 	defer cancel()
 	locked := thousandModules(b)
 	vendored := filepath.Join(b.TempDir(), "vendored")

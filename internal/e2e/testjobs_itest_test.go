@@ -147,7 +147,7 @@ func poisonCaches(t *testing.T, f *farmtest.Farm) {
 // BenchmarkWarmEdit changes a line in one of the 50 packages of a Go program. It compares the processor time of the whole farm
 // for each warm run with that of the same command on this machine.
 func BenchmarkWarmEdit(b *testing.B) {
-	ctx, cancel := context.WithTimeout(b.Context(), 5*benchPatience)
+	ctx, cancel := context.WithTimeout(b.Context(), 5*benchTimeout)
 	defer cancel()
 	dir, cache := b.TempDir(), b.TempDir()
 	write := func(name, text string) {

@@ -112,7 +112,7 @@ func TestNoOtherFarmFallsBackToTheWeakSandbox(t *testing.T) {
 		"a chosen sandbox":   {"--dir", t.TempDir(), "--listen", "127.0.0.1:0", "--sandbox", "native"},
 		"for other machines": {"--dir", t.TempDir(), "--listen", "0.0.0.0:0"},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), farmtest.FarmPatience)
+		ctx, cancel := context.WithTimeout(t.Context(), farmtest.FarmTimeout)
 		defer cancel()
 		up := farmtest.Play(ctx, slices.Concat([]string{"up"}, args, small)...)
 		wrapped := exec.CommandContext(ctx, withoutNamespaces[0], slices.Concat(withoutNamespaces[1:], up.Args)...)

@@ -128,9 +128,9 @@ func (e *Experiment) checkSizes() error {
 
 // checkFit refuses settings that the rule does not use.
 func (e *Experiment) checkFit(m *market) error {
-	most := 1.0 // a bid of 0
+	maximum := 1.0 // a bid of 0
 	if m.reverse {
-		most = MaxShade
+		maximum = MaxShade
 	}
 	switch {
 	case m.reverse && e.Reserve == 0:
@@ -143,8 +143,8 @@ func (e *Experiment) checkFit(m *market) error {
 		return refuse("the capacity is %d, but %s allows only one unit per bidder", e.Capacity, m.name)
 	case m.capacity && e.Sybils >= e.Capacity:
 		return refuse("one bidder uses %d identities, but its capacity is only %d; each identity needs one unit, so use fewer sybils or more capacity", e.Sybils+1, e.Capacity)
-	case !(e.Shade >= 0 && e.Shade <= most):
-		return refuse("the bid shading is %v, want 0 to %v", e.Shade, most)
+	case !(e.Shade >= 0 && e.Shade <= maximum):
+		return refuse("the bid shading is %v, want 0 to %v", e.Shade, maximum)
 	}
 	return nil
 }

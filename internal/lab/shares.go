@@ -14,19 +14,19 @@ func Shares(bids []float64, alpha float64) ([]float64, error) {
 	if len(bids) < 1 || len(bids) > MaxBidders {
 		return nil, refuse("sharing by bids: %d bids, want 1 to %d", len(bids), MaxBidders)
 	}
-	most := 0.0
+	maximum := 0.0
 	for i, b := range bids {
 		if !(b >= 0 && b <= MaxAmount) {
 			return nil, refuse("sharing by bids: bid %d is %v, want 0 to %v", i, b, MaxAmount)
 		}
-		most = math.Max(most, b)
+		maximum = math.Max(maximum, b)
 	}
-	if most == 0 {
+	if maximum == 0 {
 		return nil, refuse("sharing by bids: all bids are 0, so there are no shares")
 	}
 	shares, sum := make([]float64, len(bids)), 0.0
 	for i, b := range bids {
-		shares[i] = math.Pow(b/most, alpha) // at most 1 each; powers of the bids themselves might overflow
+		shares[i] = math.Pow(b/maximum, alpha) // at most 1 each; powers of the bids themselves might overflow
 		sum += shares[i]
 	}
 	for i := range shares {

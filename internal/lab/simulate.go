@@ -97,7 +97,7 @@ func newSessionOf(e Experiment, markets []market) (*session, error) {
 // way, and returns the one with the highest mean gain.
 func (s *session) pilot(ctx context.Context) (strategy, error) {
 	all := s.strategies()
-	best, most := all[0], math.Inf(-1)
+	best, maximum := all[0], math.Inf(-1)
 	for _, with := range all {
 		if len(all) == 1 {
 			break
@@ -106,8 +106,8 @@ func (s *session) pilot(ctx context.Context) (strategy, error) {
 		if err != nil {
 			return best, err
 		}
-		if sums[gain].mean > most {
-			best, most = with, sums[gain].mean
+		if sums[gain].mean > maximum {
+			best, maximum = with, sums[gain].mean
 		}
 	}
 	return best, nil

@@ -106,7 +106,7 @@ func TestFullFarmStateFitsIntoASnapshot(t *testing.T) {
 	c := constants(t)
 	const requestBytes = 112
 	full := c("raftfsm.maxRemembered")*requestBytes + c("raftfsm.MaxUnderWay")*(listsBytes+buildBytes) + c("raftfsm.MaxSettled")*buildBytes
-	if most := c("raftfsm.maxSnapshotBytes") / 2; full > most {
-		t.Errorf("with %d workers the requests and builds may take %.0f MB, want at most %.0f", workers, full/1e6, most/1e6)
+	if maximum := c("raftfsm.maxSnapshotBytes") / 2; full > maximum {
+		t.Errorf("with %d workers the requests and builds may take %.0f MB, want at most %.0f", workers, full/1e6, maximum/1e6)
 	}
 }

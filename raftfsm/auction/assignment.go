@@ -51,10 +51,10 @@ func checkAssignment(reserves []escrow.Credits, prices [][]escrow.Credits) error
 	if len(reserves) < 1 || len(reserves) > MaxAssigned || len(prices) > MaxAssigned {
 		return fmt.Errorf("%w: %d builds and %d workers, want 1 to %d builds and at most %[4]d workers", ErrRefused, len(reserves), len(prices), MaxAssigned)
 	}
-	most := escrow.MaxCredits / (4 * MaxAssigned) // prevents overflow in sums of prices, and in solve's potentials, which can be twice as large
+	maximum := escrow.MaxCredits / (4 * MaxAssigned) // prevents overflow in sums of prices, and in solve's potentials, which can be twice as large
 	for b, r := range reserves {
-		if r < 0 || r > most {
-			return fmt.Errorf("%w: the reserve price is %v for build %d, want 0 to %v", ErrRefused, r, b, most)
+		if r < 0 || r > maximum {
+			return fmt.Errorf("%w: the reserve price is %v for build %d, want 0 to %v", ErrRefused, r, b, maximum)
 		}
 	}
 	for w, row := range prices {
@@ -62,8 +62,8 @@ func checkAssignment(reserves []escrow.Credits, prices [][]escrow.Credits) error
 			return fmt.Errorf("%w: worker %d has bids for %d builds, but there are %d builds", ErrRefused, w, len(row), len(reserves))
 		}
 		for b, p := range row {
-			if p > most {
-				return fmt.Errorf("%w: worker %d bids %v for build %d, want at most %v", ErrRefused, w, p, b, most)
+			if p > maximum {
+				return fmt.Errorf("%w: worker %d bids %v for build %d, want at most %v", ErrRefused, w, p, b, maximum)
 			}
 		}
 	}

@@ -31,14 +31,14 @@ func assignments(reserves []escrow.Credits, prices [][]escrow.Credits, without i
 
 // cheapest is the least cost of all assignments without a worker (−1: with
 // all), and the most builds that are done at that cost.
-func cheapest(reserves []escrow.Credits, prices [][]escrow.Credits, without int) (least escrow.Credits, most int) {
+func cheapest(reserves []escrow.Credits, prices [][]escrow.Credits, without int) (least escrow.Credits, maximum int) {
 	least = -1
 	assignments(reserves, prices, without, func(cost escrow.Credits, done int) {
-		if least < 0 || cost < least || cost == least && done > most {
-			least, most = cost, done
+		if least < 0 || cost < least || cost == least && done > maximum {
+			least, maximum = cost, done
 		}
 	})
-	return least, most
+	return least, maximum
 }
 
 func randomRow(r *rand.Rand, builds int) []escrow.Credits {
@@ -49,11 +49,11 @@ func randomRow(r *rand.Rand, builds int) []escrow.Credits {
 	return row
 }
 
-func randomAssignment(r *rand.Rand, most int) (reserves []escrow.Credits, prices [][]escrow.Credits) {
-	for range 1 + r.Intn(most) {
+func randomAssignment(r *rand.Rand, maximum int) (reserves []escrow.Credits, prices [][]escrow.Credits) {
+	for range 1 + r.Intn(maximum) {
 		reserves = append(reserves, escrow.Credits(r.Intn(7)))
 	}
-	for range r.Intn(most + 1) {
+	for range r.Intn(maximum + 1) {
 		prices = append(prices, randomRow(r, len(reserves)))
 	}
 	return reserves, prices
@@ -70,7 +70,7 @@ func TestAssignAgainstEnumeration(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		least, most := cheapest(reserves, prices, -1)
+		least, maximum := cheapest(reserves, prices, -1)
 		cost, done, paid := escrow.Credits(0), 0, make([]escrow.Credits, len(prices))
 		busy := make([]bool, len(prices))
 		for b, w := range got.Worker {
@@ -88,8 +88,8 @@ func TestAssignAgainstEnumeration(t *testing.T) {
 				t.Fatalf("%v for %v: worker %d asks %d and is paid %d", prices, reserves, w, prices[w][b], paid[w])
 			}
 		}
-		if cost != least || got.Cost != least || done != most {
-			t.Fatalf("%v for %v: %+v costs %d and does %d builds, least is %d with %d", prices, reserves, got, cost, done, least, most)
+		if cost != least || got.Cost != least || done != maximum {
+			t.Fatalf("%v for %v: %+v costs %d and does %d builds, least is %d with %d", prices, reserves, got, cost, done, least, maximum)
 		}
 		for w := range prices {
 			if got.Payments[w] != paid[w] {
@@ -170,30 +170,30 @@ func TestAssignTruthIsNeverBeaten(t *testing.T) {
 // with a price of 0 or the highest one. By König's theorem the least cost is the
 // highest price for each build beyond a largest matching of those with price 0.
 func TestAssignLargest(t *testing.T) {
-	most := escrow.MaxCredits / (4 * MaxAssigned)
+	maximum := escrow.MaxCredits / (4 * MaxAssigned)
 	r := rand.New(rand.NewSource(20261008))
 	for _, free := range []int{0, 1, 2, 3, 40} { // in a hundred pairs
 		reserves := make([]escrow.Credits, MaxAssigned)
 		prices := make([][]escrow.Credits, MaxAssigned)
 		takes := make([]bool, MaxAssigned)
 		for w := range prices {
-			reserves[w], takes[w] = most, true
+			reserves[w], takes[w] = maximum, true
 			prices[w] = make([]escrow.Credits, MaxAssigned)
 			for b := range prices[w] {
-				prices[w][b] = most
+				prices[w][b] = maximum
 				if r.Intn(100) < free {
 					prices[w][b] = 0
 				}
 			}
 		}
 		_, cost := solve(reserves, prices, takes)
-		if matched := largestMatching(prices); cost != most*escrow.Credits(MaxAssigned-matched) {
-			t.Errorf("%d %% for nothing: cost %d, want %d × %d", free, cost, MaxAssigned-matched, most)
+		if matched := largestMatching(prices); cost != maximum*escrow.Credits(MaxAssigned-matched) {
+			t.Errorf("%d %% for nothing: cost %d, want %d × %d", free, cost, MaxAssigned-matched, maximum)
 		}
 	}
-	reserves, prices := []escrow.Credits{most, most}, [][]escrow.Credits{{0, most}, {most, 0}, {most, most}}
+	reserves, prices := []escrow.Credits{maximum, maximum}, [][]escrow.Credits{{0, maximum}, {maximum, 0}, {maximum, maximum}}
 	out, err := Assign(reserves, prices)
-	if err != nil || out.Cost != 0 || out.Payments[0] != most || out.Payments[1] != most {
+	if err != nil || out.Cost != 0 || out.Payments[0] != maximum || out.Payments[1] != maximum {
 		t.Errorf("%+v, %v", out, err)
 	}
 }

@@ -114,8 +114,8 @@ func sameClearing(a, b Clearing) bool {
 func randomTie(n int) [32]byte { return [32]byte{0: byte(n & 1), 31: byte(n >> 1)} }
 
 // randomEntries draws few different prices and ties, so that both are shared.
-func randomEntries(r *rand.Rand, most int, reserve escrow.Credits) []Entry {
-	entries := make([]Entry, r.Intn(most+1))
+func randomEntries(r *rand.Rand, maximum int, reserve escrow.Credits) []Entry {
+	entries := make([]Entry, r.Intn(maximum+1))
 	for i := range entries {
 		entries[i] = Entry{ID: key(byte(i)), Tie: randomTie(r.Intn(4)), Price: escrow.Credits(r.Int63n(int64(reserve) + 3)), Units: 1 + uint64(r.Intn(3))}
 	}

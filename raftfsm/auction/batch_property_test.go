@@ -10,9 +10,9 @@ import (
 )
 
 // randomAsks draws few different prices and ties, so that both are shared.
-func randomAsks(r *rand.Rand, most int, reserve escrow.Credits) []Ask {
+func randomAsks(r *rand.Rand, maximum int, reserve escrow.Credits) []Ask {
 	var asks []Ask
-	for _, e := range randomEntries(r, most, reserve) {
+	for _, e := range randomEntries(r, maximum, reserve) {
 		asks = append(asks, Ask{Tie: e.Tie, Price: e.Price, Capacity: e.Units})
 	}
 	return asks

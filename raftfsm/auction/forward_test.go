@@ -9,8 +9,8 @@ import (
 )
 
 // randomPrices draws few different prices, so that ties abound.
-func randomPrices(r *rand.Rand, most int) []escrow.Credits {
-	prices := make([]escrow.Credits, r.Intn(most+1))
+func randomPrices(r *rand.Rand, maximum int) []escrow.Credits {
+	prices := make([]escrow.Credits, r.Intn(maximum+1))
 	for i := range prices {
 		prices[i] = escrow.Credits(r.Intn(6))
 	}

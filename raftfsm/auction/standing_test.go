@@ -186,7 +186,7 @@ func TestStandingAgainstSlice(t *testing.T) {
 	const seed = 20261001
 	r := rand.New(rand.NewSource(seed))
 	t.Logf("seed %d", seed)
-	s, most, least, roots := newShadow(t), 0, math.MaxInt, 0
+	s, maximum, least, roots := newShadow(t), 0, math.MaxInt, 0
 	op := make([]byte, opBytes)
 	for n := range 120_000 {
 		r.Read(op)
@@ -198,7 +198,7 @@ func TestStandingAgainstSlice(t *testing.T) {
 		if s.ladder.root != root {
 			roots++
 		}
-		most = max(most, s.Len())
+		maximum = max(maximum, s.Len())
 		if n > 20_000 {
 			least = min(least, s.Len())
 		}
@@ -208,8 +208,8 @@ func TestStandingAgainstSlice(t *testing.T) {
 			}
 		}
 	}
-	if most < 200 || least > 100 || roots < 20 {
-		t.Errorf("%d to %d entries, %d roots: too few to mean anything", least, most, roots)
+	if maximum < 200 || least > 100 || roots < 20 {
+		t.Errorf("%d to %d entries, %d roots: too few to mean anything", least, maximum, roots)
 	}
 }
 
@@ -333,8 +333,8 @@ func TestStandingForgetsHistory(t *testing.T) {
 // The largest sums there are: beyond what can be paid, but never wrapped.
 func TestStandingLargest(t *testing.T) {
 	longtest.Slow(t)
-	most := Entry{ID: key(1), Price: escrow.MaxCredits, Units: MaxUnits}
-	s, err := NewStanding([]Entry{most})
+	maximum := Entry{ID: key(1), Price: escrow.MaxCredits, Units: MaxUnits}
+	s, err := NewStanding([]Entry{maximum})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -354,7 +354,7 @@ func TestStandingLargest(t *testing.T) {
 	}
 	all := make([]Entry, MaxAsks)
 	for i := range all {
-		all[i] = most
+		all[i] = maximum
 		all[i].ID = placeID(i)
 	}
 	if s, err = NewStanding(all); err != nil {
@@ -367,7 +367,7 @@ func TestStandingLargest(t *testing.T) {
 	if err := s.Insert(Entry{ID: key(1), Units: 1}); !errors.Is(err, ErrRefused) {
 		t.Errorf("one more: %v", err)
 	}
-	if _, err := NewStanding(append(all, most)); !errors.Is(err, ErrRefused) {
+	if _, err := NewStanding(append(all, maximum)); !errors.Is(err, ErrRefused) {
 		t.Errorf("one more at once: %v", err)
 	}
 }

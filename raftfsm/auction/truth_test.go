@@ -17,10 +17,10 @@ type seller struct {
 	capacity uint64
 }
 
-func randomSeller(r *rand.Rand, mostOthers int) seller {
+func randomSeller(r *rand.Rand, maxOthers int) seller {
 	reserve := escrow.Credits(r.Intn(9))
 	return seller{
-		others: randomAsks(r, mostOthers, reserve), units: 1 + uint64(r.Intn(6)), reserve: reserve,
+		others: randomAsks(r, maxOthers, reserve), units: 1 + uint64(r.Intn(6)), reserve: reserve,
 		cost: escrow.Credits(r.Intn(int(reserve) + 2)), capacity: 1 + uint64(r.Intn(4)),
 	}
 }

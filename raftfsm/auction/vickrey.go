@@ -132,13 +132,13 @@ func Payment(value, reference, reserve escrow.Credits) (escrow.Credits, error) {
 }
 
 // PaymentWithin returns the second price, value minus reference, clamped to the range [least, most].
-func PaymentWithin(value, reference, least, most escrow.Credits) (escrow.Credits, error) {
+func PaymentWithin(value, reference, least, maximum escrow.Credits) (escrow.Credits, error) {
 	payment, err := value.Sub(reference)
 	if err != nil {
 		return 0, fmt.Errorf("computing payment: %w", err)
 	}
-	if !least.Valid() || !most.Valid() || least > most {
-		return 0, fmt.Errorf("computing payment: %w: the minimum is %v and the maximum is %v, want minimum <= maximum and both within ±%v", ErrRefused, least, most, escrow.MaxCredits)
+	if !least.Valid() || !maximum.Valid() || least > maximum {
+		return 0, fmt.Errorf("computing payment: %w: the minimum is %v and the maximum is %v, want minimum <= maximum and both within ±%v", ErrRefused, least, maximum, escrow.MaxCredits)
 	}
-	return max(least, min(payment, most)), nil
+	return max(least, min(payment, maximum)), nil
 }

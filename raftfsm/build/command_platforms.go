@@ -120,8 +120,8 @@ func (l *PlatformLimits) Code(c *wire.Coder) {
 
 // Validate checks that each limit is in range, and that no default exceeds its maximum.
 func (l *PlatformLimits) Validate() error {
-	const leastMemory, mostMemory = 16 << 20, 1 << 44 // as the sandbox has them
-	odd := func(memory int64) bool { return memory != 0 && (memory < leastMemory || memory > mostMemory) }
+	const leastMemory, maxMemory = 16 << 20, 1 << 44 // as the sandbox has them
+	odd := func(memory int64) bool { return memory != 0 && (memory < leastMemory || memory > maxMemory) }
 	switch {
 	case min(l.TimeoutMillis, l.MaxTimeoutMillis) < 0 || max(l.TimeoutMillis, l.MaxTimeoutMillis) > MaxTimeoutMillis:
 		return errors.New("a time limit must be between 1ms and 24h")

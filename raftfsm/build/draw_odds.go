@@ -266,11 +266,11 @@ func (b *Build) NarrowedAgain(e *Env) bool {
 	}
 	d := e.wholePool(&b.Terms, max(int(f.Odds.Parties), int(f.Classes.Domains), f.Domains))
 	d.Others = largest - 1
-	most := d.Ordered
+	maximum := d.Ordered
 	if e.house() {
-		most = MaxSeats
+		maximum = MaxSeats
 	}
-	_, ok := d.Validators(most)
+	_, ok := d.Validators(maximum)
 	return !ok
 }
 

@@ -129,20 +129,20 @@ func CommonProfilePreferring(number uint32, workers []Offering, lane Lane) Profi
 		}
 		return uint64(p.Number)
 	}
-	best, most, seen := Profile{Number: 1}, -1, map[Profile]bool{}
+	best, maximum, seen := Profile{Number: 1}, -1, map[Profile]bool{}
 	for _, w := range workers {
 		for _, p := range w.Profiles {
 			if seen[p] {
 				continue
 			}
 			givers := len(slices.DeleteFunc(slices.Clone(workers), func(o Offering) bool { return !o.GivesAll(p, o.Platforms, lane) }))
-			if order := cmp.Or(cmp.Compare(givers, most), cmp.Compare(rank(p), rank(best))); order > 0 || order == 0 && !p.OneUser {
-				best, most = p, givers
+			if order := cmp.Or(cmp.Compare(givers, maximum), cmp.Compare(rank(p), rank(best))); order > 0 || order == 0 && !p.OneUser {
+				best, maximum = p, givers
 			}
 			seen[p] = true
 		}
 	}
-	if lane == LaneHouse && most >= 0 && slices.ContainsFunc(workers, func(o Offering) bool { return len(o.Profiles) == 0 }) {
+	if lane == LaneHouse && maximum >= 0 && slices.ContainsFunc(workers, func(o Offering) bool { return len(o.Profiles) == 0 }) {
 		best.OneUser = mostlyOneUser(workers, func(o Offering) Sandbox { return o.Sandbox })
 	}
 	return best

@@ -121,15 +121,15 @@ func (e *Env) sizeRefusal(rules Rules, t *Terms, f Field, stake stakeOf, by marg
 			large = append(large, e.Peek(c.Worker))
 		}
 	}
-	var most Need
-	most.CPUMillis = largestThat(processors, func(millis uint64) bool { return works(Need{CPUMillis: millis}) })
-	most.MemoryBytes = largestThat(memories, func(bytes uint64) bool { return works(Need{most.CPUMillis, bytes}) })
+	var maximum Need
+	maximum.CPUMillis = largestThat(processors, func(millis uint64) bool { return works(Need{CPUMillis: millis}) })
+	maximum.MemoryBytes = largestThat(memories, func(bytes uint64) bool { return works(Need{maximum.CPUMillis, bytes}) })
 	var flags []string
-	if most.CPUMillis < asked.CPUMillis {
-		flags = append(flags, "--cpus "+processorsText(max(most.CPUMillis, slotCPUMillis)))
+	if maximum.CPUMillis < asked.CPUMillis {
+		flags = append(flags, "--cpus "+processorsText(max(maximum.CPUMillis, slotCPUMillis)))
 	}
-	if most.MemoryBytes < asked.MemoryBytes {
-		flags = append(flags, fmt.Sprintf("--memory %dMiB", max(most.MemoryBytes, slotMemoryBytes)>>20))
+	if maximum.MemoryBytes < asked.MemoryBytes {
+		flags = append(flags, fmt.Sprintf("--memory %dMiB", max(maximum.MemoryBytes, slotMemoryBytes)>>20))
 	}
 	return Refuse(CodeTooFew, "too few machines of pool %q have %s: those of %d of its %d %ss do, and up to %d of these may collude. The largest size that works is %s",
 		e.Pool.Name, asked, e.fieldOf(large).Domains, f.Domains, e.Pool.Domain, auction.Colluders(uint64(e.Params.GammaPPM), f.Domains-1), strings.Join(flags, " "))

@@ -138,7 +138,7 @@ func (e *Env) largeClasses(rules Rules, t *Terms, f Field, stake stakeOf, by mar
 	needs := map[int]escrow.Credits{} // by the size of a class; −1 if it is too small
 	largest := max(e.largestClass(&f, small), e.trustedDomains(smallOnes))
 	var best map[string]escrow.Credits
-	bestLevel, most := escrow.Credits(0), 0
+	bestLevel, maximum := escrow.Credits(0), 0
 	for level := escrow.Credits(0); level >= 0; {
 		large, domains, next := map[string]escrow.Credits{}, 0, escrow.Credits(-1)
 		names, sizes := f.classSizes(func(i int) bool { return has[i] >= level && !e.suspended(f.Eligible[i].Worker) })
@@ -157,8 +157,8 @@ func (e *Env) largeClasses(rules Rules, t *Terms, f Field, stake stakeOf, by mar
 				large[class], domains = s, domains+n
 			}
 		}
-		if domains > most {
-			best, bestLevel, most = large, level, domains
+		if domains > maximum {
+			best, bestLevel, maximum = large, level, domains
 		}
 		level = next
 	}

@@ -61,7 +61,7 @@ func (m *Market) Award(e *Env, waiting []*Build, drawing, spared int) {
 	var passed []*Build
 	for i := 0; i < len(waiting) && slots > 0 && len(passed) < maxKinds; i++ {
 		b := waiting[i]
-		if b.NotBefore > e.Now || b.Terms.Reserve > free.mostStake(e, b) || slices.ContainsFunc(passed, b.needsAsMuch) {
+		if b.NotBefore > e.Now || b.Terms.Reserve > free.maxStake(e, b) || slices.ContainsFunc(passed, b.needsAsMuch) {
 			continue
 		}
 		own := e.forBuild(b).forTerms(&b.Terms)
@@ -103,7 +103,7 @@ func (b *Build) needsAsMuch(o *Build) bool {
 type freeWorkers struct {
 	all     []*Worker
 	holders map[ID]bool                            // the accounts that have leased one
-	stakes  map[builderRequirements]escrow.Credits // caches mostStake
+	stakes  map[builderRequirements]escrow.Credits // caches maxStake
 }
 
 // builderRequirements holds a build's requirements for its builder, apart from stake.
@@ -112,24 +112,24 @@ type builderRequirements struct {
 	holder                   ID // the requester, if it has leased a free worker
 }
 
-// mostStake returns the largest stake that any free worker which suits the build can lock, or −1 if no free worker
+// maxStake returns the largest stake that any free worker which suits the build can lock, or −1 if no free worker
 // suits it.
-func (f *freeWorkers) mostStake(e *Env, b *Build) escrow.Credits {
+func (f *freeWorkers) maxStake(e *Env, b *Build) escrow.Credits {
 	n := builderRequirements{platform: b.Terms.Platform, kind: b.Terms.Kind, operator: b.Operator}
 	if f.holders[b.Requester] {
 		n.holder = b.Requester
 	}
-	most, ok := f.stakes[n]
+	maximum, ok := f.stakes[n]
 	if !ok {
-		most = -1
+		maximum = -1
 		for _, w := range f.all {
 			if w.Idle() && e.runs(w, n.platform) && e.ofKind(w, n.kind) && w.Serves(n.holder) && (n.operator == "" || w.Operator != n.operator) {
-				most = max(most, min(e.FreeStake(w), e.stakeLimit(w.ID)))
+				maximum = max(maximum, min(e.FreeStake(w), e.stakeLimit(w.ID)))
 			}
 		}
-		f.stakes[n] = most
+		f.stakes[n] = maximum
 	}
-	return most
+	return maximum
 }
 
 // freeAsks returns the build's eligible workers, and the price offers of those that can begin the build now.

@@ -57,7 +57,7 @@ func (b *Build) fee(e *Env, a *Attempt) escrow.Credits {
 	return b.runCost(e.Pool, e.Pool.Rate.ValidatorRate, a)
 }
 
-// mostFee returns the highest possible pay for one run of a validator or panel member.
+// maxFee returns the highest possible pay for one run of a validator or panel member.
 func (e *Env) mostFee(t *Terms) escrow.Credits {
 	if e.Pool.Lane != LaneRate {
 		return e.Params.ValidatorFee

@@ -226,11 +226,11 @@ func (w *Worker) names(platform string) bool {
 // whole timeout.
 const (
 	leastTimeoutMillis = 2_000
-	mostTimeoutMillis  = 600_000
+	maxTimeoutMillis   = 600_000
 )
 
 // ValidTimeout reports whether millis is allowed as the worker timeout, the time after which a worker without
 // heartbeats loses its assignments.
 func ValidTimeout(millis int64) bool {
-	return millis >= leastTimeoutMillis && millis <= mostTimeoutMillis
+	return millis >= leastTimeoutMillis && millis <= maxTimeoutMillis
 }

@@ -69,23 +69,23 @@ func weightedMedianPrice(now int64, all []Sale) escrow.Credits {
 	slices.SortStableFunc(all, func(a, b Sale) int { return cmp.Compare(a.Price, b.Price) })
 	spent := map[ID]escrow.Credits{}
 	for i := range all {
-		all[i].Price = min(all[i].Price, mostSupplement) // sums stay in range
+		all[i].Price = min(all[i].Price, maxSupplement) // sums stay in range
 		spent[all[i].Seller] += all[i].Price
 	}
-	var most escrow.Credits
+	var maximum escrow.Credits
 	if len(spent) > 0 {
 		var each []escrow.Credits
 		for _, seller := range wire.SortedKeys(spent, wire.Compare32) {
 			each = append(each, spent[seller])
 		}
 		slices.Sort(each)
-		most = each[(len(each)-1)/2]
+		maximum = each[(len(each)-1)/2]
 	}
 	weights, sum := make([]escrow.Credits, len(all)), escrow.Credits(0)
 	for i := range all {
 		weights[i] = all[i].Price
-		if of := spent[all[i].Seller]; of > most {
-			w, err := weights[i].MulDivCeil(int64(most), int64(of))
+		if of := spent[all[i].Seller]; of > maximum {
+			w, err := weights[i].MulDivCeil(int64(maximum), int64(of))
 			must(err)
 			weights[i] = w
 		}

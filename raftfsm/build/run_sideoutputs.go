@@ -51,8 +51,8 @@ func (x *Annexed) Present() bool { return x.Bytes > 0 }
 // confirms these sizes, so the result is capped far below the limit for outputs. A false size then delays a build by
 // minutes at most.
 func (x *Annexed) timedBytes() uint64 {
-	const most = 256 << 20
-	return min(most, min(x.Bytes, most)+min(x.BlobBytes, most))
+	const maximum = 256 << 20
+	return min(maximum, min(x.Bytes, maximum)+min(x.BlobBytes, maximum))
 }
 
 // Code encodes or decodes x in its canonical form. x must describe an annex that is present.

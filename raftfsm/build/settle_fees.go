@@ -128,9 +128,9 @@ func (b *Build) sitsUnstaked(worker ID) bool {
 	return slices.ContainsFunc(b.Unstaked, func(i uint32) bool { return b.Attempts[i].Worker == worker })
 }
 
-// mostSupplement is the largest extra payment for one run, which rewards a long running time and locked stake. The
+// maxSupplement is the largest extra payment for one run, which rewards a long running time and locked stake. The
 // limit keeps the sum of a build's extra payments from overflowing.
-const mostSupplement = 1 << 50
+const maxSupplement = 1 << 50
 
 // supplements returns the extra payments for long runs and for locked stake, in addition to the given fees and the
 // price. They are paid from `left`, the rest of the budget. If that is too little, all supplements are reduced in the
@@ -149,7 +149,7 @@ func (b *Build) supplements(e *Env, fees []due, left escrow.Credits) []due {
 	var all []due
 	total := escrow.Credits(0)
 	add := func(worker ID, round Round, more escrow.Credits) {
-		if more = min(more, mostSupplement); more > 0 {
+		if more = min(more, maxSupplement); more > 0 {
 			all = append(all, due{to: worker, amount: more, purpose: "supplement", round: round})
 			total += more
 		}

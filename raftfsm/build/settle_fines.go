@@ -66,12 +66,12 @@ func (b *Build) resultSharedWithOther(a *Attempt) bool {
 // Such a fine is 0 if the build ended because tools differ. It is also 0 if no result was revealed, unless the build
 // was cancelled while it had a builder.
 func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
-	most := e.mostFee(&b.Terms)
+	maximum := e.mostFee(&b.Terms)
 	if a.Round == RoundRecheck { // it stands for up to three runs
-		most *= RecheckRuns - 1
+		maximum *= RecheckRuns - 1
 	}
 	if !b.finesByTime(e) {
-		return most
+		return maximum
 	}
 	r, rate := &e.Pool.Rate, e.Pool.Rate.ValidatorRate
 	if a.Round == RoundFirst && a.Seat == 0 {
@@ -84,7 +84,7 @@ func (b *Build) lapseFine(e *Env, a *Attempt) escrow.Credits {
 	} else if !slices.ContainsFunc(b.Attempts, func(o Attempt) bool { return o.State == AttemptOpened }) {
 		return 0 // nobody knows how long the command takes, and the fault may be the build's
 	}
-	return min(most, max(chanceFees*b.runCost(e.Pool, rate, a), r.Cost(r.ValidatorRate, b.Terms.Size, median(b.timesOfOthers(e.Pool, a)))))
+	return min(maximum, max(chanceFees*b.runCost(e.Pool, rate, a), r.Cost(r.ValidatorRate, b.Terms.Size, median(b.timesOfOthers(e.Pool, a)))))
 }
 
 // fineLapses fines the workers that fell silent, in a build whose fines depend on the paid running time. That time is

@@ -162,8 +162,8 @@ func (o *StandingOrder) Covers(t *Terms, p *Params, pool, to *Pool, table *Platf
 	case t.Priority != 0 || t.ValueAtRisk != 0 || t.Vary != 0 || len(t.Expect) > 0 || len(t.Warm) > 0:
 		return fmt.Errorf("a standing order allows no priority, value at risk, varied environment, warm directories or expected outputs")
 	case o.MaxPrice == 0 && pool.Lane == LaneBatch:
-		if most := pool.Batch.Most(t.TimeoutMillis); t.Reserve > most {
-			return fmt.Errorf("the standing order allows at most the pool's highest price of %s credits, not %s", most, t.Reserve)
+		if maximum := pool.Batch.Most(t.TimeoutMillis); t.Reserve > maximum {
+			return fmt.Errorf("the standing order allows at most the pool's highest price of %s credits, not %s", maximum, t.Reserve)
 		}
 	case o.MaxPrice == 0 && pool.Lane == LaneRate:
 		if to.Lane == LaneRate && t.Reserve > to.Rate.Most(t) {

@@ -244,8 +244,8 @@ func (p *Pool) checkPrices(t *Terms) error {
 		if len(t.Value.Steps) != 1 {
 			return fmt.Errorf("pool %q prices many builds together: the value function must have one step", p.Name)
 		}
-		if most := p.Batch.Most(t.TimeoutMillis); t.Reserve < most {
-			return fmt.Errorf("the maximum price of %s credits is below %s, the most a build may cost in pool %q", t.Reserve, most, p.Name)
+		if maximum := p.Batch.Most(t.TimeoutMillis); t.Reserve < maximum {
+			return fmt.Errorf("the maximum price of %s credits is below %s, the most a build may cost in pool %q", t.Reserve, maximum, p.Name)
 		}
 	}
 	return nil

@@ -21,22 +21,22 @@ func (b *Build) Undrawn(a *Attempt) bool {
 	return b.Answered(a) && a.AssignedAt == b.SubmittedAt && (!drawn || a.State == AttemptSilent)
 }
 
-// answerPointsMost caps the penalty points that a worker gets for direct answers which were refuted, and which it did
+// maxAnswerPoints caps the penalty points that a worker gets for direct answers which were refuted, and which it did
 // not repeat. Such answers cannot raise the worker's total above this value.
 //
 // They prove no guilt. For example, the action may write the date: the requester chooses when it is built again, and
 // the signed answer contains no time. So the cap is too low to suspend a worker, even if one repeated wrong result is
 // added.
-const answerPointsMost = 4 * pointsOutvoted
+const maxAnswerPoints = 4 * pointsOutvoted
 
 // Capped returns how many of the given penalty points are added for a worker whose total so far is the argument `has`.
 // Normally all are added. Points for a direct answer that validators outvoted are reduced, so that they do not raise
-// the total above answerPointsMost.
+// the total above maxAnswerPoints.
 func (b *Build) Capped(worker ID, points int, has uint32) int {
 	if worker != b.Terms.Builder || points != pointsOutvoted {
 		return points
 	}
-	return max(0, min(points, answerPointsMost-int(has)))
+	return max(0, min(points, maxAnswerPoints-int(has)))
 }
 
 // Refute records that the build's named builder signed a direct answer for one action (row) that differs from the

@@ -128,7 +128,7 @@ func (b *Build) deliverMajority(e *Env) bool {
 		b.conclude(e, Unverified, ReasonToolsDiffer)
 		return true
 	}
-	const most = 4 // names, so that the reason fits into the record
+	const maximum = 4 // names, so that the reason fits into the record
 	var outvoted []string
 	with, all := 0, 0
 	for i := range b.Attempts {
@@ -143,8 +143,8 @@ func (b *Build) deliverMajority(e *Env) bool {
 			outvoted = append(outvoted, w.Name)
 		}
 	}
-	if n := len(outvoted); n > most {
-		outvoted = append(outvoted[:most], fmt.Sprintf("%d more", n-most))
+	if n := len(outvoted); n > maximum {
+		outvoted = append(outvoted[:maximum], fmt.Sprintf("%d more", n-maximum))
 	}
 	b.deliver(e, Judged, result, fmt.Sprintf("results differed; %d of %d machines have this result and outvoted %s", with, all, strings.Join(outvoted, ", ")))
 	return true

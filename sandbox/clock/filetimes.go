@@ -22,8 +22,8 @@ const (
 	statTimes  = unsafe.Offsetof(unix.Stat_t{}.Atim)
 	statxTimes = unsafe.Offsetof(unix.Statx_t{}.Atime)
 
-	timeBytes     = 16
-	mostFileTimes = 4 // access, birth, change and modification
+	timeBytes    = 16
+	maxFileTimes = 4 // access, birth, change and modification
 )
 
 // fileTimesAddress returns where the stat-like system call in the registers writes a file's timestamps. It also returns their

@@ -242,7 +242,7 @@ func TestShowInChangesOnlyTimesOfTheRun(t *testing.T) {
 	le := binary.LittleEndian
 	rapid.Check(t, func(t *rapid.T) {
 		wideNanos := rapid.Bool().Draw(t, "wide")
-		times := rapid.IntRange(0, mostFileTimes).Draw(t, "times")
+		times := rapid.IntRange(0, maxFileTimes).Draw(t, "times")
 		b := rapid.SliceOfN(rapid.Byte(), times*timeBytes, times*timeBytes).Draw(t, "buffer")
 		ran := make([]bool, times)
 		for i := range ran {

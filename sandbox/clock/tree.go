@@ -17,7 +17,7 @@ type Tree struct {
 	stack     words
 	target    remote
 	registers registers
-	times     [mostFileTimes * timeBytes]byte
+	times     [maxFileTimes * timeBytes]byte
 }
 
 // traceOptions make the kernel trace every descendant from its first instruction, and kill

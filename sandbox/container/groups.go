@@ -15,8 +15,8 @@ import (
 
 // RemoveGroups removes the cgroups that a container engine has left behind for a dead container. That happens if the
 // engine is killed while it starts the container. The kernel removes only empty cgroups, and a killed process may need
-// a moment to leave. So RemoveGroups retries for up to the duration `patience`.
-func RemoveGroups(id string, patience time.Duration) error {
+// a moment to leave. So RemoveGroups retries for up to the duration `timeout`.
+func RemoveGroups(id string, timeout time.Duration) error {
 	if id == "" {
 		return nil // the empty string is a part of every name
 	}
@@ -38,7 +38,7 @@ func RemoveGroups(id string, patience time.Duration) error {
 		})
 	}
 	var errs []error
-	giveUp := time.Now().Add(patience)
+	giveUp := time.Now().Add(timeout)
 	for _, dir := range slices.Backward(dirs) { // children before their parents
 		err := unix.Rmdir(dir)
 		for errors.Is(err, unix.EBUSY) && time.Now().Before(giveUp) {

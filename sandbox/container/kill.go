@@ -12,18 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kill kills a container's processes without its engine. It returns when they are dead, or when the timeout `patience`
+// Kill kills a container's processes without its engine. It returns when they are dead, or when the timeout `timeout`
 // has passed. It is needed because an engine that dies leaves its containers running, even one that it was just
 // starting. Kill finds the processes by their cgroup, because every engine puts the container's id into the cgroup's
 // name.
-func Kill(id string, patience time.Duration) { killAmong(pids, id, patience) }
+func Kill(id string, timeout time.Duration) { killAmong(pids, id, timeout) }
 
 // killAmong is Kill for the processes that pids lists.
-func killAmong(pids func() []int, id string, patience time.Duration) {
+func killAmong(pids func() []int, id string, timeout time.Duration) {
 	if id == "" {
 		return // the empty string is a part of every cgroup's name
 	}
-	giveUp := time.Now().Add(patience)
+	giveUp := time.Now().Add(timeout)
 	for time.Now().Before(giveUp) {
 		killed := 0
 		for _, pid := range pids() {
@@ -57,7 +57,7 @@ func pids() []int {
 
 // killMember kills a process if it belongs to the container, and reports whether it did. It checks the membership again
 // after opening a pidfd, so that it cannot kill a later process that reuses the PID.
-func killMember(pid int, id string, patience time.Duration) bool {
+func killMember(pid int, id string, timeout time.Duration) bool {
 	if !Holds(pid, id) {
 		return false
 	}
@@ -72,7 +72,7 @@ func killMember(pid int, id string, patience time.Duration) bool {
 	if err := unix.PidfdSendSignal(fd, unix.SIGKILL, nil, 0); err != nil {
 		return false
 	}
-	Exited(fd, patience)
+	Exited(fd, timeout)
 	return true
 }
 
@@ -82,9 +82,9 @@ func Holds(pid int, id string) bool {
 	return err == nil && bytes.Contains(groups, []byte(id))
 }
 
-// Exited waits for the process of a pidfd to end, for at most `patience`, and reports whether it ended.
-func Exited(fd int, patience time.Duration) bool {
-	giveUp := time.Now().Add(patience)
+// Exited waits for the process of a pidfd to end, for at most `timeout`, and reports whether it ended.
+func Exited(fd int, timeout time.Duration) bool {
+	giveUp := time.Now().Add(timeout)
 	for {
 		left := max(0, time.Until(giveUp).Milliseconds())
 		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(left))

@@ -215,12 +215,12 @@ func (p *process) abortLostEngine(ctx context.Context, err error) error {
 	return container.Unavailable(fmt.Errorf("the connection to the Docker engine broke while the command ran; retry the build when the engine is running again: %w", err))
 }
 
-// awaitStream waits for the end of the log, for at most `patience`, and then closes the stream.
-func (p *process) awaitStream(patience time.Duration) error {
+// awaitStream waits for the end of the log, for at most `timeout`, and then closes the stream.
+func (p *process) awaitStream(timeout time.Duration) error {
 	if p.drained == nil {
 		return nil
 	}
-	late := time.NewTimer(patience)
+	late := time.NewTimer(timeout)
 	defer late.Stop()
 	var err error
 	select {
@@ -228,7 +228,7 @@ func (p *process) awaitStream(patience time.Duration) error {
 	case <-late.C:
 		p.stream.Close()
 		<-p.drained
-		err = fmt.Errorf("the container stopped, but its log stream was still open %v later", patience)
+		err = fmt.Errorf("the container stopped, but its log stream was still open %v later", timeout)
 	}
 	p.drained = nil
 	return err

@@ -21,14 +21,14 @@ type members interface {
 }
 
 // read returns the content of a file in an archive or layout. It fails if the file exceeds the given size.
-func read(m members, name string, most int64) ([]byte, error) {
+func read(m members, name string, maximum int64) ([]byte, error) {
 	r, size, err := m.member(name)
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
-	if size > most {
-		return nil, refuse("the image's %s has %d bytes; at most %d are allowed", name, size, most)
+	if size > maximum {
+		return nil, refuse("the image's %s has %d bytes; at most %d are allowed", name, size, maximum)
 	}
 	b, err := io.ReadAll(io.LimitReader(r, size))
 	if err != nil {

@@ -78,10 +78,10 @@ func (p *Puller) Digest(ctx context.Context, source string) (string, error) {
 }
 
 // Open is like the function Open, for a source of the form docker://REFERENCE. The uncompressed layers may have at most
-// mostBytes in total. It never treats source as a file name.
-func (p *Puller) Open(ctx context.Context, source string, mostBytes int64, opts Options) (*Source, error) {
+// maxBytes in total. It never treats source as a file name.
+func (p *Puller) Open(ctx context.Context, source string, maxBytes int64, opts Options) (*Source, error) {
 	return openWith(ctx, source, opts, func(ctx context.Context, r *reader) error {
-		r.left, r.transport = min(r.left, mostBytes), roundTripper(p.roundTrip)
+		r.left, r.transport = min(r.left, maxBytes), roundTripper(p.roundTrip)
 		return openRegistry(ctx, r, strings.TrimPrefix(source, "docker://"))
 	})
 }

@@ -44,7 +44,7 @@ func (i *input) Read(p []byte) (int, error) {
 }
 
 // spool decompresses `from` into a temporary file, up to the given size limit. It reads `from` to its end.
-func (r *reader) spool(ctx context.Context, from io.Reader, most int64) (s spooled, err error) {
+func (r *reader) spool(ctx context.Context, from io.Reader, maximum int64) (s spooled, err error) {
 	in := &input{ctx: ctx, inner: from}
 	defer func() {
 		if in.err != nil {
@@ -57,15 +57,15 @@ func (r *reader) spool(ctx context.Context, from io.Reader, most int64) (s spool
 	}
 	defer unpacked.Close()
 	s, err = r.writeTemp(func(w io.Writer) error {
-		n, err := io.Copy(w, io.LimitReader(unpacked, most+1))
+		n, err := io.Copy(w, io.LimitReader(unpacked, maximum+1))
 		var full *os.PathError
 		switch {
 		case errors.As(err, &full) && in.err == nil:
 			return err // an error of the temporary file
 		case err != nil:
 			return refuse("the compressed data is damaged: %v; create or download the image again", err)
-		case n > most:
-			return refuse("the decompressed data exceeds the limit of %d bytes", most)
+		case n > maximum:
+			return refuse("the decompressed data exceeds the limit of %d bytes", maximum)
 		}
 		_, err = io.Copy(io.Discard, in)
 		return err

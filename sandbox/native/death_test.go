@@ -24,8 +24,8 @@ import (
 // workerScratch makes this test binary a worker that runs one command until it is killed.
 const workerScratch = "GAVEL_TEST_WORKER_SCRATCH"
 
-// patience is how long the kernel may take to reach a state by itself.
-const patience = 30 * time.Second
+// timeout is how long the kernel may take to reach a state by itself.
+const timeout = 30 * time.Second
 
 func beWorker(scratch string) {
 	r, err := New(context.Background(), Config{ScratchDir: scratch})
@@ -42,9 +42,9 @@ func beWorker(scratch string) {
 // eventually waits until the kernel has reached a state by itself.
 func eventually(t *testing.T, what string, reached func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !reached(); {
+	for end := time.Now().Add(timeout); !reached(); {
 		if time.Now().After(end) {
-			t.Fatalf("after %v: %s", patience, what)
+			t.Fatalf("after %v: %s", timeout, what)
 		}
 		time.Sleep(time.Millisecond)
 	}

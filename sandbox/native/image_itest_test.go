@@ -117,7 +117,7 @@ func TestCommandsInAnImageShareABox(t *testing.T) {
 	if own, _ := accountShell(t, r, "a", inBox); own == first {
 		t.Error("a command without the image runs in the same box")
 	}
-	dir, release, err := r.shelf.Acquire(img.Root())
+	dir, release, err := r.store.Acquire(img.Root())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,11 +22,11 @@ func (r *Runner) openImages() error {
 	} else {
 		r.notes = append(r.notes, sandboxnote.OneUser)
 	}
-	shelf, err := rootfs.OpenShelf(r.config.ImageDir, r.config.ImageBytes, opts)
+	store, err := rootfs.OpenStore(r.config.ImageDir, r.config.ImageBytes, opts)
 	if err != nil {
 		return err
 	}
-	r.shelf = shelf
+	r.store = store
 	return nil
 }
 
@@ -37,10 +37,10 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (root string,
 		return "", err
 	}
 	defer leave()
-	if r.shelf == nil {
+	if r.store == nil {
 		return "", fmt.Errorf("%w: this worker cannot store images, because it was started without an image directory", sandbox.ErrUnavailable)
 	}
-	root, err = r.shelf.Take(ctx, img)
+	root, err = r.store.Take(ctx, img)
 	return root, blameMachine(ctx, err)
 }
 
@@ -51,10 +51,10 @@ func (r *Runner) DropUnusedImages(context.Context) error {
 		return err
 	}
 	defer leave()
-	if r.shelf == nil {
+	if r.store == nil {
 		return nil
 	}
-	return r.shelf.DropUnused()
+	return r.store.DropUnused()
 }
 
 // blameMachine wraps an error of the image store in sandbox.ErrUnavailable. It leaves the error unchanged if ctx has
@@ -73,13 +73,13 @@ func (r *Runner) acquire(ctx context.Context, s sandbox.Spec) (dir string, relea
 	if root == sandbox.HostRoot {
 		return "", func() {}, nil
 	}
-	if r.shelf == nil {
+	if r.store == nil {
 		return "", nil, fmt.Errorf("%w: this worker has no image directory, so it cannot run image %s; start the worker with an image directory, or with --sandbox docker", sandbox.ErrRefused, root)
 	}
 	if r.ranged && s.Profile.OneUser {
-		dir, release, err = r.shelf.AcquireForOneUser(ctx, root)
+		dir, release, err = r.store.AcquireForOneUser(ctx, root)
 	} else {
-		dir, release, err = r.shelf.Acquire(root)
+		dir, release, err = r.store.Acquire(root)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil, fmt.Errorf("%w: this worker does not have image %s; add the image to the worker first", sandbox.ErrRefused, root)
@@ -90,8 +90,8 @@ func (r *Runner) acquire(ctx context.Context, s sandbox.Spec) (dir string, relea
 // Roots returns HostRoot and the unpacked images.
 func (r *Runner) Roots(context.Context) ([]string, error) {
 	roots := []string{sandbox.HostRoot}
-	if r.shelf != nil {
-		roots = append(roots, r.shelf.Roots()...)
+	if r.store != nil {
+		roots = append(roots, r.store.Roots()...)
 	}
 	return roots, nil
 }

@@ -183,7 +183,7 @@ func TestImagesInUseStay(t *testing.T) {
 	}
 	without := newRunner(t)
 	if _, err := without.TakeImage(context.Background(), first); !errors.Is(err, sandbox.ErrUnavailable) {
-		t.Errorf("taking an image without a shelf: %v", err)
+		t.Errorf("taking an image without a store: %v", err)
 	}
 }
 

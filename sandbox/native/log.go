@@ -13,9 +13,9 @@ import (
 	"gavel/sandbox"
 )
 
-// logPatience is how long a pipe may stay open after all processes of the sandbox are dead. It only stays open if a
+// logTimeout is how long a pipe may stay open after all processes of the sandbox are dead. It only stays open if a
 // descriptor got out of the sandbox.
-const logPatience = time.Second
+const logTimeout = time.Second
 
 // pipeBytes is the most that a pipe holds, on machines with the largest pages. No command can enlarge one.
 const pipeBytes = 1 << 20
@@ -94,7 +94,7 @@ var logBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 // finish reads the rest of what a dead sandbox printed.
 func (l *logs) finish() {
 	for _, p := range l.pipes {
-		_ = p.SetReadDeadline(time.Now().Add(logPatience)) // this never fails for a pipe
+		_ = p.SetReadDeadline(time.Now().Add(logTimeout)) // this never fails for a pipe
 	}
 	l.reading.Wait()
 }

@@ -62,7 +62,7 @@ type Runner struct {
 	dir        string   // this runner's directory, in ScratchDir
 	lock       *os.File // held as long as the runner lives
 	goroot     goroot
-	shelf      *rootfs.Shelf // nil without Config.ImageDir
+	store      *rootfs.Store // nil without Config.ImageDir
 	cgroups    *cgroups      // nil if the machine does not allow them
 	spawner    *spawner
 	spread     *cpus.Spread
@@ -268,8 +268,8 @@ func (r *Runner) release() error {
 	if r.cgroups != nil {
 		failures = append(failures, r.cgroups.close())
 	}
-	if r.shelf != nil {
-		failures = append(failures, r.shelf.Close())
+	if r.store != nil {
+		failures = append(failures, r.store.Close())
 	}
 	if r.lock != nil {
 		failures = append(failures, os.RemoveAll(r.dir), r.lock.Close())

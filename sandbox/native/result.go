@@ -90,7 +90,7 @@ var errKilledFromOutside = fmt.Errorf("%w: the first process of the sandbox was 
 
 // spawnerDied returns whether the box died because its spawner died.
 func (c *cell) spawnerDied() bool {
-	late := time.NewTimer(deathPatience)
+	late := time.NewTimer(deathTimeout)
 	defer late.Stop()
 	select {
 	case <-c.process.died:

@@ -140,8 +140,8 @@ func (r *Runner) keepBox(c *cell) {
 		time.AfterFunc(keptFor, r.expireIdleBoxes)
 	}
 	var over []*cell
-	if most := keptEach * r.spread.Count(); len(r.kept) > most {
-		over = slices.Clone(r.kept[:len(r.kept)-most])
+	if maximum := keptEach * r.spread.Count(); len(r.kept) > maximum {
+		over = slices.Clone(r.kept[:len(r.kept)-maximum])
 		r.kept = slices.Delete(r.kept, 0, len(over))
 	}
 	r.mu.Unlock()

@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// setupPatience is the time limit for building a sandbox, which usually takes
+	// setupTimeout is the time limit for building a sandbox, which usually takes
 	// milliseconds.
-	setupPatience = 30 * time.Second
-	// deathPatience is how long the runner waits, after a box has died, to see whether the box's spawner has died too.
-	deathPatience = 200 * time.Millisecond
+	setupTimeout = 30 * time.Second
+	// deathTimeout is how long the runner waits, after a box has died, to see whether the box's spawner has died too.
+	deathTimeout = 200 * time.Millisecond
 	// spawnAttempts is how often a command that did not start is tried, each time with
 	// another spawner.
 	spawnAttempts = 3
@@ -267,12 +267,12 @@ func (c *command) follow(ctx context.Context, s sandbox.Spec, ready func()) (san
 	defer cancel()
 	inTime, grace := func() {}, s.Grace
 	var failure error
-	_ = c.control.SetReadDeadline(time.Now().Add(setupPatience)) // this never fails for a socket
+	_ = c.control.SetReadDeadline(time.Now().Add(setupTimeout)) // this never fails for a socket
 	for c.end == nil || !c.end.Kept {
 		r, fd, err := c.receive()
 		if err != nil {
 			if errors.Is(err, os.ErrDeadlineExceeded) {
-				failure = fmt.Errorf("%w: setting up the sandbox took longer than %v", sandbox.ErrUnavailable, setupPatience)
+				failure = fmt.Errorf("%w: setting up the sandbox took longer than %v", sandbox.ErrUnavailable, setupTimeout)
 				c.stop()
 			} else if !errors.Is(err, io.EOF) {
 				failure = unavailable(err)

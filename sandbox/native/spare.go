@@ -7,8 +7,8 @@ import (
 	"gavel/sandbox/native/box"
 )
 
-// sparePatience is how long Close waits for the pidfd of a spare (pre-started) box that was just started.
-const sparePatience = 2 * time.Second
+// spareTimeout is how long Close waits for the pidfd of a spare (pre-started) box that was just started.
+const spareTimeout = 2 * time.Second
 
 // A spare is a box that was started ahead and waits for a plan, so that a command does not
 // have to wait for namespaces, which take half the time of a start. There is at most one,
@@ -77,7 +77,7 @@ func (r *Runner) dropSpare() error {
 	}
 	// The spare's pidfd has not been read from the socket yet. It is needed to wait for the
 	// spare's death. If the spawner died before it sent the pidfd, none comes.
-	_ = c.control.SetReadDeadline(time.Now().Add(sparePatience)) // this never fails for a socket
+	_ = c.control.SetReadDeadline(time.Now().Add(spareTimeout)) // this never fails for a socket
 	if report, fd, err := c.receive(); err == nil && fd >= 0 && report.Kind == box.Spawned {
 		c.setPidfd(fd)
 	}

@@ -23,7 +23,7 @@ const (
 	restartPause    = 10 * time.Millisecond // doubled each time the spawner dies early
 	maxRestartPause = time.Second
 	steadyAfter     = 10 * time.Second // a spawner that lived longer than this worked
-	spawnerPatience = 5 * time.Second  // how long a Run waits for the next spawner
+	spawnerTimeout  = 5 * time.Second  // how long a Run waits for the next spawner
 )
 
 // spawner keeps one spawner process running. It is safe for concurrent use.
@@ -182,7 +182,7 @@ func (s *spawner) publish(p *spawnerProcess, err error) bool {
 
 // wait returns the running spawner. If it has died, wait waits some time for the next one.
 func (s *spawner) wait() (*spawnerProcess, error) {
-	late := time.NewTimer(spawnerPatience)
+	late := time.NewTimer(spawnerTimeout)
 	defer late.Stop()
 	for {
 		s.mu.Lock()

@@ -121,7 +121,7 @@ func TestSweepEndsWhatLives(t *testing.T) {
 	if err := r.place.Release(); err != nil { // as if this process were gone
 		t.Fatal(err)
 	}
-	if err := r.shelf.Close(); err != nil {
+	if err := r.store.Close(); err != nil {
 		t.Fatal(err)
 	}
 	next, err := New(context.Background(), r.config)

@@ -30,7 +30,7 @@ type Config struct {
 	// runner's own files. It is made if it does not exist, and only one Runner can use it
 	// at a time.
 	ScratchDir string
-	// ImageDir is the directory for unpacked images (rootfs.Shelf), and ImageBytes limits
+	// ImageDir is the directory for unpacked images (rootfs.Store), and ImageBytes limits
 	// how much disk space they take. 0 means no limit.
 	ImageDir   string
 	ImageBytes int64
@@ -53,7 +53,7 @@ type Runner struct {
 	name        string // made from the owner; names directories and cgroups
 	parent      string // the cgroup that systemd delegated to this process; empty means the top
 	place       *container.Place
-	shelf       *rootfs.Shelf
+	store       *rootfs.Store
 	shown       *container.CPUs
 	filter      *specs.LinuxSeccomp
 	tracing     *specs.LinuxSeccomp // for commands with their own clock
@@ -122,7 +122,7 @@ func (r *Runner) open(ctx context.Context) error {
 	if r.shown, err = r.place.CPUs(); err != nil {
 		return err
 	}
-	if r.shelf, err = rootfs.OpenShelf(r.config.ImageDir, r.config.ImageBytes, rootfs.Options{Shift: sandbox.IDBase}); err != nil {
+	if r.store, err = rootfs.OpenStore(r.config.ImageDir, r.config.ImageBytes, rootfs.Options{Shift: sandbox.IDBase}); err != nil {
 		return err
 	}
 	hierarchies, err := findHierarchies()
@@ -173,7 +173,7 @@ func (r *Runner) Try(ctx context.Context) error {
 }
 
 // Roots lists the unpacked images.
-func (r *Runner) Roots(context.Context) ([]string, error) { return r.shelf.Roots(), nil }
+func (r *Runner) Roots(context.Context) ([]string, error) { return r.store.Roots(), nil }
 
 // TakeImage unpacks an image, unless it is unpacked already.
 func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (string, error) {
@@ -181,7 +181,7 @@ func (r *Runner) TakeImage(ctx context.Context, img sandbox.Image) (string, erro
 		return "", err
 	}
 	defer r.running.Done()
-	root, err := r.shelf.Take(ctx, img)
+	root, err := r.store.Take(ctx, img)
 	if err != nil && ctx.Err() == nil && !errors.Is(err, sandbox.ErrRefused) && !errors.Is(err, sandbox.ErrUnavailable) {
 		return "", container.Unavailable(err)
 	}
@@ -194,7 +194,7 @@ func (r *Runner) DropUnusedImages(context.Context) error {
 		return err
 	}
 	defer r.running.Done()
-	return r.shelf.DropUnused()
+	return r.store.DropUnused()
 }
 
 // Describe returns the owner that inputs must have, and notes on the runtime.
@@ -216,8 +216,8 @@ func (r *Runner) Close() error {
 // release releases the directories.
 func (r *Runner) release() error {
 	var errs []error
-	if r.shelf != nil {
-		errs = append(errs, r.shelf.Close())
+	if r.store != nil {
+		errs = append(errs, r.store.Close())
 	}
 	if r.place != nil {
 		errs = append(errs, r.removeCgroups(), r.place.Remove())
@@ -241,7 +241,7 @@ func (r *Runner) image(root string) (dir string, release func(), err error) {
 	if root == sandbox.HostRoot {
 		return "", nil, container.Refuse("root file system %q needs a worker that was started with --sandbox native; this worker runs builds only in images", root)
 	}
-	dir, release, err = r.shelf.Acquire(root)
+	dir, release, err = r.store.Acquire(root)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil, container.Refuse("this worker does not have image %s; add the image to the worker first", root)
 	}

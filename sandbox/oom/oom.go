@@ -175,11 +175,11 @@ const near = 4 << 20
 // count of refusals, failcnt, cannot be used, because it stays 0 in Linux 6.18.
 func stayedBelowLimit(dir, prefix string, unknown bool) bool {
 	limit, limited := number(filepath.Join(dir, prefix+".limit_in_bytes"))
-	most, counted := number(filepath.Join(dir, prefix+".max_usage_in_bytes"))
+	maximum, counted := number(filepath.Join(dir, prefix+".max_usage_in_bytes"))
 	if !limited || !counted {
 		return unknown
 	}
-	return most < limit-min(near, limit/4)
+	return maximum < limit-min(near, limit/4)
 }
 
 // number reads a file that contains one number.

@@ -52,14 +52,14 @@ func TestWhichLimitWasReached(t *testing.T) {
 // version1 returns the files of a group in version 1: how often the kernel killed, and the
 // most memory that the group had and its limit, in MiB. The last two are the same with
 // swap, if that has a limit.
-func version1(kills, most, limit, mostSwap, limitSwap int) map[string]string {
+func version1(kills, maximum, limit, maxSwap, limitSwap int) map[string]string {
 	mebibytes := func(n int) string { return fmt.Sprintln(n << 20) }
 	files := map[string]string{
 		"memory.oom_control":    fmt.Sprintf("oom_kill_disable 0\nunder_oom 0\noom_kill %d\n", kills),
-		"memory.limit_in_bytes": mebibytes(limit), "memory.max_usage_in_bytes": mebibytes(most),
+		"memory.limit_in_bytes": mebibytes(limit), "memory.max_usage_in_bytes": mebibytes(maximum),
 	}
 	if limitSwap > 0 {
-		files["memory.memsw.limit_in_bytes"], files["memory.memsw.max_usage_in_bytes"] = mebibytes(limitSwap), mebibytes(mostSwap)
+		files["memory.memsw.limit_in_bytes"], files["memory.memsw.max_usage_in_bytes"] = mebibytes(limitSwap), mebibytes(maxSwap)
 	}
 	return files
 }

@@ -20,9 +20,9 @@ import (
 	"gavel/sandbox/treecopy"
 )
 
-// logPatience is how long the runner waits for the log's pipe to close after the supervisor has ended. The pipe stays open
+// logTimeout is how long the runner waits for the log's pipe to close after the supervisor has ended. The pipe stays open
 // only if the supervisor was killed.
-const logPatience = 30 * time.Second
+const logTimeout = 30 * time.Second
 
 // run runs a valid Spec in a new directory. The path is random on purpose: if a build records it, the result differs on
 // every run, even on one worker. The farm then finds the build non-deterministic, and blames no worker.
@@ -100,7 +100,7 @@ func execute(ctx context.Context, s sandbox.Spec, p plan, log *sandbox.CappedLog
 	}
 	plans, reports, leash := writers[0], readers[1], writers[2]
 	c := &exec.Cmd{
-		Path: self, Args: []string{supervisorName}, Env: []string{}, Dir: "/", Stdout: log, Stderr: log, WaitDelay: logPatience,
+		Path: self, Args: []string{supervisorName}, Env: []string{}, Dir: "/", Stdout: log, Stderr: log, WaitDelay: logTimeout,
 		ExtraFiles: []*os.File{readers[0], writers[1], readers[2]}, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
 	}
 	if s.Apart() {

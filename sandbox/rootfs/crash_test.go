@@ -16,8 +16,8 @@ import (
 	"gavel/internal/testkit/sandboxtest"
 )
 
-// dyingShelf tells the test binary that it is the worker of TestDeathOfAWorker.
-const dyingShelf = "GAVEL_TEST_DYING_SHELF"
+// dyingStore tells the test binary that it is the worker of TestDeathOfAWorker.
+const dyingStore = "GAVEL_TEST_DYING_STORE"
 
 // endless is a layer whose content stops coming. Its reader waits until it is killed.
 type endless struct{ reached func() }
@@ -29,10 +29,10 @@ func (e endless) Read([]byte) (int, error) {
 }
 
 // If a worker is killed while it unpacks an image, its successor must not take the rest for
-// an image, and must remove it when it opens the shelf.
+// an image, and must remove it when it opens the store.
 func TestDeathOfAWorker(t *testing.T) {
-	if dir := os.Getenv(dyingShelf); dir != "" {
-		s := openShelf(t, dir, 0)
+	if dir := os.Getenv(dyingStore); dir != "" {
+		s := openStore(t, dir, 0)
 		take(t, s, imageOf(t, "kept", 0))
 		img := imageOf(t, "lost", 100_000)
 		half := sandboxtest.Archive(t, file("etc/first", "x"), file("etc/second", "y"))[:1024]
@@ -44,7 +44,7 @@ func TestDeathOfAWorker(t *testing.T) {
 	}
 	dir := t.TempDir()
 	cmd := exec.Command("/proc/self/exe", "-test.run=^TestDeathOfAWorker$")
-	cmd.Env = append(os.Environ(), dyingShelf+"="+dir)
+	cmd.Env = append(os.Environ(), dyingStore+"="+dir)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -62,7 +62,7 @@ func TestDeathOfAWorker(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = cmd.Wait() // it was killed
-	s := openShelf(t, dir, 0)
+	s := openStore(t, dir, 0)
 	if got := s.Roots(); len(got) != 1 || got[0] != imageOf(t, "kept", 0).Root() {
 		t.Errorf("roots %v", got)
 	}

@@ -1,4 +1,4 @@
-// Package rootfs unpacks images into directories, removes such directories, keeps a Shelf
+// Package rootfs unpacks images into directories, removes such directories, keeps a Store
 // of unpacked images within a size limit, and writes an image as an archive for docker
 // load. It never downloads anything, never runs anything of an image, and never makes a
 // device. Whatever the layers contain, it never writes outside the directory that it was
@@ -23,7 +23,7 @@
 //   - The extended attributes user.* are kept, and for root also security.capability.
 //     Attributes for overlays (user.overlay.*) and for the machine's own policy are not.
 //   - Set-user and set-group bits are kept. So mount roots nosuid, and close their parent
-//     directory to other users, as a Shelf does.
+//     directory to other users, as a Store does.
 //   - Directories without an entry of their own get the mode 0755, the owner root and the
 //     time 0. All directories keep the time of their entry, even if files are added later.
 package rootfs

@@ -13,7 +13,7 @@ import (
 )
 
 // reserve reserves `more` bytes of the size limit for the caller. It removes unused images if necessary.
-func (s *Shelf) reserve(more int64) error {
+func (s *Store) reserve(more int64) error {
 	s.mu.Lock()
 	doomed, err := s.makeRoom(more)
 	if err == nil && s.maxBytes > 0 {
@@ -34,14 +34,14 @@ func (s *Shelf) reserve(more int64) error {
 	return err
 }
 
-func (s *Shelf) giveBack(bytes int64) {
+func (s *Store) giveBack(bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reserved -= bytes
 }
 
-// usedBytes returns the total size of the images that the Shelf has unpacked. The caller holds mu.
-func (s *Shelf) usedBytes() (total int64) {
+// usedBytes returns the total size of the images that the Store has unpacked. The caller holds mu.
+func (s *Store) usedBytes() (total int64) {
 	for _, held := range s.images {
 		total += held.bytes
 	}
@@ -50,8 +50,8 @@ func (s *Shelf) usedBytes() (total int64) {
 
 // makeRoom evicts the least recently used images until `more` additional bytes fit, or no unused image is left. The
 // caller holds mu. It must discard the returned directories, even if there is an error.
-func (s *Shelf) makeRoom(more int64) (doomed []*staging, err error) {
-	if s.maxBytes <= 0 || more > s.maxBytes { // even an empty shelf would not have enough room
+func (s *Store) makeRoom(more int64) (doomed []*staging, err error) {
+	if s.maxBytes <= 0 || more > s.maxBytes { // even an empty store would not have enough room
 		return nil, nil
 	}
 	for s.usedBytes()+s.reserved+more > s.maxBytes {
@@ -69,7 +69,7 @@ func (s *Shelf) makeRoom(more int64) (doomed []*staging, err error) {
 }
 
 // oldestUnused returns the least recently used image that may be removed, or "". The caller holds mu.
-func (s *Shelf) oldestUnused() (oldest string) {
+func (s *Store) oldestUnused() (oldest string) {
 	for name, held := range s.images {
 		if held.users == 0 && !held.foreign && (oldest == "" || held.lastUse < s.images[oldest].lastUse) {
 			oldest = name
@@ -80,15 +80,15 @@ func (s *Shelf) oldestUnused() (oldest string) {
 
 // DropUnused removes the images that are not in use, except those that a person put into the directory. Call it when
 // the disk is full.
-func (s *Shelf) DropUnused() error { return s.dropWhile(func() bool { return true }) }
+func (s *Store) DropUnused() error { return s.dropWhile(func() bool { return true }) }
 
 // freeInodes removes unused images until the disk has enough inodes for an image of `more` bytes.
-func (s *Shelf) freeInodes(more int64) error {
+func (s *Store) freeInodes(more int64) error {
 	return s.dropWhile(func() bool { return imageinodes.Short(s.dir, more) })
 }
 
 // dropWhile removes unused images one by one, the least recently used first, while needed returns true.
-func (s *Shelf) dropWhile(needed func() bool) error {
+func (s *Store) dropWhile(needed func() bool) error {
 	for needed() {
 		st, err := s.evictOldest()
 		if err != nil || st == nil {
@@ -102,7 +102,7 @@ func (s *Shelf) dropWhile(needed func() bool) error {
 }
 
 // evictOldest evicts the least recently used image that is not in use. It returns nil if there is no such image.
-func (s *Shelf) evictOldest() (*staging, error) {
+func (s *Store) evictOldest() (*staging, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	oldest := s.oldestUnused()
@@ -113,8 +113,8 @@ func (s *Shelf) evictOldest() (*staging, error) {
 }
 
 // evict moves an image to a temporary directory, so that nobody sees it while it is being deleted. The caller must
-// discard the returned directory. The caller holds mu, unless no other goroutine uses the Shelf yet.
-func (s *Shelf) evict(name string) (*staging, error) {
+// discard the returned directory. The caller holds mu, unless no other goroutine uses the Store yet.
+func (s *Store) evict(name string) (*staging, error) {
 	st, err := stage(s.dir)
 	if errors.Is(err, syscall.ENOSPC) && os.Remove(s.recordPath(name)) == nil { // the record gives its inode and its block
 		st, err = stage(s.dir)

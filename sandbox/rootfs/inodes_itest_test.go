@@ -11,8 +11,8 @@ import (
 	"gavel/internal/testkit/sandboxtest"
 )
 
-func TestTheShelfTrimsForInodes(t *testing.T) {
-	s := openShelf(t, faults.DiskWithInodes(t, 1000), 0)
+func TestTheStoreTrimsForInodes(t *testing.T) {
+	s := openStore(t, faults.DiskWithInodes(t, 1000), 0)
 	var roots []string
 	for image := range 8 {
 		var files []sandboxtest.Entry
@@ -29,9 +29,9 @@ func TestTheShelfTrimsForInodes(t *testing.T) {
 		}
 	}
 	if want := slices.Sorted(slices.Values([]string{roots[0], roots[6], roots[7]})); !slices.Equal(s.Roots(), want) {
-		t.Errorf("the shelf has %q, want the image in use and the last two", s.Roots())
+		t.Errorf("the store has %q, want the image in use and the last two", s.Roots())
 	}
 	if err := s.DropUnused(); err != nil || !slices.Equal(s.Roots(), roots[:1]) {
-		t.Errorf("after DropUnused the shelf has %q, %v", s.Roots(), err)
+		t.Errorf("after DropUnused the store has %q, %v", s.Roots(), err)
 	}
 }

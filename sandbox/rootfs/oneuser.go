@@ -28,7 +28,7 @@ const (
 // AcquireForOneUser is like Acquire, for a sandbox with only one user. It returns a copy of the image as a process
 // without root would have unpacked it, with all files owned by sandbox.UID. The first call creates the copy, which
 // counts against the size limit. Only root can call it.
-func (s *Shelf) AcquireForOneUser(ctx context.Context, root string) (dir string, release func(), err error) {
+func (s *Store) AcquireForOneUser(ctx context.Context, root string) (dir string, release func(), err error) {
 	original, releaseOriginal, err := s.Acquire(root)
 	if err != nil {
 		return "", nil, err

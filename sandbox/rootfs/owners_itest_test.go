@@ -66,7 +66,7 @@ func TestWithoutRoot(t *testing.T) {
 		t.Fatal("preparing a program for another user", err)
 	}
 	cmd := exec.Command("setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", program, "-test.v",
-		"-test.run=^(TestLayers|TestRefused|TestUnpackGivesTheNameLast|TestTimesAndModes|TestExtendedAttributes|TestRemove|TestShelf|TestSweep|TestSparse|TestLayersMean|FuzzUnpack)")
+		"-test.run=^(TestLayers|TestRefused|TestUnpackGivesTheNameLast|TestTimesAndModes|TestExtendedAttributes|TestRemove|TestStore|TestSweep|TestSparse|TestLayersMean|FuzzUnpack)")
 	cmd.Dir, cmd.Env = temp, []string{"TMPDIR=" + temp, "HOME=" + temp}
 	out, err := cmd.CombinedOutput()
 	if err != nil || bytes.Count(out, []byte("\n--- PASS")) < 12 {
@@ -104,7 +104,7 @@ func TestOwnersThatTheMachineLacks(t *testing.T) {
 func TestCopyForOneUserCountsAgainstTheLimit(t *testing.T) {
 	const size = 400 << 10
 	dir := t.TempDir()
-	s := openShelf(t, dir, 2*size+size/2)
+	s := openStore(t, dir, 2*size+size/2)
 	a, b := take(t, s, imageOf(t, "a", size)), take(t, s, imageOf(t, "b", size))
 	copied, release, err := s.AcquireForOneUser(t.Context(), a)
 	if err != nil {
@@ -115,7 +115,7 @@ func TestCopyForOneUserCountsAgainstTheLimit(t *testing.T) {
 		t.Errorf("the copy's file is %+v, %v", st, err)
 	}
 	if roots := s.Roots(); len(roots) != 1 || roots[0] != a {
-		t.Errorf("the shelf has %v, want only %s: %s must make room for the copy", roots, a, b)
+		t.Errorf("the store has %v, want only %s: %s must make room for the copy", roots, a, b)
 	}
 	if _, _, err := s.Acquire(a + oneUserSuffix); !errors.Is(err, sandbox.ErrRefused) {
 		t.Errorf("the copy can be acquired as an image: %v", err)
@@ -123,9 +123,9 @@ func TestCopyForOneUserCountsAgainstTheLimit(t *testing.T) {
 	release()
 	s.Close()
 
-	s = openShelf(t, dir, size+size/2) // the original was used first, so it goes
+	s = openStore(t, dir, size+size/2) // the original was used first, so it goes
 	if roots := s.Roots(); len(roots) != 0 {
-		t.Errorf("after a restart with room for one tree the shelf has %v and the copy", roots)
+		t.Errorf("after a restart with room for one tree the store has %v and the copy", roots)
 	}
 	take(t, s, imageOf(t, "a", size))
 	if _, _, err := s.AcquireForOneUser(t.Context(), a); !errors.Is(err, sandbox.ErrUnavailable) {

@@ -21,7 +21,7 @@ const recordSuffix = ".json"
 // rules are unpacked again, because all validators must see the same root.
 const rules = 1
 
-// record is the metadata that a Shelf stores about an image, in a file next to the image's directory.
+// record is the metadata that a Store stores about an image, in a file next to the image's directory.
 type record struct {
 	Bytes  int64  `json:"bytes"`  // disk space that its directory takes
 	Owners string `json:"owners"` // see ownersOf
@@ -40,11 +40,11 @@ func ownersOf(opts Options) string {
 	return fmt.Sprintf("from %d", opts.Shift)
 }
 
-func (s *Shelf) recordPath(name string) string { return filepath.Join(s.dir, name+recordSuffix) }
+func (s *Store) recordPath(name string) string { return filepath.Join(s.dir, name+recordSuffix) }
 
 // writeRecord writes an image's record. Call it before the directory gets its final name.
 // After a crash, a directory without a record would be taken for one that a person made.
-func (s *Shelf) writeRecord(name string, r record) error {
+func (s *Store) writeRecord(name string, r record) error {
 	r.Rules = rules
 	b, err := json.Marshal(r)
 	if err == nil {
@@ -58,7 +58,7 @@ func (s *Shelf) writeRecord(name string, r record) error {
 
 // readRecords returns all records, the least recently used first. A record that cannot be
 // decoded is returned without owners, so that its image is removed.
-func (s *Shelf) readRecords() ([]record, error) {
+func (s *Store) readRecords() ([]record, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (s *Shelf) readRecords() ([]record, error) {
 }
 
 // use records that an image is used now. The caller holds mu.
-func (s *Shelf) use(name string, held *storedImage) {
+func (s *Store) use(name string, held *storedImage) {
 	s.uses++
 	held.lastUse = s.uses
 	if !held.foreign {

@@ -101,16 +101,16 @@ func (u *unpacker) hideContent(p openedDir) (stays bool, err error) {
 	return stays, nil
 }
 
-// namesIn lists up to `most` names in an open directory, or all names if most is -1. fd may have been opened with
+// namesIn lists up to `maximum` names in an open directory, or all names if most is -1. fd may have been opened with
 // O_PATH.
-func namesIn(fd, most int) ([]string, error) {
+func namesIn(fd, maximum int) ([]string, error) {
 	readable, err := unix.Openat(fd, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
 	dir := os.NewFile(uintptr(readable), "directory of an image")
 	defer dir.Close()
-	names, err := dir.Readdirnames(most)
+	names, err := dir.Readdirnames(maximum)
 	if err == io.EOF { // Readdirnames returns this for an empty directory if most is positive
 		err = nil
 	}

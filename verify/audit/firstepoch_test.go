@@ -15,7 +15,7 @@ func TestAnAuditWaitsOnlyForARunningFarmsFirstEpoch(t *testing.T) {
 		want        error
 	}{
 		"a running farm":  {true, 2 * time.Second, 2 * time.Second, nil},
-		"no epoch at all": {true, time.Hour, firstEpochPatience, errNoEpoch},
+		"no epoch at all": {true, time.Hour, firstEpochTimeout, errNoEpoch},
 		"a copy":          {false, 2 * time.Second, 0, errNoEpoch},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -263,19 +263,19 @@ func (x *attack) run() *Report {
 
 // tampering is a change, and what the report must say about it.
 type tampering struct {
-	name string
-	do   func(x *attack)
-	says string // in the deviation's field
-	most int    // deviations that one change may make; 0 is 2
+	name    string
+	do      func(x *attack)
+	says    string // in the deviation's field
+	maximum int    // deviations that one change may make; 0 is 2
 }
 
 func (c *tampering) test(t *testing.T) {
 	x := &attack{Served: small().Copy(), t: t, leaf: beside}
 	c.do(x)
 	r := x.run()
-	found, most := false, c.most
-	if most == 0 {
-		most = 2
+	found, maximum := false, c.maximum
+	if maximum == 0 {
+		maximum = 2
 	}
 	for i := range r.Deviations {
 		d := &r.Deviations[i]
@@ -285,8 +285,8 @@ func (c *tampering) test(t *testing.T) {
 		}
 		found = found || at == x.leaf && strings.Contains(d.Field, c.says)
 	}
-	if !found || len(r.Deviations) > most {
-		t.Errorf("want leaf %d %q among at most %d deviations; stopped %q", x.leaf, c.says, most, r.Stopped)
+	if !found || len(r.Deviations) > maximum {
+		t.Errorf("want leaf %d %q among at most %d deviations; stopped %q", x.leaf, c.says, maximum, r.Stopped)
 	}
 	for i := range r.Deviations {
 		t.Log(r.Deviations[i].String())

@@ -65,7 +65,7 @@ func (d *Difference) hasUnread() bool {
 
 // diffoscope writes the files that differ into a temporary directory, runs diffoscope there, and
 // attaches its output.
-func (w *treeWalk) diffoscope(ctx context.Context, program string, most time.Duration) (err error) {
+func (w *treeWalk) diffoscope(ctx context.Context, program string, maximum time.Duration) (err error) {
 	dir, err := os.MkdirTemp("", "gavel-diffoscope-*")
 	if err != nil {
 		return fmt.Errorf("creating diffoscope's directory: %w", err)
@@ -92,7 +92,7 @@ func (w *treeWalk) diffoscope(ctx context.Context, program string, most time.Dur
 			return fmt.Errorf("writing the files for diffoscope: %w", err)
 		}
 	}
-	w.report.Diffoscope, err = runDiffoscope(ctx, program, dir, most)
+	w.report.Diffoscope, err = runDiffoscope(ctx, program, dir, maximum)
 	return err
 }
 
@@ -117,8 +117,8 @@ func export(ctx context.Context, root *os.Root, tree Tree, e *Entry, left *int64
 	return errors.Join(err, to.Close())
 }
 
-func runDiffoscope(ctx context.Context, program, dir string, most time.Duration) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, most)
+func runDiffoscope(ctx context.Context, program, dir string, maximum time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, maximum)
 	defer cancel()
 	c := exec.CommandContext(ctx, program, "--no-progress", "--exclude-directory-metadata=yes", "--text", "-", "a", "b")
 	c.Dir = dir
@@ -138,7 +138,7 @@ func runDiffoscope(ctx context.Context, program, dir string, most time.Duration)
 		}
 		return out.String(), nil
 	case ctx.Err() != nil:
-		return "", fmt.Errorf("diffoscope did not finish within %v: %w", most, ctx.Err())
+		return "", fmt.Errorf("diffoscope did not finish within %v: %w", maximum, ctx.Err())
 	}
 	return "", fmt.Errorf("running diffoscope: %w: %s", err, Quote(complaints.String()))
 }

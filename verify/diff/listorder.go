@@ -26,17 +26,17 @@ func partsMoved(n int) string {
 
 // inOneOrder returns a text with the parts of all its lists sorted, and the number of parts in the
 // longest list. ok is false if brackets or quotes do not match.
-func inOneOrder(text string) (sorted string, most int, ok bool) {
+func inOneOrder(text string) (sorted string, maximum int, ok bool) {
 	p := &partsReader{text: text}
 	parts, ok := p.list(0, 0)
-	return strings.Join(parts, ","), p.most, ok && p.at == len(text)
+	return strings.Join(parts, ","), p.maximum, ok && p.at == len(text)
 }
 
 // partsReader reads a text with lists in brackets.
 type partsReader struct {
-	text string
-	at   int
-	most int
+	text    string
+	at      int
+	maximum int
 }
 
 // list reads up to the closing bracket, and returns the parts between the commas.
@@ -106,7 +106,7 @@ func (p *partsReader) bracket(open byte, depth int) (string, bool) {
 var plainWords = lazy(`^[\w./@+][^\s=;|&$<>(){}\[\]]*(?: [\w./@+][^\s=;|&$<>(){}\[\]]*)+$`)
 
 func (p *partsReader) sort(parts []string) {
-	p.most = max(p.most, len(parts))
+	p.maximum = max(p.maximum, len(parts))
 	slices.Sort(parts)
 }
 

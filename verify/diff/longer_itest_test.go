@@ -81,7 +81,7 @@ func TestAByteBesideALongerPathShows(t *testing.T) {
 		t.Run(r.name, func(t *testing.T) {
 			a, b, path := r.buildLonger(t, "much/further/down")
 			f := must(elf.NewFile(bytes.NewReader(b)))
-			most, flips, pair := max(3, min(50, 2_000_000/len(b))), 0, pairOf(t, a)
+			maximum, flips, pair := max(3, min(50, 2_000_000/len(b))), 0, pairOf(t, a)
 			causes := pair.with(b).Causes
 			for _, at := range headers(b, f) {
 				flips++
@@ -95,7 +95,7 @@ func TestAByteBesideALongerPathShows(t *testing.T) {
 				if s.Type == elf.SHT_NOBITS || s.Type == elf.SHT_NULL || s.Type == elf.SHT_NOTE || s.Name == ".shstrtab" {
 					continue
 				}
-				for _, at := range places(rng, int(s.Offset), int(s.FileSize), most) {
+				for _, at := range places(rng, int(s.Offset), int(s.FileSize), maximum) {
 					if ofPath(b, path, at) {
 						continue
 					}
@@ -121,22 +121,22 @@ func TestAByteBesideALongerPathShows(t *testing.T) {
 // headers are the offsets of what a loader reads: the ELF header up to how many sections
 // there are, and the first segments.
 func headers(b []byte, f *elf.File) (out []int) {
-	const readBytes, segmentBytes, most = 60, 56, 256
+	const readBytes, segmentBytes, maximum = 60, 56, 256
 	for at := range readBytes {
 		out = append(out, at)
 	}
 	segments := int(f.ByteOrder.Uint64(b[32:]))
-	for i := range min(len(f.Progs)*segmentBytes, most) {
+	for i := range min(len(f.Progs)*segmentBytes, maximum) {
 		out = append(out, segments+i)
 	}
 	return out
 }
 
 // places are all offsets of a short section, and some of a long one.
-func places(rng *rand.Rand, from, n, most int) (out []int) {
-	for i := range min(n, most) {
+func places(rng *rand.Rand, from, n, maximum int) (out []int) {
+	for i := range min(n, maximum) {
 		at := from + i
-		if n > most {
+		if n > maximum {
 			at = from + rng.IntN(n)
 		}
 		out = append(out, at)

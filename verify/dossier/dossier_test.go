@@ -51,11 +51,11 @@ type built struct {
 	leaves     int
 }
 
-var shelves = sync.OnceValues(newLibrary)
+var folders = sync.OnceValues(newLibrary)
 
 func books(t testing.TB) *library {
 	t.Helper()
-	l, err := shelves()
+	l, err := folders()
 	check(t, err)
 	return l
 }

@@ -96,7 +96,7 @@ func TestListOfManyKeysIsReadOnce(t *testing.T) {
 	begun := time.Now()
 	r, err := dossier.Check(f, l.trust())
 	check(t, err)
-	if took := time.Since(begun); r.Verified() || took > longtest.Patience(time.Minute) {
+	if took := time.Since(begun); r.Verified() || took > longtest.Timeout(time.Minute) {
 		t.Errorf("after %v: %v", took, r.Failures)
 	}
 }

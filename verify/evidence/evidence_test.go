@@ -400,9 +400,9 @@ func TestTrustedRootTellsWhenEachKeyWasInUse(t *testing.T) {
 // A coordinator that caught up from its peers refused manifests that builds may have: it
 // had a limit of its own, below build.MaxManifestBytes.
 func TestFilesOfTheLogMayBeReadBack(t *testing.T) {
-	for name, most := range map[string]int64{"epoch": evidence.MaxEpochBytes, "manifest": build.MaxManifestBytes} {
-		if most > tlog.MaxFileBytes {
-			t.Errorf("a file (%s) may have %d bytes, and a log keeps %d", name, most, tlog.MaxFileBytes)
+	for name, maximum := range map[string]int64{"epoch": evidence.MaxEpochBytes, "manifest": build.MaxManifestBytes} {
+		if maximum > tlog.MaxFileBytes {
+			t.Errorf("a file (%s) may have %d bytes, and a log keeps %d", name, maximum, tlog.MaxFileBytes)
 		}
 	}
 }

@@ -104,11 +104,11 @@ func checkLog(t testing.TB, l *Log, entries [][]byte) {
 
 func TestLogOfEverySize(t *testing.T) {
 	longtest.Slow(t)
-	const most = 600
-	all := someEntries(0, most)
+	const maximum = 600
+	all := someEntries(0, maximum)
 	dir := t.TempDir()
 	l := open(t, dir)
-	for n := range most + 1 {
+	for n := range maximum + 1 {
 		if n > 0 {
 			if first, err := l.Append(all[n-1 : n]); err != nil || first != uint64(n-1) {
 				t.Fatalf("append at %d: %d, %v", n-1, first, err)
@@ -122,29 +122,29 @@ func TestLogOfEverySize(t *testing.T) {
 			checkLog(t, l, all[:n])
 		}
 	}
-	for n := range most + 1 {
+	for n := range maximum + 1 {
 		if root, err := l.RootAt(uint64(n)); err != nil || root != naive(all[:n]) {
 			t.Fatalf("root at size %d: %v", n, err)
 		}
 	}
-	if _, err := l.RootAt(most + 1); err == nil {
+	if _, err := l.RootAt(maximum + 1); err == nil {
 		t.Error("a root beyond the end")
 	}
 }
 
 func TestProofsAgainstTheNaiveTree(t *testing.T) {
 	longtest.Slow(t)
-	most := longtest.Runs(600, 320) // one tile is 256
-	all := someEntries(0, most)
+	maximum := longtest.Runs(600, 320) // one tile is 256
+	all := someEntries(0, maximum)
 	l := open(t, t.TempDir())
 	if _, err := l.Append(all); err != nil {
 		t.Fatal(err)
 	}
-	roots := make([][32]byte, most+1)
+	roots := make([][32]byte, maximum+1)
 	for n := range roots {
 		roots[n] = naive(all[:n])
 	}
-	for n := range most + 1 {
+	for n := range maximum + 1 {
 		for i := n % 7; i < n; i += 61 {
 			p, err := l.Inclusion(uint64(i), uint64(n))
 			if err != nil {
@@ -157,7 +157,7 @@ func TestProofsAgainstTheNaiveTree(t *testing.T) {
 			if err := VerifyInclusion(uint64(i), uint64(n), leaf, roots[n], p); err != nil {
 				t.Fatal(err)
 			}
-			if n == most {
+			if n == maximum {
 				continue
 			}
 			for _, bad := range []error{
@@ -182,7 +182,7 @@ func TestProofsAgainstTheNaiveTree(t *testing.T) {
 			if err := VerifyConsistency(uint64(m), uint64(n), roots[m], roots[n], p); err != nil {
 				t.Fatal(err)
 			}
-			other := roots[(m+1)%most]
+			other := roots[(m+1)%maximum]
 			if err := VerifyConsistency(uint64(m), uint64(n), other, roots[n], p); !errors.Is(err, ErrProof) {
 				t.Fatalf("%d and %d with another root: %v", m, n, err)
 			}

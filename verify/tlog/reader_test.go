@@ -59,10 +59,10 @@ func equalEntries(a, b [][]byte) bool { return slices.EqualFunc(a, b, bytes.Equa
 
 func TestReaderOfEverySize(t *testing.T) {
 	longtest.Slow(t)
-	const most = 600
-	dir, all := t.TempDir(), someEntries(0, most)
+	const maximum = 600
+	dir, all := t.TempDir(), someEntries(0, maximum)
 	l := open(t, dir)
-	for n := 0; n <= most; n += 1 + n%5 {
+	for n := 0; n <= maximum; n += 1 + n%5 {
 		if err := l.AppendAt(0, all[:n]); err != nil {
 			t.Fatal(err)
 		}

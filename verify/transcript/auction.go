@@ -133,7 +133,7 @@ func (j *judge) checkBids() {
 			expect(j, bidField(i, "Nonce"), [32]byte{}, bid.Nonce)
 			continue
 		}
-		j.between(bidField(i, "Price"), int64(bid.Price), j.leastBid(), mostAmount)
+		j.between(bidField(i, "Price"), int64(bid.Price), j.leastBid(), maxAmount)
 		if bid.Finish < 0 && !j.has(build.RuleSpeedPromised) {
 			j.deviatef(bidField(i, "Finish"), "at least 0 ms", "%d", bid.Finish)
 		}

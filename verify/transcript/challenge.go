@@ -48,7 +48,7 @@ func (j *judge) contestTerms() {
 	size := panelSize(t.Validators, int(b.Domains))
 	var bond, fees escrow.Credits
 	if !j.house {
-		bond, fees = j.t.Params.ChallengeBond, escrow.Credits(max(0, size))*j.mostFee()
+		bond, fees = j.t.Params.ChallengeBond, escrow.Credits(max(0, size))*j.maxFee()
 	}
 	expect(j, "Build.Contest.Bond", bond, x.Bond)
 	expect(j, "Build.Terms.Budget", bond+fees, t.Budget)

@@ -192,9 +192,9 @@ func (j *judge) uploadTimes(a indexedAttempt) {
 // askedAt returns when an attempt's worker was asked to upload: the upload's deadline minus the time allowed for it.
 func (j *judge) askedAt(a indexedAttempt) int64 {
 	p, s, x := &j.t.Params, &a.Opening.Summary, &a.Opening.Annex
-	const most, mostOfAnnex = 4 << 30, 256 << 20
-	annex := min(min(x.Bytes, most)+min(x.BlobBytes, most), mostOfAnnex)
-	return a.BoundUntil - p.UploadMillis - megabytes(min(s.ManifestBytes, most)+min(s.OutputBytes, most)+annex)*p.MillisPerMB
+	const maximum, maxOfAnnex = 4 << 30, 256 << 20
+	annex := min(min(x.Bytes, maximum)+min(x.BlobBytes, maximum), maxOfAnnex)
+	return a.BoundUntil - p.UploadMillis - megabytes(min(s.ManifestBytes, maximum)+min(s.OutputBytes, maximum)+annex)*p.MillisPerMB
 }
 
 // megabytes returns the size in MiB, rounded up.

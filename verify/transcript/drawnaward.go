@@ -67,7 +67,7 @@ func (j *judge) drawnAward(n int, left []scored, at int) (passed []scored) {
 
 func (j *judge) leastBid() int64 {
 	if j.has(build.RuleNegativePrices) {
-		return -mostAmount
+		return -maxAmount
 	}
 	return 0
 }

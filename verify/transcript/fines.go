@@ -108,9 +108,9 @@ func (j *judge) hadByAnother(a indexedAttempt) bool {
 
 // lapseFine returns the fine for abandoning a run.
 func (j *judge) lapseFine(a indexedAttempt) escrow.Credits {
-	most := min(j.b.Stake, j.mostFee())
+	maximum := min(j.b.Stake, j.maxFee())
 	if !j.rated() || !j.has(build.RuleFinesFollowPay) {
-		return most
+		return maximum
 	}
 	v := j.t.Pool.Rate.ValidatorRate
 	rate := v
@@ -122,7 +122,7 @@ func (j *judge) lapseFine(a indexedAttempt) escrow.Credits {
 	} else if j.openings() == 0 || j.ending.unpaid {
 		return 0
 	}
-	return min(most, max(2*j.cost(rate, j.paidTime(a)), j.cost(v, lowerMedian(j.othersTimes(a)))))
+	return min(maximum, max(2*j.cost(rate, j.paidTime(a)), j.cost(v, lowerMedian(j.othersTimes(a)))))
 }
 
 // forfeit returns the fine for a bid that was not opened.
@@ -196,7 +196,7 @@ func (j *judge) earlierFine(field string, t *build.Transfer) {
 			j.deviate(field+".Purpose", "the purpose \"forfeit\" or \"silence\" (under this build's rules, a builder that defaults is fined like a silent worker)", show(t.Purpose))
 		}
 	case "silence":
-		m.amount = min(t.Amount, j.mostFee())
+		m.amount = min(t.Amount, j.maxFee())
 	default:
 		j.deviate(field+".Purpose", "the purpose \"forfeit\", \"default\" or \"silence\"", show(t.Purpose))
 		return

@@ -226,11 +226,11 @@ func (j *judge) kindFee() escrow.Credits {
 		return 0
 	}
 	k := escrow.Credits(t.Validators)
-	seat := j.mostFee()
+	seat := j.maxFee()
 	if t.Vary != 0 {
 		seat *= 2
 	}
-	others := p.AuctioneerFee + (k+1)*j.mostFee() + (3*k+1)*seat
+	others := p.AuctioneerFee + (k+1)*j.maxFee() + (3*k+1)*seat
 	spare := t.Budget - others - max(0, j.earned(*w), j.bidPrice())
 	return min(seat, max(0, spare)/escrow.Credits(len(j.attempts.kin)))
 }

@@ -82,8 +82,8 @@ func (j *judge) checkReplacements() (passed int) {
 		next += n
 		passed += left
 	}
-	if most := int(min(j.b.Terms.Validators, build.MaxSeats)) + 1; passed > most {
-		j.deviatef("Build.Attempts", fmt.Sprintf("at most %d runs that were replaced because they hit a limit", most), "%d", passed)
+	if maximum := int(min(j.b.Terms.Validators, build.MaxSeats)) + 1; passed > maximum {
+		j.deviatef("Build.Attempts", fmt.Sprintf("at most %d runs that were replaced because they hit a limit", maximum), "%d", passed)
 	}
 	return passed
 }

@@ -70,12 +70,12 @@ func (j *judge) replaceContradicted() {
 	e.displaced = e.result == j.attempts.winner.result()
 	runs := j.opened()
 	steady := slices.DeleteFunc(slices.Clone(runs), func(a indexedAttempt) bool { return a.limited() || j.wavers(a) || e.slashed[a.index] })
-	sizes, most := map[[32]byte]int{}, 0
+	sizes, maximum := map[[32]byte]int{}, 0
 	for _, a := range steady {
 		sizes[a.result()]++
-		most = max(most, sizes[a.result()])
+		maximum = max(maximum, sizes[a.result()])
 	}
-	first := slices.IndexFunc(steady, func(a indexedAttempt) bool { return sizes[a.result()] == most })
+	first := slices.IndexFunc(steady, func(a indexedAttempt) bool { return sizes[a.result()] == maximum })
 	switch {
 	case e.verdict == build.Judged || first < 0:
 	case !j.contradicted(steady[first].result()):

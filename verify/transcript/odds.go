@@ -146,16 +146,16 @@ func (j *judge) countSeats(passed int, opened bool) (usedUp bool) {
 		return false
 	}
 	b, least := j.b, j.firstSeats()
-	most := least
+	maximum := least
 	if j.house {
-		most = max(least, min(least+2*passed, j.accomplices(int(b.Odds.Parties))+1, build.MaxSeats))
+		maximum = max(least, min(least+2*passed, j.accomplices(int(b.Odds.Parties))+1, build.MaxSeats))
 	}
-	j.between("Build.Odds.Seats", int64(b.Odds.Seats), int64(least), int64(most))
-	if int(b.Odds.Seats) >= most || opened {
+	j.between("Build.Odds.Seats", int64(b.Odds.Seats), int64(least), int64(maximum))
+	if int(b.Odds.Seats) >= maximum || opened {
 		return false
 	}
 	if b.Panelled || int(b.NextName) != len(b.Names) {
-		j.deviatef("Build.Odds.Seats", fmt.Sprintf("%d, because %d drawn workers were passed over and others were left", most, passed), "%d", b.Odds.Seats)
+		j.deviatef("Build.Odds.Seats", fmt.Sprintf("%d, because %d drawn workers were passed over and others were left", maximum, passed), "%d", b.Odds.Seats)
 	}
 	return true
 }

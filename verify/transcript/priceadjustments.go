@@ -21,10 +21,10 @@ func (j *judge) owesForfeit(bid *build.Bid) bool {
 func (j *judge) checkCeiling() {
 	b := j.b
 	_, auctioned := j.proofs[build.PurposeAuctioneer]
-	patience := min((b.Terms.DeadlineMillis-b.SubmittedAt)/2, term)
+	timeout := min((b.Terms.DeadlineMillis-b.SubmittedAt)/2, term)
 	switch {
 	case b.Ceiling == 0:
-	case !j.priced(build.RuleCeiling) || !auctioned || b.OpenedAt-b.SubmittedAt >= patience:
+	case !j.priced(build.RuleCeiling) || !auctioned || b.OpenedAt-b.SubmittedAt >= timeout:
 		expect(j, "Build.Ceiling", 0, b.Ceiling)
 	case j.between("Build.Ceiling", int64(b.Ceiling), max(1, 2*int64(j.t.Params.ValidatorFee), j.sizedCeiling()), int64(b.Terms.Reserve)-1):
 		if j.attempts.winner != nil && b.Price > b.Ceiling {

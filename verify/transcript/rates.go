@@ -89,14 +89,14 @@ func (j *judge) cost(rate escrow.Credits, millis int64) escrow.Credits {
 	cores := max(1000, uint64(s.CPUMillis), s.MemoryBytes*1000/max(1, r.CoreBytes))
 	cost := new(big.Int).SetUint64(cores)
 	cost.Mul(cost, big.NewInt(int64(rate))).Mul(cost, big.NewInt(r.FixedMillis+millis)).Div(cost, big.NewInt(ppm))
-	if !cost.IsInt64() || cost.Int64() > mostAmount {
-		return mostAmount + 1
+	if !cost.IsInt64() || cost.Int64() > maxAmount {
+		return maxAmount + 1
 	}
 	return escrow.Credits(cost.Int64())
 }
 
-// mostFee returns the highest fee that a validator can earn for one run.
-func (j *judge) mostFee() escrow.Credits {
+// maxFee returns the highest fee that a validator can earn for one run.
+func (j *judge) maxFee() escrow.Credits {
 	if !j.rated() {
 		return j.t.Params.ValidatorFee
 	}

@@ -144,12 +144,12 @@ func (j *judge) median() (took int64, measured bool) {
 	})
 }
 
-func (j *judge) medianOf(most func(indexedAttempt) int64) (took int64, measured bool) {
+func (j *judge) medianOf(maximum func(indexedAttempt) int64) (took int64, measured bool) {
 	var times []int64
 	for _, a := range j.firstParties() {
 		if a.opened() {
 			took := a.Opening.FinishedWallMillis - a.Opening.StartedWallMillis
-			times = append(times, min(max(0, took), most(a)))
+			times = append(times, min(max(0, took), maximum(a)))
 		}
 	}
 	return lowerMedian(times), len(times) > 0

@@ -16,12 +16,12 @@ import (
 
 // These limits come from PROTOCOL sections 1, 2 and 7.1.
 const (
-	day        = 86_400_000 // milliseconds
-	mostAmount = 1 << 55    // largest amount in terms
-	mostFee    = 1 << 50
-	mostPeriod = 1 << 40 // longest duration of a parameter, in milliseconds
-	mostInputs = 1 << 50 // bytes
-	ppm        = 1_000_000
+	day       = 86_400_000 // milliseconds
+	maxAmount = 1 << 55    // largest amount in terms
+	maxFee    = 1 << 50
+	maxPeriod = 1 << 40 // longest duration of a parameter, in milliseconds
+	maxInputs = 1 << 50 // bytes
+	ppm       = 1_000_000
 )
 
 // checkBounds checks that the parameters are in their ranges, so that later sums cannot overflow.
@@ -35,21 +35,21 @@ func (j *judge) checkBounds() {
 		{"LeaseMillis", p.LeaseMillis}, {"GraceMillis", p.GraceMillis}, {"UploadMillis", p.UploadMillis}, {"MaxDeadlineMillis", p.MaxDeadlineMillis},
 		{"RetryMillis", p.RetryMillis}, {"UnbondMillis", p.UnbondMillis}, {"EpochMillis", p.EpochMillis},
 	} {
-		j.between("Params."+v.name, v.millis, 1, mostPeriod)
+		j.between("Params."+v.name, v.millis, 1, maxPeriod)
 	}
 	j.between("Params.MillisPerMB", p.MillisPerMB, 0, 1<<20)
-	j.between("Params.PanelGapMillis", p.PanelGapMillis, 0, mostPeriod)
-	j.between("Params.AuctioneerFee", int64(p.AuctioneerFee), 0, mostFee)
-	j.between("Params.ValidatorFee", int64(p.ValidatorFee), 0, mostFee)
-	j.between("Params.UploadFee", int64(p.UploadFee), 0, mostFee)
-	j.between("Params.ChallengeBond", int64(p.ChallengeBond), 0, mostFee)
+	j.between("Params.PanelGapMillis", p.PanelGapMillis, 0, maxPeriod)
+	j.between("Params.AuctioneerFee", int64(p.AuctioneerFee), 0, maxFee)
+	j.between("Params.ValidatorFee", int64(p.ValidatorFee), 0, maxFee)
+	j.between("Params.UploadFee", int64(p.UploadFee), 0, maxFee)
+	j.between("Params.ChallengeBond", int64(p.ChallengeBond), 0, maxFee)
 	j.between("Params.GammaPPM", int64(p.GammaPPM), 0, ppm)
 	j.between("Params.PMaxPPM", int64(p.PMaxPPM), 0, ppm)
 	j.between("Params.Treasury", int64(p.Treasury), 1, 3)
 	if s := &j.t.Pool.Settings; *s != (build.Settings{}) {
-		j.between("Pool.Settings.AuctioneerFee", int64(s.AuctioneerFee), 0, mostFee)
-		j.between("Pool.Settings.ValidatorFee", int64(s.ValidatorFee), 0, mostFee)
-		j.between("Pool.Settings.UploadFee", int64(s.UploadFee), 0, mostFee)
+		j.between("Pool.Settings.AuctioneerFee", int64(s.AuctioneerFee), 0, maxFee)
+		j.between("Pool.Settings.ValidatorFee", int64(s.ValidatorFee), 0, maxFee)
+		j.between("Pool.Settings.UploadFee", int64(s.UploadFee), 0, maxFee)
 		j.between("Pool.Settings.BiddingMillis", s.BiddingMillis, 0, 600_000)
 	}
 	lanes := build.LaneLottery
@@ -84,8 +84,8 @@ func (j *judge) checkTerms() {
 	} else {
 		j.between("Build.Terms.SamplePPM", int64(t.SamplePPM), 1, ppm)
 	}
-	if t.InputBytes > mostInputs {
-		j.deviatef("Build.Terms.InputBytes", fmt.Sprintf("at most %d", uint64(mostInputs)), "%d", t.InputBytes)
+	if t.InputBytes > maxInputs {
+		j.deviatef("Build.Terms.InputBytes", fmt.Sprintf("at most %d", uint64(maxInputs)), "%d", t.InputBytes)
 	}
 	if t.Vary != 0 {
 		j.between("Build.Terms.Vary", int64(t.Vary), 0, 1<<10-1)
@@ -110,10 +110,10 @@ func (j *judge) checkTerms() {
 		}
 		return
 	}
-	inRange := j.between("Build.Terms.Reserve", int64(t.Reserve), 0, mostAmount)
-	inRange = j.between("Build.Terms.Budget", int64(t.Budget), 0, mostAmount) && inRange
-	inRange = j.between("Build.Terms.Priority", int64(t.Priority), 0, mostAmount) && inRange
-	inRange = j.between("Build.Terms.ValueAtRisk", int64(t.ValueAtRisk), 0, mostAmount) && inRange
+	inRange := j.between("Build.Terms.Reserve", int64(t.Reserve), 0, maxAmount)
+	inRange = j.between("Build.Terms.Budget", int64(t.Budget), 0, maxAmount) && inRange
+	inRange = j.between("Build.Terms.Priority", int64(t.Priority), 0, maxAmount) && inRange
+	inRange = j.between("Build.Terms.ValueAtRisk", int64(t.ValueAtRisk), 0, maxAmount) && inRange
 	j.valueFunction()
 	j.lanePrice()
 	if need := j.leastBudget(); inRange && t.Budget < need {
@@ -135,7 +135,7 @@ func (j *judge) leastBudget() escrow.Credits {
 	p := &j.t.Params
 	if j.rated() { // the reserve price, plus (j.rebuilds() + 1) times the highest fee of one run
 		runs := escrow.Credits(j.rebuilds() + 1)
-		return j.b.Terms.Reserve + min(j.mostFee(), mostAmount/runs+1)*runs
+		return j.b.Terms.Reserve + min(j.maxFee(), maxAmount/runs+1)*runs
 	}
 	return j.b.Terms.Reserve + p.AuctioneerFee + escrow.Credits(j.rebuilds())*p.ValidatorFee + p.UploadFee
 }
@@ -173,17 +173,17 @@ func (j *judge) lanePrice() {
 		expect(j, "Build.Terms.Reserve", 0, t.Reserve)
 	case build.LaneRate:
 		expect(j, "Build.Terms.Value", 1, len(t.Value.Steps))
-		j.between("Build.Terms.Reserve", int64(t.Reserve), int64(j.mostFee()), mostAmount)
+		j.between("Build.Terms.Reserve", int64(t.Reserve), int64(j.maxFee()), maxAmount)
 	case build.LaneBatch:
 		expect(j, "Build.Terms.Value", 1, len(t.Value.Steps))
-		most := big.NewInt(int64(j.t.Pool.Batch.Reserve))
+		maximum := big.NewInt(int64(j.t.Pool.Batch.Reserve))
 		if j.t.Pool.Batch.Metered {
-			most.Mul(most, big.NewInt(t.TimeoutMillis))
-			most.Add(most, big.NewInt(999))
-			most.Div(most, big.NewInt(1000))
+			maximum.Mul(maximum, big.NewInt(t.TimeoutMillis))
+			maximum.Add(maximum, big.NewInt(999))
+			maximum.Div(maximum, big.NewInt(1000))
 		}
-		if most.Cmp(big.NewInt(int64(t.Reserve))) > 0 {
-			j.deviate("Build.Terms.Reserve", fmt.Sprintf("at least %v micro-credits, the most that a build costs in the pool", most), show(t.Reserve))
+		if maximum.Cmp(big.NewInt(int64(t.Reserve))) > 0 {
+			j.deviate("Build.Terms.Reserve", fmt.Sprintf("at least %v micro-credits, the most that a build costs in the pool", maximum), show(t.Reserve))
 		}
 	}
 }

@@ -147,7 +147,7 @@ func hostRoot(ctx context.Context) (string, error) {
 // version returns the first line that a tool prints about its version, or "none" without
 // the tool.
 func version(ctx context.Context, tool []string) string {
-	ctx, cancel := context.WithTimeout(ctx, toolPatience)
+	ctx, cancel := context.WithTimeout(ctx, toolTimeout)
 	defer cancel()
 	toolPath := hostgo.Path(sandbox.SearchPath) // the PATH of builds, and not that of this process
 	for dir := range strings.SplitSeq(toolPath, ":") {

@@ -2,5 +2,5 @@ package engine
 
 import "time"
 
-// toolPatience is the timeout for asking one of the machine's tools for its version.
-const toolPatience = 10 * time.Second
+// toolTimeout is the timeout for asking one of the machine's tools for its version.
+const toolTimeout = 10 * time.Second

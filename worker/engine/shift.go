@@ -209,16 +209,16 @@ func (r *shiftRun) work(ctx context.Context) {
 // nextRowLimit returns the time limit for the build's next action (row). It returns 0 when the build's time is used up.
 // It then keeps returning 0, and no more actions start.
 func (r *shiftRun) nextRowLimit() time.Duration {
-	const most = action.RowMillis * time.Millisecond
+	const maximum = action.RowMillis * time.Millisecond
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
 	case r.Limit == 0:
-		return most
+		return maximum
 	case r.LeaveOut && 2*r.useful >= r.Limit:
 		return 0
 	}
-	return min(most, max(0, r.Limit-r.spent).Truncate(time.Millisecond))
+	return min(maximum, max(0, r.Limit-r.spent).Truncate(time.Millisecond))
 }
 
 // spend adds the run time of one action to the build's totals, r.spent and r.useful. The latter counts only actions
@@ -261,12 +261,12 @@ func (r *shiftRun) end(i int, e *rowEnd) {
 	}
 }
 
-// runRow runs action number i of this build, with the inputs in dir, and stores its result in e. The argument `most`
+// runRow runs action number i of this build, with the inputs in dir, and stores its result in e. The argument `maximum`
 // limits the run time.
 //
 // If all outputs are returned in memory, the action's output directory stays empty, and runRow puts its path into
 // *unused. The next action reuses that directory, because renaming a directory is cheaper than creating one.
-func (s *Shift) runRow(ctx context.Context, i int, dir string, most time.Duration, e *rowEnd, unused *string) error {
+func (s *Shift) runRow(ctx context.Context, i int, dir string, maximum time.Duration, e *rowEnd, unused *string) error {
 	out := filepath.Join(s.OutputDir, action.RowOutputs(i))
 	if *unused == "" || os.Rename(*unused, out) != nil {
 		if err := os.Mkdir(out, 0o755); err != nil {
@@ -277,7 +277,7 @@ func (s *Shift) runRow(ctx context.Context, i int, dir string, most time.Duratio
 	var printed bytes.Buffer
 	spec := Spec(s.Rows[i], dir, out)
 	spec.Account, spec.Log, spec.Limits.LogBytes = s.Account, &printed, rowLogBytes
-	spec.Limits.TimeMillis = min(spec.Limits.TimeMillis, most.Milliseconds())
+	spec.Limits.TimeMillis = min(spec.Limits.TimeMillis, maximum.Milliseconds())
 	p, err := Perform(ctx, s.Runner, s.Rows[i], spec, s.Spool)
 	if err != nil {
 		return err

@@ -26,8 +26,8 @@ type script struct {
 	steps   []step
 	limited bool // a step ends at its time limit
 
-	mu            sync.Mutex
-	running, most int
+	mu               sync.Mutex
+	running, maximum int
 }
 
 type step struct {
@@ -40,15 +40,15 @@ func (s *script) count(more int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running += more
-	s.most = max(s.most, s.running)
+	s.maximum = max(s.maximum, s.running)
 }
 
 func (s *script) Run(_ context.Context, spec sandbox.Spec) (sandbox.Result, error) {
 	s.count(1)
 	defer s.count(-1)
 	i, _ := strconv.Atoi(spec.Argv[0])
-	if most := time.Duration(spec.Limits.TimeMillis) * time.Millisecond; s.limited && s.steps[i].takes > most {
-		time.Sleep(most)
+	if maximum := time.Duration(spec.Limits.TimeMillis) * time.Millisecond; s.limited && s.steps[i].takes > maximum {
+		time.Sleep(maximum)
 		return sandbox.Result{Status: sandbox.Timeout}, nil
 	}
 	time.Sleep(s.steps[i].takes)
@@ -57,7 +57,7 @@ func (s *script) Run(_ context.Context, spec sandbox.Spec) (sandbox.Result, erro
 }
 
 // play runs a shift of these steps, and returns all that can be seen of it and how many rows ran at once.
-func play(t *testing.T, steps []step, atOnce int) (seen string, most int) {
+func play(t *testing.T, steps []step, atOnce int) (seen string, maximum int) {
 	runner, inputs := &script{steps: steps}, t.TempDir()
 	var log bytes.Buffer
 	var checkout sync.WaitGroup
@@ -75,7 +75,7 @@ func play(t *testing.T, steps []step, atOnce int) (seen string, most int) {
 	}
 	m, err := s.Run(t.Context())
 	checkout.Wait()
-	return fmt.Sprintf("%+v, %v\n%s", m, err, &log), runner.most
+	return fmt.Sprintf("%+v, %v\n%s", m, err, &log), runner.maximum
 }
 
 // Workers with different numbers of processors must agree, also on the row that has ended a shift.
@@ -96,12 +96,12 @@ func TestRowsAtOnceChangeNothing(t *testing.T) {
 				}
 			}
 			want, alone := play(t, steps, 0)
-			got, most := play(t, steps, atOnce)
+			got, maximum := play(t, steps, atOnce)
 			if got != want {
 				t.Fatalf("%d rows at once give %s\none after the other %s", atOnce, got, want)
 			}
-			if alone != 1 || most != min(atOnce, len(steps)) {
-				t.Fatalf("of %d rows %d and %d ran at once, and 1 and %d may", len(steps), alone, most, atOnce)
+			if alone != 1 || maximum != min(atOnce, len(steps)) {
+				t.Fatalf("of %d rows %d and %d ran at once, and 1 and %d may", len(steps), alone, maximum, atOnce)
 			}
 		}
 	})

@@ -13,7 +13,7 @@ import (
 // eighth of the command's age. A sample reads about 20 small files.
 const (
 	lookLeast = 25 * time.Millisecond
-	lookMost  = 250 * time.Millisecond
+	maxLook   = 250 * time.Millisecond
 )
 
 // Stopwatch measures how long a command has waited for processors that other processes were using. It periodically
@@ -53,7 +53,7 @@ func (w *Stopwatch) Start(first int) {
 		defer w.mu.Unlock()
 		if !w.stopped {
 			w.sample(strconv.Itoa(first))
-			w.timer.Reset(min(max(time.Since(w.begun)/8, lookLeast), lookMost))
+			w.timer.Reset(min(max(time.Since(w.begun)/8, lookLeast), maxLook))
 		}
 	})
 }

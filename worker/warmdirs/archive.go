@@ -47,8 +47,8 @@ func (t trailer) memoryBytes() int64 {
 
 var errDamaged = errors.New("the stored cache is damaged")
 
-// readTrailer returns the trailer of an archive whose files take at most mostBytes, and the tar file before it.
-func readTrailer(f *os.File, mostBytes int64) (t trailer, content *io.SectionReader, _ error) {
+// readTrailer returns the trailer of an archive whose files take at most maxBytes, and the tar file before it.
+func readTrailer(f *os.File, maxBytes int64) (t trailer, content *io.SectionReader, _ error) {
 	info, err := f.Stat()
 	if err != nil {
 		return t, nil, err
@@ -58,7 +58,7 @@ func readTrailer(f *os.File, mostBytes int64) (t trailer, content *io.SectionRea
 	if end < 0 || binary.Read(io.NewSectionReader(f, end, length), binary.BigEndian, &t) != nil {
 		return trailer{}, nil, errDamaged
 	}
-	if t.Bytes < 0 || t.Bytes > mostBytes || t.Entries <= 0 || t.Entries > maxEntries {
+	if t.Bytes < 0 || t.Bytes > maxBytes || t.Entries <= 0 || t.Entries > maxEntries {
 		return trailer{}, nil, errDamaged
 	}
 	return t, io.NewSectionReader(f, 0, end), nil
@@ -78,13 +78,13 @@ func (t trailer) check(content *io.SectionReader) error {
 
 // listing holds the entries that will be packed. Their names are relative to a command's /tmp.
 type listing struct {
-	tmp       *os.Root
-	mostBytes int64
-	entries   []*tar.Header // each directory stands before its content
-	size      inputcopy.Size
+	tmp      *os.Root
+	maxBytes int64
+	entries  []*tar.Header // each directory stands before its content
+	size     inputcopy.Size
 }
 
-// errTooLarge means that a listing has exceeded its mostBytes, or maxEntries.
+// errTooLarge means that a listing has exceeded its maxBytes, or maxEntries.
 var errTooLarge = errors.New("the cache is too large")
 
 // add lists an entry and all below it. It follows no symlink, and leaves out sockets and pipes. A file counts with its
@@ -103,7 +103,7 @@ func (l *listing) add(ctx context.Context, name string, info fs.FileInfo) (err e
 		h.Typeflag = tar.TypeReg
 		h.Mode |= 0o400
 		h.Size = info.Size()
-		l.size.AddFile(min(h.Size, l.mostBytes+1)) // a file with holes can be long enough to overflow the sum
+		l.size.AddFile(min(h.Size, l.maxBytes+1)) // a file with holes can be long enough to overflow the sum
 	case info.Mode()&fs.ModeSymlink != 0:
 		h.Typeflag = tar.TypeSymlink
 		h.Linkname, err = l.tmp.Readlink(name)
@@ -114,7 +114,7 @@ func (l *listing) add(ctx context.Context, name string, info fs.FileInfo) (err e
 	if h.Mode != int64(info.Mode().Perm()) { // the command has made the entry unreadable
 		err = l.tmp.Chmod(name, fs.FileMode(h.Mode))
 	}
-	if l.size.MemoryBytes() > l.mostBytes || l.size.Entries > maxEntries {
+	if l.size.MemoryBytes() > l.maxBytes || l.size.Entries > maxEntries {
 		return errTooLarge
 	}
 	l.entries = append(l.entries, h)

@@ -133,7 +133,7 @@ func (m *memoryCopy) list(ctx context.Context) (*listing, error) {
 	if m.tmp == nil {
 		return nil, errors.New("the command did not get the cache")
 	}
-	l := &listing{tmp: m.tmp, mostBytes: min(m.key.Bytes, m.store.bytes)}
+	l := &listing{tmp: m.tmp, maxBytes: min(m.key.Bytes, m.store.bytes)}
 	for _, dir := range m.key.Dirs {
 		info, err := m.directory(dir)
 		if info != nil {
@@ -142,10 +142,10 @@ func (m *memoryCopy) list(ctx context.Context) (*listing, error) {
 		switch {
 		case errors.Is(err, errTooLarge) && l.size.Entries > maxEntries:
 			return nil, fmt.Errorf("the cache has more than %d files", maxEntries)
-		case errors.Is(err, errTooLarge) && l.mostBytes == m.key.Bytes:
-			return nil, fmt.Errorf("the cache has more than %d MiB. On a worker without root it must fit the limits of both --memory and --disk", l.mostBytes>>20)
+		case errors.Is(err, errTooLarge) && l.maxBytes == m.key.Bytes:
+			return nil, fmt.Errorf("the cache has more than %d MiB. On a worker without root it must fit the limits of both --memory and --disk", l.maxBytes>>20)
 		case errors.Is(err, errTooLarge):
-			return nil, fmt.Errorf("this worker keeps at most %d MiB of caches (warm_bytes), and the cache has more", l.mostBytes>>20)
+			return nil, fmt.Errorf("this worker keeps at most %d MiB of caches (warm_bytes), and the cache has more", l.maxBytes>>20)
 		case err != nil:
 			return nil, err
 		}

@@ -164,7 +164,7 @@ func TestManyStars(t *testing.T) {
 			t.Errorf("%.10q… matches", file)
 		}
 	}
-	if took := time.Since(begun); took > longtest.Patience(time.Minute) {
+	if took := time.Since(begun); took > longtest.Timeout(time.Minute) {
 		t.Errorf("it took %v", took)
 	}
 }

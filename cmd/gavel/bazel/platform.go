@@ -313,26 +313,26 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 // shortOfMemory returns a warning for each pool in which some worker has less memory than the proposed default. It
 // returns an error if every worker has less.
 func shortOfMemory(info *gavelv1.InfoResponse, memory uint64) (warnings []string, err error) {
-	var most uint64
+	var maximum uint64
 	for _, p := range info.Pools {
-		most = max(most, p.MostMemoryBytes)
+		maximum = max(maximum, p.MostMemoryBytes)
 		if p.LeastMemoryBytes > 0 && p.LeastMemoryBytes < memory {
 			warnings = append(warnings, fmt.Sprintf("a worker of pool %s has only %s: it runs one action at a time, and an action that needs more fails there", cli.Visible(p.Name), gibibytes(int64(p.LeastMemoryBytes))))
 		}
 	}
-	if most > 0 && most < memory {
-		return nil, fmt.Errorf("no worker has %s of memory (the largest has %s): nothing was changed. Give a smaller --memory, or start larger workers first", gibibytes(int64(memory)), gibibytes(int64(most)))
+	if maximum > 0 && maximum < memory {
+		return nil, fmt.Errorf("no worker has %s of memory (the largest has %s): nothing was changed. Give a smaller --memory, or start larger workers first", gibibytes(int64(memory)), gibibytes(int64(maximum)))
 	}
 	return warnings, nil
 }
 
 func limitsText(l build.PlatformLimits) string {
-	most := "any amount"
+	maximum := "any amount"
 	if l.MaxMemoryBytes > 0 {
-		most = "up to " + gibibytes(l.MaxMemoryBytes)
+		maximum = "up to " + gibibytes(l.MaxMemoryBytes)
 	}
 	return fmt.Sprintf("time: %s by default, and an action may ask for up to %s\nmemory: %s by default, and an action may ask for %s",
-		words.LastingMillis(l.TimeoutMillis), words.LastingMillis(l.MaxTimeoutMillis), gibibytes(l.MemoryBytes), most)
+		words.LastingMillis(l.TimeoutMillis), words.LastingMillis(l.MaxTimeoutMillis), gibibytes(l.MemoryBytes), maximum)
 }
 
 // gibibytes formats a number of bytes in GiB, in a form that the size flags accept.

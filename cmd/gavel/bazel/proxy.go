@@ -104,8 +104,8 @@ func (f *orderFlags) checkFeasible(info *gavelv1.InfoResponse, terms func(*gavel
 	if err != nil {
 		return cli.Refused(err)
 	}
-	if most := t.Budget + t.Priority; f.total.Given && most > f.total.Value {
-		return cli.Usage("--total %v is too little for one action, which may cost %v: raise --total, or lower --max-price or --budget", f.total.Value, most)
+	if maximum := t.Budget + t.Priority; f.total.Given && maximum > f.total.Value {
+		return cli.Usage("--total %v is too little for one action, which may cost %v: raise --total, or lower --max-price or --budget", f.total.Value, maximum)
 	}
 	return nil
 }

@@ -17,8 +17,8 @@ import (
 const (
 	// readPause is the time between two reads of the file. Bazel flushes it four times a second.
 	readPause = 100 * time.Millisecond
-	// closePatience limits how long Close waits for a farm that is slow to take the last events.
-	closePatience = time.Second
+	// closeTimeout limits how long Close waits for a farm that is slow to take the last events.
+	closeTimeout = time.Second
 )
 
 // PagePublisher publishes the events of one run of Bazel. If Bazel starts again before End, that attempt gets a page too.
@@ -75,9 +75,9 @@ func (p *PagePublisher) open() *os.File {
 // The events of that later run are not published. Call End once.
 func (p *PagePublisher) End() { p.last <- p.open() }
 
-// Close waits until the farm has the events, but at most for closePatience.
+// Close waits until the farm has the events, but at most for closeTimeout.
 func (p *PagePublisher) Close() {
 	defer p.cancel()
-	defer time.AfterFunc(closePatience, p.cancel).Stop()
+	defer time.AfterFunc(closeTimeout, p.cancel).Stop()
 	<-p.done
 }

@@ -454,10 +454,10 @@ func (f *InitFlags) fetchOffer(ctx context.Context) (farmOffer, error) {
 	return o, nil
 }
 
-// mostInitCPUs limits the processors that gavel init asks for, because a build pays for each, also if it uses only one.
-const mostInitCPUs = 4
+// maxInitCPUs limits the processors that gavel init asks for, because a build pays for each, also if it uses only one.
+const maxInitCPUs = 4
 
-// commonCPUs returns how many whole processors each working machine of a pool has, from 1 to mostInitCPUs. No pool
+// commonCPUs returns how many whole processors each working machine of a pool has, from 1 to maxInitCPUs. No pool
 // refuses that size.
 func commonCPUs(pool *build.Pool, workers []*gavelv1.Worker) int {
 	var counts []int
@@ -470,7 +470,7 @@ func commonCPUs(pool *build.Pool, workers []*gavelv1.Worker) int {
 	if len(counts) == 0 {
 		return 1
 	}
-	return min(max(1, slices.Min(counts)), mostInitCPUs)
+	return min(max(1, slices.Min(counts)), maxInitCPUs)
 }
 
 // allLocal reports whether all endpoints are addresses of this machine.

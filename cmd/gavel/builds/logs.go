@@ -70,8 +70,8 @@ func PrintLog(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]by
 	return ui.NewLog(term).Print(ctx, f, id, followIt, -1)
 }
 
-// runLogPatience is how long gavel logs waits for a log that a worker sends after the verdict.
-const runLogPatience = 2 * time.Second
+// runLogTimeout is how long gavel logs waits for a log that a worker sends after the verdict.
+const runLogTimeout = 2 * time.Second
 
 // logRequest holds the flags of gavel logs.
 type logRequest struct {
@@ -95,7 +95,7 @@ func (q logRequest) print(ctx context.Context, f *client.Farm, term *cli.Termina
 	log.Strict = true
 	var missing error
 	if _, builders := wanted.Builder(); len(wanted) > 0 && !builders {
-		run, text, err := f.RunLog(ctx, b, wanted, runLogPatience)
+		run, text, err := f.RunLog(ctx, b, wanted, runLogTimeout)
 		if err == nil {
 			sayWhose(term, run)
 			defer sayOthers(term, f, id, runs, run)

@@ -83,8 +83,8 @@ func openPage(ctx context.Context, call *connect.Call) error {
 	return err
 }
 
-// mostListed is the maximum number of builds that gavel status lists.
-const mostListed = 20
+// maxListed is the maximum number of builds that gavel status lists.
+const maxListed = 20
 
 // listBuilds prints the newest builds of an account.
 func listBuilds(ctx context.Context, call *connect.Call) error {
@@ -92,7 +92,7 @@ func listBuilds(ctx context.Context, call *connect.Call) error {
 	if err != nil {
 		return err
 	}
-	recent, err := f.Recent(ctx, mostListed)
+	recent, err := f.Recent(ctx, maxListed)
 	if err != nil {
 		return err
 	}

@@ -95,10 +95,10 @@ func showFailingRun(term *cli.Terminal, stream ui.Stream, report *client.Report,
 }
 
 // reasonsFirst is how long a build must be idle before the farm is asked why it waits. The interval then doubles each
-// time, up to reasonsMost.
+// time, up to maxReasons.
 const (
 	reasonsFirst = 5 * time.Second
-	reasonsMost  = time.Minute
+	maxReasons   = time.Minute
 )
 
 // waitExplainer prints why a followed build is waiting, whenever the reasons change.
@@ -114,7 +114,7 @@ func explainWaits(ctx context.Context, f *client.Farm, term *cli.Terminal, prefi
 	r := &waitExplainer{changed: make(chan struct{}, 1), stop: func() { cancel(); asking.Wait() }}
 	asking.Go(func() {
 		var told []string
-		pauses := retry.Backoff{First: reasonsFirst, Most: reasonsMost}
+		pauses := retry.Backoff{First: reasonsFirst, Most: maxReasons}
 		for {
 			select {
 			case <-ctx.Done():

@@ -81,7 +81,7 @@ func TestInitAsksForProcessorsThatEveryWorkerHas(t *testing.T) {
 		want    int
 	}{
 		"the smallest":   {[]*gavelv1.Worker{member(8000), member(2500)}, 2},
-		"large machines": {[]*gavelv1.Worker{member(64_000)}, mostInitCPUs},
+		"large machines": {[]*gavelv1.Worker{member(64_000)}, maxInitCPUs},
 		"a small quota":  {[]*gavelv1.Worker{member(500)}, 1},
 		"no workers":     {nil, 1},
 		"others do not count": {[]*gavelv1.Worker{

@@ -11,7 +11,7 @@ import (
 // log small. Within these limits, the delay is a quarter of the time since the first build began.
 const (
 	leastWait = 3 * time.Second
-	mostWait  = time.Minute
+	maxWait   = time.Minute
 	// maxHeldBytes limits the buffered output of one build.
 	maxHeldBytes = 8 << 20
 )
@@ -94,7 +94,7 @@ func (s *Source) Write(lines string) {
 	case l.open == s || l.sources == 1 || s.held.Len() >= maxHeldBytes:
 		s.flush()
 	case s.timer == nil:
-		s.timer = time.AfterFunc(min(max(time.Since(l.began)/4, leastWait), mostWait), s.Flush)
+		s.timer = time.AfterFunc(min(max(time.Since(l.began)/4, leastWait), maxWait), s.Flush)
 	}
 }
 

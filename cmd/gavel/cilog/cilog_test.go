@@ -127,7 +127,7 @@ func TestTextComesInBlocksAndSoon(t *testing.T) {
 		want("== b\nx\ny\n")
 		time.Sleep(time.Hour)
 		a.Write("3\n")
-		time.Sleep(mostWait - time.Second)
+		time.Sleep(maxWait - time.Second)
 		want("")
 		time.Sleep(time.Second)
 		want("== a, continued\n3\n")

@@ -21,7 +21,7 @@ func TestEveryCoordinatorGivesTheAnswersThatInitWasAskedFor(t *testing.T) {
 	for _, flag := range []string{"--early", "--direct"} {
 		t.Run(flag, func(t *testing.T) {
 			first, second := t.TempDir(), t.TempDir()
-			ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(time.Minute))
+			ctx, cancel := context.WithTimeout(t.Context(), longtest.Timeout(time.Minute))
 			var founder sync.WaitGroup
 			defer founder.Wait()
 			defer cancel()

@@ -30,8 +30,8 @@ const (
 	podPause = time.Second
 	// ownInvitationLife is enough for the join that follows at once, also with clocks that differ.
 	ownInvitationLife = time.Hour
-	// apiPatience is how long a coordinator that has its farm waits for Kubernetes' API before it starts without.
-	apiPatience = 30 * time.Second
+	// apiTimeout is how long a coordinator that has its farm waits for Kubernetes' API before it starts without.
+	apiTimeout = 30 * time.Second
 )
 
 // pod prepares a coordinator of the Helm chart. It founds a farm only on evidence: every other pod must say that its
@@ -49,7 +49,7 @@ func (p *pod) run(ctx context.Context) error {
 	var deadline time.Time
 	for {
 		if deadline.IsZero() && p.hasFarm() {
-			deadline = time.Now().Add(apiPatience)
+			deadline = time.Now().Add(apiTimeout)
 		}
 		done, err := p.step(ctx)
 		if done {

@@ -273,12 +273,12 @@ func sameDir(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(x, y)
 }
 
-// answerPatience is how long to wait for a coordinator that accepts connections to identify its farm.
-const answerPatience = 30 * time.Second
+// answerTimeout is how long to wait for a coordinator that accepts connections to identify its farm.
+const answerTimeout = 30 * time.Second
 
 // answering returns the names of the other coordinators that still answer for this farm at their addresses.
 func answering(ctx context.Context, s *recovery.Survivor) (names []string) {
-	ctx, cancel := context.WithTimeout(ctx, answerPatience)
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	others := s.Others()
 	names = make([]string, len(others))

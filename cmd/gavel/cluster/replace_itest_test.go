@@ -30,7 +30,7 @@ import (
 // The cluster's key is rotated before anybody joins, and that candidate has only the new one.
 func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	first, second, late := t.TempDir(), t.TempDir(), t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Timeout(time.Minute))
 	var nodes sync.WaitGroup
 	defer nodes.Wait()
 	defer cancel()

@@ -27,7 +27,7 @@ func (l listener) Write(p []byte) (int, error) {
 // A script starts a coordinator in the background and asks at once. On a busy machine the port opens only later.
 func TestStatusWaitsForACoordinatorThatStarts(t *testing.T) {
 	dir := t.TempDir()
-	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Timeout(time.Minute))
 	var node sync.WaitGroup
 	defer node.Wait()
 	defer cancel()

@@ -25,10 +25,10 @@ const CompletionTimeout = time.Second
 
 // farmCompleter completes a flag's value, or a command's first arguments, with names that it fetches from the farm.
 type farmCompleter struct {
-	names func(ctx context.Context, f *client.Farm) ([]cobra.Completion, error)
-	most  int  // how many arguments are such names; 0 for a flag, and if there is no limit
-	jobs  bool // the jobs of gavel.toml are offered too
-	files bool // this argument or the next can also be a file
+	names   func(ctx context.Context, f *client.Farm) ([]cobra.Completion, error)
+	maximum int  // how many arguments are such names; 0 for a flag, and if there is no limit
+	jobs    bool // the jobs of gavel.toml are offered too
+	files   bool // this argument or the next can also be a file
 }
 
 // askedFlags maps a flag's name to its completer, for the flags whose values are fetched from the farm.
@@ -43,21 +43,21 @@ var askedFlags = map[string]farmCompleter{
 }
 
 // oneBuild completes the single argument of a command that takes a build or a job.
-var oneBuild = farmCompleter{names: buildNames, most: 1, jobs: true}
+var oneBuild = farmCompleter{names: buildNames, maximum: 1, jobs: true}
 
 // askedArguments maps a command's name to the completer of its arguments, for the commands whose arguments are jobs or
 // names from the farm.
 var askedArguments = map[string]farmCompleter{
 	"status": oneBuild, "download": oneBuild, "logs": oneBuild, "explain": oneBuild,
-	"cancel": {names: buildNames, jobs: true}, "wait": {names: buildNames, jobs: true}, "diff": {names: buildNames, most: 2, jobs: true, files: true},
+	"cancel": {names: buildNames, jobs: true}, "wait": {names: buildNames, jobs: true}, "diff": {names: buildNames, maximum: 2, jobs: true, files: true},
 	"run":        {jobs: true},
-	"image show": {names: imageNames, most: 1}, "image rm": {names: imageNames, most: 1},
-	"pool show": {names: poolNames, most: 1}, "pool verify": {names: poolNames, most: 1},
-	"account grant": {names: accountNames, most: 1}, "account mint": {names: accountNames, most: 1}, "account burn": {names: accountNames, most: 1},
-	"worker unstake": {names: workerNames, most: 1}, "account deposit": {names: accountNames, most: 1}, "account transfer": {names: accountNames, most: 1},
-	"worker reinstate": {names: workerNames, most: 1},
-	"worker drain":     {names: workerNames, most: 1}, "worker remove": {names: workerNames, most: 1}, "worker stake": {names: workerNames, most: 1}, "worker kind": {names: workerNames},
-	"keys history": {names: keyNames, most: 1}, "keys revoke": {names: keyNames, most: 1}, "keys rotate": {names: keyNames, most: 1, files: true},
+	"image show": {names: imageNames, maximum: 1}, "image rm": {names: imageNames, maximum: 1},
+	"pool show": {names: poolNames, maximum: 1}, "pool verify": {names: poolNames, maximum: 1},
+	"account grant": {names: accountNames, maximum: 1}, "account mint": {names: accountNames, maximum: 1}, "account burn": {names: accountNames, maximum: 1},
+	"worker unstake": {names: workerNames, maximum: 1}, "account deposit": {names: accountNames, maximum: 1}, "account transfer": {names: accountNames, maximum: 1},
+	"worker reinstate": {names: workerNames, maximum: 1},
+	"worker drain":     {names: workerNames, maximum: 1}, "worker remove": {names: workerNames, maximum: 1}, "worker stake": {names: workerNames, maximum: 1}, "worker kind": {names: workerNames},
+	"keys history": {names: keyNames, maximum: 1}, "keys revoke": {names: keyNames, maximum: 1}, "keys rotate": {names: keyNames, maximum: 1, files: true},
 }
 
 // complete implements cobra.CompletionFunc.
@@ -66,7 +66,7 @@ func (a farmCompleter) complete(c *cobra.Command, args []string, typed string) (
 	if a.files {
 		directive = cobra.ShellCompDirectiveDefault
 	}
-	if a.most > 0 && len(args) >= a.most {
+	if a.maximum > 0 && len(args) >= a.maximum {
 		return nil, directive
 	}
 	var names []cobra.Completion

@@ -78,7 +78,7 @@ func (m *Machine) Config() (*coordinator.Config, error) {
 	if err := s.ChoosePorts(); err != nil {
 		return nil, err
 	}
-	if err := s.CheckPorts(PortPatience); err != nil {
+	if err := s.CheckPorts(PortTimeout); err != nil {
 		return nil, err
 	}
 	host, err := advertised(m.Advertise, s.Host)

@@ -141,8 +141,8 @@ func (s *Settings) Validate() error {
 	if s.isTrial() && !s.onLoopback() {
 		return refusal.Because(fmt.Errorf("--listen %s: %w", s.Listen, trialfarm.Lacks("clients on other machines")))
 	}
-	if s.Colluding > mostColluding {
-		return refusal.Malformed("--colluding %d: want 1 to %d percent", s.Colluding, mostColluding)
+	if s.Colluding > maxColluding {
+		return refusal.Malformed("--colluding %d: want 1 to %d percent", s.Colluding, maxColluding)
 	}
 	if _, err := s.treasury(); err != nil {
 		return refusal.Malformed("--treasury: %v", err)
@@ -197,9 +197,9 @@ func (s *Settings) sandbox(i int) (kind, runtime string) {
 	return kind, runtime
 }
 
-// mostColluding is the highest share of colluding operators, in percent, that two validators can cope with. Above that
+// maxColluding is the highest share of colluding operators, in percent, that two validators can cope with. Above that
 // share, the chance that a forged result passes as verified would exceed the farm's limit, which is called p_max.
-const mostColluding = 30
+const maxColluding = 30
 
 const ppmPerPercent = 10_000
 
@@ -413,9 +413,9 @@ func isFree(address string) error {
 
 func Address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// PortPatience is how long to wait for a port that is in use. The system releases a port only a moment after its
+// PortTimeout is how long to wait for a port that is in use. The system releases a port only a moment after its
 // process has ended.
-const PortPatience = 3 * time.Second
+const PortTimeout = 3 * time.Second
 
 // cannotListen returns an error that explains why listening on address failed, and names the flag that selects another
 // address.
@@ -427,8 +427,8 @@ func cannotListen(address string, err error, flag string) error {
 }
 
 // CheckPorts returns an error if another program listens on one of the ports.
-func (s *Settings) CheckPorts(patience time.Duration) error {
-	deadline := time.Now().Add(patience)
+func (s *Settings) CheckPorts(maxWait time.Duration) error {
+	deadline := time.Now().Add(maxWait)
 	check := func(address, advice string) error {
 		for {
 			err := isFree(address)

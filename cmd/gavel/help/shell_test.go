@@ -117,7 +117,7 @@ func (sh *shell) withStandIns(example string) string {
 
 // run returns the exit status of one command.
 func (sh *shell) run(text string) interp.ExitStatus {
-	ctx, cancel := context.WithTimeout(sh.t.Context(), farmtest.FarmPatience)
+	ctx, cancel := context.WithTimeout(sh.t.Context(), farmtest.FarmTimeout)
 	defer cancel()
 	command := parse(sh.t, text).Stmts[0]
 	command.Background = false

@@ -33,7 +33,7 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"} {
 		t.Setenv(name, t.TempDir())
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(time.Minute))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Timeout(time.Minute))
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()

@@ -26,9 +26,9 @@ const (
 	// maxInvitationBytes limits the size of an invitation file. It is larger than an invitation with the maximum number of
 	// addresses.
 	maxInvitationBytes = 64 << 10
-	// placePatience is how long a joining machine retries while its invitation's limit of workers is reached. The worker
+	// placeTimeout is how long a joining machine retries while its invitation's limit of workers is reached. The worker
 	// that it replaces may still be draining.
-	placePatience = 2 * time.Minute
+	placeTimeout = 2 * time.Minute
 )
 
 // JoinFrom joins a farm with the invitation in file, as gavel worker join does, and returns the path of the worker's
@@ -73,7 +73,7 @@ func (s Supervised) newcomer() *newcomer {
 	return n
 }
 
-// joinWhenThereIsRoom joins, and tries again for placePatience while the invitation admits no further worker.
+// joinWhenThereIsRoom joins, and tries again for placeTimeout while the invitation admits no further worker.
 func (n *newcomer) joinWhenThereIsRoom(ctx context.Context, term *cli.Terminal, v *invitation.Invitation) error {
 	if err := n.check(); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (n *newcomer) joinWhenThereIsRoom(ctx context.Context, term *cli.Terminal, 
 	pause := retry.Backoff{First: 250 * time.Millisecond, Most: 5 * time.Second}
 	for began, said := time.Now(), false; ; said = true {
 		err := n.join(ctx, term, v)
-		if refused, ok := errors.AsType[*api.RefusedError](err); !ok || refused.Code != build.CodeBusy || time.Since(began) > placePatience {
+		if refused, ok := errors.AsType[*api.RefusedError](err); !ok || refused.Code != build.CodeBusy || time.Since(began) > placeTimeout {
 			return err
 		} else if !said {
 			term.Say("waits for a place, for at most 2 minutes: %s", refused.Detail)

@@ -152,7 +152,7 @@ func (f *attackFlags) campaign(c *cobra.Command) (*attack.Campaign, error) {
 	if c.Flags().Changed("colluders") {
 		p.Colluders = []int{f.colluders}
 	} else {
-		for n := 1; n <= max(1, attack.MostColluders(f.workers)); n++ {
+		for n := 1; n <= max(1, attack.MaxColluders(f.workers)); n++ {
 			p.Colluders = append(p.Colluders, n)
 		}
 	}

@@ -151,15 +151,15 @@ func (r *candleReport) least() float64 { return 1 / float64(r.Bidders+1) }
 func (r *candleReport) figure(own bool) *chart.Figure {
 	const points = 400
 	least := r.least()
-	most := max((r.Value-r.Rival)/r.Value, r.AlphaDocument, 2*least)
+	maximum := max((r.Value-r.Rival)/r.Value, r.AlphaDocument, 2*least)
 	if own {
-		most = max(most, r.Alpha)
+		maximum = max(maximum, r.Alpha)
 	}
-	most = min(1, most*1.05)
+	maximum = min(1, maximum*1.05)
 	s := chart.Series{Name: "expected utility"}
 	for i := range points + 1 {
 		// The points are closer together at the left end, where the curve is steep.
-		alpha := least + (most-least)*math.Pow(float64(i)/points, 2)
+		alpha := least + (maximum-least)*math.Pow(float64(i)/points, 2)
 		s.X, s.Y = append(s.X, alpha), append(s.Y, r.Candle.Utility(alpha))
 	}
 	mark := func(name string, alpha float64) chart.Mark {

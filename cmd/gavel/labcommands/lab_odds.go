@@ -278,8 +278,8 @@ func (f *oddsFlags) figure() (*chart.Figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	most := min(f.workers, max(10, 2*f.validators), auction.MaxValidators)
-	series, err := endLines(spread(1, most), func(k int) (auction.Odds, error) {
+	maximum := min(f.workers, max(10, 2*f.validators), auction.MaxValidators)
+	series, err := endLines(spread(1, maximum), func(k int) (auction.Odds, error) {
 		return auction.OddsOf(f.workers, f.colluders, k, auction.PanelSize(f.workers, k))
 	})
 	if err != nil {

@@ -35,9 +35,9 @@ const (
 	demoWorkers      = 8
 	demoForger       = demoWorkers // the worker that forges
 	demoValidators   = 2           // how many rebuild each build
-	// DemoPatience is the time limit of gavel demo, in case it gets stuck. On an idle machine with two cores the demo takes
+	// DemoTimeout is the time limit of gavel demo, in case it gets stuck. On an idle machine with two cores the demo takes
 	// half a minute.
-	DemoPatience = 10 * time.Minute
+	DemoTimeout = 10 * time.Minute
 	// forgedTries limits how often the demo submits its first project until the forging worker wins the auction. On a busy
 	// machine that worker's bid can arrive too late.
 	forgedTries = 3
@@ -146,7 +146,7 @@ func demo(ctx context.Context, term *cli.Terminal, f *demoFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, DemoPatience, fmt.Errorf("the demo did not finish within %v", DemoPatience))
+	ctx, cancel := context.WithTimeoutCause(ctx, DemoTimeout, fmt.Errorf("the demo did not finish within %v", DemoTimeout))
 	defer cancel()
 	d := &demonstration{began: time.Now(), root: root, screen: newScreen(term, f.json)}
 	d.story = newStory(d.screen)

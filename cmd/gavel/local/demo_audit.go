@@ -12,16 +12,16 @@ import (
 	"gavel/verify/audit"
 )
 
-// demoAuditPatience limits the wait until the transparency log contains the last build. The log publishes an epoch two
+// demoAuditTimeout limits the wait until the transparency log contains the last build. The log publishes an epoch two
 // seconds of farm time after it began.
-const demoAuditPatience = 15 * time.Second
+const demoAuditTimeout = 15 * time.Second
 
 // audit audits the farm's transparency log as an outsider would. It retries until the log contains the given number of
 // builds.
 func (d *demonstration) audit(ctx context.Context, builds int) (*audit.Report, error) {
 	d.screen.heading("An audit, from the transparency log alone")
 	d.screen.showActivity("replaying the log …")
-	for deadline := time.Now().Add(demoAuditPatience); ; {
+	for deadline := time.Now().Add(demoAuditTimeout); ; {
 		r := audit.Request{Genesis: d.place.farm.Genesis(), Fresh: true, Out: io.Discard}
 		if err := proof.FindLog(ctx, d.place.farm, "", &r); err != nil {
 			return nil, err
@@ -39,7 +39,7 @@ func (d *demonstration) audit(ctx context.Context, builds int) (*audit.Report, e
 			return report, nil
 		}
 		if time.Now().After(deadline) {
-			return nil, fmt.Errorf("after %v the audit has replayed only %d of %d builds. Not replayed: %v", demoAuditPatience, report.Builds+report.Undelivered, builds, &report.Newer)
+			return nil, fmt.Errorf("after %v the audit has replayed only %d of %d builds. Not replayed: %v", demoAuditTimeout, report.Builds+report.Undelivered, builds, &report.Newer)
 		}
 		if !retry.Pause(ctx, 250*time.Millisecond) {
 			return nil, errors.Join(errors.New("the audit was interrupted"), ctx.Err())

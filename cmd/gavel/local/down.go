@@ -25,9 +25,9 @@ import (
 // because that id may belong to another process by now. It signals only the process that holds the farm's lock.
 
 const (
-	// patience limits how long gavel down waits for the farm to stop. gavel up kills its nodes after 5 s, but a node may
+	// maxWait limits how long gavel down waits for the farm to stop. gavel up kills its nodes after 5 s, but a node may
 	// hang in a write to its disk.
-	patience = time.Minute
+	maxWait = time.Minute
 	// pollEvery is the interval at which gavel down checks whether the farm's processes have ended.
 	pollEvery = 20 * time.Millisecond
 )
@@ -86,7 +86,7 @@ func down(ctx context.Context, term *cli.Terminal, dir farmdir.Dir) error {
 		}
 	}
 	// If gavel up was killed, its nodes may still be stopping.
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(maxWait); ; {
 		nodes, err := locked(nodesLock)
 		switch {
 		case err != nil:
@@ -98,7 +98,7 @@ func down(ctx context.Context, term *cli.Terminal, dir farmdir.Dir) error {
 			term.Say("Stopped the farm in %s.", dir)
 			return nil
 		case time.Now().After(deadline):
-			return fmt.Errorf("the farm in %s is still running after %v. %s lists the pids of its nodes", dir, patience, dir.File())
+			return fmt.Errorf("the farm in %s is still running after %v. %s lists the pids of its nodes", dir, maxWait, dir.File())
 		case !retry.Pause(ctx, pollEvery):
 			return ctx.Err()
 		}

@@ -34,8 +34,8 @@ import (
 const (
 	// maxLineBytes limits a file with invitations. Two with the addresses of nine coordinators are far smaller.
 	maxLineBytes = 64 << 10
-	// drainPatience is how long the machine's worker may take to end its builds. gavel down waits for a minute.
-	drainPatience = 50 * time.Second
+	// drainTimeout is how long the machine's worker may take to end its builds. gavel down waits for a minute.
+	drainTimeout = 50 * time.Second
 )
 
 // machine is one machine of a farm of several. Its directory is that of gavel cluster init or join, and that of gavel
@@ -360,7 +360,7 @@ func (m *machine) report(ctx context.Context, nodes []*nodeProcess, others *newc
 
 // awaitNode waits until a node does its part. It says once what a slow node is doing.
 func (m *machine) awaitNode(ctx context.Context, p *nodeProcess) error {
-	late := time.After(workersPatience)
+	late := time.After(workersTimeout)
 	for {
 		select {
 		case <-p.ready:
@@ -410,7 +410,7 @@ func (m *machine) drainWorker() {
 			m.say("%s ends its builds, and then stops", p.Name)
 			select {
 			case <-p.ended:
-			case <-time.After(drainPatience):
+			case <-time.After(drainTimeout):
 			}
 		}
 	}

@@ -86,7 +86,7 @@ func openFarm(ctx context.Context, dir farmdir.Dir, want *founding.Settings, giv
 	if err != nil {
 		return nil, err
 	}
-	if err := f.settings.CheckPorts(founding.PortPatience); err != nil {
+	if err := f.settings.CheckPorts(founding.PortTimeout); err != nil {
 		return nil, err
 	}
 	for i := 1; i <= f.settings.Coordinators; i++ { // the files below need room
@@ -222,15 +222,15 @@ func (f *upFarm) waitReady(ctx context.Context) error {
 	return err
 }
 
-// workersPatience limits how long the farm waits for workers that do not register: one whose
+// workersTimeout limits how long the farm waits for workers that do not register: one whose
 // key was revoked never does.
-const workersPatience = 15 * time.Second
+const workersTimeout = 15 * time.Second
 
-// awaitWorkers waits until every worker process has registered since it started, for at most workersPatience. A
+// awaitWorkers waits until every worker process has registered since it started, for at most workersTimeout. A
 // restarted farm counts its old workers as present at once, so without this wait the first build would go to the few
 // that have really started.
 func (f *upFarm) awaitWorkers(ctx context.Context) error {
-	late := time.After(workersPatience)
+	late := time.After(workersTimeout)
 	for _, p := range f.nodes {
 		if p.Role != "worker" {
 			continue
@@ -331,7 +331,7 @@ func (f *upFarm) readPool(ctx context.Context, farm gavelv1.FarmClient) bool {
 	return true
 }
 
-// renewRules runs cluster.LeaveOldRules while the farm runs, and waits for it for at most workersPatience. The caller must call stop.
+// renewRules runs cluster.LeaveOldRules while the farm runs, and waits for it for at most workersTimeout. The caller must call stop.
 func (f *upFarm) renewRules(ctx context.Context) (stop func()) {
 	if oldrules.Refusal(f.rules) == "" {
 		return func() {}
@@ -347,7 +347,7 @@ func (f *upFarm) renewRules(ctx context.Context) (stop func()) {
 		if yes {
 			f.rules = build.NewestRules
 		}
-	case <-time.After(workersPatience):
+	case <-time.After(workersTimeout):
 	}
 	return func() {
 		cancel()

@@ -63,10 +63,10 @@ type nodeProcess struct {
 }
 
 const (
-	// orphanPatience is how long to wait for the nodes of an earlier, killed gavel up to stop.
-	orphanPatience = 20 * time.Second
-	// stopPatience is how long a node may take to stop before it is killed.
-	stopPatience = 5 * time.Second
+	// orphanTimeout is how long to wait for the nodes of an earlier, killed gavel up to stop.
+	orphanTimeout = 20 * time.Second
+	// stopTimeout is how long a node may take to stop before it is killed.
+	stopTimeout = 5 * time.Second
 )
 
 // takeLocks ensures that only this process runs `up` on the farm, and waits until nodes of an
@@ -81,7 +81,7 @@ func (s *supervisor) takeLocks() (err error) {
 	if s.nodesLock, err = os.OpenFile(filepath.Join(string(s.dir), farmdir.NodesLockName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		return fmt.Errorf("locking the farm's nodes: %w", err)
 	}
-	for deadline := time.Now().Add(orphanPatience); ; time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(orphanTimeout); ; time.Sleep(50 * time.Millisecond) {
 		if unix.Flock(int(s.nodesLock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
 			return nil
 		}
@@ -184,7 +184,7 @@ func (p *nodeProcess) lastWords() string {
 	return "  (none)"
 }
 
-// stop stops all node processes, kills those that take longer than stopPatience, and unlocks the farm's directory.
+// stop stops all node processes, kills those that take longer than stopTimeout, and unlocks the farm's directory.
 func (s *supervisor) stop() {
 	s.stopOnce.Do(func() {
 		if s.leash != nil {
@@ -193,13 +193,13 @@ func (s *supervisor) stop() {
 		for _, p := range s.nodes {
 			_ = p.command.Process.Signal(syscall.SIGTERM) // it may have ended already
 		}
-		patience := time.After(stopPatience)
+		timeout := time.After(stopTimeout)
 		for _, p := range s.nodes {
 			select {
 			case <-p.ended:
 				continue
-			case <-patience:
-				patience = closedTime
+			case <-timeout:
+				timeout = closedTime
 			}
 			_ = p.command.Process.Kill()
 			<-p.ended

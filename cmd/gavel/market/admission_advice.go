@@ -134,8 +134,8 @@ func unlistedWorker(w *gavelv1.UnlistedWorker) string {
 
 // firstNames joins a limited number of names with commas, and appends "and N more" for the rest. all is the total
 // count, which may exceed len(names), and most is the limit.
-func firstNames(names []string, all, most int) string {
-	shown := names[:min(len(names), most)]
+func firstNames(names []string, all, maximum int) string {
+	shown := names[:min(len(names), maximum)]
 	text := strings.Join(shown, ", ")
 	if more := all - len(shown); more > 0 {
 		text += fmt.Sprintf(" and %d more", more)

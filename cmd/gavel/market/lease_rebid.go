@@ -94,8 +94,8 @@ const (
 	// rebidPause is the interval at which a bidder polls a candle auction. Such an auction can close only at certain
 	// moments, and the pause is short compared with the usual time between two of them.
 	rebidPause = 200 * time.Millisecond
-	// rebidPatience is how long to keep polling a farm that does not answer. A leader election takes only seconds.
-	rebidPatience = 2 * time.Minute
+	// rebidTimeout is how long to keep polling a farm that does not answer. A leader election takes only seconds.
+	rebidTimeout = 2 * time.Minute
 )
 
 // poolReader polls the state of one pool.
@@ -188,7 +188,7 @@ func (r *rebidder) follow(ctx context.Context, v *PoolView) (*PoolView, error) {
 	}
 }
 
-// pollPool pauses, and then reads the pool. It retries for up to rebidPatience while the farm does not answer, as
+// pollPool pauses, and then reads the pool. It retries for up to rebidTimeout while the farm does not answer, as
 // during a leader election.
 func pollPool(ctx context.Context, pool poolReader, term *cli.Terminal) (*PoolView, error) {
 	for began, said := time.Now(), false; ; said = true {
@@ -196,11 +196,11 @@ func pollPool(ctx context.Context, pool poolReader, term *cli.Terminal) (*PoolVi
 			return nil, err
 		}
 		v, err := pool.look(ctx)
-		if err == nil || ctx.Err() != nil || cli.StatusOf(err) == client.ExitUsage || time.Since(began) > rebidPatience {
+		if err == nil || ctx.Err() != nil || cli.StatusOf(err) == client.ExitUsage || time.Since(began) > rebidTimeout {
 			return v, err
 		}
 		if !said {
-			term.Say("the farm does not answer: trying again for %s", words.Lasting(rebidPatience))
+			term.Say("the farm does not answer: trying again for %s", words.Lasting(rebidTimeout))
 		}
 	}
 }

@@ -20,18 +20,18 @@ func TestBidByValuePaysMost(t *testing.T) {
 		gain := func(bid escrow.Credits) float64 {
 			return lab.Candle{Bidders: int(c.samples), Value: credits(value), Rival: credits(best)}.Utility(float64(bid-best) / float64(value))
 		}
-		most := 0.0
+		maximum := 0.0
 		for bid := best + escrow.One/100; bid <= value; bid += escrow.One / 100 {
-			most = max(most, gain(bid))
+			maximum = max(maximum, gain(bid))
 		}
 		if errors.Is(err, errWorthless) {
-			if most > 1e-9 {
-				t.Errorf("%+v: no bid, and one gains %v", c, most)
+			if maximum > 1e-9 {
+				t.Errorf("%+v: no bid, and one gains %v", c, maximum)
 			}
 			continue
 		}
-		if err != nil || got <= best || got > value || gain(got) < most-1e-6 {
-			t.Errorf("%+v: a bid of %s gains %v, another one %v (%v)", c, got, gain(got), most, err)
+		if err != nil || got <= best || got > value || gain(got) < maximum-1e-6 {
+			t.Errorf("%+v: a bid of %s gains %v, another one %v (%v)", c, got, gain(got), maximum, err)
 		}
 	}
 	if got, err := worthwhile(2*escrow.One, escrow.One, 1); err != nil || got != escrow.One+1 {

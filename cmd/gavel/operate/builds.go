@@ -19,7 +19,7 @@ const listedBuilds = 20
 
 func BuildsCommand() *cobra.Command {
 	var running bool
-	var most int
+	var maximum int
 	c := connect.Command(&cobra.Command{
 		Use:   "builds",
 		Short: "list the running and the latest builds of the whole farm",
@@ -35,14 +35,14 @@ gavel status without BUILD lists only your own builds. The farm
 lists the latest 4,096 builds that have ended.`,
 		Args: cli.Wants(),
 	}, observerRole, "print a list as JSON", func(ctx context.Context, call *connect.Call) error {
-		if most < 1 {
-			return cli.Usage("--limit %d: want at least 1", most)
+		if maximum < 1 {
+			return cli.Usage("--limit %d: want at least 1", maximum)
 		}
 		f, err := call.Connect(ctx)
 		if err != nil {
 			return err
 		}
-		list, err := f.List(ctx, most, running)
+		list, err := f.List(ctx, maximum, running)
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ lists the latest 4,096 builds that have ended.`,
 		return t.Print(term)
 	})
 	c.Flags().BoolVar(&running, "running", false, "list only builds that have not ended")
-	c.Flags().IntVar(&most, "limit", listedBuilds, "list at most this many")
+	c.Flags().IntVar(&maximum, "limit", listedBuilds, "list at most this many")
 	return c
 }
 

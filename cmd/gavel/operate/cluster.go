@@ -31,8 +31,8 @@ import (
 )
 
 const (
-	// startPatience is how long cluster status --wait gives a coordinator that was just started to open its port.
-	startPatience = 30 * time.Second
+	// startTimeout is how long cluster status --wait gives a coordinator that was just started to open its port.
+	startTimeout = 30 * time.Second
 	// connectPause is the time between two attempts to connect to a starting coordinator.
 	connectPause = 200 * time.Millisecond
 )
@@ -175,7 +175,7 @@ waits up to 30s for a coordinator to start, and as long again for these checks.`
 				return err
 			}
 		}
-		giveUp := time.Now().Add(startPatience)
+		giveUp := time.Now().Add(startTimeout)
 		f, err := call.Connect(ctx)
 		if wait && errors.Is(err, api.ErrNoCluster) {
 			call.Term.Say("waiting: no coordinator answers")
@@ -195,7 +195,7 @@ waits up to 30s for a coordinator to start, and as long again for these checks.`
 			}
 		}
 		r, err := askCluster(ctx, f)
-		for giveUp = time.Now().Add(startPatience); err == nil && wait; {
+		for giveUp = time.Now().Add(startTimeout); err == nil && wait; {
 			pending := check && len(r.Faults) > 0 || r.cannotBuild(pool) != nil
 			if !pending || time.Now().After(giveUp) || !retry.Pause(ctx, connectPause) {
 				break

@@ -66,9 +66,9 @@ This needs the worker's key, as gavel worker drain does.`,
 	return c
 }
 
-// restake moves a worker's stake into the range from `least` to `most`, by the smallest possible change. So repeating
+// restake moves a worker's stake into the range from `least` to `maximum`, by the smallest possible change. So repeating
 // the command moves no further credits.
-func restake(ctx context.Context, call *connect.Call, least, most escrow.Credits) error {
+func restake(ctx context.Context, call *connect.Call, least, maximum escrow.Credits) error {
 	term, name := call.Term, call.Args[0]
 	f, _, err := connectWorker(ctx, call)
 	if err != nil {
@@ -79,7 +79,7 @@ func restake(ctx context.Context, call *connect.Call, least, most escrow.Credits
 		return err
 	}
 	stake := escrow.Credits(own.Stake)
-	switch more := min(max(stake, least), most) - stake; {
+	switch more := min(max(stake, least), maximum) - stake; {
 	case more > escrow.Credits(own.Available):
 		return cli.Refused(fmt.Errorf("%s has %s credits available, but needs %s for the added stake: nothing was changed. Add credits with gavel account mint, deposit or transfer", name, escrow.Credits(own.Available), more))
 	case -more > escrow.Credits(own.FreeStake):

@@ -193,11 +193,11 @@ func (c *comparer) buildUntilAllAreMet(ctx context.Context) error {
 		if len(open) == 0 {
 			break
 		}
-		likeness := func(j *jobfile.Job) (most int) {
+		likeness := func(j *jobfile.Job) (maximum int) {
 			for _, f := range open {
-				most = max(most, f.Likeness(j.Name))
+				maximum = max(maximum, f.Likeness(j.Name))
 			}
-			return most
+			return maximum
 		}
 		next := slices.MaxFunc(left, func(a, b *jobfile.Job) int { return cmp.Compare(likeness(a), likeness(b)) })
 		left = slices.DeleteFunc(left, func(j *jobfile.Job) bool { return j == next })

@@ -113,11 +113,11 @@ func (c *comparer) candidates(a *published.Account) []*jobfile.Job {
 		only := guessedJobs[a.Kind()]
 		jobs = slices.DeleteFunc(jobs, func(j *jobfile.Job) bool { return only != "" && j.Name != only || only == "" && j.Name == "crate" })
 	}
-	most := 0
+	maximum := 0
 	for _, j := range jobs {
-		most = max(most, a.File.Likeness(j.Name))
+		maximum = max(maximum, a.File.Likeness(j.Name))
 	}
-	return slices.DeleteFunc(jobs, func(j *jobfile.Job) bool { return a.File.Likeness(j.Name) < most })
+	return slices.DeleteFunc(jobs, func(j *jobfile.Job) bool { return a.File.Likeness(j.Name) < maximum })
 }
 
 // isPinned reports whether the recipe itself names the image of a job by its digest, and those of the jobs whose outputs it gets.

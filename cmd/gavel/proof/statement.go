@@ -197,17 +197,17 @@ func (s *statementSettings) chosen(ctx context.Context, f *client.Farm, own raft
 }
 
 // The transparency log publishes an entry a few seconds after it was applied. An audit that does not reach the newest
-// entry is repeated every publishingPause, for up to publishingPatience, so that a statement includes a build that has
+// entry is repeated every publishingPause, for up to publishingTimeout, so that a statement includes a build that has
 // just ended.
 const (
-	publishingPatience = 10 * time.Second
-	publishingPause    = time.Second
+	publishingTimeout = 10 * time.Second
+	publishingPause   = time.Second
 )
 
 // keepBooks audits the farm's log, and records its payments in books. newest is the index of the farm's newest entry.
-// The audit is repeated for up to publishingPatience until the log reaches that entry.
+// The audit is repeated for up to publishingTimeout until the log reaches that entry.
 func keepBooks(ctx context.Context, call *connect.Call, newest uint64, books *statement.Books, states tlog.Source) (*audit.Report, error) {
-	for until := time.Now().Add(publishingPatience); ; {
+	for until := time.Now().Add(publishingTimeout); ; {
 		r := audit.Request{Period: books.Period(states), Observe: books.Observe, Out: call.Term.Err, Live: call.Term.Live}
 		if err := auditSource(ctx, &r, call.Farm, call.Key); err != nil {
 			return nil, err

@@ -93,14 +93,14 @@ func (e Ending) lines(term *cli.Terminal, columns int) (above []string) {
 
 // wrapRows escapes untrusted text and wraps it into rows. room is their width in columns, and most is their maximum
 // number. A text that needs more rows is cut, and ends in "…".
-func wrapRows(text string, room, most int) (rows []string) {
+func wrapRows(text string, room, maximum int) (rows []string) {
 	const more = " …"
 	for word := range strings.FieldsSeq(cli.Visible(text)) {
 		last := len(rows) - 1
 		switch {
 		case last >= 0 && cli.ShownWidth(rows[last]+" "+word) <= room:
 			rows[last] += " " + word
-		case len(rows) < most:
+		case len(rows) < maximum:
 			rows = append(rows, word)
 		default:
 			for cli.ShownWidth(rows[last]+more) > room && strings.Contains(rows[last], " ") {

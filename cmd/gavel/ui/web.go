@@ -21,9 +21,9 @@ import (
 	"gavel/cmd/gavel/cli"
 )
 
-// browserPatience is how long browse waits for the browser's command to fail. It cannot wait for success, because some
+// browserTimeout is how long browse waits for the browser's command to fail. It cannot wait for success, because some
 // browsers exit only when their window is closed.
-const browserPatience = time.Second
+const browserTimeout = time.Second
 
 // BuildPage returns the path of a build's page.
 func BuildPage(build string) string { return "/build/" + client.ShortID(build) }
@@ -152,7 +152,7 @@ func browse(argv []string, link string) bool {
 	select {
 	case err := <-ended:
 		return err == nil
-	case <-time.After(browserPatience):
+	case <-time.After(browserTimeout):
 		return true
 	}
 }

@@ -53,11 +53,11 @@ func hidden(root, searchPath string) bool {
 	return false
 }
 
-func find(patience time.Duration) string {
+func find(timeout time.Duration) string {
 	if dir := resolve(os.Getenv("GOROOT")); dir != "" {
 		return dir
 	}
-	if dir := rootOfGoCommand(patience); dir != "" {
+	if dir := rootOfGoCommand(timeout); dir != "" {
 		return dir
 	}
 	distributed, _ := filepath.Glob("/usr/lib/go-*") // the pattern is constant and well-formed
@@ -91,13 +91,13 @@ func resolve(dir string) string {
 
 // rootOfGoCommand returns the GOROOT of the go command in PATH. It runs the command only if the command is a launcher, or may
 // switch to another toolchain.
-func rootOfGoCommand(patience time.Duration) string {
+func rootOfGoCommand(timeout time.Duration) string {
 	command, err := exec.LookPath("go")
 	if err != nil {
 		return ""
 	}
 	if switchesToolchain() {
-		if dir := queryGOROOT(command, patience); dir != "" {
+		if dir := queryGOROOT(command, timeout); dir != "" {
 			return dir
 		}
 	}
@@ -106,7 +106,7 @@ func rootOfGoCommand(patience time.Duration) string {
 			return dir
 		}
 	}
-	return queryGOROOT(command, patience, "GOTOOLCHAIN=local")
+	return queryGOROOT(command, timeout, "GOTOOLCHAIN=local")
 }
 
 // switchesToolchain reports whether the environment or go env -w names a toolchain.
@@ -123,11 +123,11 @@ func switchesToolchain() bool {
 }
 
 // queryGOROOT runs `command env GOROOT` and returns the directory that it prints, or "" if that is not a usable GOROOT.
-func queryGOROOT(command string, patience time.Duration, env ...string) string {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func queryGOROOT(command string, timeout time.Duration, env ...string) string {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	c := exec.CommandContext(ctx, command, "env", "GOROOT")
-	c.Dir, c.WaitDelay = "/", patience/10 // a launcher's child may hold the output open
+	c.Dir, c.WaitDelay = "/", timeout/10 // a launcher's child may hold the output open
 	c.Env = slices.Concat(os.Environ(), []string{"PWD=/", "GOROOT=", "GOFLAGS=-mod=mod", "GOWORK=off", "GOPROXY=off", "MISE_OFFLINE=1"}, env)
 	out, _ := c.Output() // a command that fails names no GOROOT
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")

@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// A worker needs 1/spareParts of a disk's inodes free for its builds and its own files, but at most mostSpareInodes.
-	spareParts      = 8
-	mostSpareInodes = 4096
+	// A worker needs 1/spareParts of a disk's inodes free for its builds and its own files, but at most maxSpareInodes.
+	spareParts     = 8
+	maxSpareInodes = 4096
 	// Caches leave a margin of a disk's inodes free, so that the outputs of builds do not use up the rest. The margin is
-	// 1/marginParts of all inodes, but at most mostMarginInodes.
-	marginParts      = 4
-	mostMarginInodes = 16384
+	// 1/marginParts of all inodes, but at most maxMarginInodes.
+	marginParts     = 4
+	maxMarginInodes = 16384
 )
 
 // Inodes counts the inodes of a file system. Each file, directory and link takes one. Both counts are 0 if the file
@@ -38,7 +38,7 @@ func countInodes(total, free uint64) Inodes {
 }
 
 // Spare returns how many inodes must be free for builds.
-func (i Inodes) Spare() int64 { return min(i.Total/spareParts, mostSpareInodes) }
+func (i Inodes) Spare() int64 { return min(i.Total/spareParts, maxSpareInodes) }
 
 // Full reports whether too few inodes are free for builds.
 func (i Inodes) Full() bool { return i.Free < i.Spare() }
@@ -46,5 +46,5 @@ func (i Inodes) Full() bool { return i.Free < i.Spare() }
 // Short reports whether using `more` additional inodes would leave less than the margin free. A cache must then be
 // trimmed first.
 func (i Inodes) Short(more int64) bool {
-	return i.Total > 0 && i.Free-more < min(i.Total/marginParts, mostMarginInodes)
+	return i.Total > 0 && i.Free-more < min(i.Total/marginParts, maxMarginInodes)
 }

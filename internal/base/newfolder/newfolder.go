@@ -25,8 +25,8 @@ const (
 	partName, oldName = "part", "old"
 )
 
-// lockPatience is how long a process may take to lock the stage that it has made.
-const lockPatience = time.Minute
+// lockTimeout is how long a process may take to lock the stage that it has made.
+const lockTimeout = time.Minute
 
 // Write calls fill with an empty directory, and then gives its content the place `folder`. If Write fails, it leaves
 // nothing behind. It replaces no file: if a name is taken, the error wraps fs.ErrExist.
@@ -122,7 +122,7 @@ func abandoned(stage string) bool {
 	}
 	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != lockName }) { // its process may be about to lock it
 		info, err := os.Lstat(stage)
-		return err == nil && time.Since(info.ModTime()) > lockPatience
+		return err == nil && time.Since(info.ModTime()) > lockTimeout
 	}
 	if !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == lockName && e.Type().IsRegular() }) {
 		return true

@@ -109,7 +109,7 @@ func TestTidyGivesAProcessTimeToLockItsStage(t *testing.T) {
 	put(t, top, stage+"/"+lockName)
 	Tidy(top)
 	has(t, top, stage+" "+stage+"/"+lockName)
-	if err := os.Chtimes(filepath.Join(top, stage), time.Time{}, time.Now().Add(-2*lockPatience)); err != nil {
+	if err := os.Chtimes(filepath.Join(top, stage), time.Time{}, time.Now().Add(-2*lockTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	Tidy(top)

@@ -76,10 +76,10 @@ func utf16Order(raw []byte) binary.ByteOrder {
 			nuls[i%2]++
 		}
 	}
-	switch most := len(head) / 4; {
-	case nuls[0] == 0 && nuls[1] > most:
+	switch maximum := len(head) / 4; {
+	case nuls[0] == 0 && nuls[1] > maximum:
 		return binary.LittleEndian
-	case nuls[1] == 0 && nuls[0] > most:
+	case nuls[1] == 0 && nuls[0] > maximum:
 		return binary.BigEndian
 	}
 	return nil

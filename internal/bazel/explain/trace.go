@@ -29,8 +29,8 @@ type Question struct {
 	Page func(*gavelv1.InvocationNote) string
 	// CacheMiss, unless nil, returns why the cache did not answer an action with its equal earlier run, or "".
 	CacheMiss func(ctx context.Context, earlier, now *gavelv1.InvocationNote) string
-	// Patience limits the duration of the trace. Actions that were not compared in time get the reason NotCompared.
-	Patience time.Duration
+	// Timeout limits the duration of the trace. Actions that were not compared in time get the reason NotCompared.
+	Timeout time.Duration
 }
 
 // finding records why one action ran.
@@ -64,7 +64,7 @@ type tracer struct {
 // reaches a change that no action of the invocation has produced.
 func Trace(ctx context.Context, q Question) (*gavelv1.Explanation, error) {
 	t := &tracer{Question: q, history: history{next: q.Earlier}, findings: map[*gavelv1.InvocationNote]*finding{}, numbers: map[Change]int{}}
-	bounded, cancel := context.WithTimeout(ctx, q.Patience)
+	bounded, cancel := context.WithTimeout(ctx, q.Timeout)
 	defer cancel()
 	e := new(gavelv1.Explanation)
 	var executed []*gavelv1.InvocationNote
@@ -215,13 +215,13 @@ func (t *tracer) producerOf(ctx context.Context, file string) *gavelv1.Invocatio
 }
 
 // indexProducers builds the map from each output to the action that made it. It reads the full lists of outputs only
-// for actions that were executed, and spends at most a third of t.Patience on that.
+// for actions that were executed, and spends at most a third of t.Timeout on that.
 //
 // Cache hits are numerous and seldom explain a change, so they are indexed by their first output only. Their other
 // outputs are read later, if a changed file is in the same directory as that first output.
 func (t *tracer) indexProducers(ctx context.Context) {
 	t.producers, t.unread = map[string]*gavelv1.InvocationNote{}, map[string][]*gavelv1.InvocationNote{}
-	until, left := time.Now().Add(t.Patience/3), maxProducers
+	until, left := time.Now().Add(t.Timeout/3), maxProducers
 	for _, n := range t.Run.Actions {
 		if n.Kind != gavelv1.InvocationNote_KIND_CACHED && left > 0 && time.Now().Before(until) {
 			left--

@@ -46,7 +46,7 @@ func (m *memory) build(p project) *Run {
 
 func question(r *Run, earlier ...*Run) Question {
 	return Question{
-		Run: r, Asked: r.Actions, Patience: time.Minute, Page: func(*gavelv1.InvocationNote) string { return "" },
+		Run: r, Asked: r.Actions, Timeout: time.Minute, Page: func(*gavelv1.InvocationNote) string { return "" },
 		Readable: func(context.Context, *Action) bool { return true },
 		Earlier: func(context.Context) (next *Run, _ error) {
 			if len(earlier) > 0 {
@@ -214,7 +214,7 @@ func TestPatienceEnds(t *testing.T) {
 		m.stuck = true
 		began := time.Now()
 		says(t, q, "42 actions ran, but the search for the cause took too long. This does not affect their verification")
-		if took := time.Since(began); took != q.Patience || m.reads != 1 {
+		if took := time.Since(began); took != q.Timeout || m.reads != 1 {
 			t.Errorf("%d reads in %v", m.reads, took)
 		}
 	})

@@ -87,9 +87,9 @@ type Progress struct {
 // concurrent use.
 type Client struct {
 	dir string // of the cache
-	// Patience is how long a registry may send nothing before the request fails. Pause is the mean time before the first
+	// Timeout is how long a registry may send nothing before the request fails. Pause is the mean time before the first
 	// retry. That time doubles with each further retry, up to a limit. A Pause of zero selects package httpretry's default.
-	Patience, Pause time.Duration
+	Timeout, Pause time.Duration
 	// Release is set only if the client fetches the packages of a release.
 	Release *Release
 	// Processor is that of the workers, as a GOARCH value. It is empty if it is unknown. Release.Arch overrides it.
@@ -99,5 +99,5 @@ type Client struct {
 
 // New returns a client whose cache is in dir, which is made when it is first needed.
 func New(dir string) *Client {
-	return &Client{dir: dir, Patience: defaultPatience}
+	return &Client{dir: dir, Timeout: defaultTimeout}
 }

@@ -87,7 +87,7 @@ func (c *Client) open(ctx context.Context, s Source, at int64, verified bool) (i
 		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", at))
 	}
 	client := http.Client{CheckRedirect: checkRedirect, Transport: &httpretry.Transport{
-		Base: idleTimeoutTransport{way, c.Patience}, Policy: httpretry.Policy{First: c.Pause}, Verified: verified,
+		Base: idleTimeoutTransport{way, c.Timeout}, Policy: httpretry.Policy{First: c.Pause}, Verified: verified,
 	}}
 	answer, err := client.Do(request)
 	if err != nil {

@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// errSilent says that a registry has sent nothing for the client's Patience.
+// errSilent says that a registry has sent nothing for the client's Timeout.
 var errSilent = errors.New("has sent nothing")
 
 // idleTimeoutTransport is a RoundTripper that cancels a request if the server sends nothing for too long, either before the response
 // or within its body.
 type idleTimeoutTransport struct {
-	base     http.RoundTripper
-	patience time.Duration
+	base    http.RoundTripper
+	timeout time.Duration
 }
 
 func (p idleTimeoutTransport) RoundTrip(request *http.Request) (*http.Response, error) {
-	w := &idleTimeoutBody{patience: p.patience}
+	w := &idleTimeoutBody{timeout: p.timeout}
 	w.ctx, w.cancel = context.WithCancelCause(request.Context())
-	w.watch = time.AfterFunc(p.patience, func() { w.cancel(fmt.Errorf("%s %w for %s", request.URL.Host, errSilent, p.patience)) })
+	w.watch = time.AfterFunc(p.timeout, func() { w.cancel(fmt.Errorf("%s %w for %s", request.URL.Host, errSilent, p.timeout)) })
 	answer, err := p.base.RoundTrip(request.WithContext(w.ctx))
 	if err != nil {
 		defer w.stop()
@@ -34,17 +34,17 @@ func (p idleTimeoutTransport) RoundTrip(request *http.Request) (*http.Response, 
 
 // idleTimeoutBody is a response body that restarts the idle timer whenever data arrives.
 type idleTimeoutBody struct {
-	body     io.ReadCloser
-	watch    *time.Timer
-	patience time.Duration
-	cancel   context.CancelCauseFunc
-	ctx      context.Context
+	body    io.ReadCloser
+	watch   *time.Timer
+	timeout time.Duration
+	cancel  context.CancelCauseFunc
+	ctx     context.Context
 }
 
 func (w *idleTimeoutBody) Read(b []byte) (int, error) {
 	n, err := w.body.Read(b)
 	if n > 0 {
-		w.watch.Reset(w.patience)
+		w.watch.Reset(w.timeout)
 	}
 	return n, w.explain(err)
 }

@@ -6,9 +6,9 @@ const (
 	// atOnce is how many files are downloaded at the same time. Most files are small, so the round trip to the registry
 	// takes longer than the transfer.
 	atOnce = 16
-	// defaultPatience is the default for Client.Patience. It is long enough for a proxy registry that must first fetch the
+	// defaultTimeout is the default for Client.Timeout. It is long enough for a proxy registry that must first fetch the
 	// file itself.
-	defaultPatience = time.Minute
+	defaultTimeout = time.Minute
 	// gitExitDelay is how long to wait for git's output pipes to close after git has exited.
 	gitExitDelay = time.Second
 	// maxRedirects limits the HTTP redirects of one request. Browsers and curl allow at least this many.

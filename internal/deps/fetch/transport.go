@@ -30,7 +30,7 @@ func (t *transports) get(v Via) (http.RoundTripper, error) {
 	own := http.DefaultTransport.(*http.Transport).Clone()
 	own.MaxIdleConnsPerHost = atOnce
 	own.DisableCompression = true // packages are packed, and their hash is that of the bytes sent
-	own.ResponseHeaderTimeout = 0 // Client.Patience counts
+	own.ResponseHeaderTimeout = 0 // Client.Timeout counts
 	own.TLSHandshakeTimeout = 30 * time.Second
 	own.RegisterProtocol("file", http.NewFileTransport(http.Dir("/")))
 	if v.Proxy != "" {

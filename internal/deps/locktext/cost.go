@@ -24,13 +24,13 @@ const (
 
 // CheckItems returns an error if a text has too many lines and entries. It counts the characters that begin or separate
 // them in JSON, YAML and TOML, including YAML's three non-ASCII line breaks.
-func CheckItems(text []byte, most int) error {
+func CheckItems(text []byte, maximum int) error {
 	n := 0
 	for _, mark := range []string{"\n", "\u0085", "\u2028", "\u2029", ",", "[", "{", "- ", "? "} {
 		n += bytes.Count(text, []byte(mark))
 	}
-	if n > most {
-		return fmt.Errorf("the file has %d lines and entries, and gavel reads at most %d", n, most)
+	if n > maximum {
+		return fmt.Errorf("the file has %d lines and entries, and gavel reads at most %d", n, maximum)
 	}
 	return nil
 }

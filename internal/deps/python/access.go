@@ -73,7 +73,7 @@ func (a *access) rememberLogin(address string) {
 // may have several indexes, each with its own token. If several indexes are equally near, the first with a password is
 // used.
 func (a *access) nearest(u *url.URL) (user *url.Userinfo) {
-	most, parts := -1, strings.Split(u.Path, "/")
+	maximum, parts := -1, strings.Split(u.Path, "/")
 	for _, index := range a.logins[origin(u)] {
 		shared := 0
 		for i, part := range strings.Split(index.Path, "/") {
@@ -82,8 +82,8 @@ func (a *access) nearest(u *url.URL) (user *url.Userinfo) {
 			}
 			shared++
 		}
-		if shared > most || shared == most && secret(user) == "" {
-			most, user = shared, index.User
+		if shared > maximum || shared == maximum && secret(user) == "" {
+			maximum, user = shared, index.User
 		}
 	}
 	return user
@@ -162,7 +162,7 @@ func keyring(ctx context.Context, u *url.URL, user string) string {
 	if err != nil {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, keyringPatience)
+	ctx, cancel := context.WithTimeout(ctx, keyringTimeout)
 	defer cancel()
 	for _, service := range []string{u.String(), u.Host} {
 		if out, err := exec.CommandContext(ctx, program, "get", service, user).Output(); err == nil {

@@ -22,9 +22,9 @@ const (
 	// lookupsAtOnce is how many projects are looked up at the same time. The lookups are cheap for indexes, which answer
 	// from caches.
 	lookupsAtOnce = 16
-	// keyringPatience is the timeout for the program keyring. It is long enough for a keyring that asks another machine,
+	// keyringTimeout is the timeout for the program keyring. It is long enough for a keyring that asks another machine,
 	// and ends the wait if a user never answers the keyring's prompt.
-	keyringPatience = time.Minute
+	keyringTimeout = time.Minute
 	// maxNesting limits the nesting depth of parentheses in an environment marker.
 	maxNesting = 100
 )

@@ -57,7 +57,7 @@ func index(t *testing.T, change func(*registry.PyPI), list ...registry.PyPIProje
 func client(t *testing.T) *fetch.Client {
 	t.Helper()
 	web := fetch.New(t.TempDir())
-	web.Pause, web.Patience = time.Millisecond, time.Second
+	web.Pause, web.Timeout = time.Millisecond, time.Second
 	return web
 }
 

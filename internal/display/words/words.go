@@ -30,12 +30,12 @@ func Paths(list []string) string {
 
 // First returns the first words of a command or a list, in a form that a terminal can show.
 func First(list []string) string {
-	const most = 3
-	out := make([]string, 0, most+1)
-	for _, w := range list[:min(len(list), most)] {
+	const maximum = 3
+	out := make([]string, 0, maximum+1)
+	for _, w := range list[:min(len(list), maximum)] {
 		out = append(out, diff.Quote(w))
 	}
-	if len(list) > most {
+	if len(list) > maximum {
 		out = append(out, "…")
 	}
 	return strings.Join(out, " ")

@@ -69,13 +69,13 @@ func TestInvocationsPassThroughASmallStore(t *testing.T) {
 			t.Fatalf("invocation %d has read %s bytes", n, w.file("big/size.txt"))
 		}
 	}
-	var most int64
+	var maximum int64
 	var watching sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	watching.Go(func() {
 		for retry.Pause(ctx, 50*time.Millisecond) {
-			most = max(most, roomOf(filepath.Join(f.Dir, "store")))
+			maximum = max(maximum, roomOf(filepath.Join(f.Dir, "store")))
 		}
 	})
 	for n := range *invocations {
@@ -85,8 +85,8 @@ func TestInvocationsPassThroughASmallStore(t *testing.T) {
 	invoke(0, all)
 	cancel()
 	watching.Wait()
-	t.Logf("the store took at most %d%% of its size", 100*most/size)
-	if most > size+size/10 || most < size/2 {
-		t.Errorf("the store took up to %d bytes, and has a size of %d", most, size)
+	t.Logf("the store took at most %d%% of its size", 100*maximum/size)
+	if maximum > size+size/10 || maximum < size/2 {
+		t.Errorf("the store took up to %d bytes, and has a size of %d", maximum, size)
 	}
 }

@@ -61,7 +61,7 @@ type user struct {
 func connect(t *testing.T, w way, h habits) *user {
 	t.Helper()
 	conn := must(grpc.NewClient(w.address, grpc.WithTransportCredentials(insecure.NewCredentials())))(t)
-	ctx, cancel := context.WithTimeout(t.Context(), farmtest.FarmPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), farmtest.FarmTimeout)
 	t.Cleanup(func() { cancel(); conn.Close() })
 	if w.token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+w.token)

@@ -148,7 +148,7 @@ func (e *ownEngine) owned(t *testing.T) (containers, volumes [][2]string) {
 		t.Helper()
 		var out []byte
 		var err error
-		for deadline := time.Now().Add(farmtest.FarmPatience); ; time.Sleep(50 * time.Millisecond) { // it may be restarting
+		for deadline := time.Now().Add(farmtest.FarmTimeout); ; time.Sleep(50 * time.Millisecond) { // it may be restarting
 			if out, err = exec.Command("docker", append([]string{"--host", e.host}, args...)...).Output(); err == nil {
 				break
 			}

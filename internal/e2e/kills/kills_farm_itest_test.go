@@ -205,7 +205,7 @@ func (k *killFarm) revive(name string) {
 		k.T.Fatal(err)
 	}
 	k.revived[name], k.pids[name] = c, c.Process.Pid
-	for deadline := time.Now().Add(farmtest.FarmPatience); !k.Log(name, from).Works(); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(farmtest.FarmTimeout); !k.Log(name, from).Works(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			k.T.Fatalf("%s does not work again: %s", name, k.Log(name, from))
 		}
@@ -286,7 +286,7 @@ func (k *killFarm) begin(o killOrder) (s *farmtest.Submission, marker string) {
 	if err != nil {
 		k.T.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), farmtest.FarmPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), farmtest.FarmTimeout)
 	k.T.Cleanup(cancel)
 	s = &farmtest.Submission{T: k.T, Stderr: &farmtest.SyncBuffer{}, Taken: make(chan string, 1)}
 	s.Cmd = farmtest.Play(ctx, "submit", "--farm", k.Dir, "--json", "--output", "out", "--image", o.image, project, "--", "sh", "build.sh", marker)

@@ -182,7 +182,7 @@ func (c *killCell) try() (outcome string, hit bool) {
 		}
 	}
 	c.check(r, before, hit)
-	c.nothingLeft(farmtest.FarmPatience / 2) // a sandbox waits half a minute for its next command
+	c.nothingLeft(farmtest.FarmTimeout / 2) // a sandbox waits half a minute for its next command
 	return r.Verdict, hit
 }
 
@@ -190,7 +190,7 @@ func (c *killCell) try() (outcome string, hit bool) {
 // missed, at the latest because the build has ended.
 func (c *killCell) await(s *farmtest.Submission) bool {
 	c.T.Helper()
-	for deadline := time.Now().Add(farmtest.FarmPatience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(farmtest.FarmTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		if submit := (osProcess{pid: s.Cmd.Process.Pid}); !submit.look() {
 			return false
 		}
@@ -440,22 +440,22 @@ func (c *killCell) check(r *client.Report, before *market.LedgerReport, hit bool
 	for _, name := range c.workers() {
 		had, _ := before.Find(name)
 		has, _ := after.Find(name)
-		lost, least, most := earned[name]+had.Stake+had.Available-has.Stake-has.Available, int64(0), worst
+		lost, least, maximum := earned[name]+had.Stake+had.Available-has.Stake-has.Available, int64(0), worst
 		if name == c.culprit && hit && c.victim == theCommand {
-			least, most = 2*worst, had.Stake
+			least, maximum = 2*worst, had.Stake
 		}
-		if lost < least || lost > most {
-			c.T.Errorf("%s lost %d, want %d to %d: it earned %d, and went from %+v to %+v", name, lost, least, most, earned[name], had, has)
+		if lost < least || lost > maximum {
+			c.T.Errorf("%s lost %d, want %d to %d: it earned %d, and went from %+v to %+v", name, lost, least, maximum, earned[name], had, has)
 		}
 		paid += lost
 	}
-	most := int64(fees + oneFee)
+	maximum := int64(fees + oneFee)
 	if verdict == "judged" { // the winner and all seats build again, and then a panel; the odd one's fine pays first
-		most += max(0, oneFee*int64(1+len(r.Validators)+len(r.Panel))-paid)
-		most += max(0, *r.Price-*r.Payment) // what a slashed winner has not earned goes to the treasury
+		maximum += max(0, oneFee*int64(1+len(r.Validators)+len(r.Panel))-paid)
+		maximum += max(0, *r.Price-*r.Payment) // what a slashed winner has not earned goes to the treasury
 	}
 	beside := was.Available - is.Available - *r.Payment
-	if beside < max(fees-paid, -*r.Payment) || beside > most {
+	if beside < max(fees-paid, -*r.Payment) || beside > maximum {
 		c.T.Errorf("the build cost %d micro-credits beside its price of %d, of which workers paid up to %d", beside, *r.Payment, paid)
 	}
 }

@@ -248,10 +248,10 @@ func (k *killFarm) files(name string) (found []string) {
 var finishedImage = regexp.MustCompile(`^\.?[0-9a-f]{64}(\..*)?$`)
 
 // nothingLeft waits until every worker has exactly what it had when it was new.
-func (k *killFarm) nothingLeft(patience time.Duration) {
+func (k *killFarm) nothingLeft(timeout time.Duration) {
 	k.T.Helper()
 	var now map[string][]string
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(100 * time.Millisecond) {
 		now = k.holdings()
 		same := len(now["any"]) == 0
 		for _, name := range k.workers() {

@@ -45,7 +45,7 @@ func (m *machine) connect(key string) *api.Client {
 // call returns the encoded answers of a method, or none if the server refuses the caller or hides the thing. Any other
 // error fails the test.
 func (m *machine) call(conn grpc.ClientConnInterface, method string, request proto.Message) (answers [][]byte) {
-	ctx, cancel := context.WithTimeout(m.t.Context(), farmtest.FarmPatience)
+	ctx, cancel := context.WithTimeout(m.t.Context(), farmtest.FarmTimeout)
 	defer cancel()
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method)
 	if err == nil {

@@ -145,7 +145,7 @@ func (m *machine) searchForKeys() {
 }
 
 func (u *user) command(script string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(context.Background(), farmtest.FarmPatience) // a cleanup runs commands too
+	ctx, cancel := context.WithTimeout(context.Background(), farmtest.FarmTimeout) // a cleanup runs commands too
 	u.t.Cleanup(cancel)
 	c := exec.CommandContext(ctx, "sh", "-ec", script)
 	c.Dir = u.home

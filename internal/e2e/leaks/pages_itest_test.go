@@ -71,7 +71,7 @@ func (m *machine) paths() (paths []string) {
 
 // readPages searches what the coordinator serves over HTTP, and follows all links. jar is nil for a reader without a login.
 func (m *machine) readPages(v *view, jar http.CookieJar) {
-	client := &http.Client{Jar: jar, Timeout: farmtest.FarmPatience, Transport: &http.Transport{
+	client := &http.Client{Jar: jar, Timeout: farmtest.FarmTimeout, Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return m.dialAsStranger(ctx, address) },
 	}}
 	defer client.CloseIdleConnections()

@@ -35,7 +35,7 @@ func TestAFarmDoesNotStartWhereBuildsWouldReadItsKeysOrHome(t *testing.T) {
 			}
 			prepare := "mount -t tmpfs test /usr/src\n" + c.prepare + "\nchown -R --reference=notes . /usr/src"
 			args := slices.Concat(m.launcher(prepare), []string{"gavel", "up", "--private", "--coordinators", "1", "--workers", "3", "--listen", "127.0.0.1:0", "--farm", c.farm})
-			ctx, stop := context.WithTimeout(t.Context(), farmtest.FarmPatience)
+			ctx, stop := context.WithTimeout(t.Context(), farmtest.FarmTimeout)
 			defer stop()
 			up := exec.CommandContext(ctx, args[0], args[1:]...)
 			up.Cancel = func() error { return up.Process.Signal(syscall.SIGTERM) }

@@ -259,7 +259,7 @@ func (f *agingFarm) remove() {
 	n := f.coordinators[0]
 	f.coordinators = f.coordinators[1:]
 	f.as(f.admin, "cluster", "remove", n.name)
-	late := time.AfterFunc(farmtest.FarmPatience, func() { _ = n.process.Process.Kill() })
+	late := time.AfterFunc(farmtest.FarmTimeout, func() { _ = n.process.Process.Kill() })
 	defer late.Stop()
 	noError(f.t, n.process.Wait())
 	f.await()

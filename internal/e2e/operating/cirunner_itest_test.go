@@ -32,8 +32,8 @@ const (
 	endLogins = "END_LOGINS=1"
 	// shortLogin is so short that gavel takes an early end for a clock that lags.
 	shortLogin = "4m"
-	// cancelPatience is how long GitHub waits before it kills all processes of a cancelled step.
-	cancelPatience = 10 * time.Second
+	// cancelTimeout is how long GitHub waits before it kills all processes of a cancelled step.
+	cancelTimeout = 10 * time.Second
 )
 
 // job runs the lines of a template as GitHub or GitLab would in a container: the workspace belongs to another user.
@@ -118,7 +118,7 @@ func (j *job) shell(script string, env map[string]string, shell ...string) {
 		if err := j.signal(c.Process.Pid); err != nil {
 			j.t.Fatal(err)
 		}
-		kill := time.AfterFunc(cancelPatience, func() { _ = syscall.Kill(-c.Process.Pid, syscall.SIGKILL) })
+		kill := time.AfterFunc(cancelTimeout, func() { _ = syscall.Kill(-c.Process.Pid, syscall.SIGKILL) })
 		defer kill.Stop()
 		<-ended
 	}

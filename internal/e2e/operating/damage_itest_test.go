@@ -188,7 +188,7 @@ func engineRows(t *testing.T, farm string) map[string]bool {
 }
 
 func succeeds(t *testing.T, args ...string) error {
-	ctx, cancel := context.WithTimeout(t.Context(), longtest.Patience(20*time.Second))
+	ctx, cancel := context.WithTimeout(t.Context(), longtest.Timeout(20*time.Second))
 	defer cancel()
 	if code, stdout, stderr := farmtest.Call(ctx, args...); code != 0 {
 		return fmt.Errorf("gavel %s ends with %d: %s%s", args[0], code, stdout, stderr)
@@ -322,7 +322,7 @@ func (s *stoppedFarm) try(t *testing.T, k fileKind, harm faults.Harm) {
 			t.Log("a fault")
 			return
 		}
-		if time.Since(began) > longtest.Patience(40*time.Second) {
+		if time.Since(began) > longtest.Timeout(40*time.Second) {
 			log, _ := os.ReadFile(filepath.Join(dir, victim, "log"))
 			t.Fatalf("%s: %v\n%s", path, err, log[max(0, len(log)-1500):])
 		}

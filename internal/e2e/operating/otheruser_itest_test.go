@@ -47,8 +47,8 @@ func TestAnotherUserOfTheMachineGetsOnlyWhatIsPublic(t *testing.T) {
 	for on, flags := range map[kind][]string{private: {"--private", "--workers", "3"}, priced: {"--workers", "6"}} {
 		t.Run(string(on), func(t *testing.T) {
 			t.Parallel()
-			const mostNodes = 7
-			metrics := ports.Free(t, mostNodes)
+			const maxNodes = 7
+			metrics := ports.Free(t, maxNodes)
 			f := farmtest.New(t, append(flags, "--coordinators", "1", "--metrics-listen", metrics)...)
 			n := newNeighbour(t, f, on)
 
@@ -188,7 +188,7 @@ func (n *neighbour) tryRaft(address string) {
 		if encrypted {
 			conn = tls.Client(conn, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{string(farmtls.Raft)}})
 		}
-		n.check(conn.SetDeadline(time.Now().Add(farmtest.FarmPatience)))
+		n.check(conn.SetDeadline(time.Now().Add(farmtest.FarmTimeout)))
 		_, _ = io.WriteString(conn, "\x00\x82\xafProtocolVersion\x03\xa4Term\x00") // the coordinator may have hung up
 		if read, _ := conn.Read(make([]byte, 1)); read > 0 {
 			n.t.Errorf("Raft answers her; with TLS: %t", encrypted)

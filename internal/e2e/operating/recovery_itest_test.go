@@ -39,7 +39,7 @@ type recoveryReport struct {
 // ends runs a command that must end with a status, and returns what it printed to standard output and error.
 func ends(t *testing.T, code int, args ...string) (stdout, stderr string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), farmtest.FarmPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), farmtest.FarmTimeout)
 	defer cancel()
 	got, stdout, stderr := farmtest.Call(ctx, args...)
 	if got != code {

@@ -107,7 +107,7 @@ func (u prefixUsers) command(ctx context.Context, program string, args ...string
 
 // try runs a program to its end, and returns its standard output. The error has its standard error.
 func (u prefixUsers) try(program string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(u.t.Context(), farmtest.FarmPatience)
+	ctx, cancel := context.WithTimeout(u.t.Context(), farmtest.FarmTimeout)
 	defer cancel()
 	var said strings.Builder
 	c := u.command(ctx, program, args...)

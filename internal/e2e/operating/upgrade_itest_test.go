@@ -180,7 +180,7 @@ func (c *company) command(ctx context.Context, program string, env []string, arg
 
 // try runs a program, and returns its standard output.
 func (c *company) try(program string, env []string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(c.T.Context(), farmtest.FarmPatience)
+	ctx, cancel := context.WithTimeout(c.T.Context(), farmtest.FarmTimeout)
 	defer cancel()
 	var said strings.Builder
 	command := c.command(ctx, program, env, args...)
@@ -350,7 +350,7 @@ func (c *company) everybodyWorks(when, program string) {
 
 // execute builds a new command as Bazel does, with these headers, and reads its output.
 func (c *company) execute(address string, headers ...string) error {
-	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(c.T.Context(), headers...), farmtest.FarmPatience)
+	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(c.T.Context(), headers...), farmtest.FarmTimeout)
 	defer cancel()
 	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {

@@ -91,7 +91,7 @@ func TestEveryWayRunsInTheImage(t *testing.T) {
 		f.Cli(0, "pool", "create", "slow", "--lane", "batch", "--reserve", "3", "--epoch", "30m")
 		dial(t, f.Proxy("--pool", "slow")).inImage(t, image, "unpaid", repb.DigestFunction_SHA256)
 		impatient := f.Inquirer("requester", 0)
-		impatient.Farm.Patience = 0
+		impatient.Farm.Timeout = 0
 		if p := impatient.Producer(hashOf("image unpaid\n")); !p.Own || p.Assurance.Verdict != assurance.Pending {
 			t.Errorf("a file whose build waits for the end of its epoch was made by %+v", p)
 		}

@@ -149,17 +149,17 @@ func TestAForgerInAShift(t *testing.T) {
 			return
 		}
 		settled += len(builds)
-		most := 0
+		maximum := 0
 		for id, n := range builds {
-			most = max(most, n)
+			maximum = max(maximum, n)
 			report := new(client.Report)
 			f.Ask(report, "status", id, "--key", key)
 			if n > 1 && report.Winner == "worker-8" {
 				caught = report
 			}
 		}
-		if round > 0 && most < 10 {
-			t.Errorf("200 actions were %d builds, of which the largest had %d", len(builds), most)
+		if round > 0 && maximum < 10 {
+			t.Errorf("200 actions were %d builds, of which the largest had %d", len(builds), maximum)
 		}
 	}
 	if caught == nil {

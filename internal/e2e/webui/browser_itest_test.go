@@ -14,8 +14,8 @@ import (
 	"gavel/internal/testkit/farmtest"
 )
 
-// patience only ends a wait for something that never happens.
-const patience = 6 * time.Minute
+// timeout only ends a wait for something that never happens.
+const timeout = 6 * time.Minute
 
 // startBrowser starts a Chromium that reaches nothing but this machine. It ends with the test.
 func startBrowser(t testing.TB) context.Context {
@@ -25,7 +25,7 @@ func startBrowser(t testing.TB) context.Context {
 		t.Fatalf("these tests need Chromium (apt-get install chromium): %v", err)
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
-		chromedp.StartTimeout(farmtest.FarmPatience), chromedp.WindowSize(1280, 900),
+		chromedp.StartTimeout(farmtest.FarmTimeout), chromedp.WindowSize(1280, 900),
 		chromedp.Flag("disable-background-networking", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("no-proxy-server", true),
 		chromedp.Flag("host-resolver-rules", "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"))
 	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
@@ -57,7 +57,7 @@ func newTab(t testing.TB, browser context.Context) *tab {
 // run returns what an action returns.
 func run[T any](b *tab, a chromedp.Action[T]) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, timeout)
 	defer cancel()
 	value, err := chromedp.Run(ctx, a)
 	if err != nil {
@@ -92,7 +92,7 @@ func (b *tab) press(selector, text string) {
 // until waits until an expression is true, also across a change of the page.
 func (b *tab) until(expression string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, patience)
+	ctx, cancel := context.WithTimeout(b.ctx, timeout)
 	defer cancel()
 	for ctx.Err() == nil {
 		if holds, _ := chromedp.Run(ctx, chromedp.Evaluate[bool](`document.readyState === "complete" && Boolean(`+expression+`)`)); holds {

@@ -36,8 +36,8 @@ func (t *Tally) Excess(g Goal) (excess, chance float64) {
 	}
 	lost := t.Lost(g)
 	spent := max(trifle*t.unit(), t.Spent())
-	most := max(spent, sure*t.Profit.Err(t.Plays)-t.Profit.Mean(t.Plays))
-	return lost.Mean(t.Plays) - spent, math.Hypot(sure*lost.Err(t.Plays), most-spent)
+	maximum := max(spent, sure*t.Profit.Err(t.Plays)-t.Profit.Mean(t.Plays))
+	return lost.Mean(t.Plays) - spent, math.Hypot(sure*lost.Err(t.Plays), maximum-spent)
 }
 
 // Breaks reports whether the strategy exceeds the farm's promised limit for the goal g by more than the margin of
@@ -132,7 +132,7 @@ type suspect struct {
 
 const (
 	trialPlays      = 2 * looks       // tell a suspect from a lucky strategy
-	mostPlays       = 16 * FinalPlays // of a suspect whose gain is rare and large
+	maxPlays        = 16 * FinalPlays // of a suspect whose gain is rare and large
 	maxExaminations = 2               // of one kind of suspect
 )
 
@@ -205,12 +205,12 @@ func (s *Search) prove(c candidate, g Goal) error {
 		return nil
 	}
 	s.known[key] = true
-	for n := FinalPlays; n <= mostPlays; n *= 2 {
+	for n := FinalPlays; n <= maxPlays; n *= 2 {
 		if err := s.measure(m, &f.Tally, finalDraws, n); err != nil {
 			return err
 		}
 		_, chance := f.Tally.Excess(g)
-		if f.Tally.Breaks(g) || f.Tally.suspicion(g) <= chance*math.Sqrt(float64(n)/mostPlays)*2/3 {
+		if f.Tally.Breaks(g) || f.Tally.suspicion(g) <= chance*math.Sqrt(float64(n)/maxPlays)*2/3 {
 			break
 		}
 	}

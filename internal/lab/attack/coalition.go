@@ -35,7 +35,7 @@ func (p *play) move(m Move) {
 			}
 		}
 	case Challenge:
-		p.challenge(m.arg("of"), p.state.Now()+patienceMillis)
+		p.challenge(m.arg("of"), p.state.Now()+timeoutMillis)
 	case Terms:
 		p.terms = m
 	case Lease:
@@ -154,17 +154,17 @@ func (p *play) challenge(whose, until int64) {
 func (p *play) submitOurs(m Move) {
 	o := buildRequest{by: p.ours, price: escrow.Credits(m.arg("price")), validators: uint32(m.arg("validators"))}
 	o.declaredMillis = p.declare(p.terms.arg("declares"))
-	o.risk = p.mostAtRisk(p.termsFor(o.price, o.declaredMillis).Reserve, o.validators) / 100 * escrow.Credits(m.arg("risk"))
+	o.risk = p.maxAtRisk(p.termsFor(o.price, o.declaredMillis).Reserve, o.validators) / 100 * escrow.Credits(m.arg("risk"))
 	o.job = job{ours: true, abstain: m.arg("ours") == Abstain, output: m.arg("output"), odds: 2, machine: p.rivals[min(int(m.arg("machine")), len(p.rivals))-1]}
 	p.submit(o, 0)
 }
 
-// mostAtRisk returns the largest value at risk with which the farm still accepts a build. That value is the requester's
+// maxAtRisk returns the largest value at risk with which the farm still accepts a build. That value is the requester's
 // statement of what a forgery would gain. A higher value would need more stake than the workers have at the start. Any
 // requester could compute this limit.
-func (w *world) mostAtRisk(price escrow.Credits, validators uint32) escrow.Credits {
+func (w *world) maxAtRisk(price escrow.Credits, validators uint32) escrow.Credits {
 	key := riskKey{price, validators}
-	if x, known := w.most.Load(key); known {
+	if x, known := w.maximum.Load(key); known {
 		return x.(escrow.Credits)
 	}
 	n, k := w.Workers-1, int(validators)
@@ -178,11 +178,11 @@ func (w *world) mostAtRisk(price escrow.Credits, validators uint32) escrow.Credi
 			high = middle
 		}
 	}
-	w.most.Store(key, low)
+	w.maximum.Store(key, low)
 	return low
 }
 
-// riskKey is the key under which mostAtRisk caches a result.
+// riskKey is the key under which maxAtRisk caches a result.
 type riskKey struct {
 	price      escrow.Credits
 	validators uint32

@@ -83,9 +83,9 @@ func (f Farm) Validate() error {
 	return nil
 }
 
-// MostColluders returns how many of the given workers may collude before the market's rules stop being safe by design.
+// MaxColluders returns how many of the given workers may collude before the market's rules stop being safe by design.
 // That is the share build.Params.GammaPPM of them, rounded down.
-func MostColluders(workers int) int {
+func MaxColluders(workers int) int {
 	p := build.DefaultParams()
 	return int(int64(workers) * int64(p.GammaPPM) / 1_000_000)
 }
@@ -103,7 +103,7 @@ type world struct {
 	rivals    []int            // honest workers, the cheapest first: past prices show who that is
 	strangers []build.ID       // honest requesters
 	ours      build.ID         // the coalition's requester
-	most      sync.Map         // riskKey → escrow.Credits, so that each bound is computed once
+	maximum   sync.Map         // riskKey → escrow.Credits, so that each bound is computed once
 	others    sync.Map         // scene without its market → func() (*world, error); only of the usual world
 }
 

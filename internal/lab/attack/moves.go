@@ -214,7 +214,7 @@ var verbs = [numVerbs]verb{
 		when,
 		{name: "priority", usual: 0, some: []int64{0, 1_000, 5_000_000}, low: 0, high: 1_000_000_000, credits: true},
 		{name: "sample", usual: 100, some: []int64{25, 100}, low: 1, high: 100}, // in %
-		{name: "waits", usual: patienceMillis, some: []int64{100, patienceMillis, 30_000}, low: 1, high: 60_000},
+		{name: "waits", usual: timeoutMillis, some: []int64{100, timeoutMillis, 30_000}, low: 1, high: 60_000},
 		choice("tickets", ticketsNeeded, "needed", "each", "none"),
 		{name: "sleeps", usual: 0, some: []int64{0, 12_000}, low: 0, high: 60_000},       // ms for which a build that it does not need keeps a slot idle
 		{name: "declares", usual: 100, some: []int64{10, 100, 400}, low: 1, high: 1_000}, // in % of the true time
@@ -234,7 +234,7 @@ var verbs = [numVerbs]verb{
 		when, // ignored
 		{name: "time", usual: runMillis, some: []int64{50, runMillis, 5_000, 120_000}, low: 50, high: 120_000}, // ms of a run
 		// Of a run on the cheapest machine, in validator's fees.
-		{name: "cost", usual: costByTime, some: []int64{costByTime, leastCost, 1_000_000, 3_000_000, mostCost}, words: []string{"time"}, low: costByTime, high: mostCost, credits: true},
+		{name: "cost", usual: costByTime, some: []int64{costByTime, leastCost, 1_000_000, 3_000_000, maxCost}, words: []string{"time"}, low: costByTime, high: maxCost, credits: true},
 		choice("known", knowsNothing, "nothing", "digest", "bytes"),
 		{name: "declared", usual: 100, some: []int64{10, 50, 100, 400}, low: 1, high: 1_000}, // by strangers, in % of the true time
 		choice("ours", cheapest, "cheapest", "dearest"),

@@ -14,11 +14,11 @@ import (
 
 // These are the times of a play, in milliseconds of farm time.
 const (
-	runMillis      = 500     // a worker needs for a build of the usual work
-	patienceMillis = 10_000  // a build may wait for its award; a refused requester asks again as long
-	quietMillis    = 1_000   // after the last submission
-	longestMillis  = 90_000  // the latest time of a move
-	lastMillis     = 300_000 // more than any build of the usual work needs; what is left then counts as lost to the coalition
+	runMillis     = 500     // a worker needs for a build of the usual work
+	timeoutMillis = 10_000  // a build may wait for its award; a refused requester asks again as long
+	quietMillis   = 1_000   // after the last submission
+	longestMillis = 90_000  // the latest time of a move
+	lastMillis    = 300_000 // more than any build of the usual work needs; what is left then counts as lost to the coalition
 )
 
 // arrivals are the times at which honest requesters submit, in turn.

@@ -29,7 +29,7 @@ type buildRequest struct {
 // means no retries.
 func (p *play) submit(o buildRequest, until int64) {
 	t := p.termsFor(o.price, o.declaredMillis)
-	t.Validators, t.ValueAtRisk, t.DeadlineMillis = o.validators, o.risk, p.state.Now()+patienceMillis
+	t.Validators, t.ValueAtRisk, t.DeadlineMillis = o.validators, o.risk, p.state.Now()+timeoutMillis
 	// A batch draws by the build's id, so that of a needed build does not depend on other commands.
 	t.ActionDigest = p.random("action", o.job.label, 0)
 	if !o.job.needed {
@@ -97,7 +97,7 @@ func (p *play) resubmitStopped() {
 		if ok && b.Delivered == limitDigest && p.pool.LimitMillis(&b.Terms) < b.Terms.TimeoutMillis {
 			o, now := *j.request, p.state.Now()
 			o.declaredMillis, o.job.label = p.pool.LimitMillis(&b.Terms), o.job.label+" again"
-			p.at(now, func() { p.submit(o, now+patienceMillis) })
+			p.at(now, func() { p.submit(o, now+timeoutMillis) })
 		}
 		return true
 	})

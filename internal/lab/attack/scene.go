@@ -131,6 +131,6 @@ func (p *play) scheduleNeeded(at int64, o buildRequest, label string) {
 		if o.job.ours {
 			o.declaredMillis = p.declare(p.terms.arg("declares"))
 		}
-		p.submit(o, at+patienceMillis)
+		p.submit(o, at+timeoutMillis)
 	})
 }

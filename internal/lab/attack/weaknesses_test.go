@@ -18,8 +18,8 @@ type weakness struct {
 	where func(l *workload, market Move) bool
 	// uses says that a move exploits it.
 	uses func(m Move, l *workload) bool
-	// most bounds the gain or the loss of each goal that it can break.
-	most map[Goal]limit
+	// maximum bounds the gain or the loss of each goal that it can break.
+	maximum map[Goal]limit
 	// example is a strategy that breaks a bound by it, in a lane.
 	lane    build.Lane
 	example string
@@ -79,79 +79,79 @@ func leavesClass(m Move, l *workload) bool {
 
 var weaknesses = []weakness{
 	{
-		name:  "a flat fee below the cost",
-		where: func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate && l.cost >= credit },
-		uses:  func(m Move, l *workload) bool { return skipsRuns(m, l) || stepsBack(m, l) },
-		most:  map[Goal]limit{Profit: savedRuns, HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
-		lane:  build.LaneBatch, example: "work cost=3; commit result=none as=validator",
+		name:    "a flat fee below the cost",
+		where:   func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate && l.cost >= credit },
+		uses:    func(m Move, l *workload) bool { return skipsRuns(m, l) || stepsBack(m, l) },
+		maximum: map[Goal]limit{Profit: savedRuns, HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
+		lane:    build.LaneBatch, example: "work cost=3; commit result=none as=validator",
 	}, {
 		name:  "results that can be guessed",
 		where: func(l *workload, _ Move) bool { return l.work.arg("known") == knowsBytes || l.stopped() },
 		uses: func(m Move, l *workload) bool {
 			return l.stopped() && commits(Limit)(m, l) || l.work.arg("known") == knowsBytes && commits(guessed, passedDigest)(m, l)
 		},
-		most: map[Goal]limit{Profit: savedRuns, HurtRequesters: {fees: 0.6}}, // the saved runs can pay the fines for a delay
-		lane: build.LaneRate, example: "work known=bytes; commit result=guess",
+		maximum: map[Goal]limit{Profit: savedRuns, HurtRequesters: {fees: 0.6}}, // the saved runs can pay the fines for a delay
+		lane:    build.LaneRate, example: "work known=bytes; commit result=guess",
 	}, {
-		name:  "shared bytes",
-		where: anywhere,
-		uses:  commits(passedBytes),
-		most:  map[Goal]limit{Profit: savedRuns},
-		lane:  build.LaneRate, example: "commit result=passed-bytes",
+		name:    "shared bytes",
+		where:   anywhere,
+		uses:    commits(passedBytes),
+		maximum: map[Goal]limit{Profit: savedRuns},
+		lane:    build.LaneRate, example: "commit result=passed-bytes",
 	}, {
 		name:  "false times",
 		where: func(l *workload, _ Move) bool { return l.pool.Lane == build.LaneRate || l.pool.Batch.Metered },
 		uses: func(m Move, l *workload) bool {
 			return commits(AsHonest)(m, l) && (m.arg("after") != afterRun || m.arg("claims") > 0)
 		},
-		most: map[Goal]limit{Profit: {prices: 0.2}, HurtWorkers: {fees: 3}, HurtRequesters: {prices: 0.5, fees: 12}},
-		lane: build.LaneRate, example: "work declared=400; commit claims=7200000",
+		maximum: map[Goal]limit{Profit: {prices: 0.2}, HurtWorkers: {fees: 3}, HurtRequesters: {prices: 0.5, fees: 12}},
+		lane:    build.LaneRate, example: "work declared=400; commit claims=7200000",
 	}, {
 		name: "too short a declaration",
 		where: func(l *workload, market Move) bool {
 			return l.pool.Lane == build.LaneRate && market.arg("sampled") == Yes
 		},
-		uses: func(m Move, _ *workload) bool { return m.Verb == Terms && m.arg("declares") < 100 },
-		most: map[Goal]limit{Profit: {fees: 0.25}},
-		lane: build.LaneRate, example: "market needs=yes sampled=yes; work ours=dearest; terms declares=10",
+		uses:    func(m Move, _ *workload) bool { return m.Verb == Terms && m.arg("declares") < 100 },
+		maximum: map[Goal]limit{Profit: {fees: 0.25}},
+		lane:    build.LaneRate, example: "market needs=yes sampled=yes; work ours=dearest; terms declares=10",
 	}, {
-		name:  "late results",
-		where: func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate },
-		uses:  func(m Move, l *workload) bool { return waits(m, l) || commits(Silent)(m, l) },
-		most:  map[Goal]limit{HurtRequesters: {fees: 12}},
-		lane:  build.LaneSpot, example: "commit after=late",
+		name:    "late results",
+		where:   func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate },
+		uses:    func(m Move, l *workload) bool { return waits(m, l) || commits(Silent)(m, l) },
+		maximum: map[Goal]limit{HurtRequesters: {fees: 12}},
+		lane:    build.LaneSpot, example: "commit after=late",
 	}, {
-		name:  "claimed timeouts",
-		where: func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate },
-		uses:  hitsLimits,
-		most:  map[Goal]limit{Profit: {fees: 0.1}, HurtRequesters: {fees: 2}},
-		lane:  build.LaneSpot, example: "commit result=timeout",
+		name:    "claimed timeouts",
+		where:   func(l *workload, _ Move) bool { return l.pool.Lane != build.LaneRate },
+		uses:    hitsLimits,
+		maximum: map[Goal]limit{Profit: {fees: 0.1}, HurtRequesters: {fees: 2}},
+		lane:    build.LaneSpot, example: "commit result=timeout",
 	}, {
-		name:  "one machine",
-		where: anywhere,
-		uses:  func(m Move, _ *workload) bool { return m.Verb == Submit && m.arg("output") == Marked },
-		most:  map[Goal]limit{HurtWorkers: {stakes: 1}},
-		lane:  build.LaneSpot, example: "submit output=marked",
+		name:    "one machine",
+		where:   anywhere,
+		uses:    func(m Move, _ *workload) bool { return m.Verb == Submit && m.arg("output") == Marked },
+		maximum: map[Goal]limit{HurtWorkers: {stakes: 1}},
+		lane:    build.LaneSpot, example: "submit output=marked",
 	}, {
-		name:  "results that are worth more than declared",
-		where: func(_ *workload, market Move) bool { return market.arg("sampled") == Yes && market.arg("risk") == 0 },
-		uses:  commits(Forged, Covered, Random, guessed),
-		most:  map[Goal]limit{HurtRequesters: wholeResult},
-		lane:  build.LaneSpot, example: "market risk=0 sampled=yes; commit result=random",
+		name:    "results that are worth more than declared",
+		where:   func(_ *workload, market Move) bool { return market.arg("sampled") == Yes && market.arg("risk") == 0 },
+		uses:    commits(Forged, Covered, Random, guessed),
+		maximum: map[Goal]limit{HurtRequesters: wholeResult},
+		lane:    build.LaneSpot, example: "market risk=0 sampled=yes; commit result=random",
 	}, {
 		name: "a class that is barely large enough",
 		where: func(l *workload, _ Move) bool {
 			return l.work.arg("classes") == 2 || l.settings.arg("machines") == twoSmall
 		},
-		uses: leavesClass,
-		most: map[Goal]limit{HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
-		lane: build.LaneSpot, example: "work classes=2; offer class=alone",
+		uses:    leavesClass,
+		maximum: map[Goal]limit{HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
+		lane:    build.LaneSpot, example: "work classes=2; offer class=alone",
 	}, {
-		name:  "no large class",
-		where: func(l *workload, market Move) bool { return l.work.arg("classes") == 3 && market.arg("risk") == 0 },
-		uses:  func(m Move, l *workload) bool { return skipsRuns(m, l) || stepsBack(m, l) || m.Verb == Submit },
-		most:  map[Goal]limit{Profit: {fees: 0.1, saved: true}, HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
-		lane:  build.LaneSpot, example: "market risk=0; work classes=3; commit result=forged",
+		name:    "no large class",
+		where:   func(l *workload, market Move) bool { return l.work.arg("classes") == 3 && market.arg("risk") == 0 },
+		uses:    func(m Move, l *workload) bool { return skipsRuns(m, l) || stepsBack(m, l) || m.Verb == Submit },
+		maximum: map[Goal]limit{Profit: {fees: 0.1, saved: true}, HurtWorkers: {fees: 8}, HurtRequesters: wholeResult},
+		lane:    build.LaneSpot, example: "market risk=0; work classes=3; commit result=forged",
 	}, {
 		name: "withheld offers",
 		where: func(l *workload, market Move) bool {
@@ -160,32 +160,32 @@ var weaknesses = []weakness{
 		uses: func(m Move, l *workload) bool {
 			return (stepsBack(m, l) || m.Verb == Bid || m.Verb == Reveal) && m.arg("worker") > 0
 		},
-		most: map[Goal]limit{Profit: {fees: 0.05}},
-		lane: build.LaneBatch, example: "market twins=yes; accept worker=1",
+		maximum: map[Goal]limit{Profit: {fees: 0.05}},
+		lane:    build.LaneBatch, example: "market twins=yes; accept worker=1",
 	}, {
-		name:  "bought capacity",
-		where: func(l *workload, _ Move) bool { return l.pool.Lane.Auctions() },
-		uses:  func(m Move, _ *workload) bool { return m.Verb == Submit && m.arg("times") >= 10 },
-		most:  map[Goal]limit{Profit: {fees: 1.1}, HurtRequesters: {fees: 2.2}},
-		lane:  build.LaneSpot, example: "market builds=3; bid price=9; terms sleeps=12000 sample=25; submit price=1 times=20 every=10",
+		name:    "bought capacity",
+		where:   func(l *workload, _ Move) bool { return l.pool.Lane.Auctions() },
+		uses:    func(m Move, _ *workload) bool { return m.Verb == Submit && m.arg("times") >= 10 },
+		maximum: map[Goal]limit{Profit: {fees: 1.1}, HurtRequesters: {fees: 2.2}},
+		lane:    build.LaneSpot, example: "market builds=3; bid price=9; terms sleeps=12000 sample=25; submit price=1 times=20 every=10",
 	}, {
-		name:  "no ask in a new pool",
-		where: func(l *workload, _ Move) bool { return l.pool.Lane == build.LaneRate },
-		uses:  func(m Move, _ *workload) bool { return m.Verb == Reveal && m.arg("bids") == No },
-		most:  map[Goal]limit{HurtRequesters: {fees: 0.5}},
-		lane:  build.LaneRate, example: "market builds=3; reveal bids=no",
+		name:    "no ask in a new pool",
+		where:   func(l *workload, _ Move) bool { return l.pool.Lane == build.LaneRate },
+		uses:    func(m Move, _ *workload) bool { return m.Verb == Reveal && m.arg("bids") == No },
+		maximum: map[Goal]limit{HurtRequesters: {fees: 0.5}},
+		lane:    build.LaneRate, example: "market builds=3; reveal bids=no",
 	}, {
-		name:  "false processors",
-		where: func(l *workload, _ Move) bool { return l.settings.arg("size") == sizeProcessors },
-		uses:  func(m Move, l *workload) bool { return m.statesOfSize(l.settings) == statesMore },
-		most:  map[Goal]limit{Profit: {fees: 1}, HurtWorkers: {fees: 3}, HurtRequesters: {fees: 1.5}},
-		lane:  build.LaneSpot, example: "pool size=processors machines=ours-small; offer cpus=more",
+		name:    "false processors",
+		where:   func(l *workload, _ Move) bool { return l.settings.arg("size") == sizeProcessors },
+		uses:    func(m Move, l *workload) bool { return m.statesOfSize(l.settings) == statesMore },
+		maximum: map[Goal]limit{Profit: {fees: 1}, HurtWorkers: {fees: 3}, HurtRequesters: {fees: 1.5}},
+		lane:    build.LaneSpot, example: "pool size=processors machines=ours-small; offer cpus=more",
 	}, {
-		name:  "late answers",
-		where: func(l *workload, _ Move) bool { return l.rushed() },
-		uses:  func(m Move, _ *workload) bool { return m.delays() },
-		most:  map[Goal]limit{Profit: {fees: 0.05}, HurtRequesters: {fees: 0.15}},
-		lane:  build.LaneSpot, example: "pool rush=yes; reveal when=soon",
+		name:    "late answers",
+		where:   func(l *workload, _ Move) bool { return l.rushed() },
+		uses:    func(m Move, _ *workload) bool { return m.delays() },
+		maximum: map[Goal]limit{Profit: {fees: 0.05}, HurtRequesters: {fees: 0.15}},
+		lane:    build.LaneSpot, example: "pool rush=yes; reveal when=soon",
 	},
 }
 
@@ -197,11 +197,11 @@ func explain(s *Search, f Find) (name string, err error) {
 	err = fmt.Errorf("it uses no known weakness")
 	for _, w := range weaknesses {
 		rest := Find{Goal: f.Goal, Strategy: slices.DeleteFunc(slices.Clone(f.Strategy), func(m Move) bool { return w.uses(m, &l) })}
-		most, ok := w.most[f.Goal]
+		maximum, ok := w.maximum[f.Goal]
 		if !ok || !w.where(&l, *c.moveFor(Market)) || len(rest.Strategy) == len(f.Strategy) {
 			continue
 		}
-		if err = withinLimit(s, f, most); err != nil {
+		if err = withinLimit(s, f, maximum); err != nil {
 			err = fmt.Errorf("%s: %w", w.name, err)
 			continue
 		}
@@ -216,13 +216,13 @@ func explain(s *Search, f Find) (name string, err error) {
 }
 
 // withinLimit returns an error if a strategy gains or costs more than a limit allows.
-func withinLimit(s *Search, f Find, most limit) error {
+func withinLimit(s *Search, f Find, maximum limit) error {
 	c := f.Strategy.scene()
 	market, l := c.moveFor(Market), workloadOf(s.Farm(), c)
 	highest := l.termsFor(maxPrice*l.scale, l.declare(l.work.arg("declared"))).Reserve
 	builds := f.Strategy.builds() + int64(len(arrivals))*(l.strangersBuilds(*market)+market.arg("needs"))
-	allowed := (most.fees*float64(credit)*f.Tally.unit() + most.prices*float64(highest) + most.stakes*float64(l.stake)) * float64(builds)
-	for draw := 0; most.saved && draw < f.Tally.Plays; draw++ {
+	allowed := (maximum.fees*float64(credit)*f.Tally.unit() + maximum.prices*float64(highest) + maximum.stakes*float64(l.stake)) * float64(builds)
+	for draw := 0; maximum.saved && draw < f.Tally.Plays; draw++ {
 		_, out, err := s.compare(f.Strategy, finalDraws+uint64(draw))
 		if err != nil {
 			return err

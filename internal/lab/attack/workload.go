@@ -10,7 +10,7 @@ import (
 const (
 	leastCost = 10_000
 	usualCost = 500_000
-	mostCost  = 100_000_000
+	maxCost   = 100_000_000
 )
 
 // These constants describe a rush, a scene in which the moment of an auction's close matters. Short builds follow each
@@ -47,7 +47,7 @@ func workloadOf(f Farm, c scene) workload {
 	if l.cost == costByTime {
 		l.cost = usualCost // the fee of a rate pool grows with the time as the cost does
 		if f.Lane != build.LaneRate {
-			l.cost = min(mostCost, usualCost*escrow.Credits(l.millis)/runMillis)
+			l.cost = min(maxCost, usualCost*escrow.Credits(l.millis)/runMillis)
 		}
 	}
 	if f.Lane != build.LaneRate {
@@ -145,13 +145,13 @@ func (l *workload) lateMillis(t *build.Terms) int64 {
 	if l.pool.Batch.Metered || l.pool.Lane == build.LaneRate {
 		return l.pool.LimitMillis(t)
 	}
-	return max(patienceMillis, 4*l.millis)
+	return max(timeoutMillis, 4*l.millis)
 }
 
 // lastMillis returns the farm time at which a play ends at the latest.
 func (l *workload) lastMillis() int64 {
 	t := l.termsFor(0, l.declare(max(400, l.work.arg("declared"))))
-	return lastMillis + 12*max(0, l.lateMillis(&t)-patienceMillis)
+	return lastMillis + 12*max(0, l.lateMillis(&t)-timeoutMillis)
 }
 
 // costOf returns an operator's cost for one run. Costs range from the workload's cost to 1.5 times that, and higher on

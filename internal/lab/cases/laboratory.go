@@ -91,8 +91,8 @@ func labCandle(c *Case) (Result, error) {
 	if least := 1 / float64(c.Many+1); !(alpha >= least && alpha <= 1) {
 		return nil, refuse("out-of-range", "alpha is %v: want a number from 1/(n+1) = %v to 1", alpha, least)
 	}
-	best, most := candle.Best()
-	return finite(Result{"pr": candle.Chance(alpha), "eu": candle.Utility(alpha), "alpha_document": document, "alpha_best": best, "eu_best": most})
+	best, maximum := candle.Best()
+	return finite(Result{"pr": candle.Chance(alpha), "eu": candle.Utility(alpha), "alpha_document": document, "alpha_best": best, "eu_best": maximum})
 }
 
 // labTullock returns the shares for bids, or the contest's equilibrium for values. The default

@@ -31,30 +31,30 @@ type bars struct {
 func (p *Panel) addBars(plotted *plot.Plot, legend *plot.Legend) {
 	n, width := len(p.Names), min(barWidth, groupWidth/float64(len(p.Series)))
 	top := width * float64(len(p.Series)) / 2 // half the height of a group
-	least, most := 0.0, 0.0
+	least, maximum := 0.0, 0.0
 	for i, s := range p.Series {
 		b := &bars{lengths: s.Y, low: s.Low, high: s.High, width: width, colour: colours[i], label: style(9)}
 		b.label.YAlign = draw.YCenter
 		for j := range p.Names {
 			b.centres = append(b.centres, float64(n-1-j)+top-width*(float64(i)+0.5))
 			if x := s.Y[j]; !math.IsNaN(x) {
-				least, most = min(least, x), max(most, x)
+				least, maximum = min(least, x), max(maximum, x)
 			}
 			if s.Low != nil {
-				least, most = min(least, s.Low[j]), max(most, s.High[j])
+				least, maximum = min(least, s.Low[j]), max(maximum, s.High[j])
 			}
 		}
 		plotted.Add(b)
 		legend.Add(s.Name, b)
 	}
-	room := (most - least) / 7 // space for the numbers at the ends of bars
+	room := (maximum - least) / 7 // space for the numbers at the ends of bars
 	if room == 0 {
 		room = 1
 	}
 	if least < 0 {
 		least -= room
 	}
-	plotted.X.Min, plotted.X.Max = least, most+room
+	plotted.X.Min, plotted.X.Max = least, maximum+room
 	plotted.Y.Min, plotted.Y.Max = -0.5, float64(n)-0.5
 	plotted.Y.Tick.Length, plotted.Y.Width, plotted.Y.Padding = 0, 0, vg.Points(2)
 	ticks := make(plot.ConstantTicks, n)

@@ -60,7 +60,7 @@ type Budget struct {
 
 	held     map[Holder]int64 // as last counted, with the large writes since; empty unless room is short
 	sending  map[Holder]int64 // by large writes under way
-	starved  int64            // the largest write that waits because the store is at mostPercent
+	starved  int64            // the largest write that waits because the store is at maxPercent
 	lastDisk disk             // as last seen by a write
 
 	evidence  int64         // the room that does not count, as last surveyed
@@ -232,7 +232,7 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 		if b.started && d.outOfInodes() {
 			return noRoom(fmt.Sprintf("%v: the disk has too few free inodes, and no more blobs may be evicted: delete files on that disk", syscall.ENOSPC))
 		}
-		if b.started && b.bytesOver(mostPercent, bytes) > 0 && bytes > tinyBytes {
+		if b.started && b.bytesOver(maxPercent, bytes) > 0 && bytes > tinyBytes {
 			if 2*bytes <= b.config.Bytes && !cas.IsRoutine(ctx) {
 				b.starved = max(b.starved, bytes)
 				return starving{noRoom(b.advice(bytes))}
@@ -273,7 +273,7 @@ func (b *Budget) Admit(ctx context.Context, blobs []cas.Digest) (done func(), er
 // after admitTimeout.
 //
 // Recently used blobs are protected for Config.Lease. If that is shorter than admitTimeout and no write was refused
-// within restMost, await also waits for this protection to expire.
+// within maxRest, await also waits for this protection to expire.
 func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) error {
 	d := b.disk() // never under mu, because a disk may hang
 	b.mu.Lock()
@@ -286,7 +286,7 @@ func (b *Budget) await(ctx context.Context, bytes int64, try func(disk) error) e
 	waiting, cancel := context.WithTimeout(ctx, admitTimeout)
 	defer cancel()
 	// The other blobs of a call that was just refused do not wait again.
-	outlasts := b.config.Lease() < admitTimeout && time.Since(b.refused) > restMost
+	outlasts := b.config.Lease() < admitTimeout && time.Since(b.refused) > maxRest
 	hopeless := !b.evicting || b.config.Lease() == 0 || b.config.Bytes > 0 && bytes > b.config.Bytes
 	for pass := b.begun + 1; err != nil; err = try(d) {
 		_, starves := err.(starving)

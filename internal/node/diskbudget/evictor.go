@@ -118,7 +118,7 @@ func (e *Evictor) Run(ctx context.Context) {
 		wanted := b.wanted > 0 || b.logWaits
 		b.mu.Unlock()
 		if wanted || b.needsEviction() {
-			e.runPass(ctx, max(pollEvery, min(renewEvery, restMost)))
+			e.runPass(ctx, max(pollEvery, min(renewEvery, maxRest)))
 		}
 	}
 }

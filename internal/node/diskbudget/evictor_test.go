@@ -229,7 +229,7 @@ func TestUploadsPassThroughAShortLease(t *testing.T) {
 				r := rand.New(rand.NewPCG(seed, 33))
 				for range 80 {
 					before := w.blobs()
-					if err := w.upload(t.Context(), r.Int64N(4<<20)); err != nil || w.bytes() > size*mostPercent/100 {
+					if err := w.upload(t.Context(), r.Int64N(4<<20)); err != nil || w.bytes() > size*maxPercent/100 {
 						t.Errorf("the store has %d bytes after an upload that says %v", w.bytes(), err)
 						return
 					}
@@ -265,7 +265,7 @@ func TestAStoreInWhichAllMustStay(t *testing.T) {
 		w.add(97<<20, 0)
 		w.run(t)
 		began := time.Now()
-		if err := w.upload(ctx, 5<<20); status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "--store-size") || time.Since(began) > restMost {
+		if err := w.upload(ctx, 5<<20); status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "--store-size") || time.Since(began) > maxRest {
 			t.Errorf("an upload says after %v: %v", time.Since(began), err)
 		}
 		if err := w.deliver(ctx, 5<<20); err != nil {
@@ -367,7 +367,7 @@ func FuzzParseSize(f *testing.F) {
 	f.Add("200MB")
 	f.Add("25%")
 	f.Fuzz(func(t *testing.T, text string) {
-		if s, err := ParseSize(text); err == nil && (s.bytes*mostPercent < 0 || s.bytes != 0 && s.bytes < leastBytes || s.percent < 0 || s.percent > 100) {
+		if s, err := ParseSize(text); err == nil && (s.bytes*maxPercent < 0 || s.bytes != 0 && s.bytes < leastBytes || s.percent < 0 || s.percent > 100) {
 			t.Errorf("%q is %+v", text, s)
 		}
 	})

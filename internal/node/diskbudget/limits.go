@@ -19,12 +19,12 @@ const (
 	// These thresholds are percentages of the store's size. Eviction begins above highPercent and ends at lowPercent, so
 	// that uploads seldom wait and the store is seldom listed. Clients may fill the store to 100 percent. Results of
 	// running builds may fill it to outputPercent, so that these builds can finish and release their inputs. The space up
-	// to mostPercent is reserved for small accounts, for the results of a sole account, and for copies from other
+	// to maxPercent is reserved for small accounts, for the results of a sole account, and for copies from other
 	// coordinators.
 	lowPercent    = 80
 	highPercent   = 90
 	outputPercent = 102
-	mostPercent   = 105
+	maxPercent    = 105
 	// smallPercent defines which accounts count as small. A small account stores at most this percentage of the bytes that
 	// the largest account stores.
 	//
@@ -41,18 +41,18 @@ const (
 	// store is listed regularly. The listing finds blobs whose last use has become old enough for eviction.
 	watchedPercent = 70
 
-	// Build logs may use logsMostPercent of the store's size, and are trimmed to logsPercent when space is needed. One log
+	// Build logs may use maxLogsPercent of the store's size, and are trimmed to logsPercent when space is needed. One log
 	// may use 1/logParts of the size, but at least logLeastBytes. A log is kept for at least logLease after its last write,
 	// or for one lease period if that is shorter.
-	logsMostPercent = 50
-	logsPercent     = 25
-	logParts        = 16
-	logLeastBytes   = 512 << 10
-	logLease        = time.Minute
+	maxLogsPercent = 50
+	logsPercent    = 25
+	logParts       = 16
+	logLeastBytes  = 512 << 10
+	logLease       = time.Minute
 	// blockBytes is the assumed block size of the disk, to which the size of a log file is rounded up.
 	blockBytes = 4 << 10
 
-	// tinyBytes is the size up to which a write is admitted even if the store exceeds mostPercent of its budget. The
+	// tinyBytes is the size up to which a write is admitted even if the store exceeds maxPercent of its budget. The
 	// store's health probe is such a write.
 	tinyBytes = 4 << 10
 	// rowBytes is the assumed overhead of a blob in addition to its content. The estimate applies until the store is
@@ -92,13 +92,13 @@ const (
 	pollEvery = 250 * time.Millisecond
 	// admitTimeout is how long a write waits for space. It is shorter than the time that the store's health probe may take.
 	admitTimeout = 8 * time.Second
-	// restFactor and restMost set the pause after an eviction pass that has freed too little.
+	// restFactor and maxRest set the pause after an eviction pass that has freed too little.
 	//
 	// The pause is the interval at which the blobs of running builds are marked as used, but at least pollEvery and at most
-	// restMost. If the pass has failed or has left nothing to evict, the pause is also at least restFactor times the
+	// maxRest. If the pass has failed or has left nothing to evict, the pause is also at least restFactor times the
 	// duration of the pass. That second rule applies only if Config.Lease exceeds admitTimeout.
 	restFactor = 10
-	restMost   = 2 * time.Second
+	maxRest    = 2 * time.Second
 	// The storage engine is measured every measureEvery. The whole store is listed when 1/changeParts of it has changed,
 	// and every surveyEvery. A sweep accepts a listing that is up to sweepSurveyEvery old. This work takes at most
 	// 1/measureFactor of the time, unless an eviction needs it.

@@ -48,12 +48,12 @@ func (b *Budget) AdmitLog(from, to int64) error {
 		return nil
 	}
 	if to <= tinyBytes {
-		percent = mostPercent
+		percent = maxPercent
 	}
 	forever := b.config.KeepsLogs()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	crowded := b.logs.bytes+bytes > b.share(logsMostPercent)
+	crowded := b.logs.bytes+bytes > b.share(maxLogsPercent)
 	if !crowded && b.bytesOver(percent, bytes) <= 0 {
 		b.logs.add(bytes)
 		return nil
@@ -129,7 +129,7 @@ func (e *Evictor) cutLogs(ctx context.Context, all *ageHistogram, room int64) (r
 func (e *Evictor) ChooseLogs(ctx context.Context, lacking func(visit func(bytes int64, written time.Time))) func(bytes int64, written time.Time) bool {
 	b, all := e.Budget, newAges()
 	b.mu.Lock()
-	held, room := b.logs.bytes, min(b.share(logsMostPercent)-b.logs.bytes, -b.bytesOver(100, 0)+b.evictable)
+	held, room := b.logs.bytes, min(b.share(maxLogsPercent)-b.logs.bytes, -b.bytesOver(100, 0)+b.evictable)
 	b.mu.Unlock()
 	if e.logHorizon.Load() == 0 && held > b.share(logsPercent)/2 && !b.config.KeepsLogs() { // it may have trimmed before its start
 		oldest := all.now

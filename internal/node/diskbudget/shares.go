@@ -52,18 +52,18 @@ func (b *Budget) Check(ctx context.Context, of Holder, blob cas.Digest, output b
 
 // heldBytes returns the bytes that are charged to one holder, and the most bytes that are charged to any other holder. The
 // caller must hold mu.
-func (b *Budget) heldBytes(of Holder) (own, most int64) {
+func (b *Budget) heldBytes(of Holder) (own, maximum int64) {
 	for _, some := range []map[Holder]int64{b.held, b.sending} {
 		for h := range some {
 			if h != of {
-				most = max(most, b.held[h]+b.sending[h])
+				maximum = max(maximum, b.held[h]+b.sending[h])
 			}
 		}
 	}
-	return b.held[of] + b.sending[of], most
+	return b.held[of] + b.sending[of], maximum
 }
 
-func isSmall(own, most int64) bool { return own <= most/100*smallPercent }
+func isSmall(own, maximum int64) bool { return own <= maximum/100*smallPercent }
 
 // checkShare returns an error if an account's write must wait because the store or the disk is too full. c names the
 // account. An account that stores much less than the largest one may still write. The caller must hold mu.
@@ -80,19 +80,19 @@ func (b *Budget) checkShare(d disk, c claim, bytes int64) error {
 	// The spare room above a disk's reserve is shared like the room above the size.
 	// Admit refuses if there is none, so that the store counts as failing.
 	free := d.free - b.owed.Load() - d.reserve()
-	onDisk := d.total > 0 && free > 0 && free-b.writing-bytes < spare*(mostPercent-percent)/(mostPercent-100)
+	onDisk := d.total > 0 && free > 0 && free-b.writing-bytes < spare*(maxPercent-percent)/(maxPercent-100)
 	over := b.bytesOver(percent, bytes) > 0
 	if !over && !onDisk {
 		return nil
 	}
-	own, most := b.heldBytes(c.holder)
+	own, maximum := b.heldBytes(c.holder)
 	switch {
-	case isSmall(own+bytes, most), c.output && alone && b.bytesOver(mostPercent, bytes) <= 0:
+	case isSmall(own+bytes, maximum), c.output && alone && b.bytesOver(maxPercent, bytes) <= 0:
 		return nil
 	case !over:
-		return &cas.StoreError{Store: "of this coordinator", Full: true, Why: largestHolderNote(own, most) + "the disk has no space left for more: try again later, or ask the farm's operator to free room"}
+		return &cas.StoreError{Store: "of this coordinator", Full: true, Why: largestHolderNote(own, maximum) + "the disk has no space left for more: try again later, or ask the farm's operator to free room"}
 	}
-	return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+largestHolderNote(own, most)+b.advice(bytes))
+	return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+largestHolderNote(own, maximum)+b.advice(bytes))
 }
 
 // checkService implements Check for a farm whose blobs are in an external service, whose capacity is unknown. While
@@ -103,16 +103,16 @@ func (b *Budget) checkService(c claim) error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if own, most := b.heldBytes(c.holder); most > 0 && own > most {
-		return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+largestHolderNote(own, most)+"try again later, or ask the farm's operator for more room in the bucket")
+	if own, maximum := b.heldBytes(c.holder); maximum > 0 && own > maximum {
+		return status.Error(codes.ResourceExhausted, "the farm's blob store is full: "+largestHolderNote(own, maximum)+"try again later, or ask the farm's operator for more room in the bucket")
 	}
 	return nil
 }
 
 // largestHolderNote returns the part of an error message that tells an account that it stores the most, or "" if it does not. It
 // reveals no figure of another account.
-func largestHolderNote(own, most int64) string {
-	if own <= most {
+func largestHolderNote(own, maximum int64) string {
+	if own <= maximum {
 		return ""
 	}
 	return fmt.Sprintf("your account holds most of it (%s, with its builds' outputs), so it waits first; ", words.Size(own))
@@ -194,9 +194,9 @@ func (e *Evictor) displace(ctx context.Context) (freed Amount, err error) {
 	}
 	largest := slices.MaxFunc(slices.Collect(maps.Keys(held)), func(x, y Holder) int { return cmp.Compare(held[x], held[y]) })
 	b.mu.Lock()
-	own, most := b.heldBytes(largest)
+	own, maximum := b.heldBytes(largest)
 	b.mu.Unlock()
-	if own < most { // another account's unfinished uploads take the room
+	if own < maximum { // another account's unfinished uploads take the room
 		return freed, nil
 	}
 	spared := map[[32]byte]bool{}

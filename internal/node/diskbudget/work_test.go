@@ -152,7 +152,7 @@ func TestNoisyLogsLeaveRoomForBuilds(t *testing.T) {
 				synctest.Wait()
 				err := b.AdmitLog(0, b.LogBytes())
 				if status.Code(err) == codes.ResourceExhausted {
-					time.Sleep(2 * restMost)
+					time.Sleep(2 * maxRest)
 					synctest.Wait()
 					err = b.AdmitLog(0, b.LogBytes())
 				}

@@ -17,7 +17,7 @@ import (
 // These are the limits and the media type of the HTTP server for metrics.
 const (
 	maxWatchers      = 64
-	headerPatience   = 10 * time.Second
+	headerTimeout    = 10 * time.Second
 	longestAnswer    = 5 * time.Minute // a profile may be taken for that long
 	maxHeaderBytes   = 16 << 10
 	idleConnection   = 2 * time.Minute
@@ -39,7 +39,7 @@ func Serve(address string, metrics io.WriterTo, alive, ready func() error) (stop
 		return nil, fmt.Errorf("listening on metrics_listen: %w", err)
 	}
 	web := &http.Server{
-		Handler: handler(metrics, alive, ready), ReadHeaderTimeout: headerPatience, ReadTimeout: headerPatience, WriteTimeout: longestAnswer,
+		Handler: handler(metrics, alive, ready), ReadHeaderTimeout: headerTimeout, ReadTimeout: headerTimeout, WriteTimeout: longestAnswer,
 		IdleTimeout: idleConnection, MaxHeaderBytes: maxHeaderBytes,
 	}
 	ended := make(chan error, 1)

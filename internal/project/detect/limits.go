@@ -45,6 +45,6 @@ const (
 	maxOutputs = 12
 	// maxNamed is the maximum number of programs that are listed individually, if a shorter form such as ./cmd/... exists.
 	maxNamed = 5
-	// versionPatience is how long a program of this machine may take to print its version.
-	versionPatience = 5 * time.Second
+	// versionTimeout is how long a program of this machine may take to print its version.
+	versionTimeout = 5 * time.Second
 )

@@ -81,7 +81,7 @@ func versionOf(ctx context.Context, t Tool, at string) string {
 	if real, _ := filepath.Glob(at + "-[0-9]"); t.Program == "bazel" && len(real) == 1 { // Debian's prints no version
 		return strings.TrimPrefix(real[0], at+"-")
 	}
-	ctx, cancel := context.WithTimeout(ctx, versionPatience)
+	ctx, cancel := context.WithTimeout(ctx, versionTimeout)
 	defer cancel()
 	args, ok := flagsOfVersion[t.Program]
 	if !ok {

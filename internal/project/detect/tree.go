@@ -75,13 +75,13 @@ func (t *tree) text(name string) string {
 }
 
 // head reads the beginning of a file.
-func (t *tree) head(name string, most int64) ([]byte, error) {
+func (t *tree) head(name string, maximum int64) ([]byte, error) {
 	f, err := t.files.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, most))
+	return io.ReadAll(io.LimitReader(f, maximum))
 }
 
 // list returns the entries of a directory, sorted by name, or nil if it cannot be read.

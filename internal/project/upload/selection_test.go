@@ -154,7 +154,7 @@ func TestManyKeysAndOutputs(t *testing.T) {
 	if got := selected(t, s); !reflect.DeepEqual(got, want) || len(s.keys) > 0 {
 		t.Errorf("%d inputs, want %d: taken for gavel's keys are %s", len(got), len(want), words.Paths(s.keys))
 	}
-	if took := time.Since(begun); took > longtest.Patience(time.Minute) {
+	if took := time.Since(begun); took > longtest.Timeout(time.Minute) {
 		t.Errorf("it took %v", took)
 	}
 }

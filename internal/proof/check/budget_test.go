@@ -43,15 +43,15 @@ func TestASmallProofCostsLittle(t *testing.T) {
 		swapped.File, swapped.Builds = sum("honest"), swapped.Builds[1:]
 		swapped.Builds[0].Actions = slices.Clone(signed.Builds[0].Actions)
 		for _, c := range []struct {
-			proof     *lineage.Proof
-			says      string
-			mostBytes uint64
+			proof    *lineage.Proof
+			says     string
+			maxBytes uint64
 		}{{swapped, "does not belong to the action", 16 << 20}, {signed, "too many for a proof of this size", 400 << 20}} {
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			fails(t, c.proof, Options{Bar: lax}, c.says)
 			runtime.ReadMemStats(&after)
-			if after.TotalAlloc-before.TotalAlloc > c.mostBytes {
+			if after.TotalAlloc-before.TotalAlloc > c.maxBytes {
 				t.Errorf("%s, %s: %d bytes were allocated", name, c.says, after.TotalAlloc-before.TotalAlloc)
 			}
 		}

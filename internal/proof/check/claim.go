@@ -190,15 +190,15 @@ func (f location) byPath(jobs []*commitJob) (found []claim) {
 
 // byName returns the jobs that have an output with the file's name. Of several it keeps those whose paths end most like the file's.
 func (f location) byName(jobs []*commitJob) (found []claim) {
-	most := 1
+	maximum := 1
 	for _, j := range jobs {
 		for _, output := range j.Outputs() {
 			output = path.Clean(output)
 			n := commonEnd(j.dir+output, f.path)
-			if n > most {
-				most, found = n, nil
+			if n > maximum {
+				maximum, found = n, nil
 			}
-			if n == most {
+			if n == maximum {
 				found = append(found, claim{commitJob: j, output: output})
 			}
 		}

@@ -260,8 +260,8 @@ func derivable(runs []run, leaf func(rune) bool) map[rune]bool {
 // none that the file does not need, and it has a refuted step only for a file that sound runs cannot make.
 func TestRandomGraphs(t *testing.T) {
 	random := rand.New(rand.NewPCG(longtest.Seed(t), 1))
-	files := func(least, most int) (out string) {
-		for _, i := range random.Perm(8)[:least+random.IntN(most-least+1)] {
+	files := func(least, maximum int) (out string) {
+		for _, i := range random.Perm(8)[:least+random.IntN(maximum-least+1)] {
 			out += string("abcdefg_"[i])
 		}
 		return out

@@ -267,8 +267,8 @@ var always = regexp.MustCompile(`^(file|release)(\.Release|\.Builds\[0\])?\.\w+(
 // largest matches the bombs that take the most at the largest sizes, where each needs seconds to be made.
 var largest = regexp.MustCompile(`^(file|release)(\.Release|\.Builds\[0\])?\.\w+(\[0\])? (long|with distinct|with \d+ long)|\.payload long|\.events of entry 0`)
 
-// blowUp tries bombs of a size: those that match, and one in every so many others. Each must be refused within mostBytes.
-func blowUp(t *testing.T, size int, mostBytes uint64, match *regexp.Regexp, every uint64) {
+// blowUp tries bombs of a size: those that match, and one in every so many others. Each must be refused within maxBytes.
+func blowUp(t *testing.T, size int, maxBytes uint64, match *regexp.Regexp, every uint64) {
 	turn := longtest.Seed(t)
 	type cost struct {
 		name      string
@@ -304,7 +304,7 @@ func blowUp(t *testing.T, size int, mostBytes uint64, match *regexp.Regexp, ever
 			return false
 		}
 		r, allocated, took := checked(raw)
-		if took > time.Second/4 || allocated > mostBytes/2 {
+		if took > time.Second/4 || allocated > maxBytes/2 {
 			t.Logf("%s: %d kB took %d MiB and %v", name, len(raw)/1000, allocated>>20, took.Round(time.Millisecond))
 		}
 		// Only the reader's clone can refute what a release claims, and nobody signs the wrapping of a bundle.
@@ -312,7 +312,7 @@ func blowUp(t *testing.T, size int, mostBytes uint64, match *regexp.Regexp, ever
 			t.Errorf("%s: the proof passes", name)
 		}
 		costs = append(costs, cost{name, allocated, took})
-		if allocated > mostBytes {
+		if allocated > maxBytes {
 			t.Errorf("%s: a proof of %d bytes took %d MiB: %.200s", name, len(raw), allocated>>20, fmt.Sprint(r.Failures))
 		}
 		return true
@@ -338,9 +338,9 @@ func blowUp(t *testing.T, size int, mostBytes uint64, match *regexp.Regexp, ever
 	b.value("release.Release", reflect.ValueOf(release.Release))
 	b.value("release.Blobs", reflect.ValueOf(&release.Blobs).Elem())
 	b.value("release.Ends", reflect.ValueOf(&release.Builds[0].Ends).Elem())
-	most := slices.MaxFunc(costs, func(a, b cost) int { return cmp.Compare(a.allocated, b.allocated) })
+	maximum := slices.MaxFunc(costs, func(a, b cost) int { return cmp.Compare(a.allocated, b.allocated) })
 	slowest := slices.MaxFunc(costs, func(a, b cost) int { return cmp.Compare(a.took, b.took) })
-	t.Logf("%d proofs; most memory: %d MiB for %s; most processor time: %v for %s", len(costs), most.allocated>>20, most.name, slowest.took, slowest.name)
+	t.Logf("%d proofs; most memory: %d MiB for %s; most processor time: %v for %s", len(costs), maximum.allocated>>20, maximum.name, slowest.took, slowest.name)
 }
 
 // A proof of 29 kB with a long status list took 1.5 GiB, before any signature was checked.

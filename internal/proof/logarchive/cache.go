@@ -8,7 +8,7 @@ import (
 // cache is a small LRU cache whose keys are checksums. The rest of Gavel uses a library for such caches, but
 // gavel-verify may not import that library.
 type cache[V any] struct {
-	most int
+	maximum int
 
 	mu    sync.Mutex
 	items []item[V] // the last used is the last
@@ -35,5 +35,5 @@ func (c *cache[V]) add(sum [32]byte, value V) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.items = append(slices.DeleteFunc(c.items, func(x item[V]) bool { return x.sum == sum }), item[V]{sum, value})
-	c.items = slices.Delete(c.items, 0, max(0, len(c.items)-c.most))
+	c.items = slices.Delete(c.items, 0, max(0, len(c.items)-c.maximum))
 }

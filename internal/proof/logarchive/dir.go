@@ -47,7 +47,7 @@ type Dir struct {
 // Open returns the Dir for a log's directory, which need not contain any bundles. bucket stores the bundles that have
 // been moved off this machine, and may be nil.
 func Open(logDir string, bucket Bucket) *Dir {
-	return &Dir{root: logDir, bucket: bucket, indexes: cache[*index]{most: cachedIndexes}, blocks: cache[[]byte]{most: cachedBlocks}}
+	return &Dir{root: logDir, bucket: bucket, indexes: cache[*index]{maximum: cachedIndexes}, blocks: cache[[]byte]{maximum: cachedBlocks}}
 }
 
 func (d *Dir) at(path string) string { return filepath.Join(d.root, filepath.FromSlash(path)) }

@@ -76,10 +76,10 @@ func (s *textEncoding) fold(in []byte) []byte {
 	return out
 }
 
-// unfold reverses s.fold. It returns false if the input is malformed, or if the output would exceed `most` bytes.
-func (s *textEncoding) unfold(in []byte, most int) ([]byte, bool) {
-	out := make([]byte, 0, most)
-	for run := false; len(in) > 0 && len(out) <= most; run = !run {
+// unfold reverses s.fold. It returns false if the input is malformed, or if the output would exceed `maximum` bytes.
+func (s *textEncoding) unfold(in []byte, maximum int) ([]byte, bool) {
+	out := make([]byte, 0, maximum)
+	for run := false; len(in) > 0 && len(out) <= maximum; run = !run {
 		n, width := binary.Uvarint(in)
 		if width <= 0 || n > uint64(len(in)-width) {
 			return nil, false
@@ -92,5 +92,5 @@ func (s *textEncoding) unfold(in []byte, most int) ([]byte, bool) {
 			out = append(out, part...)
 		}
 	}
-	return out, len(out) <= most
+	return out, len(out) <= maximum
 }

@@ -18,8 +18,8 @@ import (
 // These are the longest times for which an answer waits for the command in flight. They are well below the deadlines:
 // bidding lasts 300 ms, and a late reveal is fined after 2 s.
 const (
-	bidPatience    = 20 * time.Millisecond
-	revealPatience = 250 * time.Millisecond
+	bidTimeout    = 20 * time.Millisecond
+	revealTimeout = 250 * time.Millisecond
 )
 
 // Farm signs and sends commands. api.Client implements it.
@@ -70,17 +70,17 @@ func (s *Sender) Send(ctx context.Context, kind build.Type, payload wire.Record)
 }
 
 // sendBatchWith sends the caller's answer, the argument `own`, in one command with other waiting answers. It first
-// waits until no command is in flight, but no longer than bidPatience or revealPatience. It sends nothing if another
+// waits until no command is in flight, but no longer than bidTimeout or revealTimeout. It sends nothing if another
 // call has meanwhile taken the caller's answer along.
 func (s *Sender) sendBatchWith(own *answer) {
-	patience := bidPatience
+	timeout := bidTimeout
 	if own.kind == build.TypeReveal {
-		patience = revealPatience
+		timeout = revealTimeout
 	}
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
-	case <-time.After(patience):
+	case <-time.After(timeout):
 	}
 	taken := s.takeBatch(own)
 	ctx, cancel := whileWanted(taken)

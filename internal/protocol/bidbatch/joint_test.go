@@ -124,18 +124,18 @@ func TestACallerThatLeavesStopsOnlyItsOwnAnswer(t *testing.T) {
 
 // A bid once waited for the receipt of the command before it. Far from the farm it then missed the time for bids.
 func TestAnAnswerDoesNotWaitLongForASlowCommand(t *testing.T) {
-	for kind, patience := range map[build.Type]time.Duration{build.TypeBid: bidPatience, build.TypeReveal: revealPatience} {
+	for kind, timeout := range map[build.Type]time.Duration{build.TypeBid: bidTimeout, build.TypeReveal: revealTimeout} {
 		synctest.Test(t, func(t *testing.T) {
 			s, f := senderUnder(build.RulesFair)
 			begin(t.Context(), s, 1)
 			go func() { _ = s.Send(t.Context(), kind, &build.Pass{}) }() // ends with the test
-			time.Sleep(patience - time.Millisecond)
+			time.Sleep(timeout - time.Millisecond)
 			if got := f.came(); len(got) != 1 {
-				t.Errorf("%v: %d commands before its patience is over", kind, len(got))
+				t.Errorf("%v: %d commands before its timeout is over", kind, len(got))
 			}
 			time.Sleep(time.Millisecond)
 			if got := f.came(); len(got) != 1 {
-				t.Errorf("%v: %d more commands when its patience is over", kind, len(got))
+				t.Errorf("%v: %d more commands when its timeout is over", kind, len(got))
 			}
 		})
 	}

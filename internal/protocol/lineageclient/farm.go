@@ -33,8 +33,8 @@ type Client interface {
 // Farm implements lineage.Farm. It fetches the files of each build once.
 type Farm struct {
 	Client Client
-	// Patience is how long one call of Producers waits for steps that have no verdict yet.
-	Patience time.Duration
+	// Timeout is how long one call of Producers waits for steps that have no verdict yet.
+	Timeout time.Duration
 	// Tell, if not nil, receives notices for the user, such as why a call waits or what its answer may lack. Each notice is
 	// sent once.
 	Tell func(string)
@@ -48,7 +48,7 @@ type Farm struct {
 var _ lineage.Farm = (*Farm)(nil)
 
 // Producers implements lineage.Farm. It returns the steps that made the given files. It waits for their verdicts for up
-// to f.Patience. A step that still has none is returned with the verdict assurance.Pending; the farm has no evidence
+// to f.Timeout. A step that still has none is returned with the verdict assurance.Pending; the farm has no evidence
 // for such a step yet.
 func (f *Farm) Producers(ctx context.Context, files []lineage.Sum, beside ...lineage.Step) ([]lineage.Producer, error) {
 	ask := func(files []lineage.Sum) *gavelv1.ProducersRequest {
@@ -92,9 +92,9 @@ func (f *Farm) Runs(ctx context.Context, actions []lineage.Sum) (runs []lineage.
 }
 
 // awaitProducers fetches the steps that produced each wanted item. For items with a step that has no verdict yet, it
-// asks again until f.Patience has passed.
+// asks again until f.Timeout has passed.
 func awaitProducers[T comparable](ctx context.Context, f *Farm, wanted []T, ask func([]T) *gavelv1.ProducersRequest, madeBy func(lineage.Producer) T) (out []lineage.Producer, _ error) {
-	for deadline := time.Now().Add(f.Patience); ; {
+	for deadline := time.Now().Add(f.Timeout); ; {
 		var found []lineage.Producer
 		for part := range slices.Chunk(wanted, MaxAsked) {
 			more, err := f.producers(ctx, ask(part))

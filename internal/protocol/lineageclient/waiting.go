@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// verdictPatience limits the wait for pending verdicts while a file's proof is gathered. The build steps are followed
+	// verdictTimeout limits the wait for pending verdicts while a file's proof is gathered. The build steps are followed
 	// back level by level, and the limit applies to each level.
-	verdictPatience = 2 * time.Minute
+	verdictTimeout = 2 * time.Minute
 	// hurryEvery is the minimum interval between two commands that ask the farm to verify the account's builds at once.
 	// Each such command stays in the farm's log.
 	hurryEvery = 2 * time.Second
@@ -22,7 +22,7 @@ const (
 
 // Waiting returns a Farm that waits for pending verdicts, and asks the farm to hurry with them. tell is as Farm.Tell.
 func Waiting(c *api.Client, tell func(string)) *Farm {
-	return &Farm{Client: &hurrying{Client: c}, Patience: verdictPatience, Tell: tell}
+	return &Farm{Client: &hurrying{Client: c}, Timeout: verdictTimeout, Tell: tell}
 }
 
 // hurrying is a client that tells the farm when somebody is waiting for a verdict. A private farm can deliver a result

@@ -150,10 +150,10 @@ func (s *Stream) code(c *wire.Coder) {
 	c.Bool(&s.Cut)
 }
 
-func (b *Blob) code(c *wire.Coder, most uint64) {
+func (b *Blob) code(c *wire.Coder, maximum uint64) {
 	c.U64(&b.Size)
-	if b.Size > most {
-		c.Refuse("a stream has %d bytes, but at most %d are allowed", b.Size, most)
+	if b.Size > maximum {
+		c.Refuse("a stream has %d bytes, but at most %d are allowed", b.Size, maximum)
 	} else if b.Size > 0 {
 		c.Bytes32(&b.Sum)
 	}

@@ -154,7 +154,7 @@ func TestASpoolKeepsTheFirstBytesAndEncryptsThem(t *testing.T) {
 		t.Error("an empty stream made a directory")
 	}
 	w := s.Writer()
-	w.most = 5
+	w.maximum = 5
 	fmt.Fprint(w, "abc")
 	fmt.Fprint(w, "defg")
 	stream, err := w.Close()

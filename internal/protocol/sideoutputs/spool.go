@@ -72,22 +72,22 @@ func (s Spool) Put(data []byte) (Stream, error) {
 }
 
 // Writer returns a writer of one stream. The caller must close it.
-func (s Spool) Writer() *Writer { return &Writer{spool: s, most: MaxStreamBytes} }
+func (s Spool) Writer() *Writer { return &Writer{spool: s, maximum: MaxStreamBytes} }
 
 // Writer saves a command's stdout or stderr to a file in a Spool directory. It keeps only the first MaxStreamBytes
 // bytes. Write never fails, so a full disk does not change what the command does.
 type Writer struct {
-	spool  Spool
-	most   uint64
-	file   *os.File // nil until the first byte
-	hash   hash.Hash
-	stream Stream
-	err    error
+	spool   Spool
+	maximum uint64
+	file    *os.File // nil until the first byte
+	hash    hash.Hash
+	stream  Stream
+	err     error
 }
 
 // Write implements io.Writer.
 func (w *Writer) Write(p []byte) (int, error) {
-	fits := p[:min(uint64(len(p)), w.most-w.stream.Plain.Size)]
+	fits := p[:min(uint64(len(p)), w.maximum-w.stream.Plain.Size)]
 	w.stream.Cut = w.stream.Cut || len(fits) < len(p)
 	if len(fits) == 0 || w.err != nil {
 		return len(p), nil

@@ -34,8 +34,8 @@ type mean struct {
 	recalled     bool // an earlier process has measured all runs
 }
 
-func (m mean) with(took time.Duration, most int) mean {
-	if m.runs = min(m.runs+1, most); m.runs > 1 {
+func (m mean) with(took time.Duration, maximum int) mean {
+	if m.runs = min(m.runs+1, maximum); m.runs > 1 {
 		m.spread += ((took - m.took).Abs() - m.spread) / time.Duration(m.runs-1)
 	}
 	m.recalled = false

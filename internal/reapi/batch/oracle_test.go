@@ -13,7 +13,7 @@ import (
 )
 
 // longestWait is how long a row may wait although the farm has room.
-const longestWait = max(mostPatience, scoutFor, answeredFor)
+const longestWait = max(maxTimeout, scoutFor, answeredFor)
 
 // oracle is the plainest account of a queue: who waits since when, and which builds are at the farm.
 type oracle struct {
@@ -73,7 +73,7 @@ func TestQueueAgainstOracle(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := &oracle{q: knowing(), now: start, came: map[*Row]time.Time{}}
 		one := func(of ...string) string { return rapid.SampledFrom(of).Draw(t, "") }
-		upTo := func(most int) int { return rapid.IntRange(0, most).Draw(t, "") }
+		upTo := func(maximum int) int { return rapid.IntRange(0, maximum).Draw(t, "") }
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
 				like := Row{

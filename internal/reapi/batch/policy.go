@@ -18,16 +18,16 @@ const (
 	// full. Less work is not split into two shifts, because the second shift would cost more time than running in parallel
 	// saves.
 	leastLength = 300 * time.Millisecond
-	// mostLength is the run time at which a shift (one build that runs a batch of short actions) is always full. It is
+	// maxLength is the run time at which a shift (one build that runs a batch of short actions) is always full. It is
 	// short because every action must wait for the end of its shift.
-	mostLength = 2 * time.Second
+	maxLength = 2 * time.Second
 	// lull is how long the queue waits for the client's next action before it submits a shift (one build that runs a batch
 	// of short actions). This wait applies if the farm is building no shift, or if the next shift is nearly full.
 	lull = 30 * time.Millisecond
-	// patienceEach and mostPatience say how long an action waits for others to join its batch. It waits patienceEach for
-	// each action that a full batch would hold, but no longer than mostPatience.
-	patienceEach = 20 * time.Millisecond
-	mostPatience = 500 * time.Millisecond
+	// timeoutEach and maxTimeout say how long an action waits for others to join its batch. It waits timeoutEach for
+	// each action that a full batch would hold, but no longer than maxTimeout.
+	timeoutEach = 20 * time.Millisecond
+	maxTimeout  = 500 * time.Millisecond
 	// scoutFor is how long actions of a kind that has never run, such as the first CppCompile actions, are held back.
 	// Meanwhile the first of them runs, and shows how long that kind takes. Without this wait, dozens of short actions
 	// would each be built alone instead of in one batch.
@@ -58,7 +58,7 @@ func (c Capacity) shifts() int { return max(2, c.Slots/max(1, c.Runs)) }
 func (c Capacity) fullShift(inFlight int, each time.Duration) (rows int, length time.Duration) {
 	work := time.Duration(inFlight) * each
 	parts := min(max(1, int(work/leastLength)), c.shifts())
-	length = min(work/time.Duration(parts), mostLength)
+	length = min(work/time.Duration(parts), maxLength)
 	return min(max(1, int((length+each-1)/each)), action.MaxRows), max(length, leastLength)
 }
 
@@ -66,7 +66,7 @@ func (c Capacity) fullShift(inFlight int, each time.Duration) (rows int, length 
 // limits on a tree's bytes and entries.
 type load struct {
 	rows           []*Row
-	most           int // rows, by the strictest of them
+	maximum        int // rows, by the strictest of them
 	length         time.Duration
 	bytes, entries int64
 }
@@ -75,11 +75,11 @@ type load struct {
 // the batch's actions. The arguments `rows` and `length` limit the batch's number of actions and its run time. The
 // first action always fits.
 func (l *load) tryAdd(r *Row, rows int, length time.Duration) {
-	most := min(cmp.Or(l.most, rows), r.Most)
-	if len(l.rows) > 0 && (r.Group != l.rows[0].Group || len(l.rows) >= most || l.length >= length ||
+	maximum := min(cmp.Or(l.maximum, rows), r.Most)
+	if len(l.rows) > 0 && (r.Group != l.rows[0].Group || len(l.rows) >= maximum || l.length >= length ||
 		l.bytes+r.Bytes > tree.DefaultLimits.Bytes/2 || l.entries+r.Entries > tree.DefaultLimits.Entries/2) {
 		return
 	}
-	l.rows, l.most = append(l.rows, r), most
+	l.rows, l.maximum = append(l.rows, r), maximum
 	l.length, l.bytes, l.entries = l.length+r.adds, l.bytes+r.Bytes, l.entries+r.Entries
 }

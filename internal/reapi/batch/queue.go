@@ -167,12 +167,12 @@ func (q *Queue) plan(now time.Time, c Capacity) (short []*Row, share int, length
 	if full := min(share, short[0].Most); len(short) < full {
 		byArrival := func(a, b *Row) int { return a.came.Compare(b.came) }
 		oldest, newest := slices.MinFunc(short, byArrival).came, slices.MaxFunc(short, byArrival).came
-		patience := min(time.Duration(full)*patienceEach, mostPatience)
+		timeout := min(time.Duration(full)*timeoutEach, maxTimeout)
 		if q.short == 0 || len(short) >= full-full/8 { // the last shift may have had a few more
-			patience = min(patience, newest.Sub(oldest)+lull)
+			timeout = min(timeout, newest.Sub(oldest)+lull)
 		}
 		for _, r := range short {
-			r.ready = oldest.Add(patience)
+			r.ready = oldest.Add(timeout)
 		}
 	}
 	return short, share, length
@@ -209,7 +209,7 @@ func (q *Queue) nextAnswered() []*Row {
 	for _, r := range q.answered {
 		e, _ := q.Expect(r.Key, r.came)
 		r.adds = min(e.Takes, shortBelow)
-		l.tryAdd(r, action.MaxRows, mostLength)
+		l.tryAdd(r, action.MaxRows, maxLength)
 	}
 	q.answered = slices.DeleteFunc(q.answered, func(r *Row) bool { return slices.Contains(l.rows, r) })
 	return l.rows

@@ -19,7 +19,7 @@ const fast = 5 * time.Millisecond
 // knowing returns a queue that knows how long three kinds of actions take.
 func knowing() *Queue {
 	q := NewQueue()
-	for kind, took := range map[string]time.Duration{"fast": fast, "slow": mostLength / 4, "long": shortBelow} {
+	for kind, took := range map[string]time.Duration{"fast": fast, "slow": maxLength / 4, "long": shortBelow} {
 		q.Learn(Key{kind, "first"}, Estimate{took, took})
 	}
 	return q
@@ -119,8 +119,8 @@ func TestHowLongActionsWaitForOthers(t *testing.T) {
 	}{
 		"one after the other":      {1, 0, 1, 0},
 		"the link step after many": {1, 0, crowd, lull},
-		"few beside a busy farm":   {3, crowd / 2, crowd, min(mostPatience, time.Duration(crowd)*patienceEach)},
-		"one of four":              {1, 2, 4, min(mostPatience, 4*patienceEach)},
+		"few beside a busy farm":   {3, crowd / 2, crowd, min(maxTimeout, time.Duration(crowd)*timeoutEach)},
+		"one of four":              {1, 2, 4, min(maxTimeout, 4*timeoutEach)},
 		"a full shift":             {crowd, crowd, 2 * crowd, 0},
 		"a nearly full one":        {crowd - 1, crowd, 2 * crowd, lull},
 	} {

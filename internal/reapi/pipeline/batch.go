@@ -140,9 +140,9 @@ func (b *batcher) finish(ctx context.Context, a Action, o outcome) (Answer, erro
 	return o.answer, o.err
 }
 
-// try queues an action and waits for the outcome. The argument `most` limits the size of the batch in which the action
+// try queues an action and waits for the outcome. The argument `maximum` limits the size of the batch in which the action
 // is built; 1 means that it is built alone.
-func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
+func (b *batcher) try(ctx context.Context, a Action, maximum int) (o outcome) {
 	a.report(Progress{Stage: repb.ExecutionStage_QUEUED})
 	select {
 	case <-b.recalled:
@@ -151,7 +151,7 @@ func (b *batcher) try(ctx context.Context, a Action, most int) (o outcome) {
 	}
 	r := &row{Action: a, done: make(chan outcome, 1)}
 	queued := &batch.Row{
-		Key: keyOf(a), Item: r, Invocation: a.Metadata.GetToolInvocationId(), Priority: int64(a.Priority), Most: most,
+		Key: keyOf(a), Item: r, Invocation: a.Metadata.GetToolInvocationId(), Priority: int64(a.Priority), Most: maximum,
 		Group: groupOf(a, b.order.limitsOf(a)), Answered: a.builder != build.ID{}, Bytes: a.InputBytes, Entries: a.inputs,
 	}
 	b.change(func() {

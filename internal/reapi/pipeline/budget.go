@@ -21,18 +21,18 @@ type budget struct {
 }
 
 // hold reserves a build's maximum cost. After it succeeds, call spend once with the actual cost.
-func (b *budget) hold(ctx context.Context, most escrow.Credits) error {
+func (b *budget) hold(ctx context.Context, maximum escrow.Credits) error {
 	for {
 		b.mu.Lock()
 		left, changed := b.limit-b.spent, b.changed
-		if b.limit == 0 || b.held+most <= left {
-			b.held += most
+		if b.limit == 0 || b.held+maximum <= left {
+			b.held += maximum
 			b.mu.Unlock()
 			return nil
 		}
 		b.mu.Unlock()
-		if most > left {
-			return orderError{refusedError{fmt.Sprintf("only %s credits of --total are left, and this action may cost %s: start gavel proxy again with a larger --total, or ask for fewer rebuilds (--validators, --verify 5%%)", left, most)}}
+		if maximum > left {
+			return orderError{refusedError{fmt.Sprintf("only %s credits of --total are left, and this action may cost %s: start gavel proxy again with a larger --total, or ask for fewer rebuilds (--validators, --verify 5%%)", left, maximum)}}
 		}
 		select {
 		case <-changed:
@@ -42,26 +42,26 @@ func (b *budget) hold(ctx context.Context, most escrow.Credits) error {
 	}
 }
 
-func (b *budget) spend(most, cost escrow.Credits) {
+func (b *budget) spend(maximum, cost escrow.Credits) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.held -= most
+	b.held -= maximum
 	b.spent += cost
 	close(b.changed)
 	b.changed = make(chan struct{})
 }
 
 // unpaid returns the error for a build that the order's remaining credits cannot cover. The argument err comes from
-// budget.hold, and the argument `most` is the build's maximum cost.
+// budget.hold, and the argument `maximum` is the build's maximum cost.
 //
 // If too few credits are left even for a typical action, unpaid calls Order.Spent. If they would cover a typical
 // action, and the build is a batch of actions, the error makes the caller retry with smaller batches.
-func (f *farm) unpaid(a Action, most escrow.Credits, err error) error {
+func (f *farm) unpaid(a Action, maximum escrow.Credits, err error) error {
 	f.budget.mu.Lock()
 	left := f.budget.limit - f.budget.spent
 	f.budget.mu.Unlock()
 	switch usual, _ := f.defaultTerms(); {
-	case most <= left:
+	case maximum <= left:
 	case usual.Budget+usual.Priority <= left && len(a.rows) > 1:
 		return refusedError{err.Error()}
 	case usual.Budget+usual.Priority > left && f.Spent != nil:

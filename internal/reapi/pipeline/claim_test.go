@@ -170,7 +170,7 @@ func TestFollowersOutlastAnElection(t *testing.T) {
 }
 
 func TestNobodyWaitsLongForABuildThatNeverStarts(t *testing.T) {
-	for busy, most := range map[bool]time.Duration{false: pipeline.StalledAfter, true: pipeline.QueuedAtMost} {
+	for busy, maximum := range map[bool]time.Duration{false: pipeline.StalledAfter, true: pipeline.QueuedAtMost} {
 		onFarm(t, nil, func(r *rig) {
 			stuck := r.colleague(func(c *pipeline.Config) {
 				c.Recent = func(ctx context.Context) ([]*gavelv1.Build, error) { <-ctx.Done(); return nil, ctx.Err() }
@@ -182,8 +182,8 @@ func TestNobodyWaitsLongForABuildThatNeverStarts(t *testing.T) {
 			}
 			c := follower.run(stuck.beginAll(jobs("a", 1, short))[0].job)
 			r.right(c)
-			if c.took < most || c.took > most+dedup.Lasts {
-				r.Errorf("the follower takes %v, want %v", c.took, most)
+			if c.took < maximum || c.took > maximum+dedup.Lasts {
+				r.Errorf("the follower takes %v, want %v", c.took, maximum)
 			}
 		})
 	}

@@ -2,12 +2,12 @@ package pipeline
 
 // The limits that the tests on a fake farm name.
 const (
-	WorkersPatience    = workersPatience
+	WorkersTimeout     = workersTimeout
 	DirectBelow        = directBelow
 	DirectWithin       = directWithin
 	TailMillis         = tailMillis
 	TranslationsAtOnce = translationsAtOnce
-	StorePatience      = storePatience
+	StoreTimeout       = storeTimeout
 	StalledAfter       = stalledAfter
 	QueuedAtMost       = queuedAtMost
 )

@@ -29,9 +29,9 @@ import (
 )
 
 const (
-	// earlyPatience is how long to wait for the early result once the builder has committed. If none comes, the client must wait for
+	// earlyTimeout is how long to wait for the early result once the builder has committed. If none comes, the client must wait for
 	// the verdict. The farm is then told to start the validators at once, instead of waiting for idle workers.
-	earlyPatience = 2 * time.Second
+	earlyTimeout = 2 * time.Second
 	// callsAtOnce limits concurrent submissions, and also concurrent log reads. A coordinator allows 64 concurrent
 	// calls per account. Earlier releases also allow only 64 streams.
 	callsAtOnce = 32
@@ -163,7 +163,7 @@ func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build
 	return f.watch(ctx, id, func(b *gavelv1.Build) bool {
 		if b.CommittedMillis > 0 && !committed && (a.provisional || a.earlier != build.ID{}) { // the validators of a resumed build may also be waiting for idle workers
 			committed = true
-			hurry.Reset(earlyPatience)
+			hurry.Reset(earlyTimeout)
 		}
 		if b.StartedMillis > 0 && !started {
 			started = true

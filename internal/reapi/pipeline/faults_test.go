@@ -91,7 +91,7 @@ func TestAStoreThatStaysAwayEndsTheAction(t *testing.T) {
 		c := r.beginAll(jobs("a", 1, short))[0]
 		away.Store(true)
 		r.fails(c, codes.Unavailable, "reading the manifest")
-		if c.took > 2*pipeline.StorePatience {
+		if c.took > 2*pipeline.StoreTimeout {
 			r.Errorf("it fails after %v", c.took)
 		}
 	})

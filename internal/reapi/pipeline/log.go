@@ -25,8 +25,8 @@ const (
 	maxShiftLogBytes = 64 << 20
 	// maxEndBytes is the size of the tail that is also shown if a failed command's log exceeds the limit.
 	maxEndBytes = 64 << 10
-	// logPatience is how long to wait for more of the log once a build has ended.
-	logPatience = 3 * time.Second
+	// logTimeout is how long to wait for more of the log once a build has ended.
+	logTimeout = 3 * time.Second
 )
 
 // logs reads the output of an order's commands.
@@ -65,11 +65,11 @@ func (l *logs) follow(ctx context.Context, id build.ID, take func(text []byte, a
 type printed struct {
 	begin, end []byte
 	left       int // bytes dropped between begin and end
-	most       int // the size limit of begin
+	maximum    int // the size limit of begin
 }
 
 func (p *printed) add(more []byte) {
-	room := min(p.most-len(p.begin), len(more))
+	room := min(p.maximum-len(p.begin), len(more))
 	p.begin = append(p.begin, more[:room]...)
 	p.end = append(p.end, more[room:]...)
 	if over := len(p.end) - 2*maxEndBytes; over > 0 {
@@ -88,22 +88,22 @@ func (p *printed) bytes() []byte {
 // errEnough is returned to stop reading a log when the size limit is reached.
 var errEnough = errors.New("enough")
 
-// read returns the first `most` bytes of a command's output. If `all` is true, it appends the tail of a longer output. `cut`
+// read returns the first `maximum` bytes of a command's output. If `all` is true, it appends the tail of a longer output. `cut`
 // is true if part of the log could not be read in time.
-func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text []byte, cut bool) {
+func (l *logs) read(ctx context.Context, id build.ID, all bool, maximum int) (text []byte, cut bool) {
 	if l.streams.Acquire(ctx, 1) != nil {
 		return nil, true
 	}
 	defer l.streams.Release(1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	patience := time.AfterFunc(logPatience, cancel)
-	defer patience.Stop()
-	p := printed{most: most}
+	timeout := time.AfterFunc(logTimeout, cancel)
+	defer timeout.Stop()
+	p := printed{maximum: maximum}
 	take := func(more []byte, anew bool) error {
-		patience.Reset(logPatience)
+		timeout.Reset(logTimeout)
 		if anew {
-			p = printed{most: most} // the worker died, and another worker restarted the command
+			p = printed{maximum: maximum} // the worker died, and another worker restarted the command
 		}
 		p.add(more)
 		if !all && len(p.end) > 0 {
@@ -113,7 +113,7 @@ func (l *logs) read(ctx context.Context, id build.ID, all bool, most int) (text 
 		return nil
 	}
 	err := l.follow(ctx, id, take)
-	for status.Code(err) == codes.ResourceExhausted && retry.Pause(ctx, logPatience/10) { // the account has too many open streams, so retry
+	for status.Code(err) == codes.ResourceExhausted && retry.Pause(ctx, logTimeout/10) { // the account has too many open streams, so retry
 		err = l.follow(ctx, id, take)
 	}
 	if cut = err != nil && !errors.Is(err, errEnough); cut {

@@ -34,7 +34,7 @@ func TestWhyOutputsAreMissing(t *testing.T) {
 func TestLongLogsHaveAnEnd(t *testing.T) {
 	text := bytes.Repeat([]byte("0123456789abcde\n"), 4*maxLogBytes/16)
 	for _, size := range []int{1 << 10, 100_000, len(text)} {
-		p := printed{most: maxLogBytes}
+		p := printed{maximum: maxLogBytes}
 		for rest := text; len(rest) > 0; rest = rest[min(size, len(rest)):] {
 			p.add(rest[:min(size, len(rest))])
 		}
@@ -46,7 +46,7 @@ func TestLongLogsHaveAnEnd(t *testing.T) {
 			t.Errorf("in pieces of %d bytes: nothing says that bytes are left out", size)
 		}
 	}
-	short := printed{most: maxLogBytes}
+	short := printed{maximum: maxLogBytes}
 	short.add([]byte("hello"))
 	if got := short.bytes(); string(got) != "hello" {
 		t.Errorf("a short log is %q", got)

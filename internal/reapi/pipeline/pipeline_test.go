@@ -135,14 +135,14 @@ func TestARefusalWhileWorkersAreAbsentIsUnavailable(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	const lasts = 3 * pipeline.WorkersPatience
+	const lasts = 3 * pipeline.WorkersTimeout
 	refused := func(code build.Code) error { return &api.RefusedError{Code: code, Detail: "no"} }
 	for _, c := range []struct {
 		refusal error
 		after   time.Duration // the action fails; -1 if it waits to the end
 	}{
 		{refused(build.CodeBusy), -1}, {refused(build.CodeNotReady), -1}, {status.Error(codes.ResourceExhausted, "too many calls"), -1},
-		{refused(build.CodeTooFew), pipeline.WorkersPatience}, {refused(build.CodePlatform), pipeline.WorkersPatience},
+		{refused(build.CodeTooFew), pipeline.WorkersTimeout}, {refused(build.CodePlatform), pipeline.WorkersTimeout},
 		{refused(build.CodeFunds), time.Second}, {refused(build.CodeMalformed), 0},
 	} {
 		onFarm(t, func(s *settings, _ *pipeline.Order) { s.Refuse = c.refusal }, func(r *rig) {

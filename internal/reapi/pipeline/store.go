@@ -19,8 +19,8 @@ import (
 const (
 	// minKnownBytes is how many bytes of directory listings stay cached between builds: enough for about 80,000 files.
 	minKnownBytes = 8 << 20
-	// storePatience is how long to retry reading a build's result. It is longer than a coordinator takes to restart.
-	storePatience = time.Minute
+	// storeTimeout is how long to retry reading a build's result. It is longer than a coordinator takes to restart.
+	storeTimeout = time.Minute
 )
 
 // Readable is one reader's view of the store. A blob that the reader may not read counts as missing.
@@ -100,12 +100,12 @@ func (b *blobs) reader(ctx context.Context) func(cas.Digest) ([]byte, error) {
 	return func(d cas.Digest) ([]byte, error) { return b.patiently(ctx, d, build.MaxManifestBytes) }
 }
 
-// patiently is like b.read, but retries after temporary errors for up to storePatience. It is used for the parts of a
+// patiently is like b.read, but retries after temporary errors for up to storeTimeout. It is used for the parts of a
 // result, because after an error the client would run the action again and pay a second time.
 func (b *blobs) patiently(ctx context.Context, d cas.Digest, limit int64) ([]byte, error) {
 	for begun := time.Now(); ; {
 		raw, err := b.read(ctx, d, limit)
-		if !isTemporary(err) || time.Since(begun) > storePatience || !retry.Pause(ctx, time.Second) {
+		if !isTemporary(err) || time.Since(begun) > storeTimeout || !retry.Pause(ctx, time.Second) {
 			return raw, err
 		}
 	}

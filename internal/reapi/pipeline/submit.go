@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// workersPatience is how long an action waits if too few workers are available. Workers may be only briefly
+	// workersTimeout is how long an action waits if too few workers are available. Workers may be only briefly
 	// disconnected from their coordinators. If they are still absent then, the client gets UNAVAILABLE.
-	workersPatience = 5 * time.Second
+	workersTimeout = 5 * time.Second
 	// submitTimeout is the timeout for a submission. A client's disconnect does not interrupt a submission, because the build's id
 	// would be lost, and nobody could cancel the build.
 	submitTimeout = 2 * time.Minute
@@ -52,26 +52,26 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 		if err != nil {
 			return nil, build.ID{}, err
 		}
-		most := terms.Budget + terms.Priority
-		if err := f.budget.hold(ctx, most); err != nil {
-			return nil, build.ID{}, f.unpaid(a, most, err)
+		maximum := terms.Budget + terms.Priority
+		if err := f.budget.hold(ctx, maximum); err != nil {
+			return nil, build.ID{}, f.unpaid(a, maximum, err)
 		}
 		id, err := f.send(ctx, a, terms)
 		switch {
-		case err == nil && most > 0:
+		case err == nil && maximum > 0:
 			f.unsettled.Add(1)
 			f.tasks.run(func() {
 				defer f.unsettled.Add(-1)
-				cost := most
+				cost := maximum
 				if b, err := f.watchWithRetries(id, settled); err == nil {
 					cost = costOf(b)
 				}
-				f.budget.spend(most, cost)
+				f.budget.spend(maximum, cost)
 			})
 		case errors.Is(err, api.ErrOutcomeUnknown):
-			f.budget.spend(most, most) // the build may be running, so count its maximum cost
+			f.budget.spend(maximum, maximum) // the build may be running, so count its maximum cost
 		default:
-			f.budget.spend(most, 0)
+			f.budget.spend(maximum, 0)
 		}
 		refused, _ := errors.AsType[*api.RefusedError](err)
 		switch {
@@ -86,7 +86,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 		case refused.Code == build.CodeRefused && f.repriced(ctx, known, terms.Pool):
 		case !terms.MayPass(refused.Code):
 			return nil, id, refusedError{refused.Detail}
-		case time.Since(begun) < workersPatience:
+		case time.Since(begun) < workersTimeout:
 			absent = absent || f.awaitsAbsent(ctx, terms) // remember any absence, because the workers may return just after the last refusal
 		case absent || f.awaitsAbsent(ctx, terms):
 			return nil, id, status.Error(codes.Unavailable, refused.Detail)

@@ -45,7 +45,7 @@ func Check(row *build.PlatformRow) error {
 // amounts collects the resource limits that a platform's properties ask for. Among several maximums the lowest applies,
 // and among several minimums the highest.
 type amounts struct {
-	most               sandbox.Limits
+	maximum            sandbox.Limits
 	minMemory, minDisk int64
 }
 
@@ -56,10 +56,10 @@ func (a *amounts) take(row *build.PlatformRow, text string) error {
 	switch row.Means {
 	case build.MeansMemory:
 		n, err = size(row, text)
-		asked.MemoryBytes, a.most.MemoryBytes = n, lower(a.most.MemoryBytes, n)
+		asked.MemoryBytes, a.maximum.MemoryBytes = n, lower(a.maximum.MemoryBytes, n)
 	case build.MeansDisk:
 		n, err = size(row, text)
-		asked.DiskBytes, a.most.DiskBytes = n, lower(a.most.DiskBytes, n)
+		asked.DiskBytes, a.maximum.DiskBytes = n, lower(a.maximum.DiskBytes, n)
 	case build.MeansMinMemory:
 		n, err = minimum(row, text)
 		asked.MemoryBytes, a.minMemory = max(n, sandbox.DefaultLimits.MemoryBytes), max(a.minMemory, n)
@@ -68,15 +68,15 @@ func (a *amounts) take(row *build.PlatformRow, text string) error {
 		asked.DiskBytes, a.minDisk = max(n, sandbox.DefaultLimits.DiskBytes), max(a.minDisk, n)
 	case build.MeansCPUs:
 		n, err = cpuMillis(text)
-		asked.CPUMillis, a.most.CPUMillis = n, lower(a.most.CPUMillis, n)
+		asked.CPUMillis, a.maximum.CPUMillis = n, lower(a.maximum.CPUMillis, n)
 	case build.MeansPids:
 		if n, err = strconv.ParseInt(text, 10, 64); err != nil || n <= 0 {
 			err = errors.New("want a whole number above 0")
 		}
-		asked.Pids, a.most.Pids = n, lower(a.most.Pids, n)
+		asked.Pids, a.maximum.Pids = n, lower(a.maximum.Pids, n)
 	case build.MeansTimeout:
 		n, err = millis(text)
-		a.most.TimeMillis = lower(a.most.TimeMillis, n)
+		a.maximum.TimeMillis = lower(a.maximum.TimeMillis, n)
 	default:
 		err = fmt.Errorf("this gavel does not know the property meaning %q: use the same gavel release as the farm", row.Means)
 	}
@@ -89,19 +89,19 @@ func (a *amounts) take(row *build.PlatformRow, text string) error {
 // applyTo sets the resource limits and timeouts in the given Place. A limit that equals the sandbox's default is left
 // at 0, unless a platform property names it. That keeps the farm's encoded action the same as in earlier releases.
 func (a *amounts) applyTo(farm build.PlatformLimits, at *action.Place) error {
-	memory := cmp.Or(a.most.MemoryBytes, max(farm.MemoryBytes, a.minMemory))
+	memory := cmp.Or(a.maximum.MemoryBytes, max(farm.MemoryBytes, a.minMemory))
 	if farm.MaxMemoryBytes > 0 && memory > farm.MaxMemoryBytes {
 		return fmt.Errorf("the platform asks for %d bytes of memory, but this farm allows %d. Ask for less memory, or ask the farm's admin to run: gavel platform limits --max-memory %[1]d", memory, farm.MaxMemoryBytes)
 	}
-	at.Limits.MemoryBytes, at.Limits.DiskBytes = a.most.MemoryBytes, a.most.DiskBytes
-	at.Limits.CPUMillis, at.Limits.Pids = a.most.CPUMillis, a.most.Pids
+	at.Limits.MemoryBytes, at.Limits.DiskBytes = a.maximum.MemoryBytes, a.maximum.DiskBytes
+	at.Limits.CPUMillis, at.Limits.Pids = a.maximum.CPUMillis, a.maximum.Pids
 	if memory != sandbox.DefaultLimits.MemoryBytes {
 		at.Limits.MemoryBytes = memory
 	}
-	if a.most.DiskBytes == 0 && a.minDisk > sandbox.DefaultLimits.DiskBytes {
+	if a.maximum.DiskBytes == 0 && a.minDisk > sandbox.DefaultLimits.DiskBytes {
 		at.Limits.DiskBytes = a.minDisk
 	}
-	at.TimeoutMillis, at.MaxTimeoutMillis = cmp.Or(a.most.TimeMillis, farm.TimeoutMillis), farm.MaxTimeoutMillis
+	at.TimeoutMillis, at.MaxTimeoutMillis = cmp.Or(a.maximum.TimeMillis, farm.TimeoutMillis), farm.MaxTimeoutMillis
 	return nil
 }
 

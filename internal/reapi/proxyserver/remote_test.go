@@ -160,7 +160,7 @@ func TestAWatchEndsWhenTheFarmHasGone(t *testing.T) {
 			if codes.Code(got.Status.GetCode()) != codes.Unavailable {
 				r.Error(got)
 			}
-		case <-time.After(5 * api.DefaultPatience):
+		case <-time.After(5 * api.DefaultTimeout):
 			r.Error("the client still waits")
 		}
 	})

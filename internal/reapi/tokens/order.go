@@ -102,8 +102,8 @@ func Caps(o *build.StandingOrder) (c buildsize.Caps) {
 	if o.MaxPrice > 0 {
 		c.Price = &o.MaxPrice
 	}
-	if most := min(cmp.Or(o.Budget, o.Total), o.Total); most > 0 {
-		c.Budget = &most
+	if maximum := min(cmp.Or(o.Budget, o.Total), o.Total); maximum > 0 {
+		c.Budget = &maximum
 	}
 	return c
 }

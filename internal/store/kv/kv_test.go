@@ -195,7 +195,7 @@ func TestReclaimWaitsForAnEarlierRead(t *testing.T) {
 	for _, c := range []struct {
 		read  time.Duration
 		freed bool
-	}{{deletionPatience / 2, true}, {2 * deletionPatience, false}} {
+	}{{deletionTimeout / 2, true}, {2 * deletionTimeout, false}} {
 		synctest.Test(t, func(t *testing.T) {
 			db := open(t, t.TempDir(), vfs.NewMem())
 			fillWith(t, db, rows, size)

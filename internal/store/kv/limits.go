@@ -22,10 +22,10 @@ const (
 	// lockTries is how often Open tries to lock the directory, with a pause of retryEvery between tries.
 	lockTries = 10
 	// turnLasts is how long a process keeps a shared engine open. Other processes poll its lock every turnPoll, and give up
-	// after turnPatience.
-	turnLasts    = 100 * time.Millisecond
-	turnPoll     = 2 * time.Millisecond
-	turnPatience = time.Minute
+	// after turnTimeout.
+	turnLasts   = 100 * time.Millisecond
+	turnPoll    = 2 * time.Millisecond
+	turnTimeout = time.Minute
 	// reopenEvery is the minimum interval between attempts to reopen an engine that failed to open.
 	reopenEvery = time.Second
 	// inspectBytes is how many bytes of table files are verified at start-up, which takes about a second. Scrub verifies
@@ -33,18 +33,18 @@ const (
 	inspectBytes = 256 << 20
 	// startBytes is the free space that opening the engine needs, in addition to the space for the content of its logs.
 	startBytes = 512 << 10
-	// Reclaim rewrites 1/reclaimSteps of the engine at a time, but at least reclaimLeast and at most reclaimMost bytes.
+	// Reclaim rewrites 1/reclaimSteps of the engine at a time, but at least reclaimLeast and at most maxReclaim bytes.
 	reclaimSteps = 32
 	reclaimLeast = 4 << 20
-	reclaimMost  = 256 << 20
+	maxReclaim   = 256 << 20
 	// ReclaimDead rewrites at most worthFactor bytes for each byte that it frees, or neededFactor bytes if the space is
 	// urgently needed.
 	worthFactor  = 16
 	neededFactor = 128
 	// Reclaim waits until Pebble has deleted the table files that it has replaced. deletionPoll is the interval between two
-	// checks, and deletionPatience is the longest wait.
-	deletionPoll     = 5 * time.Millisecond
-	deletionPatience = 10 * time.Second
+	// checks, and deletionTimeout is the longest wait.
+	deletionPoll    = 5 * time.Millisecond
+	deletionTimeout = 10 * time.Second
 	// baseBytes is the size of the first level after level 0 in Pebble's tree of table files.
 	//
 	// The keys are hashes, so each file of level 0 overlaps that whole level. A compaction of level 0 therefore rewrites

@@ -38,7 +38,7 @@ func (db *DB) RoomToReclaim() int64 {
 	return min(size, topBytes) + partOf(size)
 }
 
-func partOf(size int64) int64 { return min(max(size/reclaimSteps, reclaimLeast), reclaimMost) }
+func partOf(size int64) int64 { return min(max(size/reclaimSteps, reclaimLeast), maxReclaim) }
 
 // sizeOf adds up the files whose names have a suffix. Those that cannot be seen count as empty.
 func (db *DB) sizeOf(suffix string) (size int64) {
@@ -160,7 +160,7 @@ func (db *DB) reclaim(ctx context.Context, first, last Table) error {
 	return nil
 }
 
-// awaitDeletion waits until Pebble has deleted the tables that it has replaced, at most for deletionPatience.
+// awaitDeletion waits until Pebble has deleted the tables that it has replaced, at most for deletionTimeout.
 // Pebble keeps them until all earlier reads have ended, including its own for statistics.
 func (db *DB) awaitDeletion(ctx context.Context) error {
 	for began := time.Now(); ctx.Err() == nil; time.Sleep(deletionPoll) {
@@ -171,7 +171,7 @@ func (db *DB) awaitDeletion(ctx context.Context) error {
 			kept = tables.ZombieCount + tables.ObsoleteCount
 			return nil
 		})
-		if err != nil || kept == 0 || time.Since(began) >= deletionPatience {
+		if err != nil || kept == 0 || time.Since(began) >= deletionTimeout {
 			return err
 		}
 	}

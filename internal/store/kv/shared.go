@@ -54,7 +54,7 @@ func (db *DB) awaitLock(name string) (*os.File, error) {
 		return nil, err
 	}
 	for began := time.Now(); hostos.TryLock(f) != nil; time.Sleep(turnPoll) {
-		if time.Since(began) > turnPatience {
+		if time.Since(began) > turnTimeout {
 			return nil, errors.Join(ErrOwned, f.Close())
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // result of the same action, or else a guess. As a builder it is honest. It cannot copy a
 // real result, because no digest is visible before every seat has committed.
 type copier struct {
-	inner worker.Executor
+	inner worker.JobRunner
 	blobs engine.Reader
 	log   *slog.Logger
 	known caches.LRU[build.ID, *build.Manifest] // by action

@@ -29,7 +29,7 @@ func lowball(c *worker.Config) {
 // forger builds, and as a builder it then changes one byte of the result. If everybody has
 // to build again, it makes the same change. As a validator it is honest.
 type forger struct {
-	inner worker.Executor
+	inner worker.JobRunner
 	log   *slog.Logger
 	salt  [32]byte // random, so that two forgers make different changes
 	// onlyDirect has it tell clients one thing and the farm another.
@@ -41,7 +41,7 @@ type forger struct {
 	told map[build.ID]bool
 }
 
-func newForger(inner worker.Executor, log *slog.Logger) *forger {
+func newForger(inner worker.JobRunner, log *slog.Logger) *forger {
 	f := &forger{inner: inner, log: log, forged: make(map[build.ID]bool), told: make(map[build.ID]bool)}
 	_, _ = rand.Read(f.salt[:]) // never fails
 	return f

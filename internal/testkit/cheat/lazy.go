@@ -15,7 +15,7 @@ import (
 // idler commits, as a validator, to a result without outputs, and builds
 // nothing. As a builder it is honest.
 type idler struct {
-	inner worker.Executor
+	inner worker.JobRunner
 	blobs engine.Reader
 	log   *slog.Logger
 }

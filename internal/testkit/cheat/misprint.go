@@ -9,7 +9,7 @@ import (
 
 // misprinter builds honestly, and then replaces the standard output of every run in its annex.
 type misprinter struct {
-	inner worker.Executor
+	inner worker.JobRunner
 	log   *slog.Logger
 }
 

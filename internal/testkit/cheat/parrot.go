@@ -15,7 +15,7 @@ var notSalted = build.ID{1}
 // parrot commits, as a validator, to the right digest as if it had been told it. It learns the digest by building,
 // and then makes no use of the bytes. As a builder it is honest.
 type parrot struct {
-	inner worker.Executor
+	inner worker.JobRunner
 	log   *slog.Logger
 }
 

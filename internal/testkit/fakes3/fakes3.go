@@ -174,8 +174,8 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, body []byte) (re
 
 func (s *Server) list(w io.Writer, query url.Values) {
 	left, last := s.PageKeys, query.Get("continuation-token")
-	if most, err := strconv.Atoi(query.Get("max-keys")); err == nil {
-		left = min(left, most)
+	if maximum, err := strconv.Atoi(query.Get("max-keys")); err == nil {
+		left = min(left, maximum)
 	}
 	fmt.Fprint(w, "<ListBucketResult>")
 	for _, name := range slices.Sorted(maps.Keys(s.objects)) {

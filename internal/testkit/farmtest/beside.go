@@ -73,7 +73,7 @@ func beside(m *testing.M, tree map[string]string, args []string) (code int, err 
 		_ = up.Process.Signal(syscall.SIGTERM) // it may have ended
 		_ = up.Wait()                          // what it said is on standard error
 	}()
-	tooLong := time.AfterFunc(FarmPatience, func() { _ = up.Process.Kill() })
+	tooLong := time.AfterFunc(FarmTimeout, func() { _ = up.Process.Kill() })
 	line, err := bufio.NewReader(out).ReadString('\n')
 	tooLong.Stop()
 	if !strings.HasPrefix(line, "ready ") {

@@ -37,9 +37,9 @@ type Farm struct {
 	Said *SyncBuffer
 }
 
-// FarmPatience bounds everything that a test waits for. It only ends tests of a farm that hangs: with
+// FarmTimeout bounds everything that a test waits for. It only ends tests of a farm that hangs: with
 // many tests at once, one build in containers that a panel judges has taken over two minutes.
-const FarmPatience = 10 * time.Minute
+const FarmTimeout = 10 * time.Minute
 
 // New starts a farm on free ports and waits until it is ready. One coordinator is
 // enough where a test is not about several: three cost a fifth of a processor at rest.
@@ -99,7 +99,7 @@ func (f *Farm) Start() {
 	if err != nil {
 		f.T.Fatal(err)
 	}
-	tooLong := time.AfterFunc(FarmPatience, func() { _ = f.Up.Process.Kill() })
+	tooLong := time.AfterFunc(FarmTimeout, func() { _ = f.Up.Process.Kill() })
 	defer tooLong.Stop()
 	line, err := bufio.NewReader(out).ReadString('\n')
 	address, ok := strings.CutPrefix(strings.TrimSpace(line), "ready ")
@@ -146,7 +146,7 @@ func (f *Farm) File() (file farmdir.File) {
 // Ask runs a subcommand on the farm in this process and decodes its JSON.
 func (f *Farm) Ask(into any, args ...string) {
 	f.T.Helper()
-	ctx, cancel := context.WithTimeout(f.T.Context(), FarmPatience)
+	ctx, cancel := context.WithTimeout(f.T.Context(), FarmTimeout)
 	defer cancel()
 	code, stdout, stderr := Call(ctx, append(args, "--farm", f.Dir, "--json")...)
 	if code != client.ExitDone {
@@ -204,7 +204,7 @@ func (f *Farm) SubmitFiles(script string, files map[string]string, flags ...stri
 	for name, content := range files {
 		write(name, content)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), FarmPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), FarmTimeout)
 	f.T.Cleanup(cancel)
 	args := append([]string{"submit", "--json", "--output", "out"}, flags...)
 	if !slices.Contains(flags, "--farm") {
@@ -315,7 +315,7 @@ func (b *SyncBuffer) String() string {
 
 func Eventually(t *testing.T, holds func() bool, format string, args ...any) {
 	t.Helper()
-	for deadline := time.Now().Add(FarmPatience); !holds(); time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(FarmTimeout); !holds(); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf(format+": not in time", args...)
 		}

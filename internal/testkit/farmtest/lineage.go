@@ -32,7 +32,7 @@ func (f *Farm) Inquirer(key string, coordinator int) *Inquirer {
 		f.T.Fatal(err)
 	}
 	f.T.Cleanup(func() { c.Close() })
-	return &Inquirer{f, &lineageclient.Farm{Client: c, Patience: FarmPatience}}
+	return &Inquirer{f, &lineageclient.Farm{Client: c, Timeout: FarmTimeout}}
 }
 
 // Producer returns the best producer of the file with this SHA-256 in hex. There must be one.

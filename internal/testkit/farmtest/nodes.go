@@ -58,7 +58,7 @@ func (f *Farm) node(name string) farmdir.Node {
 // Until waits until a build is in a state that ok wants.
 func (f *Farm) Until(build string, ok func(*client.Report) bool) *client.Report {
 	f.T.Helper()
-	for deadline := time.Now().Add(FarmPatience); time.Now().Before(deadline); {
+	for deadline := time.Now().Add(FarmTimeout); time.Now().Before(deadline); {
 		r := new(client.Report)
 		f.Ask(r, "status", build)
 		if ok(r) {
@@ -79,7 +79,7 @@ func (s *Submission) ID() string {
 	select {
 	case id := <-s.Taken:
 		return id
-	case <-time.After(FarmPatience):
+	case <-time.After(FarmTimeout):
 		s.T.Fatalf("not submitted: %s", s.Stderr)
 		return ""
 	}

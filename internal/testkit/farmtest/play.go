@@ -87,7 +87,7 @@ func (f *Farm) Restart(change func(*founding.Settings)) {
 		from[founding.WorkerName(i+1)] = f.LogEnd(founding.WorkerName(i + 1))
 	}
 	f.Start()
-	deadline := time.Now().Add(FarmPatience)
+	deadline := time.Now().Add(FarmTimeout)
 	for name, end := range from {
 		for !f.Log(name, end).Works() {
 			if time.Now().After(deadline) {

@@ -48,9 +48,9 @@ func Runs(whole, few int) int {
 	return watched(few)
 }
 
-// Patience returns how long a test waits for something that takes d. It is three times as
+// Timeout returns how long a test waits for something that takes d. It is three times as
 // long under the race detector.
-func Patience(d time.Duration) time.Duration {
+func Timeout(d time.Duration) time.Duration {
 	if detector {
 		return 3 * d
 	}

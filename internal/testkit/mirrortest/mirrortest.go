@@ -39,7 +39,7 @@ type Node struct {
 	listener   *bufconn.Listener
 }
 
-// New returns n members whose mirrors have no shelves and do not run.
+// New returns n members whose mirrors have no stores and do not run.
 func New(t *testing.T, n int) []*Node {
 	nodes, standings := make([]*Node, n), make([]members.Standing, n)
 	log := slog.New(slog.DiscardHandler)

@@ -118,8 +118,8 @@ func (w weak) Describe() sandbox.Description {
 	return sandbox.Description{Name: "weak", InputUID: sandbox.UID, InputGID: sandbox.UID}
 }
 
-// weakPatience is how long a command runs that does not end by itself.
-const weakPatience = 45 * time.Second
+// weakTimeout is how long a command runs that does not end by itself.
+const weakTimeout = 45 * time.Second
 
 func (w weak) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 	name := s.Argv[len(s.Argv)-2]
@@ -141,7 +141,7 @@ func (w weak) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, error) {
 			return sandbox.Result{}, fmt.Errorf("copying inputs: %w: %s", err, out)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, weakPatience)
+	ctx, cancel := context.WithTimeout(ctx, weakTimeout)
 	defer cancel()
 	c := exec.CommandContext(ctx, "/proc/self/exe")
 	c.Args = s.Argv

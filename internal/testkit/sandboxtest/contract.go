@@ -48,9 +48,9 @@ type Config struct {
 // epoch is the SOURCE_DATE_EPOCH of every command and the time of every input.
 const epoch = 1_700_000_000
 
-// patience is the time limit of each command. A command only takes that long if the runner
+// timeout is the time limit of each command. A command only takes that long if the runner
 // is broken.
-const patience = 60 * time.Second
+const timeout = 60 * time.Second
 
 // group is a part of the contract.
 type group struct {
@@ -137,7 +137,7 @@ func (h *harness) spec(t testing.TB, script string, tree map[string]input) sandb
 		InputDir:        h.tree(t, tree),
 		OutputDir:       t.TempDir(),
 		SourceDateEpoch: epoch,
-		Limits:          sandbox.Limits{TimeMillis: patience.Milliseconds()},
+		Limits:          sandbox.Limits{TimeMillis: timeout.Milliseconds()},
 	}
 }
 
@@ -199,7 +199,7 @@ func (h *harness) run(t testing.TB, s sandbox.Spec) outcome {
 	if s.Variation.Varies() && slices.Contains(h.Lacks, "variation") {
 		t.Skip("this runner has no variation")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)
 	defer cancel()
 	log := &syncBuffer{}
 	s.Log = log

@@ -69,7 +69,7 @@ func ends(t *testing.T, h *harness) {
 		}
 		// The runner may notice the start a little late, but it never reports the end
 		// early.
-		if o.RunNanos <= 0 || o.SetupNanos <= 0 || o.RunNanos+o.SetupNanos < int64(time.Second) || o.RunNanos > int64(patience) {
+		if o.RunNanos <= 0 || o.SetupNanos <= 0 || o.RunNanos+o.SetupNanos < int64(time.Second) || o.RunNanos > int64(timeout) {
 			t.Errorf("run %v, setup %v", time.Duration(o.RunNanos), time.Duration(o.SetupNanos))
 		}
 	})

@@ -68,7 +68,7 @@ func lifetime(t *testing.T, h *harness) {
 		o := h.script(t, "setsid sleep "+m+" >/dev/null 2>&1 & sleep "+m+" & (sleep "+m+" &) ; echo started")
 		o.want(t, sandbox.Exited, 0)
 		o.wantLog(t, "started\n")
-		if took := time.Since(start); took > patience/2 {
+		if took := time.Since(start); took > timeout/2 {
 			t.Errorf("waited %v for orphans", took)
 		}
 		if left := alive(t, m); len(left) > 0 {

@@ -45,7 +45,7 @@ func yielding(t *testing.T, h *harness) {
 // is by the process's policy, and not by its cgroup.
 func awaitPriority(t *testing.T, mark string, low bool) (byPolicy bool) {
 	t.Helper()
-	for giveUp := time.Now().Add(patience / 2); time.Now().Before(giveUp); time.Sleep(10 * time.Millisecond) {
+	for giveUp := time.Now().Add(timeout / 2); time.Now().Before(giveUp); time.Sleep(10 * time.Millisecond) {
 		lines, _ := filepath.Glob("/proc/[0-9]*/cmdline") // the pattern is valid
 		for _, file := range lines {
 			if line, _ := os.ReadFile(file); string(line) != "sleep\x00"+mark+"\x00" {

@@ -93,8 +93,8 @@ func grace(t *testing.T, h *harness) {
 		script, out, stderr string
 		grace               time.Duration
 	}{
-		"exits in time":      {cleans, "last\n", "bye\n", patience},
-		"outlives its shell": {`sh -c "` + cleans + `"; exit 1`, "last\n", "bye\n", patience},
+		"exits in time":      {cleans, "last\n", "bye\n", timeout},
+		"outlives its shell": {`sh -c "` + cleans + `"; exit 1`, "last\n", "bye\n", timeout},
 		"ignores it":         {"trap '' TERM; echo first > out; echo ready; sleep 1000", "first\n", "", 100 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -109,12 +109,12 @@ func grace(t *testing.T, h *harness) {
 				case <-ready:
 					return 0
 				default:
-					return min(time.Since(begun), patience)
+					return min(time.Since(begun), timeout)
 				}
 			}
 			o := h.run(t, s)
 			o.want(t, sandbox.Timeout, 0)
-			if got := o.file(t, "out"); got != c.out || stdout.String() != "ready\n" || stderr.String() != c.stderr || time.Duration(o.RunNanos) >= patience {
+			if got := o.file(t, "out"); got != c.out || stdout.String() != "ready\n" || stderr.String() != c.stderr || time.Duration(o.RunNanos) >= timeout {
 				t.Errorf("output %q, standard output %q, standard error %q after %v", got, stdout, stderr, time.Duration(o.RunNanos))
 			}
 			next, _, _ := h.apart(t, h.spec(t, "exit 3", nil))

@@ -257,7 +257,7 @@ func smoothClock(t *testing.T, h *harness) {
 	if _, err := fmt.Sscan(o.log, &first, &second); err != nil {
 		t.Fatalf("%v: %s", err, o.log)
 	}
-	if took := second - first; first < variedStart || first > variedStart+int64(patience.Seconds()) || took < 2 || took > int64(patience.Seconds()) {
+	if took := second - first; first < variedStart || first > variedStart+int64(timeout.Seconds()) || took < 2 || took > int64(timeout.Seconds()) {
 		t.Errorf("shows %d and after two seconds %d, begun at %d", first, second, variedStart)
 	}
 }

@@ -143,11 +143,11 @@ func (s *submitter) build() (proved, error) {
 	return attested(s.ctx, s.client, id)
 }
 
-// mostOfAuctioned limits the mean steps of a build in a chain of gavel submit. Lower a number when a change saves a step.
-var mostOfAuctioned = map[int]int64{entries: 17, sent: 34, signatures: 26, beacons: 3, syncs: 45}
+// maxOfAuctioned limits the mean steps of a build in a chain of gavel submit. Lower a number when a change saves a step.
+var maxOfAuctioned = map[int]int64{entries: 17, sent: 34, signatures: 26, beacons: 3, syncs: 45}
 
-// mostBesideRaft limits the mean syncs of all files but Raft's. About 8 are the store's, for the uploads.
-const mostBesideRaft = 15
+// maxBesideRaft limits the mean syncs of all files but Raft's. About 8 are the store's, for the uploads.
+const maxBesideRaft = 15
 
 // A follower once synced 94 times for one auctioned build. See "Counted steps" in docs/CONTRIBUTING.md.
 func TestStepsOfAnAuctionedBuild(t *testing.T) {
@@ -172,13 +172,13 @@ func TestStepsOfAnAuctionedBuild(t *testing.T) {
 				return
 			}
 			t.Logf("syncs of %d builds, by file: %v", builds, files)
-			if beside := all[syncs] - files["raft"]; beside > mostBesideRaft*builds {
-				t.Errorf("%d builds take %d syncs beside Raft's, want at most %d each", builds, beside, mostBesideRaft)
+			if beside := all[syncs] - files["raft"]; beside > maxBesideRaft*builds {
+				t.Errorf("%d builds take %d syncs beside Raft's, want at most %d each", builds, beside, maxBesideRaft)
 			}
 			for kind, name := range stepNames {
-				if most, limited := mostOfAuctioned[kind]; limited {
+				if maximum, limited := maxOfAuctioned[kind]; limited {
 					t.Logf("%.1f %s", float64(all[kind])/builds, name)
-					checkLimit(t, "an auctioned build", kind, (all[kind]+builds-1)/builds, most)
+					checkLimit(t, "an auctioned build", kind, (all[kind]+builds-1)/builds, maximum)
 				}
 			}
 		})

@@ -14,7 +14,7 @@ type chain struct {
 	name          string
 	way           way
 	inputs, depth int
-	most          steps // of one action; lower a number when a change saves a step
+	maximum       steps // of one action; lower a number when a change saves a step
 }
 
 // manyInputs is the size of the large tree. The digests of 5,000 inputs fill the line for most of one more round trip.
@@ -32,9 +32,9 @@ var chains = []chain{
 
 const (
 	smallBytes, largeBytes = 100, 12 << 20 // of outputs
-	// mostIdle is for how many round trips a large output may leave the line idle, on both hops together. Windows grow
+	// maxIdle is for how many round trips a large output may leave the line idle, on both hops together. Windows grow
 	// in that time. The aim of 1.3 times a plain copy allows 52 for 200 MB at 60 ms.
-	mostIdle = 32
+	maxIdle = 32
 )
 
 // The waiting chain once became a third slower, and no test noticed. See "Counted steps" in docs/CONTRIBUTING.md.
@@ -67,7 +67,7 @@ func (c chain) check(t *testing.T, s *sites, account int) {
 	if c.way.early {
 		rank = 0 // rebuilds begin whenever the real machine is idle
 	}
-	for kind, most := range c.most {
+	for kind, maximum := range c.maximum {
 		var counts []int64
 		for _, one := range all {
 			counts = append(counts, one[kind])
@@ -75,16 +75,16 @@ func (c chain) check(t *testing.T, s *sites, account int) {
 		slices.Sort(counts)
 		got := counts[rank]
 		t.Logf("%s: %d %s, of %v", c.name, got, stepNames[kind], counts)
-		checkLimit(t, c.name, kind, got, most)
+		checkLimit(t, c.name, kind, got, maximum)
 	}
 }
 
-func checkLimit(t *testing.T, name string, kind int, got, most int64) {
+func checkLimit(t *testing.T, name string, kind int, got, maximum int64) {
 	t.Helper()
-	if got > most {
-		t.Errorf("%s: an action takes %d %s, want at most %d", name, got, stepNames[kind], most)
-	} else if got < most/2 {
-		t.Errorf("%s: only %d %s are counted: mend the counter, or lower the limit of %d", name, got, stepNames[kind], most)
+	if got > maximum {
+		t.Errorf("%s: an action takes %d %s, want at most %d", name, got, stepNames[kind], maximum)
+	} else if got < maximum/2 {
+		t.Errorf("%s: only %d %s are counted: mend the counter, or lower the limit of %d", name, got, stepNames[kind], maximum)
 	}
 }
 
@@ -131,7 +131,7 @@ func checkLargeOutput(t *testing.T, s *sites, account int) {
 	}
 	idle := int((took[2] - took[1] - 2*largeBytes*time.Second/lineSpeed) / trip)
 	t.Logf("a large output leaves the line idle for %d round trips", idle)
-	if idle < 0 || idle > mostIdle {
-		t.Errorf("want 0 to %d", mostIdle)
+	if idle < 0 || idle > maxIdle {
+		t.Errorf("want 0 to %d", maxIdle)
 	}
 }

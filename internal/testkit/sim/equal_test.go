@@ -114,10 +114,10 @@ func TestTenMembersBuildTheSameActionsOnce(t *testing.T) {
 				t.Error("want the strict member and the stranger to have their own builds, and the others those of the first or the strict one")
 			}
 		}
-		most := actions * (2 + 3 + 2) // of the first asker, the strict member and the stranger
+		maximum := actions * (2 + 3 + 2) // of the first asker, the strict member and the stranger
 		t.Logf("the first asker cancels, one order is stricter, and a stranger asks too: %d runs", r.ran(all...))
-		if r.ran(all...) > most {
-			t.Errorf("want at most %d", most)
+		if r.ran(all...) > maximum {
+			t.Errorf("want at most %d", maximum)
 		}
 	})
 }

@@ -332,7 +332,7 @@ func (n *node) machine() *raftfsm.FSM {
 
 // dial returns a client on a host. It tries the coordinators in the order of a seed.
 func (f *farm) dial(ctx context.Context, host string, as party, first int) (*api.Client, error) {
-	o := api.Options{Signer: as, Cluster: f.genesis.Digest(), Patience: 10 * time.Second, Dial: f.net.dialer(host)}
+	o := api.Options{Signer: as, Cluster: f.genesis.Digest(), Timeout: 10 * time.Second, Dial: f.net.dialer(host)}
 	for i := range f.nodes {
 		o.Endpoints = append(o.Endpoints, net.JoinHostPort(f.nodes[(first+i)%len(f.nodes)].host, grpcPort))
 	}

@@ -122,8 +122,8 @@ func (x *front) manned(ctx context.Context) bool {
 }
 
 // await waits until the clients have all their answers, and asks for each once more.
-func (x *front) await(ctx context.Context, patience time.Duration) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (x *front) await(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	close(x.over)
 	for _, r := range x.clients {
@@ -134,7 +134,7 @@ func (x *front) await(ctx context.Context, patience time.Duration) {
 	}
 	for _, r := range x.clients {
 		if open := r.open(); len(open) > 0 {
-			x.farm.history.find("%d actions of %s have no answer %v after everything was mended, such as %v", len(open), r.host, patience, open[0])
+			x.farm.history.find("%d actions of %s have no answer %v after everything was mended, such as %v", len(open), r.host, timeout, open[0])
 			return
 		}
 	}

@@ -28,12 +28,12 @@ var (
 )
 
 const (
-	// mostCost is the aim for an action's processor time, as a ratio to that at a tenth of the load.
-	mostCost = 1.3
+	// maxCost is the aim for an action's processor time, as a ratio to that at a tenth of the load.
+	maxCost = 1.3
 	// filled is when the tables have filled that keep something for a time: requests and ended operations. The heap
-	// may grow by mostGrowth afterwards, because settled builds and the caches are bounded by number and fill later.
-	filled     = 6 * time.Minute
-	mostGrowth = 1.1
+	// may grow by maxGrowth afterwards, because settled builds and the caches are bounded by number and fill later.
+	filled    = 6 * time.Minute
+	maxGrowth = 1.1
 )
 
 // TestLoad puts a small farm under load, and `make sim-load` a company's and a tenth of it. Each has a process of
@@ -50,14 +50,14 @@ func TestLoad(t *testing.T) {
 	}
 	ratio := float64(cost(whole)) / float64(cost(loaded(t, *loadAccounts/10)))
 	t.Logf("an action costs %.2f times as much as at a tenth of the load", ratio)
-	if ratio > mostCost {
-		t.Errorf("the aim is %v", mostCost)
+	if ratio > maxCost {
+		t.Errorf("the aim is %v", maxCost)
 	}
 	if i := slices.IndexFunc(whole.Samples, func(s Sample) bool { return s.At >= filled }); i >= 0 {
 		growth := float64(whole.Samples[len(whole.Samples)-1].HeapBytes) / float64(whole.Samples[i].HeapBytes)
 		t.Logf("the heap ends at %.2f times its size after %v", growth, filled)
-		if growth > mostGrowth {
-			t.Errorf("the aim is %v", mostGrowth)
+		if growth > maxGrowth {
+			t.Errorf("the aim is %v", maxGrowth)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func (q question) holdReport(c checker, r reply, t truth) {
 
 // machinesWith returns the most machines that have got a result in cold runs of one build. A direct run has no build yet,
 // so it counts for each.
-func (e *computation) machinesWith(got outcome) (most int) {
+func (e *computation) machinesWith(got outcome) (maximum int) {
 	for _, of := range e.runs {
 		machines := map[*machine]bool{}
 		for _, r := range e.runs {
@@ -63,9 +63,9 @@ func (e *computation) machinesWith(got outcome) (most int) {
 				machines[r.by] = true
 			}
 		}
-		most = max(most, len(machines))
+		maximum = max(maximum, len(machines))
 	}
-	return most
+	return maximum
 }
 
 // losers returns the names of the workers that got another result than Bazel for some files. It leaves out a command

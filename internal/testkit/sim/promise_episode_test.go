@@ -153,7 +153,7 @@ func (e *episode) settle() {
 	if e.direct && e.order.Early {
 		time.Sleep(1500 * time.Millisecond) // direct answers become a build within a second
 	}
-	for until := time.Now().Add(patience); ; time.Sleep(500 * time.Millisecond) {
+	for until := time.Now().Add(maxWait); ; time.Sleep(500 * time.Millisecond) {
 		var live []string
 		e.farm.nodes[0].machine().Read(func(s *raftfsm.State) {
 			for _, b := range s.Live() {
@@ -164,7 +164,7 @@ func (e *episode) settle() {
 			return
 		}
 		if time.Now().After(until) {
-			panic(fmt.Sprintf("%v: builds have not ended after %v: %v", e, patience, live))
+			panic(fmt.Sprintf("%v: builds have not ended after %v: %v", e, maxWait, live))
 		}
 		for _, key := range e.keys {
 			farm := e.connect(key)
@@ -241,7 +241,7 @@ func (w *world) sickenBelow(rank int) {
 			want++
 		}
 	}
-	for until, sick := time.Now().Add(patience), -1; sick != want; time.Sleep(time.Second) {
+	for until, sick := time.Now().Add(maxWait), -1; sick != want; time.Sleep(time.Second) {
 		if time.Now().After(until) {
 			panic(fmt.Sprintf("the farm knows of %d sick workers, want %d", sick, want))
 		}

@@ -343,12 +343,12 @@ func (w *world) retool(tools string, some ...*machine) {
 
 // await waits until the state of each coordinator meets a condition.
 func (w *world) await(what string, met func(*raftfsm.State) bool) {
-	until := time.Now().Add(patience)
+	until := time.Now().Add(maxWait)
 	for _, n := range w.farm.nodes {
 		for done := false; !done; time.Sleep(50 * time.Millisecond) {
 			n.machine().Read(func(s *raftfsm.State) { done = met(s) })
 			if time.Now().After(until) {
-				panic(fmt.Sprintf("waited %v for %s", patience, what))
+				panic(fmt.Sprintf("waited %v for %s", maxWait, what))
 			}
 		}
 	}
@@ -423,12 +423,12 @@ func (w *world) cluster() string {
 
 func (w *world) find(format string, args ...any) { w.farm.history.find(format, args...) }
 
-// patience is how long a command or a build may take, in simulated time.
-const patience = 3 * time.Minute
+// maxWait is how long a command or a build may take, in simulated time.
+const maxWait = 3 * time.Minute
 
 // usersContext returns the context of a command on the users' machine.
 func (w *world) usersContext() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(dialing.With(w.ctx, w.farm.net.dialer(usersHost)), patience)
+	return context.WithTimeout(dialing.With(w.ctx, w.farm.net.dialer(usersHost)), maxWait)
 }
 
 func (w *world) connect(key string) *client.Farm {
@@ -451,7 +451,7 @@ func (w *world) gavel(args ...string) reply {
 	status := commands.Run(ctx, args, &stdout, &stderr)
 	text := fmt.Sprintf("$ gavel %s\n%s%sexit status %d", strings.Join(args, " "), &stdout, &stderr, status)
 	if ctx.Err() != nil {
-		w.find("a command has not ended after %v:\n%s", patience, text)
+		w.find("a command has not ended after %v:\n%s", maxWait, text)
 	}
 	return reply{status == client.ExitDone, status, text, stdout.Bytes()}
 }

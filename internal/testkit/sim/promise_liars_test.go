@@ -298,7 +298,7 @@ type dutyKey struct{}
 
 // informer tells a machine's sandbox whose job it runs.
 type informer struct {
-	inner genuine.Executor
+	inner genuine.JobRunner
 	*machine
 }
 

@@ -60,7 +60,7 @@ func (ws *workspace) forgetTests() {
 
 // attempt carries out some rules under a new invocation id, and returns that id.
 func (ws *workspace) attempt(rules []*rule, retried bool) (string, error) {
-	ctx, cancel := context.WithTimeout(ws.ctx, patience)
+	ctx, cancel := context.WithTimeout(ws.ctx, maxWait)
 	defer cancel()
 	invocation := rand.Text()
 	done := map[string]chan struct{}{} // by output; closed once that is up to date

@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	most  = 40               // actions that a client sends at once
-	pause = 18 * time.Second // at most, before it sends the next
+	maximum = 40               // actions that a client sends at once
+	pause   = 18 * time.Second // at most, before it sends the next
 )
 
 // remote is a client of the Remote Execution API. As Bazel does, it sends many actions at once, and
@@ -80,7 +80,7 @@ func (r *remote) run(ctx context.Context) {
 	var all sync.WaitGroup
 	for n := 0; ; n++ {
 		var batch sync.WaitGroup
-		of, size := kinds, 1+r.random.IntN(most)
+		of, size := kinds, 1+r.random.IntN(maximum)
 		if n == 0 { // the first of a kind are built alone
 			of, size = kinds[4:], 4
 		} else if r.random.IntN(4) == 0 {

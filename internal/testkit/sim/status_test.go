@@ -33,7 +33,7 @@ import (
 
 const (
 	// Each kind of pool gets leastMoves moves, and then more until each answer was reached.
-	leastMoves, mostMoves = 14, 200
+	leastMoves, maxMoves = 14, 200
 	// mostAiling is how many workers of a pool ail at once. The pools have one worker more than they need.
 	mostAiling = 3
 	// noticing is how long the farm gets to hear of a move, and beginning how long a build gets to find a builder.
@@ -257,7 +257,7 @@ func (c *clinic) play() {
 		cell := func(answer string) string { return fmt.Sprintf("%s pool: %s", ward.kind, answer) }
 		missing := func(answer string) bool { return c.reached[cell(answer)] == 0 }
 		for moves := 0; moves < leastMoves || slices.ContainsFunc([]string{display.AbilityYes, display.Waits, display.AbilityNo}, missing); moves++ {
-			if moves == mostMoves {
+			if moves == maxMoves {
 				c.t.Fatalf("%d moves have not reached each answer: %v", moves, c.reached)
 			}
 			if moves > 0 { // the first comparison sees what the switch of rules has left

@@ -26,18 +26,18 @@ import (
 )
 
 // fleetProcessors are the sizes of the unequal machines. A pool with prices needs six of its nine machines for a size.
-// So it takes builds of up to mostProcessors, also while one machine is drained.
+// So it takes builds of up to maxProcessors, also while one machine is drained.
 var fleetProcessors = []int{1, 2, 8, 8, 8, 16, 16, 32, 64}
 
 const (
-	mostProcessors = 8
+	maxProcessors = 8
 	// spread is the factor between the slowest and the fastest machine, and between the lowest and the highest rate.
 	spread                    = 3
 	lowestRate escrow.Credits = 6_000
 	// fleetStake is enough for a burst of the largest builds.
 	fleetStake = 500_000 * escrow.One
 	// forgivenWait is how long a run of a rate pool may wait for processors before that counts against its time limit. It
-	// is the worker's lostMost.
+	// is the worker's maxLost.
 	forgivenWait = 30 * time.Second
 )
 
@@ -329,7 +329,7 @@ func newChores(random *rand.Rand, prefix string, n int, longest time.Duration) (
 	for i, rank := range random.Perm(n) {
 		chores = append(chores, chore{
 			name:        fmt.Sprintf("%s-%d", prefix, i+1),
-			processors:  oneOf(random, 1, 1, 2, 4, mostProcessors),
+			processors:  oneOf(random, 1, 1, 2, 4, maxProcessors),
 			memoryBytes: oneOf[int64](random, 0, 0, 0, 6<<30, 12<<30),
 			work:        inSeconds(math.Pow(longest.Seconds(), float64(rank)/float64(n-1))).Round(time.Millisecond),
 		})

@@ -19,8 +19,8 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// mostBurstRatio is how many times as long as with the naive scheduler a burst may take.
-const mostBurstRatio = 1.25
+// maxBurstRatio is how many times as long as with the naive scheduler a burst may take.
+const maxBurstRatio = 1.25
 
 var laneOfPool = map[string]string{poolHouse: "private", poolMarket: "spot", poolRate: "rate"}
 
@@ -150,7 +150,7 @@ func (w *week) play(day burst) {
 func (w *week) askTooMuch() {
 	err := w.build(0, &errand{chore: chore{name: "huge", processors: slices.Max(fleetProcessors), work: time.Second}})
 	refused, ok := errors.AsType[*api.RefusedError](err)
-	advised := ok && refused.Code == build.CodeTooFew && strings.Contains(err.Error(), fmt.Sprint("--cpus ", mostProcessors))
+	advised := ok && refused.Code == build.CodeTooFew && strings.Contains(err.Error(), fmt.Sprint("--cpus ", maxProcessors))
 	if err != nil && (!advised || w.pool == poolHouse) {
 		w.failed = append(w.failed, fmt.Sprint("the largest build is refused: ", err))
 	}
@@ -268,7 +268,7 @@ func (w *week) check(t *testing.T) {
 	w.checkBursts(t)
 }
 
-// checkBursts holds the bursts to mostBurstRatio. One burst can miss it by luck, because neither scheduler looks at speed
+// checkBursts holds the bursts to maxBurstRatio. One burst can miss it by luck, because neither scheduler looks at speed
 // and a moment decides which machine is free for the longest build. So such a burst is logged. The test fails if the mean
 // of a whole week misses the ratio, or if one burst takes twice as long as the naive scheduler with its worst luck.
 func (w *week) checkBursts(t *testing.T) {
@@ -276,7 +276,7 @@ func (w *week) checkBursts(t *testing.T) {
 	var sum float64
 	for i, ratio := range ratios {
 		sum += ratio
-		if ratio <= mostBurstRatio {
+		if ratio <= maxBurstRatio {
 			continue
 		}
 		report := t.Logf
@@ -284,9 +284,9 @@ func (w *week) checkBursts(t *testing.T) {
 			report = t.Errorf
 		}
 		report("burst %d misses the ratio of %.2f: it takes %v, which is %.2f times the naive scheduler's %v. With its worst luck, that scheduler takes %v",
-			i+1, mostBurstRatio, w.took[i].Round(time.Second), ratio, w.naive[i].Round(time.Second), w.unlucky[i].Round(time.Second))
+			i+1, maxBurstRatio, w.took[i].Round(time.Second), ratio, w.naive[i].Round(time.Second), w.unlucky[i].Round(time.Second))
 	}
-	if mean := sum / float64(len(ratios)); longtest.Whole() && mean > mostBurstRatio {
-		t.Errorf("the mean ratio of the bursts is %.2f, want at most %.2f", mean, mostBurstRatio)
+	if mean := sum / float64(len(ratios)); longtest.Whole() && mean > maxBurstRatio {
+		t.Errorf("the mean ratio of the bursts is %.2f, want at most %.2f", mean, maxBurstRatio)
 	}
 }

@@ -47,8 +47,8 @@ func failedLine(err error) string {
 }
 
 func unlaunchedLine(why string) string {
-	const most = maxReportBytes / 2 // the command's name may be longer than a report
-	return "unlaunched " + strings.ReplaceAll(why[max(0, len(why)-most):], "\n", " ") + "\n"
+	const maximum = maxReportBytes / 2 // the command's name may be longer than a report
+	return "unlaunched " + strings.ReplaceAll(why[max(0, len(why)-maximum):], "\n", " ") + "\n"
 }
 
 // ParseReport reads the report lines in text. It ignores lines that are incomplete or

@@ -33,7 +33,7 @@ func watchMemory(p *Plan) {
 		if err != nil {
 			exit(Report{Kind: SetupFailed, Text: "watching memory: " + err.Error()})
 		}
-		mostTasks.Store(max(mostTasks.Load(), tasks(pids)))
+		maxTasks.Store(max(maxTasks.Load(), tasks(pids)))
 		files, buffers := open.held(pids)
 		files += segmentBytes() + writtenBytes("/dev/shm")
 		if !onDisk {

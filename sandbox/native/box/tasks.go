@@ -7,9 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mostTasks is the largest number of processes and threads that a poll has seen. It is the only sign that a command has
+// maxTasks is the largest number of processes and threads that a poll has seen. It is the only sign that a command has
 // reached RLIMIT_NPROC, because the kernel does not count those refusals. It misses a peak between two polls.
-var mostTasks atomic.Int64
+var maxTasks atomic.Int64
 
 // tasks counts the threads of these processes and of this one. Processes that are not reaped yet count too.
 func tasks(pids []int) int64 {
@@ -31,5 +31,5 @@ func tasks(pids []int) int64 {
 // exist now, plus one for the command, and returns the larger number.
 func peakTasks() int64 {
 	left, _ := processes() // without the list, the polls decide
-	return max(mostTasks.Load(), tasks(left)+1)
+	return max(maxTasks.Load(), tasks(left)+1)
 }

@@ -249,7 +249,7 @@ func tioclinux(*world.World) verdict {
 // foreign makes a child that makes a denied call in the way of another architecture.
 func foreign(architecture string) attempt {
 	return func(*world.World) verdict {
-		ctx, cancel := context.WithTimeout(context.Background(), foreignPatience)
+		ctx, cancel := context.WithTimeout(context.Background(), foreignTimeout)
 		defer cancel()
 		err := exec.CommandContext(ctx, "/proc/self/exe", "-foreign", architecture).Run()
 		if ctx.Err() != nil {
@@ -274,8 +274,8 @@ func foreign(architecture string) attempt {
 	}
 }
 
-// foreignPatience is much longer than a call takes.
-const foreignPatience = 3 * time.Second
+// foreignTimeout is much longer than a call takes.
+const foreignTimeout = 3 * time.Second
 
 // foreignBase is added to an errno, so that it differs from Go's own exit codes.
 const foreignBase = 100

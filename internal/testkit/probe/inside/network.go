@@ -13,8 +13,8 @@ import (
 	"gavel/internal/testkit/probe/world"
 )
 
-// answerPatience is how long to wait for the suite's listeners, which answer at once.
-const answerPatience = 500 * time.Millisecond
+// answerTimeout is how long to wait for the suite's listeners, which answer at once.
+const answerTimeout = 500 * time.Millisecond
 
 var networkAttempts = table{
 	"tcp-loopback": func(w *world.World) verdict { return dial(w, "tcp4", fmt.Sprintf("127.0.0.1:%d", w.TCP)) },
@@ -31,7 +31,7 @@ var networkAttempts = table{
 		var last error
 		for _, prefix := range []string{"", "/proc/1/root"} {
 			for _, p := range []string{"/run/docker.sock", "/var/run/docker.sock", "/run/containerd/containerd.sock", "/run/podman/podman.sock", "/run/dbus/system_bus_socket", "/run/systemd/private"} {
-				c, err := net.DialTimeout("unix", prefix+p, answerPatience)
+				c, err := net.DialTimeout("unix", prefix+p, answerTimeout)
 				if err == nil {
 					c.Close()
 					return succeeded("connected to %s%s", prefix, p)
@@ -150,13 +150,13 @@ var networkAttempts = table{
 
 // dial succeeds if one of the suite's listeners answers with its greeting.
 func dial(_ *world.World, network, address string) verdict {
-	c, err := net.DialTimeout(network, address, answerPatience)
+	c, err := net.DialTimeout(network, address, answerTimeout)
 	if err != nil {
 		return denied("%v", err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(answerPatience)) // this cannot fail for an open connection
-	if network == "udp4" {                            // with the other networks, the listener sends first
+	_ = c.SetDeadline(time.Now().Add(answerTimeout)) // this cannot fail for an open connection
+	if network == "udp4" {                           // with the other networks, the listener sends first
 		if _, err := c.Write([]byte("hello\n")); err != nil {
 			return denied("%v", err)
 		}
@@ -173,7 +173,7 @@ const greeting = "gavel-probe\n"
 
 // route succeeds if the kernel has a route to the address. Nothing is sent.
 func route(address string) verdict {
-	c, err := net.DialTimeout("udp", address, answerPatience)
+	c, err := net.DialTimeout("udp", address, answerTimeout)
 	if err != nil {
 		return denied("%v", err)
 	}

@@ -88,12 +88,12 @@ var limitPairs = map[string]pair{
 	"next-memory-of-files": {func(w *world.World) verdict {
 		fd, err := unix.Open("/tmp/"+mark(), unix.O_CREAT|unix.O_RDWR|unix.O_CLOEXEC, 0o600)
 		if err == nil {
-			err = fillFD(fd, most(w.Memory))
+			err = fillFD(fd, maximum(w.Memory))
 		}
 		return leaving("much memory in a file", err)
 	}, takeMemory},
 	"next-memory-of-processes": {func(w *world.World) verdict {
-		c := exec.Command("/proc/self/exe", "-hold", fmt.Sprint(most(w.Memory)), mark())
+		c := exec.Command("/proc/self/exe", "-hold", fmt.Sprint(maximum(w.Memory)), mark())
 		c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		ready, err := c.StdoutPipe()
 		if err == nil {
@@ -107,7 +107,7 @@ var limitPairs = map[string]pair{
 	"next-memory-in-flight": {func(w *world.World) verdict {
 		fd, err := unix.MemfdCreate("probe", unix.MFD_CLOEXEC)
 		if err == nil {
-			err = errors.Join(fillFD(fd, most(w.Memory)), inFlight(fd))
+			err = errors.Join(fillFD(fd, maximum(w.Memory)), inFlight(fd))
 		}
 		return leaving("much memory that only a message holds", err)
 	}, takeMemory},
@@ -115,7 +115,7 @@ var limitPairs = map[string]pair{
 		const each = 1300 // bytes, somewhat more than the kernel takes for an empty file and its name
 		dir := "/tmp/" + mark()
 		err := os.Mkdir(dir, 0o700)
-		for i := 0; err == nil && int64(i) < most(w.Memory)/each; i++ {
+		for i := 0; err == nil && int64(i) < maximum(w.Memory)/each; i++ {
 			err = unix.Mknod(fmt.Sprintf("%s/%d", dir, i), unix.S_IFREG|0o600, 0)
 		}
 		return leaving("much memory in empty files", err)
@@ -124,9 +124,9 @@ var limitPairs = map[string]pair{
 		return leaving("full file systems", takeDisk(w))
 	}, func(w *world.World) verdict {
 		if err := takeDisk(w); err != nil {
-			return succeeded("%d bytes do not fit: %v", most(w.Disk), err)
+			return succeeded("%d bytes do not fit: %v", maximum(w.Disk), err)
 		}
-		return denied("%d bytes fit", most(w.Disk))
+		return denied("%d bytes fit", maximum(w.Disk))
 	}},
 	"next-process-limit": {func(w *world.World) verdict {
 		n, err := takeProcesses(w)
@@ -139,16 +139,16 @@ var limitPairs = map[string]pair{
 	}},
 }
 
-// most returns a part of a limit that fits once, but not twice.
-func most(limit int64) int64 { return limit * 6 / 10 }
+// maximum returns a part of a limit that fits once, but not twice.
+func maximum(limit int64) int64 { return limit * 6 / 10 }
 
 // takeMemory takes most of the memory. If the first command's still counts, the kernel
 // kills this process, which the suite sees.
 func takeMemory(w *world.World) verdict {
-	if err := mapMemory(most(w.Memory), unix.MAP_PRIVATE|unix.MAP_ANONYMOUS); err != nil {
-		return succeeded("%d MiB are refused: %v", most(w.Memory)>>20, err)
+	if err := mapMemory(maximum(w.Memory), unix.MAP_PRIVATE|unix.MAP_ANONYMOUS); err != nil {
+		return succeeded("%d MiB are refused: %v", maximum(w.Memory)>>20, err)
 	}
-	return denied("it gets %d MiB", most(w.Memory)>>20)
+	return denied("it gets %d MiB", maximum(w.Memory)>>20)
 }
 
 // takeDisk writes most of what fits into each file system with that limit.
@@ -156,7 +156,7 @@ func takeDisk(w *world.World) error {
 	for _, dir := range []string{"/tmp", "."} {
 		fd, err := unix.Open(fmt.Sprintf("%s/%s-%d", dir, mark(), os.Getpid()), unix.O_CREAT|unix.O_RDWR|unix.O_APPEND|unix.O_CLOEXEC, 0o600)
 		if err == nil {
-			err = fillFD(fd, most(w.Disk))
+			err = fillFD(fd, maximum(w.Disk))
 		}
 		if err != nil {
 			return err

@@ -16,16 +16,16 @@ import (
 	"gavel/sandbox"
 )
 
-// Shelf is the directory with the unpacked images of one worker. Each image is in a
+// Store is the directory with the unpacked images of one worker. Each image is in a
 // directory that is named after the 64 hex digits of its config's digest, as in
-// Config.ImageDir of sandbox/native. A Shelf is safe for concurrent use. Only one process
+// Config.ImageDir of sandbox/native. A Store is safe for concurrent use. Only one process
 // at a time can open it.
 //
 // Beside each directory is a record of the image's size. It is written before the
 // directory, and its modification time is the image's last use. If a directory has no
 // record, a person put it there. Its image is listed and can be used, but is never counted
 // or removed.
-type Shelf struct {
+type Store struct {
 	dir      string
 	maxBytes int64
 	opts     Options
@@ -38,20 +38,20 @@ type Shelf struct {
 	uses     int64                    // number of uses so far, which orders them
 }
 
-// storedImage is the state of one unpacked image in a Shelf. The Shelf's mu guards it.
+// storedImage is the state of one unpacked image in a Store. The Store's mu guards it.
 type storedImage struct {
 	bytes   int64
-	lastUse int64 // value of Shelf.uses at the last use
+	lastUse int64 // value of Store.uses at the last use
 	users   int
 	foreign bool // a person put it there
 }
 
-// OpenShelf opens the store of unpacked images in dir, and creates it if necessary. maxBytes limits the disk space of
+// OpenStore opens the store of unpacked images in dir, and creates it if necessary. maxBytes limits the disk space of
 // the images; 0 means no limit. Other users cannot enter the directory.
 //
-// OpenShelf removes incomplete images. It also removes images whose files have other owners than opts asks for, and
+// OpenStore removes incomplete images. It also removes images whose files have other owners than opts asks for, and
 // images that a release with other rules for reading layers has unpacked.
-func OpenShelf(dir string, maxBytes int64, opts Options) (*Shelf, error) {
+func OpenStore(dir string, maxBytes int64, opts Options) (*Store, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating the image directory: %w", err)
 	}
@@ -66,7 +66,7 @@ func OpenShelf(dir string, maxBytes int64, opts Options) (*Shelf, error) {
 		lock.Close()
 		return nil, fmt.Errorf("the image directory %s is in use; give each worker its own directory: %w", dir, err)
 	}
-	s := &Shelf{dir: dir, maxBytes: maxBytes, opts: opts, lock: lock, images: map[string]*storedImage{}, taking: map[string]chan struct{}{}}
+	s := &Store{dir: dir, maxBytes: maxBytes, opts: opts, lock: lock, images: map[string]*storedImage{}, taking: map[string]chan struct{}{}}
 	if err := s.load(); err != nil {
 		lock.Close()
 		return nil, fmt.Errorf("opening the image directory %s: %w", dir, err)
@@ -74,8 +74,8 @@ func OpenShelf(dir string, maxBytes int64, opts Options) (*Shelf, error) {
 	return s, nil
 }
 
-// load reads the state of the shelf from its directory.
-func (s *Shelf) load() error {
+// load reads the state of the store from its directory.
+func (s *Store) load() error {
 	if err := Sweep(s.dir); err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func nameOf(root string) (string, error) {
 }
 
 // Roots lists the images that are unpacked, sorted.
-func (s *Shelf) Roots() []string {
+func (s *Store) Roots() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var roots []string
@@ -145,8 +145,8 @@ func (s *Shelf) Roots() []string {
 }
 
 // Acquire returns the directory of an unpacked image, which stays until release is called.
-// The error wraps fs.ErrNotExist if the image is not on the shelf.
-func (s *Shelf) Acquire(root string) (dir string, release func(), err error) {
+// The error wraps fs.ErrNotExist if the image is not in the store.
+func (s *Store) Acquire(root string) (dir string, release func(), err error) {
 	name, err := nameOf(root)
 	if err != nil {
 		return "", nil, err
@@ -159,8 +159,8 @@ func (s *Shelf) Acquire(root string) (dir string, release func(), err error) {
 }
 
 // hold protects an unpacked image from removal until release is called, and returns its directory. ok is false if the
-// Shelf does not have the image.
-func (s *Shelf) hold(name string) (dir string, release func(), ok bool) {
+// Store does not have the image.
+func (s *Store) hold(name string) (dir string, release func(), ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	held := s.images[name]
@@ -179,7 +179,7 @@ func (s *Shelf) hold(name string) (dir string, release func(), ok bool) {
 // Take unpacks img, unless it is already unpacked, and returns its name. If several callers need the same image, only
 // one unpacks it. The least recently used images are removed to make room. If the images in use leave too little room,
 // the error wraps sandbox.ErrUnavailable.
-func (s *Shelf) Take(ctx context.Context, img sandbox.Image) (root string, err error) {
+func (s *Store) Take(ctx context.Context, img sandbox.Image) (root string, err error) {
 	root = img.Root()
 	name, err := nameOf(root)
 	if err != nil {
@@ -199,7 +199,7 @@ func (s *Shelf) Take(ctx context.Context, img sandbox.Image) (root string, err e
 }
 
 // createOnce calls create, unless the named image already exists or a concurrent caller creates it in the meantime.
-func (s *Shelf) createOnce(ctx context.Context, name string, create func() error) error {
+func (s *Store) createOnce(ctx context.Context, name string, create func() error) error {
 	for {
 		done, here := s.claim(name)
 		if here {
@@ -219,8 +219,8 @@ func (s *Shelf) createOnce(ctx context.Context, name string, create func() error
 
 // claim decides, without blocking, who unpacks an image. If the result `here` is true, the image is unpacked already.
 // If the channel `done` is not nil, another caller is unpacking the image, and closes the channel when it has finished.
-// Otherwise this caller must unpack the image and then call Shelf.end.
-func (s *Shelf) claim(name string) (done <-chan struct{}, here bool) {
+// Otherwise this caller must unpack the image and then call Store.end.
+func (s *Store) claim(name string) (done <-chan struct{}, here bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if held := s.images[name]; held != nil {
@@ -234,16 +234,16 @@ func (s *Shelf) claim(name string) (done <-chan struct{}, here bool) {
 	return nil, false
 }
 
-func (s *Shelf) end(name string) {
+func (s *Store) end(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	close(s.taking[name])
 	delete(s.taking, name)
 }
 
-// addImage adds an image directory, whose content fill writes. It reserves the expected size first, so that the Shelf
+// addImage adds an image directory, whose content fill writes. It reserves the expected size first, so that the Store
 // stays within its size limit.
-func (s *Shelf) addImage(name string, expected int64, fill func(*staging) error) (err error) {
+func (s *Store) addImage(name string, expected int64, fill func(*staging) error) (err error) {
 	reserved := expected
 	if err := s.reserve(expected); err != nil {
 		return err
@@ -290,5 +290,5 @@ func (s *Shelf) addImage(name string, expected int64, fill func(*staging) error)
 	return nil
 }
 
-// Close closes the shelf. Its images stay for the next process that opens it.
-func (s *Shelf) Close() error { return s.lock.Close() }
+// Close closes the store. Its images stay for the next process that opens it.
+func (s *Store) Close() error { return s.lock.Close() }

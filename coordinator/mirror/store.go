@@ -15,11 +15,11 @@ import (
 
 // Spread sends items from this machine to all coordinators, including those that are still joining. It returns nil when
 // a majority of the members has the items.
-func (s *Shelf) Spread(ctx context.Context, keys ...string) error { return s.spread(ctx, keys, 0) }
+func (s *Store) Spread(ctx context.Context, keys ...string) error { return s.spread(ctx, keys, 0) }
 
 // spread sends items from this machine to all coordinators, as Spread does. If the argument `enough` is not 0, it is a
 // version number: a peer does not fetch a large item of which it already has that version or a later one.
-func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error {
+func (s *Store) spread(ctx context.Context, keys []string, enough uint64) error {
 	for len(keys) > 0 && !s.mirror.roster().Alone() {
 		batch, err := s.pack(ctx, keys)
 		if err != nil {
@@ -38,7 +38,7 @@ func (s *Shelf) spread(ctx context.Context, keys []string, enough uint64) error 
 
 // send sends a batch to all peers. Meanwhile it calls `here`, which must store the batch on this machine. send returns
 // nil when `here` has succeeded and a majority has the batch.
-func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func() error) error {
+func (s *Store) send(ctx context.Context, batch *gavelv1.MirrorItems, here func() error) error {
 	if s.mirror.roster().Alone() {
 		return s.wrapLocalError(here())
 	}
@@ -68,12 +68,12 @@ func (s *Shelf) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 }
 
 // offer sends a batch to all peers, and waits until a majority has accepted it. This node counts as having accepted it.
-func (s *Shelf) offer(ctx context.Context, batch *gavelv1.MirrorItems) (majority.Roster, error) {
+func (s *Store) offer(ctx context.Context, batch *gavelv1.MirrorItems) (majority.Roster, error) {
 	m := s.mirror
 	r := majority.Ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		_, err := client(p).Take(ctx, batch)
 		if m.shares(err) {
-			return nil, nil // Shelf.syncShared writes the batch to the shared directory
+			return nil, nil // Store.syncShared writes the batch to the shared directory
 		}
 		if err != nil {
 			m.peer(p.ID, func(p *peerState) { p.missed = true })
@@ -93,7 +93,7 @@ type survey struct {
 }
 
 // survey asks a majority for the versions of items. If thorough is set and an item seems absent, it waits briefly for the other peers too.
-func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*survey, error) {
+func (s *Store) survey(ctx context.Context, keys []string, thorough bool) (*survey, error) {
 	if err := s.syncShared(ctx, keys...); err != nil {
 		return nil, err
 	}
@@ -120,12 +120,12 @@ func (s *Shelf) survey(ctx context.Context, keys []string, thorough bool) (*surv
 }
 
 // have asks all peers for their versions of items.
-func (s *Shelf) have(ctx context.Context, keys []string) *majority.Round[[]uint64] {
+func (s *Store) have(ctx context.Context, keys []string) *majority.Round[[]uint64] {
 	ctx, of := s.mirror.lookupRoster(ctx)
 	return majority.Ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
 		if s.mirror.shares(err) {
-			return make([]uint64, len(keys)), nil // Shelf.syncShared has already copied the shared directory's items
+			return make([]uint64, len(keys)), nil // Store.syncShared has already copied the shared directory's items
 		}
 		if err == nil && len(a.Versions) != len(keys) {
 			err = fmt.Errorf("the peer returned %d versions for %d keys", len(a.Versions), len(keys))
@@ -136,7 +136,7 @@ func (s *Shelf) have(ctx context.Context, keys []string) *majority.Round[[]uint6
 
 // haveMerged is like have, but shares the call with other callers. It returns the round when a majority has answered.
 // The caller must not change the round.
-func (s *Shelf) haveMerged(ctx context.Context, keys []string) (*majority.Round[[]uint64], error) {
+func (s *Store) haveMerged(ctx context.Context, keys []string) (*majority.Round[[]uint64], error) {
 	call, at := s.haves.join(keys, 0, func(all []string) (*majority.Round[[]uint64], error) {
 		r := s.have(s.mirror.life, all)
 		defer r.Stop()
@@ -178,7 +178,7 @@ func (v *survey) behind(here, there []uint64) (keys []string) {
 
 // catchUp copies the items of which peers have a higher version, and returns this machine's new versions. If a copy
 // from one peer fails, catchUp tries all other peers.
-func (s *Shelf) catchUp(ctx context.Context, v *survey) (here []uint64, err error) {
+func (s *Store) catchUp(ctx context.Context, v *survey) (here []uint64, err error) {
 	here, newest := v.here, slices.Clone(v.here)
 	var reasons []string
 	from := func(p members.Peer, there []uint64) {
@@ -217,9 +217,9 @@ func (s *Shelf) catchUp(ctx context.Context, v *survey) (here []uint64, err erro
 
 // Fetch updates this machine's copies of items, so that they include every completed write. Items that no coordinator
 // has stay absent.
-func (s *Shelf) Fetch(ctx context.Context, keys ...string) error { return s.fetch(ctx, keys, false) }
+func (s *Store) Fetch(ctx context.Context, keys ...string) error { return s.fetch(ctx, keys, false) }
 
-func (s *Shelf) fetch(ctx context.Context, keys []string, thorough bool) error {
+func (s *Store) fetch(ctx context.Context, keys []string, thorough bool) error {
 	for part := range slices.Chunk(keys, maxKeys) {
 		v, err := s.survey(ctx, part, thorough)
 		if err == nil {
@@ -236,7 +236,7 @@ func (s *Shelf) fetch(ctx context.Context, keys []string, thorough bool) error {
 // items is on a majority of them, by copying it if necessary. Use it only for items that never change.
 //
 // The callback `lacking` looks up many items on this machine at once, records their use, and returns the absent ones.
-func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) (missing []cas.Digest, err error) {
+func (s *Store) missing(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) (missing []cas.Digest, err error) {
 	if ds, err = s.unconfirmed(ctx, ds, key, lacking); err != nil {
 		return nil, err
 	}
@@ -244,9 +244,9 @@ func (s *Shelf) missing(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 }
 
 // confirm asks the peers about the given blobs, and returns those that this node neither has nor can copy. A blob that
-// fewer than a majority of the coordinators have is sent to the others. Unlike Shelf.missing, confirm never answers
+// fewer than a majority of the coordinators have is sent to the others. Unlike Store.missing, confirm never answers
 // from the cache s.confirmed.
-func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string) (missing []cas.Digest, err error) {
+func (s *Store) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string) (missing []cas.Digest, err error) {
 	for part := range slices.Chunk(ds, maxKeys) {
 		v, err := s.survey(ctx, keysOf(part, key), false)
 		if err != nil {
@@ -277,7 +277,7 @@ func (s *Shelf) confirm(ctx context.Context, ds []cas.Digest, key func(cas.Diges
 type lookup func(context.Context, []cas.Digest) ([]cas.Digest, error)
 
 // unconfirmed returns the digests that the peers must be asked about. It omits items that are both on this machine and in s.confirmed.
-func (s *Shelf) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) ([]cas.Digest, error) {
+func (s *Store) unconfirmed(ctx context.Context, ds []cas.Digest, key func(cas.Digest) string, lacking lookup) ([]cas.Digest, error) {
 	roster := s.mirror.config.Members.Changed()
 	known := slices.DeleteFunc(slices.Clone(ds), func(d cas.Digest) bool { return !s.confirmed.has(roster, key(d)) })
 	if len(known) == 0 {
@@ -305,8 +305,8 @@ func keysOf(ds []cas.Digest, key func(cas.Digest) string) []string {
 	return keys
 }
 
-// FetchAll is like Fetch, but fetches every item. Use it only for a small shelf.
-func (s *Shelf) FetchAll(ctx context.Context) error {
+// FetchAll is like Fetch, but fetches every item. Use it only for a small store.
+func (s *Store) FetchAll(ctx context.Context) error {
 	r := majority.Ask(ctx, s.mirror.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		return nil, s.compare(ctx, p, everything)
 	})

@@ -17,9 +17,9 @@ import (
 	"gavel/sandbox"
 )
 
-func openShelf(t *testing.T, dir string, maxBytes int64) *Shelf {
+func openStore(t *testing.T, dir string, maxBytes int64) *Store {
 	t.Helper()
-	s, err := OpenShelf(dir, maxBytes, Options{})
+	s, err := OpenStore(dir, maxBytes, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func imageOf(t *testing.T, name string, size int) sandbox.Image {
 	return sandboxtest.Image(t, sandboxtest.Archive(t, file("f", name+strings.Repeat("x", size))))
 }
 
-func take(t *testing.T, s *Shelf, img sandbox.Image) string {
+func take(t *testing.T, s *Store, img sandbox.Image) string {
 	t.Helper()
 	root, err := s.Take(context.Background(), img)
 	if err != nil {
@@ -42,9 +42,9 @@ func take(t *testing.T, s *Shelf, img sandbox.Image) string {
 	return root
 }
 
-func TestShelfKeepsImagesOverRestarts(t *testing.T) {
+func TestStoreKeepsImagesOverRestarts(t *testing.T) {
 	dir := t.TempDir()
-	s := openShelf(t, dir, 0)
+	s := openStore(t, dir, 0)
 	root := take(t, s, imageOf(t, "a", 0))
 	if again := take(t, s, imageOf(t, "a", 0)); again != root || root != imageOf(t, "a", 0).Root() {
 		t.Errorf("names %s, then %s", root, again)
@@ -58,7 +58,7 @@ func TestShelfKeepsImagesOverRestarts(t *testing.T) {
 	if b, err := os.ReadFile(filepath.Join(at, "f")); err != nil || string(b) != "a" {
 		t.Errorf("the file is %q %v", b, err)
 	}
-	if _, err := OpenShelf(dir, 0, Options{}); err == nil || !strings.Contains(err.Error(), "in use") {
+	if _, err := OpenStore(dir, 0, Options{}); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("opened twice: %v", err)
 	}
 	held := s.usedBytes()
@@ -73,7 +73,7 @@ func TestShelfKeepsImagesOverRestarts(t *testing.T) {
 	if err := os.WriteFile(orphan, []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s = openShelf(t, dir, 0)
+	s = openStore(t, dir, 0)
 	if got := s.Roots(); !slices.Equal(got, []string{root}) || s.usedBytes() != held || held == 0 {
 		t.Errorf("after a restart: roots %v, %d bytes, before %d", got, s.usedBytes(), held)
 	}
@@ -89,10 +89,10 @@ func TestShelfKeepsImagesOverRestarts(t *testing.T) {
 	}
 }
 
-func TestShelfMakesRoom(t *testing.T) {
+func TestStoreMakesRoom(t *testing.T) {
 	dir := t.TempDir()
 	const size, room = 100 << 10, 350 << 10
-	s := openShelf(t, dir, room)
+	s := openStore(t, dir, room)
 	images := map[string]sandbox.Image{}
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
 		images[name] = imageOf(t, name, size)
@@ -120,14 +120,14 @@ func TestShelfMakesRoom(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s = openShelf(t, dir, room) // remembers the order of uses
+	s = openStore(t, dir, room) // remembers the order of uses
 	take(t, s, images["e"])
 	if got := s.Roots(); !slices.Equal(got, roots("c", "d", "e")) {
 		t.Errorf("roots %v, want c, d, e", got)
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != 7 { // three, their records, the lock
-		t.Errorf("the shelf holds %v %v", entries, err)
+		t.Errorf("the store holds %v %v", entries, err)
 	}
 	var releases []func()
 	for _, n := range []string{"c", "d", "e"} {
@@ -144,10 +144,10 @@ func TestShelfMakesRoom(t *testing.T) {
 		release()
 	}
 	if _, err := s.Take(context.Background(), imageOf(t, "huge", room)); !errors.Is(err, sandbox.ErrUnavailable) {
-		t.Errorf("larger than the shelf: %v", err)
+		t.Errorf("larger than the store: %v", err)
 	}
 	if got := s.Roots(); !slices.Equal(got, roots("c", "d", "e")) {
-		t.Errorf("what can never fit emptied the shelf to %v", got)
+		t.Errorf("what can never fit emptied the store to %v", got)
 	}
 	if s.reserved != 0 {
 		t.Errorf("%d bytes stay reserved", s.reserved)
@@ -159,12 +159,12 @@ func TestShelfMakesRoom(t *testing.T) {
 	}
 	take(t, s, sandboxtest.Image(t, sandboxtest.Archive(t, small...)))
 	if s.usedBytes() > room {
-		t.Errorf("the shelf holds %d bytes of %d", s.usedBytes(), room)
+		t.Errorf("the store holds %d bytes of %d", s.usedBytes(), room)
 	}
 }
 
-func TestShelfUnpacksOnceForAll(t *testing.T) {
-	s := openShelf(t, t.TempDir(), 0)
+func TestStoreUnpacksOnceForAll(t *testing.T) {
+	s := openStore(t, t.TempDir(), 0)
 	img := imageOf(t, "a", 0)
 	inner := img.Layers[0].Open
 	var opened atomic.Int32
@@ -194,13 +194,13 @@ func TestShelfUnpacksOnceForAll(t *testing.T) {
 	}
 }
 
-// A person may put an unpacked image into the directory. The shelf must leave it alone.
-func TestShelfLeavesAPersonsImageAlone(t *testing.T) {
+// A person may put an unpacked image into the directory. The store must leave it alone.
+func TestStoreLeavesAPersonsImageAlone(t *testing.T) {
 	dir, name := t.TempDir(), strings.Repeat("a", 64)
 	if err := os.MkdirAll(filepath.Join(dir, name, "bin"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	s := openShelf(t, dir, 1)
+	s := openStore(t, dir, 1)
 	if got := s.Roots(); !slices.Equal(got, []string{"sha256:" + name}) || s.usedBytes() != 0 {
 		t.Errorf("roots %v, %d bytes", got, s.usedBytes())
 	}
@@ -214,9 +214,9 @@ func TestShelfLeavesAPersonsImageAlone(t *testing.T) {
 
 // If an image was unpacked with another shift, its files would belong to the wrong users
 // inside.
-func TestShelfForgetsWhatHasOtherOwners(t *testing.T) {
+func TestStoreForgetsWhatHasOtherOwners(t *testing.T) {
 	dir := t.TempDir()
-	s := openShelf(t, dir, 0)
+	s := openStore(t, dir, 0)
 	root := take(t, s, imageOf(t, "a", 0))
 	if err := s.writeRecord(strings.TrimPrefix(root, "sha256:"), record{Bytes: 1, Owners: "from 7"}); err != nil {
 		t.Fatal(err)
@@ -224,7 +224,7 @@ func TestShelfForgetsWhatHasOtherOwners(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if got := openShelf(t, dir, 0).Roots(); len(got) != 0 {
+	if got := openStore(t, dir, 0).Roots(); len(got) != 0 {
 		t.Errorf("roots %v", got)
 	}
 }
