@@ -16,11 +16,6 @@ const (
 	propertyDependency   = "dependency"   // URL HASH/SIZE; once for each package
 )
 
-// formatDependency formats a dependency as a value of propertyDependency.
-func formatDependency(d attest.Dependency) string {
-	return d.URL + " " + cas.OfSum(d.Digest.SHA256, d.Digest.SizeBytes).String()
-}
-
 func (a *Action) readDependency(value string) error {
 	url, text, _ := strings.Cut(value, " ")
 	d, err := cas.ParseDigest(text)
