@@ -80,11 +80,14 @@ func TestFilesBelowOthers(t *testing.T) {
 	}
 }
 
-// A file that PowerShell writes by > is UTF-16: its owner means what it says.
 // Somebody who writes ".env # mine" means .env, though git takes it for a longer name.
 func TestParseMeant(t *testing.T) {
 	const file = "# all\n./docs\n.env # mine\n\t*.key\t# keys\n  \\#a\nb\\ \n*.log\n!./keep.log\t \nC#/x\nd \\#1\n"
-	git, people := (*Rules)(nil).Below(".", Parse([]byte(file))), (*Rules)(nil).Below(".", ParseMeant([]byte(file)))
+	meant, _, err := ParseMeant([]byte(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	git, people := (*Rules)(nil).Below(".", Parse([]byte(file))), (*Rules)(nil).Below(".", meant)
 	for path, want := range map[string][2]bool{ // as git has it, and as people mean it
 		"docs": {false, true}, "x/docs": {false, false}, ".env": {false, true}, "a.key": {false, true}, "#a": {false, true}, "b ": {true, true},
 		"keep.log": {true, false}, "C#/x": {true, true}, "d #1": {true, true}, "d": {false, false}, "all": {false, false},
@@ -111,11 +114,12 @@ func TestLinesThatGitReadsInAnotherWay(t *testing.T) {
 		{`a[\]b]c`, "a]c abc", "a/c", ""},
 		{`dist\*`, "dist*", "dist/a", "write / between"},
 		{`C:\work\out`, "", "out work/out", "begins with a drive"},
-		{"Schl\xfcssel*", "Schlüssel.txt Schl\xfcssel", "Schl", "read as Windows-1252, Schlüssel*"},
-		{"\x80.txt", "€.txt", "a.txt", "Windows-1252"},
 		{"# Schl\xfcssel", "", "Schlüssel", ""},
 	} {
-		patterns, doubts := ParseDoubting([]byte("\n" + c.line + "\n"))
+		patterns, doubts, err := ParseMeant([]byte("\n" + c.line + "\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
 		r := (*Rules)(nil).Below(".", patterns)
 		for _, list := range []struct {
 			paths string
@@ -144,6 +148,24 @@ func TestAsked(t *testing.T) {
 	}
 }
 
+// A pattern in a code page was once read as Windows-1252, and so a file that it named in another code page was uploaded.
+func TestPatternInACodePageIsRefusedButStoredBuildsKeepTheirReading(t *testing.T) {
+	for line, names := range map[string][]string{"Schl\xfcssel*": {"Schlüssel.txt", "Schl\xfcssel"}, "'\x80\x81.txt'": {"€\u0081.txt"}} {
+		content := []byte("# f\xfcr mich\n" + line + "\n")
+		if p, _, err := ParseMeant(content); p != nil || err == nil || !strings.HasPrefix(err.Error(), "line 2, ") || !strings.Contains(err.Error(), "save the file as UTF-8") {
+			t.Errorf("%q: %v, %v", line, p, err)
+		}
+		stored, err := ParseStored(content)
+		r := (*Rules)(nil).Below(".", stored)
+		for _, name := range names {
+			if err != nil || !r.Ignored(name, false) || r.Ignored("Schl.txt", false) {
+				t.Errorf("%q of a stored build does not name just %q: %v", line, name, err)
+			}
+		}
+	}
+}
+
+// PowerShell's > writes UTF-16.
 func TestUTF16(t *testing.T) {
 	for _, order := range []binary.AppendByteOrder{binary.LittleEndian, binary.BigEndian} {
 		var content []byte

@@ -1,9 +1,14 @@
 package ignore
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+
+	"gavel/internal/base/typed"
 )
 
 // Doubt is a line of an ignore file whose author may have meant something other than how it was parsed.
@@ -12,32 +17,49 @@ type Doubt struct {
 	Cause string
 }
 
-// ParseMeant is like Parse, but also understands common mistakes for which git matches nothing. These are indented
-// lines, a leading ./, a comment after a pattern, quotation marks around a pattern, and backslashes between
-// directories.
-func ParseMeant(content []byte) Patterns {
-	patterns, _ := ParseDoubting(content)
-	return patterns
-}
-
-// ParseDoubting parses an ignore file and corrects common mistakes in its patterns, as ParseMeant does. It also returns
-// the lines whose intended meaning is uncertain.
-func ParseDoubting(content []byte) (Patterns, []Doubt) {
+// ParseMeant parses a .gavelignore for an upload. Unlike Parse, it understands common mistakes for which git matches
+// nothing. These are indented lines, a leading ./, a comment after a pattern, quotation marks around a pattern, and
+// backslashes between directories. It also returns the lines whose intended meaning is uncertain.
+//
+// It fails if the file is not text, or if a pattern is not in UTF-8. Nobody can tell which files such a pattern names,
+// so the caller must upload nothing.
+func ParseMeant(content []byte) (Patterns, []Doubt, error) {
+	text, err := typed.Text(content)
+	if err != nil {
+		return nil, nil, err
+	}
 	var doubts []Doubt
 	number := 0
-	patterns := parse(content, func(line string) []string {
+	patterns := parse(string(text), func(line string) []string {
 		number++
-		line = normalise(line)
-		if line == "" || line[0] == '#' {
-			return nil
-		}
 		readings, cause := interpretations(line)
 		if cause != "" {
 			doubts = append(doubts, Doubt{number, cause})
 		}
+		if err == nil && len(readings) > 0 && !utf8.ValidString(readings[0]) {
+			err = fmt.Errorf("line %d, %.80q, is not in UTF-8: save the file as UTF-8", number, readings[0])
+		}
 		return readings
 	})
-	return patterns, doubts
+	if err != nil {
+		return nil, nil, err
+	}
+	return patterns, doubts, nil
+}
+
+// ParseStored parses the .gavelignore of a commit whose proof or release is checked. It differs from ParseMeant only for
+// a pattern that is not in UTF-8. Stored builds have left out the files that such a pattern names in Windows-1252.
+func ParseStored(content []byte) (Patterns, error) {
+	text, err := typed.Text(content)
+	return parse(string(text), func(line string) []string {
+		readings, _ := interpretations(line)
+		if len(readings) > 0 && !utf8.ValidString(readings[0]) {
+			for _, r := range readings {
+				readings = append(readings, fromWindows(r))
+			}
+		}
+		return readings
+	}), err
 }
 
 // normalise rewrites a line in git's syntax.
@@ -68,6 +90,9 @@ func anchorDotSlash(line string) string {
 // git's syntax may have intended. A file that matches any of them is ignored, because an upload cannot be undone. cause
 // explains any remaining doubt.
 func interpretations(line string) (all []string, cause string) {
+	if line = normalise(line); line == "" || line[0] == '#' {
+		return nil, ""
+	}
 	all = []string{line}
 	last := line
 	if inner, ok := unquoted(last); ok {
@@ -81,12 +106,6 @@ func interpretations(line string) (all []string, cause string) {
 		all = append(all, anchorDotSlash(slashed))
 	case doubtful:
 		cause = `a backslash takes the next character as it is, and separates no directories: write / between them`
-	}
-	if !utf8.ValidString(line) {
-		for _, r := range all[:len(all):len(all)] {
-			all = append(all, fromWindows(r))
-		}
-		cause = "it is not in UTF-8, and was read as Windows-1252, " + fromWindows(line) + ": save the file as UTF-8"
 	}
 	return all, cause
 }
@@ -152,19 +171,15 @@ func backslashesToSlashes(line string) (slashed string, certain, doubtful bool) 
 // drive matches a path that begins with a Windows drive, such as C:\.
 var drive = regexp.MustCompile(`^[A-Za-z]:[\\/]`)
 
-// windows1252 lists the characters for the bytes 0x80 to 0x9f in Windows-1252. Higher bytes equal their Unicode code
-// points.
-var windows1252 = []rune("€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ")
-
-// fromWindows converts text from Windows-1252 to UTF-8.
+// fromWindows converts text from Windows-1252 to UTF-8. The five bytes that Windows-1252 lacks keep their numbers.
 func fromWindows(line string) string {
 	var b strings.Builder
 	for _, c := range []byte(line) {
-		if c >= 0x80 && c < 0xa0 {
-			b.WriteRune(windows1252[c-0x80])
-		} else {
-			b.WriteRune(rune(c))
+		r := charmap.Windows1252.DecodeByte(c)
+		if r == utf8.RuneError {
+			r = rune(c)
 		}
+		b.WriteRune(r)
 	}
 	return b.String()
 }

@@ -1,11 +1,10 @@
 package ignore
 
 import (
-	"bytes"
-	"encoding/binary"
 	"slices"
 	"strings"
-	"unicode/utf16"
+
+	"gavel/internal/base/typed"
 )
 
 // FileName is the name of the file that lists the paths that are not uploaded.
@@ -31,13 +30,13 @@ type pattern struct {
 // Parse parses an ignore file. Every line is a pattern, except empty lines and comments. A byte-order mark and carriage
 // returns at the ends of lines are ignored. Unlike git, Parse also reads UTF-16, which Windows writes.
 func Parse(content []byte) Patterns {
-	return parse(content, func(line string) []string { return []string{line} })
+	return parse(string(typed.UTF8(content)), func(line string) []string { return []string{line} })
 }
 
 // parse parses an ignore file. `as` maps each line to the pattern texts that are parsed for it.
-func parse(content []byte, as func(line string) []string) Patterns {
+func parse(text string, as func(line string) []string) Patterns {
 	var all Patterns
-	for line := range strings.SplitSeq(decodeText(content), "\n") {
+	for line := range strings.SplitSeq(text, "\n") {
 		for _, line := range as(strings.TrimSuffix(line, "\r")) {
 			if line = trimSpaces(line); line == "" || line[0] == '#' {
 				continue
@@ -51,24 +50,6 @@ func parse(content []byte, as func(line string) []string) Patterns {
 		}
 	}
 	return all
-}
-
-// decodeText returns content without its byte-order mark. It converts UTF-16 to UTF-8.
-func decodeText(content []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(content, []byte("\xff\xfe")):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(content, []byte("\xfe\xff")):
-		order = binary.BigEndian
-	default:
-		return string(bytes.TrimPrefix(content, []byte("\xef\xbb\xbf")))
-	}
-	var units []uint16
-	for rest := content[2:]; len(rest) >= 2; rest = rest[2:] {
-		units = append(units, order.Uint16(rest))
-	}
-	return string(utf16.Decode(units))
 }
 
 // trimSpaces removes trailing spaces, except a space that is escaped with a backslash.

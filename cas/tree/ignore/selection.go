@@ -16,7 +16,8 @@ type Selection struct {
 func Select(lines []string) *Selection {
 	s := &Selection{}
 	for _, line := range lines {
-		s.lines = append(s.lines, ParseMeant([]byte(line)))
+		patterns, _, _ := ParseMeant([]byte(line)) // a line that is not text matches nothing, and Unmatched reports it
+		s.lines = append(s.lines, patterns)
 	}
 	return s
 }

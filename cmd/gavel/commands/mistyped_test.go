@@ -10,13 +10,10 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/cas/tree/ignore"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/commands"
 	"gavel/cmd/gavel/founding"
-	"gavel/internal/base/typed"
 	"gavel/internal/farmdir"
-	"gavel/internal/project/upload"
 	"gavel/internal/testkit/farmfiles"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/typedtest"
@@ -73,18 +70,6 @@ func TestDurationsInDays(t *testing.T) {
 			t.Errorf("%s --%s 1d is %s", c.command, c.flag, got)
 		}
 	}
-}
-
-// A .gavelignore that was saved on Windows works. If the file is not text, nothing is
-// uploaded, because files that it names could be uploaded by mistake.
-func TestIgnoreFileAsPeopleSaveIt(t *testing.T) {
-	name := filepath.Join(t.TempDir(), upload.IgnoreName)
-	typedtest.Hold(t, typedtest.Ways("# mine\n*.log\nbuild/\n"), func(raw []byte) (ignore.Patterns, error) {
-		if err := os.WriteFile(name, raw, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return upload.ReadPatterns(name, typed.Text, ignore.ParseMeant)
-	})
 }
 
 // A farm's own files are looked into and edited too.

@@ -218,6 +218,9 @@ func (rel *release) prepare(ctx context.Context, farm *client.Farm, j *jobfile.J
 		return nil, nil, err
 	}
 	prepared, err := rel.commit.Prepare(ctx, j, config)
+	if err == nil {
+		err = prepared.CheckIgnoreFiles()
+	}
 	if err != nil {
 		return nil, nil, cli.Refused(err)
 	}

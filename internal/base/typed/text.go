@@ -2,12 +2,12 @@ package typed
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"regexp"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 )
 
 // ErrNotText says that a file is not a text file.
@@ -47,59 +47,45 @@ func Text(raw []byte) ([]byte, error) {
 	if len(raw) > 0 && len(bytes.Trim(raw, "\x00")) == 0 {
 		return nil, fmt.Errorf("%w: it contains only NUL bytes, perhaps after a crash or on a full disk: write it again", ErrNotText)
 	}
-	if order := utf16Order(raw); order != nil {
-		var err error
-		if raw, err = fromUTF16(raw, order); err != nil {
-			return nil, err
-		}
+	if utf16Of(raw) != nil && len(raw)%2 != 0 {
+		return nil, fmt.Errorf("%w: it is encoded in UTF-16 and ends in the middle of a character: save the file again as UTF-8", ErrNotText)
 	}
+	raw = UTF8(raw)
 	if at := bytes.IndexByte(raw, 0); at >= 0 {
 		return nil, withNULs(raw, at)
 	}
 	return lineFeeds(withoutMarks(raw)), nil
 }
 
-// utf16Order returns the byte order of UTF-16 text, or nil for other text. If there is no byte-order mark, it looks at
-// the NUL bytes: in UTF-16, Latin letters and digits have a NUL at the same position in each pair of bytes.
-func utf16Order(raw []byte) binary.ByteOrder {
-	switch {
-	case bytes.HasPrefix(raw, []byte("\xff\xfe")):
-		return binary.LittleEndian
-	case bytes.HasPrefix(raw, []byte("\xfe\xff")):
-		return binary.BigEndian
+// UTF8 converts UTF-16 to UTF-8, and removes a byte-order mark at the start. It changes nothing else, and guesses no
+// code page. Use it in place of Text for a file that another tool owns, such as .gitignore.
+func UTF8(raw []byte) []byte {
+	wide := utf16Of(raw)
+	if wide == nil {
+		return bytes.TrimPrefix(raw, []byte(mark))
 	}
-	const enough = 64 // bytes that are enough
-	head := raw[:min(len(raw), enough)]
+	text, _ := wide.NewDecoder().Bytes(raw) // it does not fail: a broken character becomes U+FFFD
+	return text
+}
+
+// utf16Of returns the encoding of UTF-16 text, or nil for other text. Without a byte-order mark, it looks at the NUL
+// bytes: in UTF-16, Latin letters and digits have a NUL at the same position in each pair of bytes. The sources of
+// stored releases were read in this way.
+func utf16Of(raw []byte) encoding.Encoding {
+	head := raw[:min(len(raw), 64)]
 	var nuls [2]int
 	for i, b := range head {
 		if b == 0 {
 			nuls[i%2]++
 		}
 	}
-	switch maximum := len(head) / 4; {
-	case nuls[0] == 0 && nuls[1] > maximum:
-		return binary.LittleEndian
-	case nuls[1] == 0 && nuls[0] > maximum:
-		return binary.BigEndian
+	switch {
+	case bytes.HasPrefix(raw, []byte("\xff\xfe")), bytes.HasPrefix(raw, []byte("\xfe\xff")), nuls[0] == 0 && nuls[1] > len(head)/4:
+		return unicode.UTF16(unicode.LittleEndian, unicode.UseBOM) // a mark overrides the byte order
+	case nuls[1] == 0 && nuls[0] > len(head)/4:
+		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
 	}
 	return nil
-}
-
-func fromUTF16(raw []byte, order binary.ByteOrder) ([]byte, error) {
-	if len(raw)%2 != 0 {
-		return nil, fmt.Errorf("%w: it is encoded in UTF-16 and ends in the middle of a character: save the file again as UTF-8", ErrNotText)
-	}
-	out := make([]byte, 0, len(raw)/2)
-	for i := 0; i < len(raw); i += 2 {
-		r := rune(order.Uint16(raw[i:]))
-		if utf16.IsSurrogate(r) && i+4 <= len(raw) {
-			if pair := utf16.DecodeRune(r, rune(order.Uint16(raw[i+2:]))); pair != utf8.RuneError {
-				r, i = pair, i+2
-			}
-		}
-		out = utf8.AppendRune(out, r)
-	}
-	return out, nil
 }
 
 // withNULs returns an error that explains why a text contains NUL bytes. at is the index of the first NUL.

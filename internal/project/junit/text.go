@@ -1,6 +1,7 @@
 package junit
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"strings"
@@ -38,18 +39,13 @@ func toUTF8(text []byte) ([]byte, error) {
 }
 
 // asXML returns text without the characters that XML forbids, such as those of a test's coloured output. A byte that is
-// not UTF-8 counts as Latin-1.
+// not UTF-8 becomes U+FFFD.
 func asXML(text []byte) []byte {
-	out := make([]byte, 0, len(text))
-	for len(text) > 0 {
-		r, n := utf8.DecodeRune(text)
-		if n == 1 {
-			r = rune(text[0])
-		}
+	out := bytes.Map(func(r rune) rune {
 		if r < ' ' && r != '\n' || r == 0xfffe || r == 0xffff {
-			r = ' '
+			return ' '
 		}
-		out, text = utf8.AppendRune(out, r), text[n:]
-	}
+		return r
+	}, text)
 	return controls.ReplaceAll(out, []byte(" "))
 }

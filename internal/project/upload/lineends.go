@@ -3,14 +3,13 @@ package upload
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
-	"unicode/utf16"
 
 	"gavel/cas/tree"
+	"gavel/internal/base/typed"
 	"gavel/internal/farmdir"
 	"gavel/verify/source"
 )
@@ -69,7 +68,7 @@ var expandedID = regexp.MustCompile(`\$Id: [^$\n]*\$`)
 // of conversions gives the content with the blob id `id`.
 func asCommitted(commit, id string, content []byte) []byte {
 	steps := []func([]byte) []byte{
-		fromUTF16,
+		typed.UTF8,
 		func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")) },
 		func(b []byte) []byte { return expandedID.ReplaceAll(b, []byte("$$Id$$")) },
 	}
@@ -85,25 +84,4 @@ func asCommitted(commit, id string, content []byte) []byte {
 		}
 	}
 	return nil
-}
-
-// fromUTF16 converts a text that begins with a UTF-16 byte order mark to UTF-8, and returns
-// other texts unchanged.
-func fromUTF16(text []byte) []byte {
-	var order binary.ByteOrder
-	switch {
-	case len(text)%2 != 0:
-		return text
-	case bytes.HasPrefix(text, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(text, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return text
-	}
-	units := make([]uint16, 0, len(text)/2)
-	for at := 2; at < len(text); at += 2 {
-		units = append(units, order.Uint16(text[at:]))
-	}
-	return []byte(string(utf16.Decode(units)))
 }

@@ -1,6 +1,7 @@
 package upload
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,7 +16,6 @@ import (
 	"gavel/cas/tree/mtimes"
 	"gavel/cas/tree/secret"
 	"gavel/internal/base/checkout"
-	"gavel/internal/base/typed"
 	"gavel/internal/farmdir"
 	"gavel/internal/project/gitconfig"
 	"gavel/internal/proof/lineage"
@@ -275,16 +275,20 @@ func (s *selection) level(dir string) (level, error) {
 	return l, nil
 }
 
-// readGavelIgnore reads the .gavelignore of a directory, and records warnings about lines that may be mistakes.
+// readGavelIgnore reads the .gavelignore of a directory, and records warnings about lines that may be mistakes. It fails
+// if the file exists but cannot be read, because otherwise files would be uploaded that the user wanted to keep back.
 func (s *selection) readGavelIgnore(dir string) (ignore.Patterns, error) {
-	name := s.ignoreFile(dir)
-	return ReadPatterns(filepath.Join(s.dir, dir, name), typed.Text, func(content []byte) ignore.Patterns {
-		patterns, doubts := ignore.ParseDoubting(content)
-		for _, d := range doubts {
-			s.doubts = append(s.doubts, fmt.Sprintf("%s, line %d: %s", diff.QuoteWhole(path.Join(dir, name)), d.Line, diff.QuoteWhole(d.Cause)))
-		}
-		return patterns
-	})
+	name := path.Join(dir, s.ignoreFile(dir))
+	file := filepath.Join(s.dir, name)
+	content, unread := readIgnoreFile(file)
+	patterns, doubts, unparsed := ignore.ParseMeant(content)
+	if err := cmp.Or(unread, unparsed); err != nil {
+		return nil, refusal.Unsubmitted(fmt.Errorf("reading %s: %w", file, err))
+	}
+	for _, d := range doubts {
+		s.doubts = append(s.doubts, fmt.Sprintf("%s, line %d: %s", diff.QuoteWhole(name), d.Line, diff.QuoteWhole(d.Cause)))
+	}
+	return patterns, nil
 }
 
 // ignoreFile returns the actual name of a directory's .gavelignore. The name may differ in case, or have the suffix
@@ -315,39 +319,24 @@ func (s *selection) ignoreFile(dir string) string {
 // maxIgnoreBytes limits the size of an ignore file. Real files are far smaller.
 const maxIgnoreBytes = 1 << 20
 
-// ReadPatterns reads an ignore file. It returns an error if the file exists but cannot be
-// read, because otherwise files would be uploaded that the user wanted to keep back.
-func ReadPatterns(name string, clean func([]byte) ([]byte, error), parse func([]byte) ignore.Patterns) (ignore.Patterns, error) {
-	info, err := os.Stat(name)
-	if err != nil && errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Lstat(name); err != nil {
-			return nil, nil
-		}
+// readIgnoreFile returns the content of an ignore file, or nil if there is none. A link that leads nowhere is an error.
+func readIgnoreFile(name string) ([]byte, error) {
+	if _, err := os.Lstat(name); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
 	}
-	if err == nil && !info.Mode().IsRegular() {
-		err = errors.New("not a regular file")
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return nil, errors.New("not a regular file")
 	}
-	var content []byte
-	if err == nil {
-		content, err = farmdir.ReadFile(name, maxIgnoreBytes)
-	}
-	if err == nil {
-		content, err = clean(content)
-	}
-	if err != nil {
-		return nil, refusal.Unsubmitted(fmt.Errorf("reading %s: %w", name, err))
-	}
-	return parse(content), nil
+	return farmdir.ReadFile(name, maxIgnoreBytes)
 }
 
 // patternsOf reads an ignore file of git. If it cannot be read, it returns no patterns.
 func patternsOf(name string) ignore.Patterns {
-	asItIs := func(content []byte) ([]byte, error) { return content, nil } // as git reads it
-	patterns, err := ReadPatterns(name, asItIs, ignore.Parse)
+	content, err := readIgnoreFile(name)
 	if err != nil {
 		return nil
 	}
-	return patterns
+	return ignore.Parse(content)
 }
 
 // offsetSeconds implements tree.Options.OffsetSeconds: it returns a file's timestamp in the build. Declared outputs

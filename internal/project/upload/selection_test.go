@@ -17,10 +17,12 @@ import (
 
 	reapi "gavel/api/action"
 	"gavel/cas/tree"
+	"gavel/cas/tree/ignore"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/longtest"
+	"gavel/internal/testkit/typedtest"
 	"gavel/verify/keys"
 )
 
@@ -195,7 +197,7 @@ func TestIgnoreFile(t *testing.T) {
 func TestIgnoreFileUnderOtherNames(t *testing.T) {
 	dir := t.TempDir()
 	files.Write(t, dir, map[string]string{
-		".GavelIgnore": "secret", "secret": "", "a/.gavelignore.txt": "geh\xe9im", "a/gehéim": "", "b/.gavelignore": "one", "b/gavelignore.txt": "two", "b/one": "", "b/two": "",
+		".GavelIgnore": "secret", "secret": "", "a/.gavelignore.txt": "gehéim", "a/gehéim": "", "b/.gavelignore": "one", "b/gavelignore.txt": "two", "b/one": "", "b/two": "",
 	})
 	s := &selection{dir: dir}
 	want := map[string]int64{".GavelIgnore": 0, "a/.gavelignore.txt": 0, "b/.gavelignore": 0, "b/gavelignore.txt": 0, "b/two": 0}
@@ -206,12 +208,23 @@ func TestIgnoreFileUnderOtherNames(t *testing.T) {
 	s.reportExcluded(files.SayTo(&said))
 	for _, says := range []string{
 		".GavelIgnore was read as .gavelignore\n", "a/.gavelignore.txt was read as .gavelignore\n", "b/gavelignore.txt was not read, because .gavelignore is beside it\n",
-		"a/.gavelignore.txt, line 1: it is not in UTF-8, and was read as Windows-1252, gehéim: save the file as UTF-8\n", "not uploaded: 3 paths",
+		"not uploaded: 3 paths",
 	} {
 		if !strings.Contains(said.String(), says) {
 			t.Errorf("it does not say %q:\n%s", says, &said)
 		}
 	}
+}
+
+// A .gavelignore that was saved on Windows works. If it cannot be read, nothing is uploaded, because files that it names
+// could be uploaded by mistake.
+func TestIgnoreFileAsPeopleSaveIt(t *testing.T) {
+	dir := t.TempDir()
+	ways := append(typedtest.Ways("# mine\n*.log\nbuild/\n"), typedtest.Way{Name: "in a code page", Raw: []byte("*.log\ngeh\xe9im\n"), Cause: `line 2, "geh\xe9im", is not in UTF-8`})
+	typedtest.Hold(t, ways, func(raw []byte) (ignore.Patterns, error) {
+		files.Write(t, dir, map[string]string{IgnoreName: string(raw)})
+		return (&selection{dir: dir}).readGavelIgnore(".")
+	})
 }
 
 // A file that is out of date here must be out of date for make on the farm too.

@@ -9,7 +9,6 @@ import (
 
 	"gavel/cas/tree/ignore"
 	"gavel/internal/base/plural"
-	"gavel/internal/base/typed"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 )
@@ -228,9 +227,7 @@ func (c *Checkout) ignoreFile(dir string, ofRelease bool) string {
 func (c *Checkout) patterns(name string) ignore.Patterns {
 	p, known := c.ignores[name]
 	if _, has := c.files[name]; has && !known && c.read != nil {
-		if text, err := typed.Text(c.read(name)); err == nil {
-			p = ignore.ParseMeant(text)
-		}
+		p, _ = ignore.ParseStored(c.read(name))
 		c.ignores[name] = p
 	}
 	return p

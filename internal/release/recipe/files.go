@@ -19,7 +19,6 @@ import (
 	"gavel/cas/tree"
 	"gavel/cas/tree/ignore"
 	"gavel/internal/base/checkout"
-	"gavel/internal/base/typed"
 	"gavel/internal/project/upload"
 	"gavel/verify/source"
 )
@@ -63,6 +62,7 @@ type directory struct {
 	open    map[cas.Digest]opener
 	leftOut []string     // paths that a .gavelignore excludes (without their children), and links that point outside the tree
 	lfs     []tree.Entry // the files that are stored in Git LFS
+	guessed error        // the first .gavelignore that only ignore.ParseStored can read
 
 	seen  int64 // the number of git tree entries read so far, including excluded ones
 	bytes int64
@@ -197,11 +197,14 @@ func (f *directory) addDirectory(ctx context.Context, w *walk, id, prefix string
 	if at := slices.IndexFunc(list, func(e source.Entry) bool { return e.Name == upload.IgnoreName && regular(e) }); at >= 0 && !leftOut {
 		var content bytes.Buffer
 		_, err := w.Blob(list[at].ID, maxIgnoreBytes, &content)
-		text, unreadable := typed.Text(content.Bytes())
+		patterns, unreadable := ignore.ParseStored(content.Bytes())
 		if err = errors.Join(err, unreadable); err != nil {
 			return nil, fmt.Errorf("%q: %w", w.at+prefix+upload.IgnoreName, err)
 		}
-		rules = rules.Below(path.Clean(w.at+prefix), ignore.ParseMeant(text))
+		if _, _, err := ignore.ParseMeant(content.Bytes()); err != nil && f.guessed == nil {
+			f.guessed = fmt.Errorf("%q: %w", w.at+prefix+upload.IgnoreName, err)
+		}
+		rules = rules.Below(path.Clean(w.at+prefix), patterns)
 	}
 	for _, e := range list {
 		e.Name = prefix + e.Name

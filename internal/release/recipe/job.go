@@ -217,6 +217,10 @@ func (j *Job) FromLFS() (paths []string) {
 // LeftOut lists the paths in the job's directory that are in the commit but excluded from the build.
 func (j *Job) LeftOut() []string { return j.files.leftOut }
 
+// CheckIgnoreFiles returns an error if gavel submit would refuse a .gavelignore of the job. A stored release with such
+// a file is still checked, but a new one must not be uploaded.
+func (j *Job) CheckIgnoreFiles() error { return j.files.guessed }
+
 // Secrets lists the job's files that gavel submit would refuse to upload as secrets, such as a farm's keys that were committed.
 func (j *Job) Secrets() (paths []string) {
 	for _, e := range j.files.entries {

@@ -186,6 +186,20 @@ func TestABuildSeesTheCommitAndItsOneTag(t *testing.T) {
 	}
 }
 
+func TestIgnoreFileInACodePageIsReadOnlyForStoredReleases(t *testing.T) {
+	dir := project(t)
+	commit(t, dir, "v2", map[string]string{".gavelignore": "geh\xe9im\n", "gehéim": "secret", "gavel.toml": oneJob("")})
+	c := must(Open(t.Context(), dir, "v2"))
+	defer c.Close()
+	j := must(c.Prepare(t.Context(), c.All[0], nil))
+	if !slices.Contains(j.LeftOut(), "gehéim") {
+		t.Errorf("a stored release is checked without %q, want gehéim among them", j.LeftOut())
+	}
+	if err := j.CheckIgnoreFiles(); err == nil || !strings.Contains(err.Error(), `".gavelignore": line 1`) {
+		t.Errorf("a new release gets %v", err)
+	}
+}
+
 func TestWhatCannotBeReadIsNamed(t *testing.T) {
 	dir := project(t)
 	for tag, want := range map[string]string{"v0": "has no gavel.toml", "v1~0": "has no tag", "v9": "has no tag"} {
