@@ -72,7 +72,7 @@ func (f *Farm) fetchPackages(ctx context.Context, o *Order, rules build.Rules, p
 			f.TellDetail("the build gets the packages listed in %s, because the command runs a tool that uses this kind of lock file (--lock %s turns this off)", words.Paths(locks), deps.None)
 		}
 	}
-	out.set, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, observer)
+	out.set, err = deps.Bring(ctx, web, o.Dir, locks, toolchain, observer)
 	if err == nil && !out.set.Empty() {
 		err = o.checkPackagesAttestable(rules)
 	}

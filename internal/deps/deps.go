@@ -122,14 +122,10 @@ func absolute(dir string) string {
 	return dir
 }
 
-// Bring reads lock files and downloads the packages that they list. locks are paths in dir, as returned by Check. Its
-// errors are refusals (see package refusal), which mean that nothing was submitted.
-func Bring(ctx context.Context, web *fetch.Client, dir string, locks []string, o Observer) (*Set, error) {
-	return BringWith(ctx, web, dir, locks, "", o)
-}
-
-// BringWith is like Bring, but also downloads the Go release that toolchain names, unless toolchain is "".
-func BringWith(ctx context.Context, web *fetch.Client, dir string, locks []string, toolchain string, o Observer) (*Set, error) {
+// Bring reads lock files and downloads the packages that they list. locks are paths in dir, as returned by Check. It
+// also downloads the Go release that toolchain names, unless toolchain is "". Its errors are refusals (see package
+// refusal), which mean that nothing was submitted.
+func Bring(ctx context.Context, web *fetch.Client, dir string, locks []string, toolchain string, o Observer) (*Set, error) {
 	s := &Set{open: map[cas.Digest]func() (io.ReadCloser, error){}, web: web, env: map[string]string{}}
 	if err := s.bring(ctx, dir, locks, toolchain, o); err != nil {
 		if ctx.Err() != nil {

@@ -117,7 +117,7 @@ func TestBringAndUpload(t *testing.T) {
 	for i := range 2 {
 		asked.Store(0)
 		var said []string
-		set, err := Bring(t.Context(), web, dir, []string{"go.sum"}, Observer{Say: func(format string, _ ...any) { said = append(said, format) }})
+		set, err := Bring(t.Context(), web, dir, []string{"go.sum"}, "", Observer{Say: func(format string, _ ...any) { said = append(said, format) }})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,7 +147,7 @@ func TestReplacedPackages(t *testing.T) {
 	before, _ := modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a"}})
 	modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a // other"}})
 	dir := directory(t, map[string]string{"go.mod": "module m\n", "go.sum": before.Sum})
-	_, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{"go.sum"}, Observer{})
+	_, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{"go.sum"}, "", Observer{})
 	var refused *refusal.Error
 	if !errors.As(err, &refused) || !errors.Is(err, fetch.ErrReplaced) || !strings.Contains(err.Error(), "example.org/a v1.0.0") {
 		t.Errorf("got %v", err)
@@ -203,7 +203,7 @@ func TestDamagedCache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		set, err := Bring(t.Context(), fetch.New(cache), dir, []string{"go.sum"}, Observer{})
+		set, err := Bring(t.Context(), fetch.New(cache), dir, []string{"go.sum"}, "", Observer{})
 		if err != nil {
 			t.Fatal(err)
 		}

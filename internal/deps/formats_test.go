@@ -59,7 +59,7 @@ func formats(t testing.TB) []format {
 }
 
 func bringText(t *testing.T, name, text string) (*Set, error) {
-	return Bring(t.Context(), fetch.New(t.TempDir()), directory(t, map[string]string{name: text}), []string{name}, Observer{})
+	return Bring(t.Context(), fetch.New(t.TempDir()), directory(t, map[string]string{name: text}), []string{name}, "", Observer{})
 }
 
 // laidOut returns the files of a set by their paths.
@@ -124,7 +124,7 @@ func TestFormats(t *testing.T) {
 			if err := os.Truncate(filepath.Join(dir, f.name), locktext.MaxBytes+1); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{f.name}, Observer{}); err == nil || !strings.Contains(err.Error(), "32 MiB") {
+			if _, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{f.name}, "", Observer{}); err == nil || !strings.Contains(err.Error(), "32 MiB") {
 				t.Errorf("a file past the limit: %v", err)
 			}
 		})
@@ -253,7 +253,7 @@ func TestAForeignProjectReadsNoVariable(t *testing.T) {
 		for _, foreign := range []bool{false, true} {
 			web := fetch.New(t.TempDir())
 			web.Release = &fetch.Release{Foreign: foreign}
-			_, err := Bring(t.Context(), web, directory(t, project), []string{lock}, Observer{})
+			_, err := Bring(t.Context(), web, directory(t, project), []string{lock}, "", Observer{})
 			if said := fmt.Sprint(err); strings.Contains(said, "reads a variable") != foreign || strings.Contains(said, "hidden") {
 				t.Errorf("%s, foreign %v: %v", lock, foreign, err)
 			}

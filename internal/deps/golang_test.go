@@ -63,14 +63,14 @@ func TestToolchain(t *testing.T) {
 	for name, value := range map[string]string{"GOPROXY": "file://" + directory(t, served), "GOSUMDB": "off", "GOENV": "off", "GOMODCACHE": moduleCache(t)} {
 		t.Setenv(name, value)
 	}
-	s, err := BringWith(t.Context(), fetch.New(t.TempDir()), t.TempDir(), nil, "go1.99.1", Observer{})
+	s, err := Bring(t.Context(), fetch.New(t.TempDir()), t.TempDir(), nil, "go1.99.1", Observer{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if said := goIn(t, s, t.TempDir(), "go1.99.1", "version"); !strings.Contains(said, "the stand-in") {
 		t.Errorf("go version says %q", said)
 	}
-	if _, err := BringWith(t.Context(), fetch.New(t.TempDir()), t.TempDir(), nil, "go1.99.2", Observer{}); err == nil || !strings.Contains(err.Error(), "go1.99.2, which cannot be fetched") {
+	if _, err := Bring(t.Context(), fetch.New(t.TempDir()), t.TempDir(), nil, "go1.99.2", Observer{}); err == nil || !strings.Contains(err.Error(), "go1.99.2, which cannot be fetched") {
 		t.Errorf("a release that does not exist: %v", err)
 	}
 }
@@ -83,7 +83,7 @@ func TestWorkspaceWithoutSum(t *testing.T) {
 	dir := directory(t, map[string]string{
 		"go.work": "go 1.22\nuse ./m\n", "m/go.mod": "module m\ngo 1.22\nrequire example.org/a v1.0.0\n", "m/m.go": "package m\nimport _ \"example.org/a\"\n",
 	})
-	s, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{"go.work"}, Observer{})
+	s, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{"go.work"}, "", Observer{})
 	if err != nil || !slices.ContainsFunc(s.Packages, func(p attest.Dependency) bool { return strings.HasSuffix(p.URL, "example.org/a@v1.0.0") }) {
 		t.Fatal(s, err)
 	}
@@ -98,7 +98,7 @@ func TestWorkspaceWithoutSum(t *testing.T) {
 	web := fetch.New(t.TempDir())
 	web.Release = &fetch.Release{}
 	released := func(want int) {
-		if s, err := Bring(t.Context(), web, dir, []string{"go.work"}, Observer{}); err != nil || len(s.Packages) != want {
+		if s, err := Bring(t.Context(), web, dir, []string{"go.work"}, "", Observer{}); err != nil || len(s.Packages) != want {
 			t.Errorf("a release brings %+v (%v), want %d packages", s, err, want)
 		}
 	}
@@ -114,7 +114,7 @@ func TestModuleThatIsGoneAndNotNeeded(t *testing.T) {
 	for release, fails := range map[*fetch.Release]bool{nil: false, {}: false, {ByContent: true}: true} {
 		web, said := fetch.New(t.TempDir()), ""
 		web.Release = release
-		_, err := Bring(t.Context(), web, dir, []string{"go.sum"}, Observer{Say: func(format string, args ...any) { said += fmt.Sprintf(format, args...) }})
+		_, err := Bring(t.Context(), web, dir, []string{"go.sum"}, "", Observer{Say: func(format string, args ...any) { said += fmt.Sprintf(format, args...) }})
 		if (err != nil) != fails || strings.Contains(said, "does not get example.org/gone") != (release == nil) {
 			t.Errorf("%+v: %v, and says %q", release, err, said)
 		}

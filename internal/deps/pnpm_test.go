@@ -75,7 +75,7 @@ func TestMirrorOfPnpm(t *testing.T) {
 			}
 			web := fetch.New(t.TempDir())
 			web.Release = c.release
-			s, err := Bring(t.Context(), web, directory(t, c.project), locks, Observer{})
+			s, err := Bring(t.Context(), web, directory(t, c.project), locks, "", Observer{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -192,7 +192,7 @@ func (j *Job) fetchDependencies(ctx context.Context, c *Commit, config []byte) (
 	if j.fetched, err = deps.Files(ctx, web, o.Fetch, c.Observer); err != nil {
 		return refusal.OfOption("fetch", errors.Join(withoutSubmission(err), unread))
 	}
-	if j.packages, err = deps.BringWith(ctx, web, o.Dir, locks, toolchain, c.Observer); err != nil {
+	if j.packages, err = deps.Bring(ctx, web, o.Dir, locks, toolchain, c.Observer); err != nil {
 		return errors.Join(withoutSubmission(err), unread)
 	}
 	return nil
