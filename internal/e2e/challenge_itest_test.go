@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/market"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/proof"
 	"gavel/internal/testkit/farmtest"
 	"gavel/verify/audit"
@@ -88,7 +88,7 @@ const seatFee = 1_000_000
 // checkChallengeMoney compares the accounts before and after a challenge. Each member of the
 // panel has one more fee, the requester and the treasury have the given differences, and all
 // others are unchanged.
-func checkChallengeMoney(t *testing.T, before, after *market.LedgerReport, panel []client.Seat, requester, treasury int64) {
+func checkChallengeMoney(t *testing.T, before, after *account.LedgerReport, panel []client.Seat, requester, treasury int64) {
 	t.Helper()
 	for _, was := range before.Accounts {
 		want := was

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/market"
+	"gavel/cmd/gavel/account"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -224,7 +224,7 @@ func TestRefusalsCostNothing(t *testing.T) {
 		t.Errorf("the requester has %d micro-credits left", a.Available)
 	}
 	for _, args := range [][]string{{"account", "mint", "requester", "5"}, {"account", "burn", "worker-3", "2.5"}} {
-		r := new(market.LedgerReport)
+		r := new(account.LedgerReport)
 		f.Ask(r, args...)
 		if !r.Balanced() {
 			t.Errorf("%q: %+v", args, r)

@@ -14,18 +14,18 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas"
-	"gavel/cmd/gavel/proof"
+	"gavel/cmd/gavel/rebuild"
 	"gavel/internal/testkit/farmtest"
 )
 
 // rebuildJSON runs rebuild in this process, where no farm is.
-func rebuildJSON(t *testing.T, code int, args ...string) (*proof.RebuildReport, string) {
+func rebuildJSON(t *testing.T, code int, args ...string) (*rebuild.RebuildReport, string) {
 	t.Helper()
 	got, stdout, stderr := farmtest.Call(t.Context(), append([]string{"rebuild", "--json"}, args...)...)
 	if got != code {
 		t.Fatalf("gavel rebuild %s: exit status %d, want %d: %s%s", strings.Join(args, " "), got, code, stdout, stderr)
 	}
-	r := new(proof.RebuildReport)
+	r := new(rebuild.RebuildReport)
 	if code == client.ExitUsage {
 		return r, stderr
 	}
@@ -118,7 +118,7 @@ func changedBlobs(t *testing.T, dir, bundle string) {
 	if err != nil || len(blobs) < 9 {
 		t.Fatalf("%v, %v", blobs, err)
 	}
-	recipe, err := proof.ReadRecipe(bundle, "")
+	recipe, err := rebuild.ReadRecipe(bundle, "")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas/plaindir"
-	"gavel/cmd/gavel/proof"
+	"gavel/cmd/gavel/rebuild"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -33,10 +33,10 @@ func testCache(t *testing.T) string {
 }
 
 // rebuildDebJSON rebuilds base-files on this machine.
-func rebuildDebJSON(t *testing.T, flags ...string) *proof.PublishedReport {
+func rebuildDebJSON(t *testing.T, flags ...string) *rebuild.PublishedReport {
 	t.Helper()
 	code, stdout, stderr := farmtest.Call(t.Context(), append([]string{"rebuild", "deb", "--local", "--json", "base-files"}, flags...)...)
-	r := new(proof.PublishedReport)
+	r := new(rebuild.PublishedReport)
 	if err := json.Unmarshal([]byte(stdout), r); err != nil || code != client.ExitDone && code != client.ExitFailed {
 		t.Fatalf("gavel rebuild deb %s: exit status %d: %s%s", strings.Join(flags, " "), code, stdout, stderr)
 	}
@@ -51,7 +51,7 @@ func rebuildDebJSON(t *testing.T, flags ...string) *proof.PublishedReport {
 func playRebuildDebEqualsTheArchives(t *testing.T) {
 	t.Parallel()
 	root := filepath.Join(testCache(t), "base-files-buildd")
-	var native *proof.PublishedReport
+	var native *rebuild.PublishedReport
 	if plaindir.Is(root) {
 		native = rebuildDebJSON(t, "--image", root)
 	}
@@ -62,7 +62,7 @@ func playRebuildDebEqualsTheArchives(t *testing.T) {
 		native = rebuildDebJSON(t, "--save-image", root)
 	}
 	docker := rebuildDebJSON(t, "--image", root, "--sandbox", "docker")
-	for kind, r := range map[string]*proof.PublishedReport{"native": native, "docker": docker} {
+	for kind, r := range map[string]*rebuild.PublishedReport{"native": native, "docker": docker} {
 		if !r.Equal || len(r.Published) != 1 || !r.Published[0].Match || r.Published[0].Got != r.Published[0].Digest || !strings.HasPrefix(r.Published[0].Path, "base-files_") {
 			t.Errorf("%s: %+v", kind, r)
 		}
@@ -74,7 +74,7 @@ func playRebuildDebEqualsTheArchives(t *testing.T) {
 }
 
 // checkDebOfAFarm has a farm build the same package as native, in the same root.
-func checkDebOfAFarm(t *testing.T, root string, native *proof.PublishedReport) {
+func checkDebOfAFarm(t *testing.T, root string, native *rebuild.PublishedReport) {
 	t.Helper()
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "2")
 	image, _ := f.AddImage("buildd", root)

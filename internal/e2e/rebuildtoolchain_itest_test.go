@@ -12,7 +12,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/proof"
+	"gavel/cmd/gavel/rebuild"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/worker/engine"
@@ -40,7 +40,7 @@ cd go/src
 // those that were published.
 func playRebuildTwoProgramsOfAToolchain(t *testing.T) {
 	t.Parallel()
-	b, err := (&proof.LocalFlags{Sandbox: engine.Native}).Open(t.Context())
+	b, err := (&rebuild.LocalFlags{Sandbox: engine.Native}).Open(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ var mappedPackages = []string{
 	"raftfsm", "raftfsm/build", "worker", "api/client", "coordinator/service",
 	"cmd/gavel/access", "cmd/gavel/bazel", "cmd/gavel/builds", "cmd/gavel/cli", "cmd/gavel/cluster",
 	"cmd/gavel/founding", "cmd/gavel/joining", "cmd/gavel/local", "cmd/gavel/market", "cmd/gavel/operate",
-	"cmd/gavel/proof", "cmd/gavel/labcommands", "cmd/gavel/jobs",
+	"cmd/gavel/proof", "cmd/gavel/labcommands", "cmd/gavel/jobs", "cmd/gavel/account", "cmd/gavel/rebuild",
 }
 
 // The doc.go of each mapped package lists its files. A file that the map lacks has no stage or group,

@@ -17,8 +17,8 @@ import (
 // `image gc` and `worker rate` print maps, which cmd/gavel tests. `explain` prints a message of the protocol.
 var encoded = []struct{ by, name string }{
 	{"submit, status, cancel, download", "api/client.Report"},
-	{"account deposit, account transfer, account payout", "cmd/gavel/market.moneyReport"},
-	{"account payout list (each), account payout cancel, treasurer list (each)", "cmd/gavel/market.payoutReport"},
+	{"account deposit, account transfer, account payout", "cmd/gavel/account.moneyReport"},
+	{"account payout list (each), account payout cancel, treasurer list (each)", "cmd/gavel/account.payoutReport"},
 	{"account, account grant, account mint, account burn", "cmd/gavel.ledgerReport"},
 	{"audit, audit export", "verify/audit.Report"},
 	{"backup", "internal/node/backup.Head"},
@@ -58,8 +58,8 @@ var encoded = []struct{ by, name string }{
 	{"quote", "api/client.Quote"},
 	{"rebuild", "cmd/gavel.rebuildReport"},
 	{"rebuild deb, rebuild gotoolchain", "cmd/gavel.publishedReport"},
-	{"rebuild --release", "cmd/gavel/proof.Rebuilt"},
-	{"rebuild --published", "cmd/gavel/proof.Answer"},
+	{"rebuild --release", "cmd/gavel/rebuild.Rebuilt"},
+	{"rebuild --published", "cmd/gavel/rebuild.Answer"},
 	{"recall", "cmd/gavel/proof.recallReport"},
 	{"run", "cmd/gavel/jobs.Result"},
 	{"run --list (each)", "cmd/gavel/jobs.listedJob"},

@@ -18,8 +18,8 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/market"
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
 )
@@ -152,7 +152,7 @@ func login(ctx context.Context, t *cli.Terminal, at *logins.Place, key string) e
 	if named := farmdir.Named(""); named != "" {
 		t.Say("here they still use %s, because GAVEL_FARM or the directory farm counts more", named)
 	}
-	market.Newcomer(ctx, f, t, own)
+	account.Newcomer(ctx, f, t, own)
 	return nil
 }
 

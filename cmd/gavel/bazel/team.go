@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/display/words"
 )
@@ -161,7 +161,7 @@ This needs the admin's key, keys/admin in the farm's directory.`,
 		if err := sayTeam(ctx, f, call.Term, t.Name, f.SetTeam(ctx, t)); err != nil {
 			return err
 		}
-		market.CustomersInTeam(ctx, f, call.Term, t.Name)
+		account.CustomersInTeam(ctx, f, call.Term, t.Name)
 		return nil
 	})
 }

@@ -12,7 +12,6 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/shortid"
@@ -32,7 +31,7 @@ func CancelCommand() *cobra.Command {
   gavel cancel --all --farm farm
   gavel cancel --stopped --farm farm
 
-` + buildarg.Help + ` The name of a matrix stands for
+` + connect.Help + ` The name of a matrix stands for
 all of its jobs.
 
 Before the first bid this costs nothing. After it you pay the auctioneer's fee.
@@ -107,7 +106,7 @@ func (c canceller) cancelStopped(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	notes := buildnotes.Open(ctx, buildarg.Top(), c.farm.Cluster()).TakeAll()
+	notes := buildnotes.Open(ctx, connect.ProjectTop(), c.farm.Cluster()).TakeAll()
 	for _, note := range notes {
 		defer note.Leave() // until then no run can follow the build
 	}
@@ -133,7 +132,7 @@ func (c canceller) cancelStopped(ctx context.Context) error {
 
 // cancelNamed cancels the builds that name selects. It is a build id or the name of a job.
 func (c canceller) cancelNamed(ctx context.Context, name string) error {
-	all, err := buildarg.All(ctx, c.farm, name)
+	all, err := connect.AllBuilds(ctx, c.farm, name)
 	if err != nil {
 		return err
 	}
@@ -141,16 +140,16 @@ func (c canceller) cancelNamed(ctx context.Context, name string) error {
 		return c.cancel(ctx, all[0].Build)
 	}
 	if all[0].Job == name {
-		if err := buildarg.Announce(ctx, c.farm, c.term, all[0]); err != nil {
+		if err := connect.AnnounceBuild(ctx, c.farm, c.term, all[0]); err != nil {
 			return err
 		}
 		return c.cancel(ctx, all[0].Build)
 	}
 	var ids []string
 	for _, found := range all {
-		err := buildarg.Announce(ctx, c.farm, c.term, found)
+		err := connect.AnnounceBuild(ctx, c.farm, c.term, found)
 		switch {
-		case errors.Is(err, buildarg.ErrNotOnFarm):
+		case errors.Is(err, connect.ErrNotOnFarm):
 			c.term.Say("%v", err)
 		case err != nil:
 			return err

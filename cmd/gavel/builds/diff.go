@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/durable"
 	"gavel/verify/diff"
 )
@@ -87,7 +87,7 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if len(args) == 1 || namesTwoBuilds(args[0], args[1]) {
-				ids, err := buildarg.IDs(ctx, cli.NewTerminal(c), f.farm, f.key, NamesStep, args...)
+				ids, err := connect.BuildIDs(ctx, cli.NewTerminal(c), f.farm, f.key, NamesStep, args...)
 				if err != nil {
 					return uncomparable(err)
 				}
@@ -127,7 +127,7 @@ func namesTwoBuilds(a, b string) bool {
 		return false
 	}
 	isBuild := func(name string) bool {
-		return NamesStep(name) && buildarg.IsAbsent(name) || buildarg.IsJob(name)
+		return NamesStep(name) && connect.IsAbsent(name) || connect.IsJob(name)
 	}
 	return isBuild(a) && isBuild(b)
 }

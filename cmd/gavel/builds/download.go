@@ -14,7 +14,6 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas/tree"
-	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/newfolder"
@@ -36,7 +35,7 @@ stays. gavel submit --download builds and fetches in one step.
   gavel download test/gcc -o out
   gavel download 5f2c91aa --farm farm --inputs inputs
 
-` + buildarg.Help + `
+` + connect.Help + `
 
 Every file is checked against its digest. Reports go to DIR/not-compared. The
 status is that of gavel submit, and at least 1 without files or if one stays.
@@ -48,7 +47,7 @@ skips files that DIR has already. The farm keeps inputs as long as its --retain
 says. Give the --key with which you submitted the build. DIR reveals a withheld
 command. graph.proof, which only you can read, has the steps that made the
 inputs, with their commands and environment unless those are withheld.`,
-		Args: cli.Wants(buildarg.Argument),
+		Args: cli.Wants(connect.Argument),
 	}, connect.Requester, "print what status --json prints", func(ctx context.Context, call *connect.Call) error {
 		if to == "" && inputs == "" {
 			return cli.Usage("the target directory is missing: give -o DIR, such as -o . for this directory, or --inputs DIR")
@@ -66,7 +65,7 @@ inputs, with their commands and environment unless those are withheld.`,
 				return err
 			}
 		}
-		return buildarg.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
+		return connect.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			call.Term.Watch(f)
 			d := &download{farm: f, id: id, dir: to, warn: unverified.warn()}
 			if len(others) > 0 {

@@ -19,7 +19,6 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/bazel/buildevents"
@@ -52,7 +51,7 @@ its own cause.
   gavel explain test/gcc             # a job of gavel.toml
   gavel explain https://farm.example:7501/bazel/7d1c09e2
 
-` + buildarg.Help + `
+` + connect.Help + `
 
 INVOCATION is an id, or at least its first 8 characters. LINK is the address of
 the page of an invocation, an action or a build. BUILD/N is action N of a shift.
@@ -227,7 +226,7 @@ func ask(ctx context.Context, at *logins.Place, key string, q query) (*gavelv1.E
 // askByName requests the explanation for an argument that is not an invocation's id. It tries the argument as a build
 // or a job, and then as an action of the newest invocation.
 func askByName(ctx context.Context, f *client.Farm, q query) (*gavelv1.Explanation, error) {
-	found, err := buildarg.One(ctx, f, q.invocation)
+	found, err := connect.OneBuild(ctx, f, q.invocation)
 	if err == nil {
 		return askAbout(ctx, f, found)
 	}
@@ -245,7 +244,7 @@ func askByName(ctx context.Context, f *client.Farm, q query) (*gavelv1.Explanati
 // askAbout requests the explanation for a build or a job. It asks about a job as part of its run, because only the
 // run's record shows whether the job came from the cache. The farm gets that record when the run ends, so until then
 // askAbout asks about the job's build.
-func askAbout(ctx context.Context, f *client.Farm, found buildarg.Found) (*gavelv1.Explanation, error) {
+func askAbout(ctx context.Context, f *client.Farm, found connect.FoundBuild) (*gavelv1.Explanation, error) {
 	if found.Job != "" {
 		e, err := f.Explain(ctx, &gavelv1.ExplainRequest{Invocation: found.Run, Action: found.Job})
 		if code := status.Code(err); code != codes.NotFound && code != codes.FailedPrecondition {

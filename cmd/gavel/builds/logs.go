@@ -11,7 +11,6 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/ui"
@@ -33,7 +32,7 @@ another machine, it is that machine's log, and gavel names the other logs.
   gavel logs -f 5f2c91aa --farm farm
   gavel logs --tail 20 test/gcc
 
-` + buildarg.Help + `
+` + connect.Help + `
 
 Only the requester can read a log, and in a private pool its team; see gavel
 team logs. If you submitted the build with --key, give the same --key here.
@@ -45,13 +44,13 @@ Of a long log, the first 60 MiB and the last 4 MiB are kept, or 4 MiB of each
 end if it is not the builder's. A line between them says how much is missing.
 
 The exit status is 1 if a finished build's log is lost, removed or cut off.`,
-		Args: cli.Wants(buildarg.Argument),
+		Args: cli.Wants(connect.Argument),
 	}, connect.Requester, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
 		q.tail = -1
 		if call.Command.Flags().Changed("tail") {
 			q.tail = int(min(tail, math.MaxInt32))
 		}
-		return buildarg.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
+		return connect.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			err := q.print(ctx, f, call.Term, id)
 			if ctx.Err() != nil && cli.Interrupted(err) {
 				return &cli.Exit{Code: client.ExitInterrupted, Err: fmt.Errorf("interrupted while reading the log. A running build continues: `gavel cancel %s%s` cancels it", shortid.Of(id), f.Again())}

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/ui"
@@ -29,7 +28,7 @@ submit -v prints at its end.
   gavel status 5f2c91aa --farm farm --json
   gavel status test/gcc --web
 
-` + buildarg.Help + `
+` + connect.Help + `
 
 Without an argument, gavel lists your 20 newest builds. On the machine of a
 private farm, Bazel builds as the account local: add --key farm/keys/local to
@@ -43,7 +42,7 @@ into a pipe, or with CI set, logs nobody in.`,
 			if len(args) == 0 {
 				return nil
 			}
-			return cli.Wants(buildarg.Argument)(c, args)
+			return cli.Wants(connect.Argument)(c, args)
 		},
 	}, connect.Requester, "print what submit --json prints, or a list of builds", func(ctx context.Context, call *connect.Call) error {
 		switch {
@@ -54,7 +53,7 @@ into a pipe, or with CI set, logs nobody in.`,
 		case len(call.Args) == 0:
 			return listBuilds(ctx, call)
 		}
-		return buildarg.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
+		return connect.OnBuild(ctx, call, func(f *client.Farm, id [32]byte) error {
 			return printBuild(ctx, f, call.Term, id, call.JSON)
 		})
 	})
@@ -70,7 +69,7 @@ func openPage(ctx context.Context, call *connect.Call) error {
 	}
 	path := "/builds"
 	if len(call.Args) > 0 {
-		id, err := buildarg.FindBuild(ctx, f, call.Term, call.Args[0])
+		id, err := connect.FindBuild(ctx, f, call.Term, call.Args[0])
 		if err != nil {
 			return err
 		}

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/buildarg"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/ui"
@@ -43,7 +42,7 @@ func WaitCommand() *cobra.Command {
   id=$(gavel submit --detach --farm farm --output app . -- make)
   gavel wait $id --farm farm --timeout 30m
 
-` + buildarg.Help + `
+` + connect.Help + `
 
 With --json it prints one line for each build, in the order in which you name
 them, with the same content as gavel status --json.
@@ -77,7 +76,7 @@ it. The builds go on.`,
 		}
 		var ids [][32]byte
 		for _, name := range call.Args {
-			id, err := buildarg.FindBuild(ctx, f, call.Term, name)
+			id, err := connect.FindBuild(ctx, f, call.Term, name)
 			if err != nil {
 				return err
 			}

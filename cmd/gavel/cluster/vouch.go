@@ -15,9 +15,9 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/cmd/gavel/market"
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
 	"gavel/internal/money/books"
@@ -162,7 +162,7 @@ func (p *petition) sign(key api.Signer, members map[build.ID][]byte) error {
 // send replaces the admin's key, and prints the next steps.
 func (p *petition) send(ctx context.Context, f *client.Farm, term *cli.Terminal) error {
 	admin := &gavelv1.KeyHistory{Account: p.Account[:], Name: farmdir.KeyAdmin, Role: escrow.Admin.String()}
-	report := market.ReadAdmissionReport(ctx, f, admin)
+	report := account.ReadAdmissionReport(ctx, f, admin)
 	if _, err := f.Do(ctx, build.TypeRotate, &p.Rotate); err != nil {
 		return cli.NotDone("the key was not replaced", err)
 	}

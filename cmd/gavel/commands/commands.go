@@ -17,6 +17,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/access"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cilog"
@@ -138,7 +139,7 @@ func groups() []group {
 	return []group{
 		{"Builds:", []*cobra.Command{builds.SubmitCommand(), jobs.Command(), jobs.ReleaseCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.ExplainCommand(), builds.WithReleaseFlag(builds.DiffCommand(), linux.build), bazel.Command(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.RecallCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
-		{"Market:", []*cobra.Command{market.AccountCommand(), proof.StatementCommand(), market.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
+		{"Market:", []*cobra.Command{account.Command(), proof.StatementCommand(), account.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
 		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), access.CICommand(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), operate.StoreCommand(), cluster.BackupCommand(), cluster.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
 	}
 }

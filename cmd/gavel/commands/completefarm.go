@@ -13,7 +13,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/buildarg"
+	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/operate"
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
@@ -71,7 +71,7 @@ func (a farmCompleter) complete(c *cobra.Command, args []string, typed string) (
 	}
 	var names []cobra.Completion
 	if a.jobs {
-		for _, job := range buildarg.Jobs() {
+		for _, job := range connect.ProjectJobs() {
 			names = append(names, cobra.CompletionWithDesc(job, "job"))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"gavel/cmd/gavel/labcommands"
 	"gavel/cmd/gavel/local"
 	"gavel/cmd/gavel/operate"
-	"gavel/cmd/gavel/proof"
+	"gavel/cmd/gavel/rebuild"
 	"gavel/internal/lab"
 	"gavel/internal/node/daemon"
 	"gavel/internal/protocol/trialfarm"
@@ -32,8 +32,8 @@ func MaybeInit() {
 func linuxCommands() bySystem {
 	return bySystem{
 		up: local.UpCommand(), down: local.DownCommand(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
-		rebuild: proof.RebuildCommand(), lab: labcommands.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(cluster.Connect),
-		build: proof.BuildRemaining,
+		rebuild: rebuild.Command(), lab: labcommands.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(cluster.Connect),
+		build: rebuild.BuildRemaining,
 	}
 }
 

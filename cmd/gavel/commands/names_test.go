@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
@@ -23,7 +24,7 @@ func TestNamesWithoutRoomAreRefused(t *testing.T) {
 		t.Fatal(stderr)
 	}
 	tooMany := []string{"account", "admit", "acme"}
-	for range market.MaxMembers + 1 {
+	for range account.MaxMembers + 1 {
 		tooMany = append(tooMany, key+".pub")
 	}
 	for _, c := range []struct {
@@ -44,14 +45,14 @@ func TestNamesWithoutRoomAreRefused(t *testing.T) {
 
 // MaxMembers is exactly the number that fits into the command's encoding.
 func TestMostMembersFit(t *testing.T) {
-	a := build.Admit{Operator: "acme", Members: make([]build.Member, market.MaxMembers)}
+	a := build.Admit{Operator: "acme", Members: make([]build.Member, account.MaxMembers)}
 	raw := wire.Encode(&a)
 	if err := wire.Decode(raw, &build.Admit{}); err != nil {
 		t.Error(err)
 	}
 	defer func() {
 		if recover() == nil {
-			t.Errorf("%d keys have room, and are refused", market.MaxMembers+1)
+			t.Errorf("%d keys have room, and are refused", account.MaxMembers+1)
 		}
 	}()
 	a.Members = append(a.Members, build.Member{})

@@ -1,6 +1,6 @@
-// Package connect gives a command the flags --farm, --key and --json, and its connection to a farm. It never
-// connects before the command asks, so a command can refuse its arguments without a farm. It closes every
-// connection when the command returns.
+// Package connect gives a command the flags --farm, --key and --json, its connection to a farm, and the build that an
+// argument names. It never connects before the command asks, so a command can refuse its arguments without a farm. It
+// closes every connection when the command returns.
 package connect
 
 import (

@@ -13,7 +13,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/cmd/gavel/buildarg"
+	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/shortid"
 	"gavel/internal/project/buildnotes"
 	"gavel/internal/project/jobfile"
@@ -28,7 +28,7 @@ func (r *run) openNotes(ctx context.Context) {
 		r.top = jobfile.Top(r.file)
 		r.notes = buildnotes.Open(ctx, r.top, r.farm.Cluster())
 	case r.release.first == nil:
-		r.top = buildarg.Top()
+		r.top = connect.ProjectTop()
 		r.notes = buildnotes.Open(ctx, ".", r.farm.Cluster())
 	default:
 		return

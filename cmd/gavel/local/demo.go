@@ -15,11 +15,11 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/doctor"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/market"
 	"gavel/internal/base/typed"
 	"gavel/internal/farmdir"
 	"gavel/internal/testkit/cheat"
@@ -349,7 +349,7 @@ func (d *demonstration) conclude(ctx context.Context, builds []*demoBuild, out i
 	if err != nil {
 		return stopped(ctx, err)
 	}
-	ledger, _, err := market.ReadLedger(ctx, d.farm)
+	ledger, _, err := account.ReadLedger(ctx, d.farm)
 	if err != nil {
 		return err
 	}

@@ -10,9 +10,9 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/ui"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -29,7 +29,7 @@ type demoSummary struct {
 	LostLeader string `json:"lost_leader"`
 }
 
-func newDemoSummary(builds []*demoBuild, ledger *market.LedgerReport, audited bool, elapsed time.Duration) *demoSummary {
+func newDemoSummary(builds []*demoBuild, ledger *account.LedgerReport, audited bool, elapsed time.Duration) *demoSummary {
 	s := &demoSummary{Builds: []*client.Report{}, Slashed: []string{}, AuditOK: audited, LedgerOK: ledger.Balanced() && !owes(ledger), ElapsedMS: elapsed.Milliseconds()}
 	for _, b := range builds {
 		s.Builds = append(s.Builds, b.report)
@@ -41,8 +41,8 @@ func newDemoSummary(builds []*demoBuild, ledger *market.LedgerReport, audited bo
 }
 
 // owes reports whether any credits are still reserved or in escrow. There must be none after all builds have settled.
-func owes(r *market.LedgerReport) bool {
-	return slices.ContainsFunc(r.Accounts, func(a market.AccountReport) bool {
+func owes(r *account.LedgerReport) bool {
+	return slices.ContainsFunc(r.Accounts, func(a account.AccountReport) bool {
 		return a.Held != 0 || a.Role == escrow.Escrow.String() && a.Available != 0
 	})
 }
@@ -142,7 +142,7 @@ func cost(b *gavelv1.Build) (sum int64) {
 }
 
 // write shows the summary.
-func (s *demoSummary) write(to *screen, builds []*demoBuild, ledger *market.LedgerReport, broken []string) {
+func (s *demoSummary) write(to *screen, builds []*demoBuild, ledger *account.LedgerReport, broken []string) {
 	to.heading("Summary")
 	t := ui.NewTable("  build", "verdict", "winner", "price → paid", "cost", "rebuilt by", "time")
 	t.Columns[5].Optional = true

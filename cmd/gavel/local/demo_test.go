@@ -17,8 +17,8 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/files"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -71,8 +71,8 @@ func doneBuilds(t testing.TB) (builds []*demoBuild) {
 	return builds
 }
 
-func goodLedger() *market.LedgerReport {
-	return &market.LedgerReport{Minted: 120, Total: 120, Accounts: []market.AccountReport{{Name: "requester", Role: "requester", Available: 100}, {Name: "worker-1", Role: "worker", Stake: 20}}}
+func goodLedger() *account.LedgerReport {
+	return &account.LedgerReport{Minted: 120, Total: 120, Accounts: []account.AccountReport{{Name: "requester", Role: "requester", Available: 100}, {Name: "worker-1", Role: "worker", Stake: 20}}}
 }
 
 // tellAll is the whole show of the recorded builds, every nth view of them and
@@ -164,37 +164,37 @@ func TestDemoFindsBrokenPromises(t *testing.T) {
 		t.Fatalf("all was as promised, and yet: %q", broken)
 	}
 	for what, c := range map[string]struct {
-		change func(judged, agreed, clock *demoBuild, l *market.LedgerReport)
+		change func(judged, agreed, clock *demoBuild, l *account.LedgerReport)
 		want   string
 	}{
-		"another verdict":   {func(j, _, _ *demoBuild, _ *market.LedgerReport) { j.report.Verdict = "agreed" }, "verdict"},
-		"clock agreed":      {func(_, _, c *demoBuild, _ *market.LedgerReport) { c.report.Verdict = "agreed" }, "clock: the verdict"},
-		"honest winner":     {func(j, _, _ *demoBuild, _ *market.LedgerReport) { j.report.Winner = "worker-1" }, "worker-1 won"},
-		"nobody slashed":    {func(j, _, _ *demoBuild, _ *market.LedgerReport) { j.report.Slashed = nil }, "slashed were"},
-		"an honest slashed": {func(_, a, _ *demoBuild, _ *market.LedgerReport) { a.report.Slashed = []string{"worker-1"} }, "hello-go: slashed were"},
-		"clock slashed":     {func(_, _, c *demoBuild, _ *market.LedgerReport) { c.report.Slashed = []string{"worker-8"} }, "clock: slashed were"},
-		"a dear dispute": {func(j, _, _ *demoBuild, _ *market.LedgerReport) {
+		"another verdict":   {func(j, _, _ *demoBuild, _ *account.LedgerReport) { j.report.Verdict = "agreed" }, "verdict"},
+		"clock agreed":      {func(_, _, c *demoBuild, _ *account.LedgerReport) { c.report.Verdict = "agreed" }, "clock: the verdict"},
+		"honest winner":     {func(j, _, _ *demoBuild, _ *account.LedgerReport) { j.report.Winner = "worker-1" }, "worker-1 won"},
+		"nobody slashed":    {func(j, _, _ *demoBuild, _ *account.LedgerReport) { j.report.Slashed = nil }, "slashed were"},
+		"an honest slashed": {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.report.Slashed = []string{"worker-1"} }, "hello-go: slashed were"},
+		"clock slashed":     {func(_, _, c *demoBuild, _ *account.LedgerReport) { c.report.Slashed = []string{"worker-8"} }, "clock: slashed were"},
+		"a dear dispute": {func(j, _, _ *demoBuild, _ *account.LedgerReport) {
 			j.view.Transfers = append(j.view.Transfers, &gavelv1.Transfer{Purpose: "panel", From: "escrow", Amount: 1})
 		}, "for the dispute"},
-		"forged output":   {func(j, _, _ *demoBuild, _ *market.LedgerReport) { j.served["hello"] = digest.FromString("forged") }, "output"},
-		"wrong reference": {func(j, _, _ *demoBuild, _ *market.LedgerReport) { j.reference = digest.FromString("here") }, "differs from what this machine"},
-		"nothing served":  {func(_, a, _ *demoBuild, _ *market.LedgerReport) { a.served = nil }, "was to be delivered"},
-		"panel split": {func(j, _, _ *demoBuild, _ *market.LedgerReport) {
+		"forged output":   {func(j, _, _ *demoBuild, _ *account.LedgerReport) { j.served["hello"] = digest.FromString("forged") }, "output"},
+		"wrong reference": {func(j, _, _ *demoBuild, _ *account.LedgerReport) { j.reference = digest.FromString("here") }, "differs from what this machine"},
+		"nothing served":  {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.served = nil }, "was to be delivered"},
+		"panel split": {func(j, _, _ *demoBuild, _ *account.LedgerReport) {
 			j.report.Panel[0].Agreed, j.report.Panel[1].Agreed = false, false
 		}, "of a panel of 5"},
-		"no panel":         {func(j, _, _ *demoBuild, _ *market.LedgerReport) { j.report.Panel = nil }, "of a panel of 0"},
-		"validator silent": {func(_, a, _ *demoBuild, _ *market.LedgerReport) { a.report.Validators[0].Agreed = false }, "validators agree"},
-		"first price":      {func(_, a, _ *demoBuild, _ *market.LedgerReport) { a.view.Payment = a.view.Price }, "second price"},
-		"command failed":   {func(_, a, _ *demoBuild, _ *market.LedgerReport) { a.report.ExitCode = 1 }, "want exited 0"},
-		"bad attestation":  {func(_, a, _ *demoBuild, _ *market.LedgerReport) { a.doubts = []string{"the attestation of x"} }, "attestation of x"},
-		"no attestations":  {func(_, a, _ *demoBuild, _ *market.LedgerReport) { a.proven = nil }, "attested"},
-		"money from air":   {func(_, _, _ *demoBuild, l *market.LedgerReport) { l.Minted++ }, "the accounts do not balance"},
-		"debt": {func(_, _, _ *demoBuild, l *market.LedgerReport) {
+		"no panel":         {func(j, _, _ *demoBuild, _ *account.LedgerReport) { j.report.Panel = nil }, "of a panel of 0"},
+		"validator silent": {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.report.Validators[0].Agreed = false }, "validators agree"},
+		"first price":      {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.view.Payment = a.view.Price }, "second price"},
+		"command failed":   {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.report.ExitCode = 1 }, "want exited 0"},
+		"bad attestation":  {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.doubts = []string{"the attestation of x"} }, "attestation of x"},
+		"no attestations":  {func(_, a, _ *demoBuild, _ *account.LedgerReport) { a.proven = nil }, "attested"},
+		"money from air":   {func(_, _, _ *demoBuild, l *account.LedgerReport) { l.Minted++ }, "the accounts do not balance"},
+		"debt": {func(_, _, _ *demoBuild, l *account.LedgerReport) {
 			l.Accounts[0].Available -= 200
 			l.Accounts[1].Stake += 200
 		}, "the accounts do not balance"},
-		"still held": {func(_, _, _ *demoBuild, l *market.LedgerReport) { l.Accounts[1].Stake, l.Accounts[1].Held = 0, 20 }, "the accounts do not balance"},
-		"escrow left": {func(_, _, _ *demoBuild, l *market.LedgerReport) {
+		"still held": {func(_, _, _ *demoBuild, l *account.LedgerReport) { l.Accounts[1].Stake, l.Accounts[1].Held = 0, 20 }, "the accounts do not balance"},
+		"escrow left": {func(_, _, _ *demoBuild, l *account.LedgerReport) {
 			l.Accounts[1].Role = escrow.Escrow.String()
 			l.Accounts[1].Available, l.Accounts[1].Stake = 20, 0
 		}, "the accounts do not balance"},

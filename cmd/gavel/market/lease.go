@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/display/words"
@@ -206,7 +207,7 @@ func leaseLendCommand() *cobra.Command {
 		if kept, _ := auction.CommunitySlots(uint64(v.rules.Lease.Slots)); kept == 0 {
 			return cli.Refused(fmt.Errorf("nothing was lent: pool %s has no slot for community projects. These projects get a fifth of a pool's slots, rounded down, and this pool has only %d", v.rules.Name, v.rules.Lease.Slots))
 		}
-		id, err := findAccount(ctx, f, to, "nothing was lent")
+		id, err := account.Find(ctx, f, to, "nothing was lent")
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/typed"
@@ -110,7 +111,7 @@ Fees and the time for bids are the farm's unless you set them.`,
 		if _, err := farm.Do(ctx, build.TypePool, &build.MakePool{Pool: *p}); err != nil {
 			return cli.NotDone("no pool was made", err)
 		}
-		OpenedToCustomers(call.Term, info, p)
+		account.OpenedToCustomers(call.Term, info, p)
 		views, err := ReadPools(ctx, farm, p.Name)
 		if err != nil {
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/poolcheck"
@@ -253,7 +254,7 @@ few workers give is refused. Builds that are under way keep theirs.`,
 			call.Term.Say("the ceiling of later builds is at least %s credits for each declared core-second", ceiling.Value)
 		}
 		if m.Open {
-			OpenedToCustomers(call.Term, info, pool)
+			account.OpenedToCustomers(call.Term, info, pool)
 		}
 		if profile != "" {
 			workers, _ := farm.Workers(ctx) // the pool has changed, and gavel worker list says the same

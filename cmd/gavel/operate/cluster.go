@@ -17,11 +17,11 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/joining"
-	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/webproxy"
@@ -83,7 +83,7 @@ func newUnadmittedReport(u *gavelv1.Unadmitted) *unadmittedReport {
 	r := &unadmittedReport{
 		Strangers: append([]string{}, u.Strangers...), StrangerCount: u.StrangerCount,
 		Customers: append([]string{}, u.Customers...), CustomerCount: u.CustomerCount,
-		Workers: []string{}, lines: market.UnadmittedLines(u),
+		Workers: []string{}, lines: account.UnadmittedLines(u),
 	}
 	for _, w := range u.Workers {
 		r.Workers = append(r.Workers, w.Name)

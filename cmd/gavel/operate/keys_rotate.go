@@ -13,10 +13,10 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/connect"
-	"gavel/cmd/gavel/market"
 	"gavel/cmd/gavel/poolcheck"
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/logins"
@@ -212,7 +212,7 @@ A coordinator's key cannot be revoked if too few coordinators would be left.`,
 			return err
 		}
 		warnOfWorker(ctx, f, call.Term, h)
-		report := market.ReadAdmissionReport(ctx, f, h)
+		report := account.ReadAdmissionReport(ctx, f, h)
 		if _, err := f.Do(ctx, build.TypeRevoke, &build.Revoke{Account: [32]byte(h.Account), Key: build.AccountID(h.Key), Reason: reason}); err != nil {
 			return cli.NotDone("the key was not revoked", err)
 		}
@@ -313,7 +313,7 @@ func rotateKey(ctx context.Context, call *connect.Call, reason string, fresh *ke
 		return err
 	}
 	m.Reason = reason
-	report := market.ReadAdmissionReport(ctx, f, h)
+	report := account.ReadAdmissionReport(ctx, f, h)
 	sender, err := f.Account(ctx)
 	if err == nil {
 		_, err = f.Do(ctx, build.TypeRotate, m)

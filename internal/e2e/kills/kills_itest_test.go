@@ -14,8 +14,8 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/market"
 	"gavel/internal/testkit/containertest"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
@@ -405,7 +405,7 @@ func (c *killCell) gaveUp() bool {
 // committed to; the panel finds for the others and it pays a fine: who lets
 // strangers kill on its machine answers for what it then says. The requester gets
 // the right outputs in every case, and pays what the fine leaves of the panel's fees.
-func (c *killCell) check(r *client.Report, before *market.LedgerReport, hit bool) {
+func (c *killCell) check(r *client.Report, before *account.LedgerReport, hit bool) {
 	c.T.Helper()
 	verdict := "agreed"
 	if hit && c.victim == theCommand {

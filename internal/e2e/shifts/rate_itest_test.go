@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/market"
+	"gavel/cmd/gavel/account"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/escrow"
@@ -64,7 +64,7 @@ func TestARatePoolChargesForTime(t *testing.T) {
 	}
 	balance := func() int64 { // the bonds of the workers' first asks may still be held
 		accounts := f.Conserved().Accounts
-		return int64(accounts[slices.IndexFunc(accounts, func(a market.AccountReport) bool { return a.Name == "requester" })].Available)
+		return int64(accounts[slices.IndexFunc(accounts, func(a account.AccountReport) bool { return a.Name == "requester" })].Available)
 	}
 	edit("first")
 	// Runs of this pool are stopped after 4 times their declared time, however short that is.

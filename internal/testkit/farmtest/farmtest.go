@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/market"
+	"gavel/cmd/gavel/account"
 	"gavel/internal/farmdir"
 )
 
@@ -246,13 +246,13 @@ func (s *Submission) Report(code int) *client.Report {
 
 // Balanced checks the invariant, and that no escrow is left over. On a new farm the first asks of the rate pool hold
 // their bonds for a moment, so it waits while only workers hold something.
-func (f *Farm) Balanced() *market.LedgerReport {
+func (f *Farm) Balanced() *account.LedgerReport {
 	f.T.Helper()
-	var r *market.LedgerReport
+	var r *account.LedgerReport
 	Eventually(f.T, func() bool {
 		r = f.Conserved()
-		return slices.ContainsFunc(r.Accounts, func(a market.AccountReport) bool { return a.Role == "escrow" }) ||
-			!slices.ContainsFunc(r.Accounts, func(a market.AccountReport) bool { return a.Role == "worker" && a.Held != 0 })
+		return slices.ContainsFunc(r.Accounts, func(a account.AccountReport) bool { return a.Role == "escrow" }) ||
+			!slices.ContainsFunc(r.Accounts, func(a account.AccountReport) bool { return a.Role == "worker" && a.Held != 0 })
 	}, "the workers' bonds return")
 	for _, a := range r.Accounts {
 		if a.Role == "escrow" || a.Held != 0 {
@@ -263,9 +263,9 @@ func (f *Farm) Balanced() *market.LedgerReport {
 }
 
 // Conserved checks that all credits are there, held ones included.
-func (f *Farm) Conserved() *market.LedgerReport {
+func (f *Farm) Conserved() *account.LedgerReport {
 	f.T.Helper()
-	r := new(market.LedgerReport)
+	r := new(account.LedgerReport)
 	f.Ask(r, "account")
 	if !r.Balanced() {
 		f.T.Errorf("the ledger does not balance: %+v", r)

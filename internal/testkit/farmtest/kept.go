@@ -8,18 +8,18 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/market"
+	"gavel/cmd/gavel/account"
 	"gavel/raftfsm/build"
 )
 
 // HasAll checks that the farm has everything that its release showed when it stopped.
 func (f *Farm) HasAll(dir string) {
 	f.T.Helper()
-	var before, now market.LedgerReport
+	var before, now account.LedgerReport
 	ReadJSON(f.T, filepath.Join(dir, "accounts.json"), &before)
 	Eventually(f.T, func() bool { // at its start a farm builds the direct answers that have no verdict
 		now = *f.Conserved()
-		return !slices.ContainsFunc(now.Accounts, func(a market.AccountReport) bool { return a.Role == "escrow" })
+		return !slices.ContainsFunc(now.Accounts, func(a account.AccountReport) bool { return a.Role == "escrow" })
 	}, "no build is under way")
 	if !slices.Equal(before.Accounts, now.Accounts) || before.Total != now.Total {
 		f.T.Errorf("accounts were %+v, are %+v", before, now)

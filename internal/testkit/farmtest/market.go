@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/market"
 )
 
@@ -121,11 +122,11 @@ func (f *Farm) Bidders(n int) map[string]string {
 }
 
 // Balances are the accounts by name.
-func (f *Farm) Balances(names map[string]string) map[string]market.AccountReport {
+func (f *Farm) Balances(names map[string]string) map[string]account.AccountReport {
 	f.T.Helper()
-	r := new(market.LedgerReport)
+	r := new(account.LedgerReport)
 	f.Ask(r, "account")
-	out := map[string]market.AccountReport{}
+	out := map[string]account.AccountReport{}
 	for name := range names {
 		a, _ := r.Find(name)
 		out[name] = a

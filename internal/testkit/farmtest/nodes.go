@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/market"
+	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/operate"
 	"gavel/internal/farmdir"
 )
@@ -102,7 +102,7 @@ func (f *Farm) Involving(t *testing.T, culprit string) *client.Report {
 	return nil
 }
 
-func (f *Farm) Account(name string) market.AccountReport {
+func (f *Farm) Account(name string) account.AccountReport {
 	f.T.Helper()
 	a, ok := f.Balanced().Find(name)
 	if !ok {
