@@ -30,6 +30,7 @@ type verifySettings struct {
 	today             check.Today // of that build, if the farm answers
 	refuted           string      // the challenge that has withdrawn its result, if the farm names one
 	failedTests       error       // of that build, if the farm answers
+	outputs           []string    // of the build whose id is checked
 	verbose           bool
 	asJSON            bool
 }
@@ -139,7 +140,7 @@ docs/spec/CONFIGURATION.md lists the rules.
 --as-of DATE checks what was true on that day, until its end in UTC: a later
 withdrawal or revocation does not count.
 
-With a BUNDLE, --open and --source need a builder's attestation, not a summary.
+With a BUNDLE, --open needs a builder's attestation, not a summary.
 
 BUNDLE can also be an invoice of gavel statement, and FILE its CSV. gavel then
 audits the farm's log and computes each line again. --farm, --url or --dir says
@@ -241,7 +242,7 @@ func (s *verifySettings) verifyBundle(ctx context.Context, t *cli.Terminal, file
 
 // check reads the files and checks them. A file that cannot be read counts as wrong usage.
 func (s *verifySettings) check(ctx context.Context, name string) (*proving.Bundle, error) {
-	report, err := (&check.Request{Request: s.request, WithdrawnBy: s.refuted, Source: s.source, Job: s.job}).CheckBundle(ctx, s.today)
+	report, err := (&check.Request{Request: s.request, WithdrawnBy: s.refuted, Source: s.source, Job: s.job, AllOutputs: s.outputs}).CheckBundle(ctx, s.today)
 	if err != nil {
 		return nil, proving.Usage(err)
 	}

@@ -69,6 +69,9 @@ func (s *verifySettings) checkOutputs(ctx context.Context, n *proving.Named, dir
 	if err := n.Farm.DownloadUnchecked(ctx, n.ID, dir); err != nil {
 		return nil, err
 	}
+	for _, o := range outputs {
+		s.outputs = append(s.outputs, o.Path)
+	}
 	today, asked := s.today, map[string]bool{}
 	source, job := s.source, s.job
 	if _, inRow := attest.RowOf(outputs[len(outputs)-1].Path); inRow && outputs[0].Path == attest.EndsSubject {

@@ -1,6 +1,7 @@
 package lockfile
 
 import (
+	"path"
 	"slices"
 	"strings"
 )
@@ -14,6 +15,26 @@ const None = "none"
 // CopyCommand stands before a command whose tool looks for packages only in the project's directory. The build makes the
 // copy, so that its sources stay exactly the project's files.
 var CopyCommand = []string{"/bin/sh", "-c", "cp -Rf " + Root + `/project/. . && exec "$@"`, "sh"}
+
+// MayCopy reports whether CopyCommand may put a file into the project: a lock file that gavel has rewritten, the settings
+// of npm or pnpm, or a download of Meson.
+func MayCopy(name string) bool {
+	base := path.Base(name)
+	isRequirements := strings.Contains(name, "requirements") && path.Ext(name) == ".txt"
+	return Is(name) || isRequirements || base == ".npmrc" || base == "pnpm-workspace.yaml" || path.Base(path.Dir(name)) == "packagecache"
+}
+
+// KeepsChecks reports whether a tool still compares each package with its lock file, and runs nothing else, if it gets this
+// variable. That holds only for Go. The other tools read settings that lie beside the packages.
+func KeepsChecks(name, value string) bool {
+	switch name {
+	case "GOPROXY", "GONOPROXY", "GOSUMDB":
+		return true
+	case "GOTOOLCHAIN":
+		return value == "local"
+	}
+	return false
+}
 
 // Separators has the variables that are lists. Gavel appends its entry to the value that a build has.
 var Separators = map[string]string{"NODE_OPTIONS": " ", "PYTHONPATH": ":"}

@@ -4,6 +4,7 @@ package claims
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"os"
@@ -298,6 +299,25 @@ var honestFiles = map[string]func(p *project){
 		p.limit()
 		p.set("command", `"cat in.txt >app; exit; pip install -r requirements.txt"`)
 		p.build()
+	},
+	"the id of a test": func(p *project) {
+		p.tables["jobs.test"] = table{"command": `"cat app >test.log"`, "needs": `["app"]`, "reports": `["test.log"]`}
+		p.tables["jobs.lint"] = table{"command": `"cat in.txt"`}
+		p.commit()
+		var result struct {
+			Jobs []struct{ Report client.Report }
+		}
+		must(p.t, json.Unmarshal([]byte(p.wants(client.ExitDone, "run", "test", "--json").stdout), &result))
+		id := result.Jobs[len(result.Jobs)-1].Report.Build
+		p.passes(p.gavel("verify", id, "--source", ".", "--job", "test"))
+		p.fails(p.gavel("verify", id, "--source", ".", "--job", "lint"))
+	},
+	"the id of a submitted build whose second output is a job's": func(p *project) {
+		p.commit()
+		var report client.Report
+		submitted := p.wants(client.ExitDone, "submit", "--json", "--output", "aaa", "--output", "app", ".", "--", "sh", "-c", "echo 1 >aaa; echo 2 >app")
+		must(p.t, json.Unmarshal([]byte(submitted.stdout), &report))
+		p.fails(p.gavel("verify", report.Build, "--source", "."))
 	},
 	"a moved file": func(p *project) {
 		p.build()

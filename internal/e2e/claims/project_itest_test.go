@@ -26,6 +26,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/proof/headline"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/imagetest"
@@ -308,11 +309,17 @@ func (p *project) prove(dir string) []string {
 	return []string{"--proof", proof, "--cluster", p.cluster}
 }
 
-// passes demands that a check has accepted the file as a job's. Its first line may have a caveat only about an image
-// that the job names without its digest.
+// passes demands that a check has accepted the file as a job's. Its first line may have a caveat only about packages,
+// and about an image that the job names without its digest.
 func (p *project) passes(a answer) {
 	p.t.Helper()
 	first, _, _ := strings.Cut(a.stdout, "\n")
+	if strings.Contains(first, "packages") || p.tables["jobs.app"]["lock"] == `["requirements.txt"]` { // pip reads settings that the step has chosen
+		if !strings.Contains(first, headline.RequestersPackages) {
+			p.t.Errorf("the first line must name the packages: %v", a)
+		}
+		first = strings.NewReplacer(", but "+headline.RequestersPackages, "", ", and "+headline.RequestersPackages, "").Replace(first)
+	}
 	unpinned := strings.Contains(p.tables["jobs.app"]["image"], "tools:")
 	if a.status != client.ExitDone || strings.HasPrefix(first, "verified:") == unpinned || unpinned && !strings.Contains(first, "image") {
 		p.t.Errorf("the file must pass as its job's: %v", a)

@@ -55,15 +55,31 @@ func (r *Request) compareBundle(ctx context.Context, b *Bundle, today Today) err
 			return err
 		}
 	}
+	if err := r.refuseJobsOutputs(b, signed); err != nil || !b.Genuine() {
+		return err
+	}
 	switch {
 	case b.Below == nil:
 		return r.compareTree(ctx, b, signed, append(caveats, headline.RequestersCommand))
-	case b.Genuine() && signed.Source != "":
+	case signed.Source != "":
 		return r.compareTree(ctx, b, signed, append(caveats, b.Below.claimCaveats()...))
-	case b.Genuine():
-		b.Compared(ComparedInputs+"compared with the clone: "+b.Below.origin(), append(caveats, b.Below.claimCaveats()...)...)
 	}
+	b.Compared(ComparedInputs+"compared with the clone: "+b.Below.origin(), append(caveats, b.Below.claimCaveats()...)...)
 	return nil
+}
+
+// refuseJobsOutputs fails a build that is no job's, if a job of the commit declares the file or one of r.AllOutputs.
+func (r *Request) refuseJobsOutputs(b *Bundle, signed *attest.Recipe) error {
+	unexplained := b.Below == nil && signed.Source == "" // it may be the job's build, and compareTree refuses it
+	if unexplained || !b.Genuine() || b.Below != nil && b.Below.MadeBy != nil {
+		return nil
+	}
+	claims, err := r.Checkout.jobs.(*jobBook).claimsFor(r.location(), r.Job, slices.Concat(b.Subjects, r.AllOutputs))
+	if claims != nil {
+		c := claims[0]
+		b.Fail("job %s of commit %.12s makes %s, so only gavel run %s makes it, and gavel submit does not", quoted(c.Name), r.Checkout.Commit, c.shown(), shown(c.Name))
+	}
+	return err
 }
 
 // signedRecipe returns what a worker's attestation says about its build. It is empty for the farm's summary.
@@ -105,14 +121,6 @@ func (r *Request) compareTree(ctx context.Context, b *Bundle, signed *attest.Rec
 		return nil
 	}
 	jobs, at := c.jobs.(*jobBook), r.location()
-	claims, err := jobs.claimsFor(at, r.Job, b.Subjects)
-	if err != nil {
-		return err
-	}
-	if claims != nil {
-		b.Fail("job %s of commit %.12s makes the file, so only gavel run %s makes it, and gavel submit does not", quoted(claims[0].Name), c.Commit, shown(claims[0].Name))
-		return nil
-	}
 	if why := jobs.whyUnknown(at); why != "" && b.Below == nil { // the check of a graph has said so already
 		b.Weaken(headline.UnreadJobs, why)
 		if !r.Lax {

@@ -24,8 +24,16 @@ type commitJob struct {
 // claim says that a job has made the file.
 type claim struct {
 	*commitJob
-	output  string // the file's path in the job's directory
+	output  string // the file's path in the job's directory; empty for a test's result, or if no output has the file's bytes
 	renamed bool   // the reader's path does not tell that path
+}
+
+// shown returns the claim's output for a message.
+func (c claim) shown() string {
+	if c.output == "" {
+		return "its result"
+	}
+	return quoted(c.dir + c.output)
 }
 
 // jobBook has the jobs of a commit.
@@ -105,7 +113,7 @@ func (b *jobBook) whyUnknown(file location) string {
 // claimsFor returns the job that the commit names for a file, or nil. `named` is the value of --job. madeAt lists the
 // paths at which the evidence has the file's bytes. They count only if the reader has renamed the file, and the result
 // then has each job that declares one of them.
-func (b *jobBook) claimsFor(file location, named string, madeAt []string) ([]claim, error) {
+func (b *jobBook) claimsFor(file location, named string, madeAt []string) (claims []claim, _ error) {
 	finders := []func([]*commitJob) []claim{file.byPath, location{inCommit: file.resolved}.byPath, file.byName}
 	if file.ofBazel != "" && named == "" { // only a job's own path outranks Bazel
 		finders, madeAt = finders[:1], nil
@@ -134,9 +142,11 @@ func (b *jobBook) claimsFor(file location, named string, madeAt []string) ([]cla
 		}
 	}
 	if named != "" {
-		return []claim{{commitJob: groups[0][0], renamed: true}}, nil // it fails, because the job has no output with these bytes
+		for _, j := range groups[0] { // only the manifest of a job without outputs can pass
+			claims = append(claims, claim{commitJob: j})
+		}
 	}
-	return nil, nil
+	return claims, nil
 }
 
 // jobsNamed returns the jobs that a value of --job selects: JOB, FILE or FILE:JOB. FILE is relative to the reader's directory.

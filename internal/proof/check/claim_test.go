@@ -135,7 +135,7 @@ func TestTheFilesNameChoosesItsJob(t *testing.T) {
 		}
 	}
 	o.Path, o.Job = "download/tool", "release"
-	fails(t, p, o, `job "release"`)
+	fails(t, p, o, "has not made the file")
 	o.Job = "nightly.toml"
 	fails(t, p, o, "names no job")
 }
@@ -222,6 +222,35 @@ func TestAnImagesVariablesAreComparedByItsConfiguration(t *testing.T) {
 		}
 		if r := Proof(p, p.File, Options{Cluster: &f.World.Cluster, Checkout: checkout, Path: "app"}); r.Headline() != c.want {
 			t.Errorf("%+v:\n%s", c, r.Brief("app"))
+		}
+	}
+}
+
+// Any account could replace a job's sources through the files that a build copies from its packages.
+func TestPackagesCannotReplaceAJobsSources(t *testing.T) {
+	checkout, _ := checkoutWithJobs(selectingJob, files{"src/a.c": "a", "go.sum": "sums"})
+	const caveat = "verified, but its packages are the requester's"
+	for _, c := range []struct{ file, variable, want string }{
+		{"go/module.zip", "GOTOOLCHAIN=local", "verified"},
+		{"go/module.zip", "GOTOOLCHAIN=go1.99.0", caveat},
+		{"cargo/config.toml", "CARGO_HOME=/build/deps/cargo", caveat},
+		{"project/.npmrc", "GOTOOLCHAIN=local", caveat},
+		{"project/src/a.c", "GOTOOLCHAIN=local", "NOT verified"},
+		{"project/GNUmakefile", "GOTOOLCHAIN=local", "NOT verified"},
+	} {
+		f := newFarm(t)
+		packages := (&task{In: files{c.file: "chosen"}, Out: files{"x": "x"}}).Action(f.Blobs).InputRoot
+		in := files{"src/src/a.c": "a", "src/go.sum": "sums", "deps/" + c.file: "chosen"}
+		f.Alone(twice, task{In: in, Out: files{"app": "app"}, Change: func(a *action.Action) {
+			asRun("CC=gcc", "GAVEL_JOB_LIMITS=git,inputs", c.variable)(a)
+			a.WorkDir, a.DependencyRoot = attest.SourceDir, packages
+			if strings.HasPrefix(c.file, "project/") {
+				a.Argv = action.WithProjectFiles(a.Argv)
+			}
+		}})
+		r := Proof(f.prove("app"), sum("app"), Options{Cluster: &f.World.Cluster, Checkout: checkout, Path: "app"})
+		if r.Headline() != c.want {
+			t.Errorf("%s with %s: want %q:\n%s", c.file, c.variable, c.want, r.Brief("app"))
 		}
 	}
 }

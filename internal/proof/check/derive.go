@@ -4,7 +4,6 @@ package check
 
 import (
 	"cmp"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,7 +12,6 @@ import (
 	"strings"
 
 	"gavel/internal/base/imageenv"
-	"gavel/internal/base/lockfile"
 	"gavel/internal/base/shortid"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/proof/lineage"
@@ -49,6 +47,8 @@ type derivation struct {
 	release  string // the tag, if the step has the spelling of gavel release
 	unpinned bool   // the step has chosen the image
 	noConfig bool   // the evidence lacks the image's configuration, so the step has filled in the image's variables too
+	// uncheckedPackages says that the step has chosen settings with which a package manager may take or run anything.
+	uncheckedPackages bool
 }
 
 // derive returns the action that a job has at the commit. needs has the step of each job that gives it files.
@@ -104,7 +104,10 @@ func (d *derivation) declareResults() {
 		return slices.Compact(paths)
 	}
 	d.Outputs, d.Reports = clean(d.job.Outputs()), clean(d.job.Reports())
-	d.Annexed = len(d.Reports) > 0
+	if len(d.Outputs) == 0 { // a test
+		d.Test, d.Outputs, d.Reports = true, d.Reports, nil
+	}
+	d.Annexed = d.Test || len(d.Reports) > 0
 }
 
 // declares reports whether a path is one of the action's outputs or reports, or lies in one.
@@ -172,61 +175,12 @@ func (d *derivation) addCommitVariables(env map[string]string, c *Checkout) erro
 
 func (d *derivation) getsCommit() bool { return d.release != "" || !d.job.NoGit }
 
-// addPackages puts the sources beside the step's packages, if the job has downloads or a lock file. own has the
-// variables that the job itself sets.
-func (d *derivation) addPackages(env, own map[string]string) {
-	ran := d.filled.recipe
-	locked := ran.Beside && d.takesPackages(env)
-	if !locked && len(d.job.Downloads()) == 0 {
-		return
-	}
-	d.Beside, d.WorkDir, d.PackageRoot = true, attest.SourceDir, lineage.DigestOf(nil)
-	if locked {
-		d.Packages, d.PackageRoot = slices.Clone(ran.Packages), ran.PackageRoot
-		for _, v := range ran.Env {
-			if _, overridden := own[v.Name]; lockfile.MaySet(v.Name, env[v.Name], v.Value, overridden) {
-				env[v.Name] = v.Value
-			}
-		}
-		if n := len(lockfile.CopyCommand); slices.Equal(ran.Argv[:min(n, len(ran.Argv))], lockfile.CopyCommand) {
-			d.Argv = slices.Concat(lockfile.CopyCommand, d.Argv)
-		}
-	}
-	d.listDownloads()
-	top := lineage.Directory{Directories: []lineage.File{{Path: attest.SourceDir, Digest: d.InputRoot}, {Path: attest.DependenciesDir, Digest: d.PackageRoot}}}
-	d.InputRoot = d.store(&top)
-}
-
-// listDownloads adds the job's downloads to the action's list of packages.
-func (d *derivation) listDownloads() {
-	for _, download := range d.job.Downloads() {
-		d.Packages = append(d.Packages, attest.Dependency{
-			URL:    lockfile.PackageURL(path.Base(download.Path), download.URL, hex.EncodeToString(download.SHA256[:])),
-			Digest: attest.Digest{SHA256: download.SHA256, SizeBytes: d.files[download.Path].SizeBytes},
-		})
-	}
-	slices.SortFunc(d.Packages, attest.CompareDependencies)
-	d.Packages = slices.Compact(d.Packages)
-}
-
-// takesPackages reports whether gavel run may fetch packages for the job.
-func (d *derivation) takesPackages(env map[string]string) bool {
-	if locks := d.job.Locks(); len(locks) > 0 {
-		return !strings.EqualFold(locks[0], lockfile.None)
-	}
-	for name := range d.files {
-		if lockfile.FoundAt(name) {
-			return true
-		}
-	}
-	return strings.HasPrefix(env["GOTOOLCHAIN"], "go")
-}
-
 // jobStep is a step that may be a job's.
 type jobStep struct {
 	*step
 	files  map[string]lineage.File // its inputs, by their paths among the sources
 	dirs   map[string]lineage.Sum  // the digests of its directories, likewise
+	copied []string                // the files that lockfile.CopyCommand would put among the sources
 	image  []byte                  // the configuration of its image, if the evidence has it
 	filled map[string]bool         // the cache of filledDirs
 }
@@ -241,6 +195,9 @@ func (g *graph) readJobStep(s *step) (*jobStep, error) {
 	entries := 0
 	err := g.blobs.Visit(s.recipe.InputRoot, func(f lineage.File, isDir bool) {
 		entries += 1 + (len(f.Path)+len(f.Target))/entryBytes
+		if name, below := strings.CutPrefix(f.Path, attest.DependenciesDir+"/project/"); below && !isDir && s.recipe.Beside {
+			out.copied = append(out.copied, name)
+		}
 		name, isSource := sources.sourcePath(f.Path)
 		f.Path = name
 		if isSource && isDir {

@@ -98,6 +98,7 @@ func (m *matcher) noteFilled(r *Report, d *derivation) {
 	if d.unpinned && !slices.Contains(r.MadeBy.UnpinnedImages, d.Root) {
 		r.MadeBy.UnpinnedImages = append(r.MadeBy.UnpinnedImages, d.Root)
 	}
+	r.MadeBy.RequestersPackages = r.MadeBy.RequestersPackages || d.uncheckedPackages
 	if d.noConfig {
 		r.addDoubt(headline.Incomplete, fmt.Sprintf("the evidence lacks the configuration of the image %.19s, so the variables of job %s cannot be compared with the commit. Prove the file again with gavel prove FILE --source CLONE", d.Root, job))
 	}
@@ -167,9 +168,11 @@ func (m *matcher) explain(q *inquiry, c claim) {
 		r.Fail("step %s is not %s: %s", d.filled.name(), job, strings.Join(append(differences, m.cure(q, d)), "; "))
 	case j != c.commitJob:
 		r.Fail("the file needs %s, but no step of the evidence made that job's outputs. %s", job, proveAgain)
+	case c.output == "":
+		r.Fail("%s has not made the file: the evidence has it only from step %s, which has other outputs", job, q.made.producers[0].name())
 	default:
-		s := q.made.producers[0]
-		r.Fail("%s makes %s, but the evidence has the file only from step %s, as another path or by another action. Run gavel run %s", job, quoted(c.dir+c.output), s.name(), shown(j.Name))
+		r.Fail("%s makes %s, but the evidence has the file only from step %s, as another path or by another action. Run gavel run %s. If the file is no job's, give it a name that no job has",
+			job, c.shown(), q.made.producers[0].name(), shown(j.Name))
 	}
 }
 

@@ -4,6 +4,7 @@ package check
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"path"
 	"slices"
@@ -49,10 +50,15 @@ func (b *jobBook) givers(j *commitJob) (needs []*commitJob) {
 	return needs
 }
 
-// candidates returns the steps that have an output of the job, the best verified first.
+// mayBe reports whether a step has an output of the job, or is a test like a job without outputs.
+func (j *commitJob) mayBe(s *step) bool {
+	return slices.ContainsFunc(s.recipe.Outputs, j.makes) || s.recipe.Test && len(j.Outputs()) == 0
+}
+
+// candidates returns the steps that may be the job's, the best verified first.
 func (m *matcher) candidates(j *commitJob) (steps []*jobStep, _ error) {
 	for _, s := range m.graph.steps {
-		if s.Row != lineage.Alone || s.recipe == nil || s.result == nil || !slices.ContainsFunc(s.recipe.Outputs, j.makes) {
+		if s.Row != lineage.Alone || s.recipe == nil || s.result == nil || !j.mayBe(s) {
 			continue
 		}
 		if m.read[s] == nil {
@@ -157,6 +163,9 @@ func (m *matcher) makers(claims []claim, file lineage.Sum) (_ claim, runs []*der
 }
 
 func (c claim) madeBy(s *step, file lineage.Sum) bool {
+	if len(s.result.Outputs) == 0 { // the bundle of a test is about its manifest
+		return sha256.Sum256(s.result.Bytes()) == file
+	}
 	return slices.ContainsFunc(s.result.Outputs, func(o build.Output) bool {
 		return o.Type == build.OutputFile && o.Path == c.output && o.Digest == file
 	})

@@ -89,6 +89,8 @@ type MadeBy struct {
 	Output string `json:"output"` // the file's path in the commit
 	// UnpinnedImages lists the images that a step ran in, and that the commit names without their digests.
 	UnpinnedImages []string `json:"unpinned_images,omitempty"`
+	// RequestersPackages says that only the evidence vouches for a step's packages, and for its package manager's settings.
+	RequestersPackages bool `json:"requesters_packages,omitempty"`
 
 	renamed bool // the reader's path does not tell Output
 }

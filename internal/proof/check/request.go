@@ -32,6 +32,8 @@ type Request struct {
 	Checkout *Checkout
 	// Job names the job of the commit that must have made the file, as JOB, FILE or FILE:JOB. Without it, the file's path decides.
 	Job string
+	// AllOutputs has the paths of all files of the build, if the check of File speaks for them too.
+	AllOutputs []string
 	// AllowUnexplained lets inputs of unknown origin pass. Tag, if set, demands that a CI job built or fetched the file for
 	// that Git tag. Options has the details of both.
 	AllowUnexplained bool

@@ -48,6 +48,9 @@ func (r *Report) claimCaveats() (caveats []string) {
 	for _, image := range by.UnpinnedImages {
 		caveats = append(caveats, fmt.Sprintf("the commit does not pin its image %.19s", image))
 	}
+	if by.RequestersPackages {
+		caveats = append(caveats, headline.RequestersPackages)
+	}
 	return caveats
 }
 

@@ -21,8 +21,10 @@ const (
 	Uncompared   = "its sources are not compared"
 	// RequestersCommand is for a file whose sources are the commit's, but that no job of the commit declares.
 	RequestersCommand = "its command is the requester's"
-	Empty             = "the file is empty"
-	TrialAllowed      = "you accept a trial farm"
+	// RequestersPackages is for a job's file whose package manager takes its settings from the evidence.
+	RequestersPackages = "its packages are the requester's"
+	Empty              = "the file is empty"
+	TrialAllowed       = "you accept a trial farm"
 )
 
 // emptySHA256 is the digest of every empty file, including a download that broke off before its first byte.
