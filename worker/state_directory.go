@@ -10,9 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"gavel/internal/base/durable"
+	"gavel/internal/base/hostos"
 	"gavel/raftfsm/build"
 )
 
@@ -23,26 +22,17 @@ const lockTimeout = 2 * time.Second
 // lockDir makes this process the only worker in dir until the returned file is closed. The
 // file contains the process id, so that a second worker can name the first one in its error.
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "worker.lock"), os.O_RDWR|os.O_CREATE, 0o644)
+	path := filepath.Join(dir, "worker.lock")
+	f, err := hostos.LockFile(path, 0o644, lockTimeout)
+	if errors.Is(err, hostos.ErrLocked) {
+		pid, _ := os.ReadFile(path) // the file may be briefly empty
+		return nil, fmt.Errorf("this worker is already running as process %.20s in %s: stop that process first, or give this worker its own name, key and directory",
+			strings.TrimSpace(string(pid)), dir)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("locking the worker's directory: %w", err)
 	}
-	for deadline := time.Now().Add(lockTimeout); ; time.Sleep(50 * time.Millisecond) {
-		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if !errors.Is(err, unix.EWOULDBLOCK) || time.Now().After(deadline) {
-			break
-		}
-	}
-	if errors.Is(err, unix.EWOULDBLOCK) {
-		pid := make([]byte, 20)
-		n, _ := f.ReadAt(pid, 0) // the file may be shorter, or briefly empty
-		return nil, errors.Join(fmt.Errorf("this worker is already running as process %s in %s: stop that process first, or give this worker its own name, key and directory",
-			strings.TrimSpace(string(pid[:n])), dir), f.Close())
-	}
-	if err == nil {
-		err = errors.Join(f.Truncate(0), writePID(f))
-	}
-	if err != nil {
+	if err := errors.Join(f.Truncate(0), writePID(f)); err != nil {
 		return nil, errors.Join(fmt.Errorf("locking the worker's directory: %w", err), f.Close())
 	}
 	return f, nil

@@ -1,10 +1,10 @@
 package disk
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
-	"syscall"
 	"time"
 
 	"gavel/cas"
@@ -62,10 +62,9 @@ func advanceModTime(path string, to time.Time) error {
 		return err
 	}
 	defer f.Close()
-	// The use is recorded without the lock too, if the file system has no locks or a frozen process holds it.
-	for began := time.Now(); errors.Is(hostos.TryLock(f), syscall.EWOULDBLOCK) && time.Since(began) < useLockTimeout; {
-		time.Sleep(time.Millisecond)
-	}
+	ctx, cancel := context.WithTimeout(context.Background(), useLockTimeout)
+	defer cancel()
+	_ = hostos.Lock(ctx, f) // the use is recorded also if the file system has no locks, or a frozen process holds this one
 	if info, err := f.Stat(); err != nil || !to.After(info.ModTime()) {
 		return err
 	}

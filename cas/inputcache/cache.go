@@ -8,13 +8,13 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/cas/pack"
 	"gavel/cas/tree"
+	"gavel/internal/base/hostos"
 )
 
 // Config has the limits of a cache, in disk space. Zero fields mean the defaults.
@@ -113,14 +113,14 @@ func (c *Cache) open() error {
 	if err := os.MkdirAll(c.dir, 0o755); err != nil {
 		return err
 	}
-	lock, err := os.OpenFile(filepath.Join(c.dir, "lock"), os.O_RDWR|os.O_CREATE, 0o644)
+	lock, err := hostos.LockFile(filepath.Join(c.dir, "lock"), 0o644, 0)
+	if errors.Is(err, hostos.ErrLocked) {
+		return errors.New("another process is using the cache: give each worker a directory of its own")
+	}
 	if err != nil {
 		return err
 	}
 	c.lock = lock
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return fmt.Errorf("another process is using the cache (give each worker a directory of its own): %w", err)
-	}
 	if err := c.restore(); err != nil {
 		return err
 	}

@@ -13,13 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"gavel/cas"
 	"gavel/cas/disk"
 	"gavel/internal/base/caches"
+	"gavel/internal/base/hostos"
 	"gavel/internal/base/printable"
-	"gavel/internal/base/retry"
 	"gavel/internal/ociimage"
 )
 
@@ -45,8 +43,6 @@ const (
 	// admission is the longest time from a call of Use, which marks an image as needed by a new build, until that build
 	// appears in the farm state. It is twice the timeout of a Raft proposal.
 	admission = 20 * time.Second
-	// lockPoll is how often a lock that another process holds is tried.
-	lockPoll = 10 * time.Millisecond
 )
 
 // Image is the record of a container image: the digests of its config and layers, and who added it.
@@ -154,17 +150,8 @@ func (r *Registry) change(ctx context.Context, f func() error) error {
 		return fmt.Errorf("locking the image registry: %w", err)
 	}
 	defer lock.Close() // this also releases the lock
-	for {
-		err = unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err != unix.EWOULDBLOCK && err != unix.EINTR {
-			break
-		}
-		if !retry.Pause(ctx, lockPoll) {
-			return fmt.Errorf("waiting for the image registry: %w", ctx.Err())
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("locking the image registry: %w", err)
+	if err := hostos.Lock(ctx, lock); err != nil {
+		return fmt.Errorf("locking the image registry: %w", cmp.Or(ctx.Err(), err))
 	}
 	if err := f(); err != nil {
 		return err

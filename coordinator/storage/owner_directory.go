@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/durable"
+	"gavel/internal/base/hostos"
 	"gavel/internal/base/shortid"
 	"gavel/internal/store/oldstore"
 )
@@ -92,10 +94,7 @@ func (d OwnedDirectory) Mark() error {
 		return err
 	}
 	defer dir.Close() // releases the lock
-	for err = syscall.EINTR; errors.Is(err, syscall.EINTR); {
-		err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX)
-	}
-	if err != nil {
+	if err := hostos.Lock(context.Background(), dir); err != nil {
 		return fmt.Errorf("locking the store %s: %w", d.Path, err)
 	}
 	if marked, err := d.inspect(); marked || err != nil {

@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"gavel/internal/base/hostos"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/typed"
 )
@@ -76,13 +74,19 @@ func RepeatSweep(ctx context.Context, log *slog.Logger, retain func() time.Durat
 
 func (s *Sweeper) retain() time.Duration { return s.config.Retain }
 
+// sweepLockName is the file that a coordinator locks while it sweeps.
+const sweepLockName = "sweep.lock"
+
 // Sweep removes expired blobs that are not needed. It does nothing if another coordinator is sweeping the same store.
 func (s *Sweeper) Sweep(ctx context.Context) (blobs int, bytes int64, err error) {
-	release, ok, err := s.lock()
-	if err != nil || !ok {
-		return 0, 0, err
+	lock, err := hostos.LockFile(filepath.Join(s.config.Dir, sweepLockName), 0o644, 0)
+	if errors.Is(err, hostos.ErrLocked) {
+		return 0, 0, nil
 	}
-	defer release()
+	if err != nil {
+		return 0, 0, fmt.Errorf("locking the store: %w", err)
+	}
+	defer lock.Close()
 	began := s.config.Now()
 	needed, err := s.config.Needed(ctx)
 	if err != nil {
@@ -94,22 +98,6 @@ func (s *Sweeper) Sweep(ctx context.Context) (blobs int, bytes int64, err error)
 		err = errors.Join(err, s.config.Also(ctx, before))
 	}
 	return blobs, bytes, err
-}
-
-// lock keeps two coordinators of one store from sweeping at once. It does not wait.
-func (s *Sweeper) lock() (release func(), ok bool, err error) {
-	f, err := os.OpenFile(filepath.Join(s.config.Dir, "sweep.lock"), os.O_CREATE|os.O_RDWR, 0o644)
-	if err != nil {
-		return nil, false, fmt.Errorf("locking the store: %w", err)
-	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
-		return nil, false, f.Close()
-	}
-	if err != nil {
-		return nil, false, errors.Join(fmt.Errorf("locking the store: %w", err), f.Close())
-	}
-	return func() { _ = f.Close() }, true, nil // this also releases the lock
 }
 
 // ParseRetention parses a retention period: "forever", which gives 0, or a duration in the syntax of typed.Duration, such as

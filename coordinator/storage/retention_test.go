@@ -3,8 +3,11 @@ package storage
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"testing"
 	"time"
+
+	"gavel/internal/base/hostos"
 )
 
 // world is a farm's store and state as a sweeper sees them.
@@ -67,15 +70,15 @@ func TestNothingGoesWhereNothingIsKnown(t *testing.T) {
 func TestOneSweepsAtATime(t *testing.T) {
 	dir := t.TempDir()
 	w := &world{now: time.Now()}
-	first, second := w.sweeper(t, dir), w.sweeper(t, dir)
-	release, ok, err := first.lock()
-	if err != nil || !ok {
-		t.Fatal(ok, err)
+	second := w.sweeper(t, dir)
+	first, err := hostos.LockFile(filepath.Join(dir, sweepLockName), 0o644, 0)
+	if err != nil {
+		t.Fatal(err)
 	}
 	if _, _, err := second.Sweep(t.Context()); err != nil || len(w.swept) > 0 {
 		t.Errorf("swept %v, %v", w.swept, err)
 	}
-	release()
+	first.Close()
 	if _, _, err := second.Sweep(t.Context()); err != nil || len(w.swept) != 1 {
 		t.Errorf("swept %v, %v", w.swept, err)
 	}

@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"gavel/internal/base/hostos"
 )
 
 // These are the names in a Place: a lock file and the directory runsDir. runsDir has one directory for each run, on
@@ -68,17 +70,17 @@ func (p *Place) makeDirs() error {
 // it in the meantime (see Remove), and a lock on a removed file excludes nobody.
 func (p *Place) takeLock() error {
 	for {
-		lock, err := os.OpenFile(filepath.Join(p.Dir, lockName), os.O_RDWR|os.O_CREATE, 0o600)
+		lock, err := hostos.LockFile(filepath.Join(p.Dir, lockName), 0o600, 0)
 		if errors.Is(err, os.ErrNotExist) { // the directory was removed as well
 			if err = p.makeDirs(); err == nil {
 				continue
 			}
 		}
+		if errors.Is(err, hostos.ErrLocked) {
+			return fmt.Errorf("another worker uses the scratch directory %s; give each worker its own directory: %w", p.Dir, hostos.ErrLocked)
+		}
 		if err != nil {
 			return fmt.Errorf("opening the scratch directory's lock: %w", err)
-		}
-		if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-			return errors.Join(fmt.Errorf("another worker uses the scratch directory %s; give each worker its own directory: %w", p.Dir, err), lock.Close())
 		}
 		if p.isCurrentLock(lock) {
 			p.lock = lock

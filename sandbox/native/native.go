@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/caches"
+	"gavel/internal/base/hostos"
 	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
 	"gavel/sandbox/cpus"
@@ -280,15 +281,7 @@ func (r *Runner) release() error {
 // lockDir takes the lock that shows that the runner of dir is alive. The kernel releases it
 // when the process ends.
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("locking %s: %w", dir, err)
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		return nil, fmt.Errorf("locking %s: %w", dir, err)
-	}
-	return f, nil
+	return hostos.LockFile(filepath.Join(dir, "lock"), 0o600, 0)
 }
 
 // sweep removes what killed runners left in scratch and in the cgroup file systems. Their

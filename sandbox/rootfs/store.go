@@ -11,8 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sys/unix"
-
+	"gavel/internal/base/hostos"
 	"gavel/sandbox"
 )
 
@@ -58,13 +57,12 @@ func OpenStore(dir string, maxBytes int64, opts Options) (*Store, error) {
 	if err := os.Chmod(dir, 0o700); err != nil { // images contain set-user programs
 		return nil, fmt.Errorf("making the image directory private: %w", err)
 	}
-	lock, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
+	lock, err := hostos.LockFile(filepath.Join(dir, ".lock"), 0o600, 0)
+	if errors.Is(err, hostos.ErrLocked) {
+		return nil, fmt.Errorf("the image directory %s is in use; give each worker its own directory", dir)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("locking the image directory: %w", err)
-	}
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		lock.Close()
-		return nil, fmt.Errorf("the image directory %s is in use; give each worker its own directory: %w", dir, err)
 	}
 	s := &Store{dir: dir, maxBytes: maxBytes, opts: opts, lock: lock, images: map[string]*storedImage{}, taking: map[string]chan struct{}{}}
 	if err := s.load(); err != nil {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/durable"
+	"gavel/internal/base/hostos"
 	"gavel/sandbox"
 )
 
@@ -72,7 +73,7 @@ func stage(parent string) (*staging, error) {
 		if rmErr := os.Remove(dir); rmErr != nil && !errors.Is(rmErr, fs.ErrNotExist) {
 			return nil, errors.Join(err, rmErr)
 		}
-		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, fs.ErrNotExist) {
+		if !errors.Is(err, hostos.ErrLocked) && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 	}
@@ -84,7 +85,7 @@ func lockDir(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("locking %s: %w", dir, err)
 	}
-	if err := unix.Flock(int(d.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := hostos.TryLock(d); err != nil {
 		d.Close()
 		return nil, fmt.Errorf("locking %s: %w", dir, err)
 	}
@@ -133,7 +134,7 @@ func Sweep(parent string) error {
 		switch {
 		case err == nil:
 			failed = append(failed, (&staging{dir, lock}).discard())
-		case !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, fs.ErrNotExist):
+		case !errors.Is(err, hostos.ErrLocked) && !errors.Is(err, fs.ErrNotExist):
 			failed = append(failed, err)
 		}
 	}

@@ -23,7 +23,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/base/retry"
+	"gavel/internal/base/hostos"
 	"gavel/internal/base/volume"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -33,10 +33,8 @@ const (
 	// inUse is the name prefix of a cache that a build is using. A cache that still has this prefix after a restart may be
 	// damaged.
 	inUse = "used-"
-	// The kernel may need a moment to unmount a cache after its last build. These constants set how often Take checks for
-	// that, and the pause between checks.
-	unmountLooks = 100
-	unmountPause = 20 * time.Millisecond
+	// unmountTimeout is how long Take waits for the kernel to unmount a cache after its last build.
+	unmountTimeout = 2 * time.Second
 )
 
 // Key says which builds share a cache.
@@ -144,10 +142,10 @@ func (c *image) mount(ctx context.Context) error {
 	}
 	defer f.Close()
 	// The lock lasts as long as the mount. Two mounts of one file would damage it.
-	for looks := 1; unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil; looks++ {
-		if looks == unmountLooks || !retry.Pause(ctx, unmountPause) {
-			return errors.New("the cache is still mounted")
-		}
+	waiting, cancel := context.WithTimeout(ctx, unmountTimeout)
+	defer cancel()
+	if hostos.Lock(waiting, f) != nil {
+		return errors.New("the cache is still mounted")
 	}
 	if fresh {
 		if err := volume.Format(ctx, f, 2*c.key.Bytes); err != nil {

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/kballard/go-shellquote"
-	"golang.org/x/sys/unix"
 
 	"gavel/cmd/gavel/cli"
+	"gavel/internal/base/hostos"
 	"gavel/internal/farmdir"
 	"gavel/internal/node/daemon"
 	"gavel/sandbox/timerslack"
@@ -72,23 +72,21 @@ const (
 // takeLocks ensures that only this process runs `up` on the farm, and waits until nodes of an
 // earlier `up` have ended.
 func (s *supervisor) takeLocks() (err error) {
-	if s.lock, err = os.OpenFile(filepath.Join(string(s.dir), farmdir.LockName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
-		return cli.Refused(fmt.Errorf("locking the farm's directory: %w. Nothing was started", err))
-	}
-	if err := unix.Flock(int(s.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	s.lock, err = hostos.LockFile(filepath.Join(string(s.dir), farmdir.LockName), 0o600, 0)
+	if errors.Is(err, hostos.ErrLocked) {
 		return cli.Refused(fmt.Errorf("the farm in %s is up already: nothing was started. Use it with --farm %s, or stop it with `gavel down --farm %[2]s`", s.dir, shellquote.Join(string(s.dir))))
 	}
-	if s.nodesLock, err = os.OpenFile(filepath.Join(string(s.dir), farmdir.NodesLockName), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+	if err != nil {
+		return cli.Refused(fmt.Errorf("locking the farm's directory: %w. Nothing was started", err))
+	}
+	s.nodesLock, err = hostos.LockFile(filepath.Join(string(s.dir), farmdir.NodesLockName), 0o600, orphanTimeout)
+	if errors.Is(err, hostos.ErrLocked) {
+		return cli.Refused(fmt.Errorf("nodes of an earlier `gavel up` in %s are still running: nothing was started. Their pids are in %s; stop them and try again", s.dir, s.dir.File()))
+	}
+	if err != nil {
 		return fmt.Errorf("locking the farm's nodes: %w", err)
 	}
-	for deadline := time.Now().Add(orphanTimeout); ; time.Sleep(50 * time.Millisecond) {
-		if unix.Flock(int(s.nodesLock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return cli.Refused(fmt.Errorf("nodes of an earlier `gavel up` in %s are still running: nothing was started. Their pids are in %s; stop them and try again", s.dir, s.dir.File()))
-		}
-	}
+	return nil
 }
 
 func (s *supervisor) unlock() {

@@ -107,13 +107,12 @@ func checkTimestampedKey(term *cli.Terminal, self tlog.Cosigner, dir string) err
 // LockWitness locks dir, so that only one witness uses it. Each witness remembers its last signed checkpoint in its own
 // memory, so two of them could sign conflicting logs.
 func LockWitness(dir string) (*os.File, error) {
-	lock, err := os.OpenFile(filepath.Join(dir, farmdir.LockName), os.O_RDWR|os.O_CREATE, 0o600)
+	lock, err := hostos.LockFile(filepath.Join(dir, farmdir.LockName), 0o600, 0)
+	if errors.Is(err, hostos.ErrLocked) {
+		return nil, fmt.Errorf("a witness is already running in %s: stop it first. Two witnesses could sign two different logs", dir)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("locking the witness directory: %w", err)
-	}
-	if err := hostos.TryLock(lock); err != nil {
-		_ = lock.Close()
-		return nil, fmt.Errorf("a witness is already running in %s: stop it first. Two witnesses could sign two different logs", dir)
 	}
 	return lock, nil
 }

@@ -3,13 +3,14 @@
 package dataformat
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"gavel/internal/base/durable"
+	"gavel/internal/base/hostos"
 )
 
 // Mark gives each directory the mark of the current format, unless Check refuses one of them. It
@@ -40,10 +41,7 @@ func mark(dir string) error {
 		return err
 	}
 	defer d.Close() // releases the lock
-	for err = syscall.EINTR; errors.Is(err, syscall.EINTR); {
-		err = syscall.Flock(int(d.Fd()), syscall.LOCK_EX)
-	}
-	if err != nil {
+	if err := hostos.Lock(context.Background(), d); err != nil {
 		return err
 	}
 	found, err := read(dir)

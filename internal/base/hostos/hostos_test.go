@@ -1,9 +1,11 @@
 package hostos
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 )
 
 func TestALockLastsUntilItsFileIsClosed(t *testing.T) {
@@ -23,4 +25,23 @@ func TestALockLastsUntilItsFileIsClosed(t *testing.T) {
 	if err := TryLock(files[1]); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestLockFileWaitsForTheHolderUntilItsTimeout(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "lock")
+	held, err := LockFile(path, 0o600, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, timeout := range []time.Duration{0, 10 * time.Millisecond} {
+		if _, err := LockFile(path, 0o600, timeout); !errors.Is(err, ErrLocked) {
+			t.Errorf("after %v: %v, want ErrLocked", timeout, err)
+		}
+	}
+	time.AfterFunc(10*time.Millisecond, func() { held.Close() })
+	next, err := LockFile(path, 0o600, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	next.Close()
 }

@@ -3,7 +3,11 @@ package hostos
 import (
 	"errors"
 	"os"
+	"syscall"
 )
+
+// ErrLocked says that somebody else holds a lock.
+const ErrLocked = syscall.EWOULDBLOCK
 
 // TryLock fails, because a browser has no locks on files.
 func TryLock(*os.File) error { return errors.ErrUnsupported }

@@ -11,6 +11,9 @@ import (
 // NoFollow is the flag with which os.OpenFile refuses a symbolic link.
 const NoFollow = syscall.O_NOFOLLOW
 
+// ErrLocked says that somebody else holds a lock.
+const ErrLocked = syscall.EWOULDBLOCK
+
 // TryLock locks a file against other callers of TryLock until it is closed, or fails at once.
 func TryLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
 

@@ -13,6 +13,9 @@ import (
 // NoFollow is the flag with which os.OpenFile opens a symbolic link itself, which has no content.
 const NoFollow = windows.O_FILE_FLAG_OPEN_REPARSE_POINT
 
+// ErrLocked says that somebody else holds a lock.
+const ErrLocked = windows.ERROR_LOCK_VIOLATION
+
 // TryLock locks a file against other callers of TryLock until it is closed, or fails at once. Windows
 // lets no other handle read a locked byte, so the byte is far behind the file's end.
 func TryLock(f *os.File) error {

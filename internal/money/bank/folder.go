@@ -17,7 +17,6 @@ import (
 
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
-	"gavel/internal/base/retry"
 	"gavel/internal/money/sheet"
 )
 
@@ -146,10 +145,8 @@ func (f Folder) Pay(ctx context.Context, order Payment) (Answer, error) {
 		return Answer{}, err
 	}
 	defer lock.Close()
-	for hostos.TryLock(lock) != nil {
-		if !retry.Pause(ctx, 10*time.Millisecond) {
-			return Answer{}, fmt.Errorf("locking %s: %w", lock.Name(), ctx.Err())
-		}
+	if err := hostos.Lock(ctx, lock); err != nil {
+		return Answer{}, fmt.Errorf("locking %s: %w", lock.Name(), cmp.Or(ctx.Err(), err))
 	}
 	name, record := order.Reference+".csv", fmt.Appendf(nil, "%s %s\n", order.Account, order.Amount)
 	// outgoing comes first, so that a file that is being moved is seen at least once.

@@ -14,7 +14,6 @@ import (
 	"gavel/api/refusal"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
-	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -96,14 +95,10 @@ func (s Spender) lock(ctx context.Context) (unlock func(), kept bool, _ error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
-	for {
-		if err = hostos.TryLock(f); err == nil {
-			return func() { _ = f.Close() }, true, nil
-		}
-		if !retry.Pause(ctx, 20*time.Millisecond) {
-			return nil, false, errors.Join(refusal.Because(fmt.Errorf("another transfer or payout still holds the lock on %s (%v)", f.Name(), err)), f.Close())
-		}
+	if err := hostos.Lock(ctx, f); err != nil {
+		return nil, false, errors.Join(refusal.Because(fmt.Errorf("another transfer or payout still holds the lock on %s (%v)", f.Name(), err)), f.Close())
 	}
+	return func() { _ = f.Close() }, true, nil
 }
 
 // lockTimeout limits the wait for the lock on a Spender's directory. It is longer than another command waits for a

@@ -4,10 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/ulikunitz/xz"
+
+	"gavel/internal/base/hostos"
 )
 
 // Unpack starts the farm of an archive in testdata/released. The other files of the archive lie beside its directory.
@@ -38,7 +39,7 @@ func reserve(t *testing.T, address string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { lock.Close() })
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+	if err := hostos.Lock(t.Context(), lock); err != nil {
 		t.Fatal(err)
 	}
 }
