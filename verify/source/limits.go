@@ -17,6 +17,4 @@ const (
 	// maxTextBytes is the size up to which a file may be treated as a text with converted line endings. gavel submit uses
 	// the same limit.
 	maxTextBytes = 64 << 20
-	// maxHeaderBytes limits the line that git prints before an object.
-	maxHeaderBytes = 256
 )

@@ -2,14 +2,13 @@ package source
 
 import (
 	"bytes"
-	"crypto/sha1"
-	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"hash"
 	"strings"
 	"unicode/utf8"
+
+	"gavel/internal/base/checkout"
 )
 
 // ErrTree says that a commit has no input root: its tree contains something that an input tree
@@ -22,17 +21,6 @@ const (
 	typeTree   = "tree"
 	typeBlob   = "blob"
 )
-
-// hasher computes a Git object's id: SHA-1 or SHA-256, by the length of the ids,
-// over type, size and content.
-func hasher(idBytes int, kind string, size int64) hash.Hash {
-	h := sha256.New()
-	if idBytes == sha1.Size {
-		h = sha1.New()
-	}
-	fmt.Fprintf(h, "%s %d\x00", kind, size)
-	return h
-}
 
 // treeOf returns the id of a commit's tree, from its first line.
 func treeOf(commit []byte, idBytes int) (id string, err error) {
@@ -129,7 +117,7 @@ func checkTarget(target string) error {
 // BlobID returns the id, in hex, that Git gives a file's content. commit is any id of the same
 // repository; its length decides between SHA-1 and SHA-256.
 func BlobID(commit string, content []byte) string {
-	h := hasher(len(commit)/2, typeBlob, int64(len(content)))
+	h := checkout.NewHash(len(commit)/2, typeBlob, int64(len(content)))
 	_, _ = h.Write(content) // never fails
 	return hex.EncodeToString(h.Sum(nil))
 }

@@ -3,12 +3,10 @@ package source
 import (
 	"bufio"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"os/exec"
-	"strconv"
 	"strings"
 
 	"gavel/internal/base/checkout"
@@ -80,56 +78,27 @@ func (o *objects) read(id, kind string, limit int64, to io.Writer) (size int64, 
 // readAnswer reads an object that was already requested from git, and writes its content to `to`. It returns an error if
 // the content does not hash to the object's id.
 func (o *objects) readAnswer(id, kind string, limit int64, to io.Writer) (size int64, err error) {
-	header, err := o.header()
-	if err != nil {
+	err = checkout.ReadObject(o.answers, to, func(foundID, foundKind string, foundSize int64) error {
+		size = foundSize
+		if foundID != id || foundKind != kind {
+			return fmt.Errorf("%w: git returned the %s %s", checkout.ErrNoObject, foundKind, foundID)
+		}
+		if size > limit {
+			return fmt.Errorf("%w: the %s %s has %d bytes, but the limit is %d", ErrTree, kind, id, size, limit)
+		}
+		return nil
+	})
+	switch {
+	case errors.Is(err, checkout.ErrCutOff):
 		return 0, o.explainFailure(err)
-	}
-	fields := strings.Fields(header)
-	if len(fields) != 3 || fields[0] != id || fields[1] != kind {
-		return 0, fmt.Errorf("%w: git returned %q for the %s %s; fetch the full repository", ErrRepository, header, kind, id)
-	}
-	if size, err = strconv.ParseInt(fields[2], 10, 64); err != nil || size < 0 || size > limit {
-		return 0, fmt.Errorf("%w: the %s %s has %s bytes, but the limit is %d", ErrTree, kind, id, fields[2], limit)
-	}
-	h := hasher(o.idBytes, kind, size)
-	var unwritten error // the rest of the object is still read, because the next answer follows it
-	for left := size; left > 0; {
-		piece, err := o.answers.Peek(int(min(left, int64(o.answers.Size()))))
-		if err != nil {
-			return 0, o.explainFailure(err)
-		}
-		if unwritten == nil {
-			_, unwritten = io.MultiWriter(to, h).Write(piece)
-		}
-		n, _ := o.answers.Discard(len(piece)) // they are in the buffer
-		left -= int64(n)
-	}
-	if end, err := o.answers.ReadByte(); err != nil || end != '\n' {
-		return 0, o.explainFailure(errors.Join(err, errors.New("an object is incomplete")))
-	}
-	if unwritten != nil {
-		return 0, fmt.Errorf("copying the %s %s: %w", kind, id, unwritten)
-	}
-	if got := hex.EncodeToString(h.Sum(nil)); got != id {
-		return 0, fmt.Errorf("%w: the %s %s is damaged or forged: its content hashes to %s", ErrRepository, kind, id, got)
+	case errors.Is(err, checkout.ErrNoObject):
+		return 0, fmt.Errorf("%w: %w for the %s %s; fetch the full repository", ErrRepository, err, kind, id)
+	case errors.Is(err, checkout.ErrForged):
+		return 0, fmt.Errorf("%w: %w", ErrRepository, err)
+	case err != nil:
+		return 0, err
 	}
 	return size, nil
-}
-
-// header reads the line that git prints before an object.
-func (o *objects) header() (string, error) {
-	var line []byte
-	for len(line) < maxHeaderBytes {
-		b, err := o.answers.ReadByte()
-		if err != nil {
-			return "", err
-		}
-		if b == '\n' {
-			return string(line), nil
-		}
-		line = append(line, b)
-	}
-	return "", errors.New("git's answer is incomplete")
 }
 
 // explainFailure waits for git to exit after a failed read, and returns an error that includes git's message.

@@ -181,7 +181,7 @@ func (d *gitDir) ancestors(ctx context.Context, seen Seen) (map[string]bool, err
 	objects, err := d.read(ctx, names)
 	contents := map[string]string{}
 	for _, o := range objects {
-		contents[o.id] = o.content
+		contents[o.ID] = o.Content
 	}
 	commits := map[string]bool{d.commit: true}
 	for queue := []string{d.commit}; len(queue) > 0; queue = queue[1:] {

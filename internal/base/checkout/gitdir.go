@@ -127,10 +127,10 @@ func (d *gitDir) sum(content []byte) []byte {
 }
 
 // putObject writes a loose object and returns its id.
-func (d *gitDir) putObject(o object) string {
+func (d *gitDir) putObject(o Object) string {
 	id := o.hash(len(d.commit))
 	var loose bytes.Buffer
-	_ = WriteLoose(&loose, o.kind, int64(len(o.content)), strings.NewReader(o.content)) // both are in memory
+	_ = WriteLoose(&loose, o.Kind, int64(len(o.Content)), strings.NewReader(o.Content)) // both are in memory
 	d.put(objectName(id), loose.Bytes())
 	return id
 }

@@ -2,52 +2,27 @@ package checkout
 
 import (
 	"context"
-	"crypto/sha1"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"maps"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 )
 
-// object is a commit, a tag, a tree or a blob.
-type object struct{ id, kind, content string }
-
-// hash returns the id that the object's content has in a repository whose ids have that many digits.
-func (o object) hash(idDigits int) string {
-	h := sha256.New()
-	if idDigits == 2*sha1.Size {
-		h = sha1.New()
-	}
-	fmt.Fprintf(h, "%s %d\x00%s", o.kind, len(o.content), o.content)
-	return hex.EncodeToString(h.Sum(nil))
-}
-
-// read returns objects by their names. It checks each against its id, which git cat-file does not.
-func (r *repository) read(ctx context.Context, names []string) ([]object, error) {
+// read returns objects by their names. It checks each against its id.
+func (r *repository) read(ctx context.Context, names []string) ([]Object, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
 	out, err := r.git(ctx, strings.Join(names, "\n")+"\n", "cat-file", "--batch")
-	var all []object
-	for out != "" {
-		header, rest, _ := strings.Cut(out, "\n")
-		fields := append(strings.Fields(header), "", "", "") // id, type, size
-		size, err := strconv.Atoi(fields[2])
-		if err != nil || size < 0 || size >= len(rest) {
-			return nil, fmt.Errorf("the clone %s lacks a Git object that its commit needs: git printed %q", r.dir, header)
-		}
-		o := object{fields[0], fields[1], rest[:size]}
-		if got := o.hash(len(o.id)); got != o.id {
-			return nil, fmt.Errorf("the %s %s of the clone %s is damaged or forged: its content hashes to %s", o.kind, o.id, r.dir, got)
-		}
-		all = append(all, o)
-		out = rest[size+1:]
+	if err != nil {
+		return nil, err
 	}
-	return all, err
+	all, err := ReadObjects(strings.NewReader(out), len(names))
+	if err != nil {
+		return nil, fmt.Errorf("reading the clone %s: %w", r.dir, err)
+	}
+	return all, nil
 }
 
 // describedCommits returns the commits that the usual forms of git describe need. These are the commits from HEAD back to each
@@ -112,15 +87,15 @@ func (d *gitDir) putHistory(ctx context.Context, commits map[string]bool) error 
 	var shallow []byte
 	for _, o := range objects {
 		d.putObject(o)
-		if o.kind != "commit" {
+		if o.Kind != "commit" {
 			continue
 		}
-		switch cut, kept := withParents(o.content, commits); {
-		case cut == o.content:
+		switch cut, kept := withParents(o.Content, commits); {
+		case cut == o.Content:
 		case kept == 0:
-			shallow = append(shallow, o.id+"\n"...)
+			shallow = append(shallow, o.ID+"\n"...)
 		default:
-			d.refs["refs/replace/"+o.id] = d.putObject(object{kind: o.kind, content: cut})
+			d.refs["refs/replace/"+o.ID] = d.putObject(Object{Kind: o.Kind, Content: cut})
 		}
 	}
 	if len(shallow) > 0 {
@@ -154,7 +129,7 @@ func (d *gitDir) putTrees(ctx context.Context) error {
 	root := strings.TrimSuffix(first, " tree")
 	own, committed := strings.CutSuffix(second, " tree")
 	if !committed {
-		d.refs["refs/replace/"+root] = d.putObject(object{kind: "tree"})
+		d.refs["refs/replace/"+root] = d.putObject(Object{Kind: "tree"})
 		return nil
 	}
 	if own != root {

@@ -64,14 +64,14 @@ func (r *repository) peel(ctx context.Context, id string) (string, error) {
 		switch {
 		case err != nil:
 			return "", err
-		case len(objects) != 1 || objects[0].id != id:
+		case len(objects) != 1 || objects[0].ID != id:
 			return "", fmt.Errorf("the clone has no object %.200q", id)
-		case objects[0].kind == "commit":
+		case objects[0].Kind == "commit":
 			return id, nil
-		case objects[0].kind != "tag":
-			return "", fmt.Errorf("it points at no commit: %s is a %s", id, objects[0].kind)
+		case objects[0].Kind != "tag":
+			return "", fmt.Errorf("it points at no commit: %s is a %s", id, objects[0].Kind)
 		}
-		first, _, _ := strings.Cut(objects[0].content, "\n")
+		first, _, _ := strings.Cut(objects[0].Content, "\n")
 		id = strings.TrimPrefix(first, "object ")
 	}
 }
@@ -118,7 +118,7 @@ type Tracked struct {
 // objects differ, as in GitHub's CI jobs.
 func (c *Committed) GitFiles() map[string][]byte {
 	d := &gitDir{repository: &repository{commit: c.ID}, files: map[string][]byte{}, refs: map[string]string{}}
-	d.putObject(object{kind: "commit", content: c.Commit})
+	d.putObject(Object{Kind: "commit", Content: c.Commit})
 	if cut, _ := withParents(c.Commit, nil); cut != c.Commit {
 		d.put("shallow", []byte(c.ID+"\n"))
 	}
@@ -129,11 +129,11 @@ func (c *Committed) GitFiles() map[string][]byte {
 		d.refs["refs/replace/"+c.Root] = c.Own
 	}
 	for _, tree := range c.Trees {
-		d.putObject(object{kind: "tree", content: tree})
+		d.putObject(Object{Kind: "tree", Content: tree})
 	}
 	for _, t := range c.Index {
 		if t.Target != "" {
-			d.putObject(object{kind: "blob", content: t.Target})
+			d.putObject(Object{Kind: "blob", Content: t.Target})
 		}
 	}
 	d.putHead()
@@ -146,7 +146,7 @@ func (c *Committed) GitFiles() map[string][]byte {
 
 // putReleaseTag writes the tag of a release, and returns its id. commit is the content of the commit's object.
 func (d *gitDir) putReleaseTag(name, commit string) string {
-	return d.putObject(object{kind: "tag", content: fmt.Sprintf("object %s\ntype commit\ntag %s\ntagger %s\n\n%[2]s\n", d.commit, name, Committer(commit))})
+	return d.putObject(Object{Kind: "tag", Content: fmt.Sprintf("object %s\ntype commit\ntag %s\ntagger %s\n\n%[2]s\n", d.commit, name, Committer(commit))})
 }
 
 // adoptReleaseTag handles an upload that gavel release has made. Such an upload has the commit's tag rewritten as an
@@ -160,7 +160,7 @@ func (d *gitDir) adoptReleaseTag(ctx context.Context, seen Seen) error {
 	names, err := d.git(ctx, "", "for-each-ref", "--points-at="+d.commit, "--format=%(refname:strip=2)", "refs/tags")
 	for name := range strings.Lines(names) {
 		name = strings.TrimSuffix(name, "\n")
-		if id := d.putReleaseTag(name, commit[0].content); d.matchesUpload(objectName(id), seen) {
+		if id := d.putReleaseTag(name, commit[0].Content); d.matchesUpload(objectName(id), seen) {
 			d.refs["refs/tags/"+name] = id
 		} else {
 			delete(d.files, d.at+ObjectPath(id))
