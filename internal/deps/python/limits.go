@@ -25,8 +25,6 @@ const (
 	// keyringTimeout is the timeout for the program keyring. It is long enough for a keyring that asks another machine,
 	// and ends the wait if a user never answers the keyring's prompt.
 	keyringTimeout = time.Minute
-	// maxNesting limits the nesting depth of parentheses in an environment marker.
-	maxNesting = 100
 )
 
 // maxPatch is an upper bound on the patch number (the third number) of any Python release.

@@ -2,13 +2,13 @@ package python
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"deps.dev/util/semver"
+
+	"gavel/internal/deps/python/marker"
 )
 
 // verdict is a three-valued truth value, such as the value of an environment marker. A marker's value is maybe if it
@@ -28,21 +28,15 @@ func verdictOf(b bool) verdict {
 	return no
 }
 
-// marker is a parsed PEP 508 environment marker, the condition of a requirement. Its argument is the minor version of
+// markerTest is a parsed PEP 508 environment marker, the condition of a requirement. Its argument is the minor version of
 // Python 3.
-type marker func(minor int) verdict
+type markerTest func(minor int) verdict
 
 // fixed holds the marker variables that have the same value in every build, because builds run CPython on Linux.
 var fixed = map[string]string{
 	"os_name": "posix", "sys_platform": "linux", "platform_system": "Linux",
 	"platform_python_implementation": "CPython", "implementation_name": "cpython",
 	"extra": "", // a requirements file asks for no extra of itself
-}
-
-// legacyNames maps the older names of marker variables, which pip still accepts, to the current names.
-var legacyNames = map[string]string{
-	"os.name": "os_name", "sys.platform": "sys_platform", "platform.version": "platform_version", "platform.machine": "platform_machine",
-	"platform.python_implementation": "platform_python_implementation", "python_implementation": "platform_python_implementation",
 }
 
 // machine is Python's name for the workers' architecture, such as x86_64.
@@ -53,135 +47,62 @@ func machineOf(arch string) machine {
 	return cmp.Or(names[arch], machine(arch))
 }
 
-var markerToken = regexp.MustCompile(`^\s*('[^']*'|"[^"]*"|[()]|[<>=!~]+|[A-Za-z_][A-Za-z0-9_.]*)`)
-
-// markerParser reads a marker from left to right.
-type markerParser struct {
-	tokens []string
-	depth  int
-	on     machine
+// parseMarker parses a marker for builds on a machine.
+func parseMarker(text string, on machine) (markerTest, error) {
+	m, err := marker.Parse(text)
+	if err == nil {
+		err = checkVariables(m)
+	}
+	return func(minor int) verdict { return on.evaluate(m, minor) }, err
 }
 
-func parseMarker(text string, on machine) (marker, error) {
-	p := &markerParser{on: on}
-	for rest := strings.TrimSpace(text); rest != ""; rest = strings.TrimSpace(rest) {
-		found := markerToken.FindStringSubmatch(rest)
-		if found == nil {
-			return nil, fmt.Errorf("%.50q is not valid marker syntax", rest)
+// varying lists the marker variables that are not in fixed.
+var varying = []string{"python_version", "python_full_version", "implementation_version", "platform_machine", "platform_release", "platform_version"}
+
+func checkVariables(m marker.Marker) (err error) {
+	for _, name := range []string{m.Left.Variable, m.Right.Variable} {
+		if _, known := fixed[name]; name != "" && !known && !slices.Contains(varying, name) {
+			return fmt.Errorf("%q is not a marker variable", name)
 		}
-		p.tokens = append(p.tokens, found[1])
-		rest = rest[len(found[0]):]
 	}
-	m, err := p.either()
-	if err == nil && len(p.tokens) > 0 {
-		err = fmt.Errorf("unexpected %q at the end of the marker", p.tokens[0])
+	for _, part := range m.Parts {
+		err = cmp.Or(err, checkVariables(part))
 	}
-	return m, err
+	return err
 }
 
-func (p *markerParser) next() string {
-	if len(p.tokens) == 0 {
-		return ""
+// evaluate returns a marker's value under Python 3.minor.
+func (on machine) evaluate(m marker.Marker, minor int) verdict {
+	var found []verdict
+	for _, part := range m.Parts {
+		found = append(found, on.evaluate(part, minor))
 	}
-	t := p.tokens[0]
-	p.tokens = p.tokens[1:]
-	return t
-}
-
-func (p *markerParser) is(word string) bool {
-	if len(p.tokens) > 0 && p.tokens[0] == word {
-		p.tokens = p.tokens[1:]
-		return true
+	switch m.Operator {
+	case marker.And:
+		return slices.Min(found)
+	case marker.Or:
+		return slices.Max(found)
 	}
-	return false
-}
-
-func (p *markerParser) either() (marker, error) {
-	left, err := p.both()
-	for err == nil && p.is("or") {
-		var right marker
-		a := left
-		right, err = p.both()
-		left = func(minor int) verdict { return max(a(minor), right(minor)) }
-	}
-	return left, err
-}
-
-func (p *markerParser) both() (marker, error) {
-	left, err := p.one()
-	for err == nil && p.is("and") {
-		var right marker
-		a := left
-		right, err = p.one()
-		left = func(minor int) verdict { return min(a(minor), right(minor)) }
-	}
-	return left, err
-}
-
-func (p *markerParser) one() (marker, error) {
-	if p.is("(") {
-		if p.depth++; p.depth > maxNesting {
-			return nil, errors.New("the marker has too many nested parentheses")
+	for _, l := range on.values(m.Left, minor, m.Right.Text) {
+		for _, r := range on.values(m.Right, minor, m.Left.Text) {
+			found = append(found, verdictOf(holds(l, m.Operator, r)))
 		}
-		m, err := p.either()
-		if err == nil && !p.is(")") {
-			err = errors.New("the marker lacks a closing parenthesis")
-		}
-		p.depth--
-		return m, err
 	}
-	left, err := parseOperand(p.next(), p.on)
-	if err != nil {
-		return nil, err
+	if len(found) == 0 || slices.Min(found) != slices.Max(found) {
+		return maybe
 	}
-	operator := p.next()
-	if operator == "not" && p.is("in") {
-		operator = "not in"
-	}
-	if !slices.Contains([]string{"==", "===", "!=", "<", "<=", ">", ">=", "~=", "in", "not in"}, operator) {
-		return nil, fmt.Errorf("%q is not a comparison operator", operator)
-	}
-	right, err := parseOperand(p.next(), p.on)
-	if err != nil {
-		return nil, err
-	}
-	return func(minor int) verdict { return compare(left, operator, right, minor) }, nil
-}
-
-// operand is a string literal or a variable in an environment marker.
-type operand struct {
-	text     string
-	variable string
-}
-
-func parseOperand(token string, on machine) (operand, error) {
-	if token == "" {
-		return operand{}, errors.New("the marker ends too early")
-	}
-	if token[0] == '\'' || token[0] == '"' {
-		return operand{text: token[1 : len(token)-1]}, nil
-	}
-	name := token
-	if now := legacyNames[name]; now != "" {
-		name = now
-	}
-	if name == "platform_machine" {
-		return operand{text: string(on)}, nil
-	}
-	_, known := fixed[name]
-	if !known && !slices.Contains([]string{"python_version", "python_full_version", "implementation_version", "platform_release", "platform_version"}, name) {
-		return operand{}, fmt.Errorf("%q is not a marker variable", token)
-	}
-	return operand{variable: name}, nil
+	return found[0]
 }
 
 // values returns the values that must be tested for the operand under Python 3.minor, or none if they are unknown. For
 // the full Python version, these are the first and the last release of that minor version. They also include `other`,
 // the value on the other side of the comparison, if it lies in that range.
-func (o operand) values(minor int, other string) []string {
-	switch o.variable {
+func (on machine) values(o marker.Operand, minor int, other string) []string {
+	switch o.Variable {
 	case "":
-		return []string{o.text}
+		return []string{o.Text}
+	case "platform_machine":
+		return []string{string(on)}
 	case "python_version":
 		return []string{fmt.Sprintf("3.%d", minor)}
 	case "python_full_version", "implementation_version":
@@ -191,23 +112,10 @@ func (o operand) values(minor int, other string) []string {
 		}
 		return ends
 	}
-	if value, ok := fixed[o.variable]; ok {
+	if value, ok := fixed[o.Variable]; ok {
 		return []string{value}
 	}
 	return nil
-}
-
-func compare(left operand, operator string, right operand, minor int) verdict {
-	var found []verdict
-	for _, l := range left.values(minor, right.text) {
-		for _, r := range right.values(minor, left.text) {
-			found = append(found, verdictOf(holds(l, operator, r)))
-		}
-	}
-	if len(found) == 0 || slices.Min(found) != slices.Max(found) {
-		return maybe
-	}
-	return found[0]
 }
 
 // holds evaluates one comparison of an environment marker. It compares versions as versions, and all other values as

@@ -1,13 +1,17 @@
 package python
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"deps.dev/util/pypi"
+
+	"gavel/internal/deps/python/marker"
 )
 
 const namePattern = `[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?`
@@ -17,7 +21,6 @@ var (
 	requirementParts = regexp.MustCompile(`^(` + namePattern + `)[ \t]*(?:\[([\w., \t-]*)\])?[ \t]*(?:@[ \t]*(\S+)(?:[ \t]+;(.*))?|([^;@]*)(?:;(.*))?)$`)
 	specifierParts   = regexp.MustCompile(`^(===|==|~=|!=|<=|>=|<|>)[ \t]*([\w.*+!-]+)$`)
 	plainRelease     = regexp.MustCompile(`^\d+(\.\d+)*$`)
-	markerToken      = regexp.MustCompile(`^[ \t]*('[^'"]*'|"[^'"]*"|[()]|[<>=!~]+|[a-z_][a-z_.]*)`)
 )
 
 // canonicalName returns a name as installers compare it. An invalid name stays as it is, so it equals no valid one.
@@ -95,13 +98,13 @@ func (l *dependencyList) add(text, group string) error {
 		extra = `extra == "` + extra + `"`
 	}
 	all := clauses{nil}
-	for _, marker := range []string{parts[4], parts[6], shared, extra} {
-		one, err := parseMarker(marker)
+	for _, condition := range []string{parts[4], parts[6], shared, extra} {
+		one, err := parseMarker(condition)
 		if err == nil {
 			all, err = all.and(one)
 		}
 		if err != nil {
-			return fmt.Errorf("the marker %.100q %w", marker, err)
+			return fmt.Errorf("the marker %.100q %w", condition, err)
 		}
 	}
 	for _, clause := range all {
@@ -156,89 +159,45 @@ func (a clauses) and(b clauses) (both clauses, err error) {
 	return both, nil
 }
 
-// markerParser parses an environment marker. It is the list of tokens that are still to be read.
-type markerParser []string
-
 func parseMarker(text string) (clauses, error) {
-	var p markerParser
-	for rest := strings.Trim(text, " \t"); rest != ""; {
-		found := markerToken.FindStringSubmatch(rest)
-		if found == nil {
-			return nil, errMarkerSyntax
-		}
-		p = append(p, found[1])
-		rest = rest[len(found[0]):]
-	}
-	if len(p) == 0 {
+	if strings.Trim(text, " \t") == "" {
 		return clauses{nil}, nil
 	}
-	all, err := p.alternatives()
-	if err == nil && len(p) > 0 {
+	m, err := marker.Parse(text)
+	if err != nil || strings.ContainsFunc(text, func(r rune) bool { return unicode.IsSpace(r) && r != ' ' && r != '\t' }) { // installers accept no other blank
 		return nil, errMarkerSyntax
 	}
-	return all, err
+	return clausesOf(m)
 }
 
-func (p *markerParser) accept(token string) bool {
-	if len(*p) == 0 || (*p)[0] != token {
-		return false
+func clausesOf(m marker.Marker) (clauses, error) {
+	if m.Parts == nil {
+		return comparison(m)
 	}
-	*p = (*p)[1:]
-	return true
-}
-
-func (p *markerParser) alternatives() (all clauses, err error) {
-	for more := true; more; more = p.accept("or") {
-		product := clauses{nil}
-		for more := true; more; more = p.accept("and") {
-			one, err := p.comparison()
-			if err == nil {
-				product, err = product.and(one)
-			}
-			if err != nil {
-				return nil, err
-			}
+	var all clauses
+	for i, part := range m.Parts {
+		one, err := clausesOf(part)
+		if err != nil {
+			return nil, err
 		}
-		all = append(all, product...)
+		if i == 0 || m.Operator == marker.Or {
+			all = append(all, one...)
+		} else if all, err = all.and(one); err != nil {
+			return nil, err
+		}
 	}
 	return all, nil
 }
 
-func (p *markerParser) comparison() (clauses, error) {
-	if p.accept("(") {
-		inner, err := p.alternatives()
-		if err == nil && !p.accept(")") {
-			return nil, errMarkerSyntax
-		}
-		return inner, err
-	}
-	n := 3
-	if len(*p) > 1 && (*p)[1] == "not" {
-		n = 4
-	}
-	if len(*p) < n {
+// comparison returns the canonical spelling of one comparison. It refuses a string with a quotation mark in it, which
+// could make two different markers look equal.
+func comparison(m marker.Marker) (clauses, error) {
+	if strings.ContainsAny(m.Left.Text+m.Right.Text, `'"`) {
 		return nil, errMarkerSyntax
 	}
-	left, operator, right := operand((*p)[0]), strings.Join((*p)[1:n-1], " "), operand((*p)[n-1])
-	*p = (*p)[n:]
-	if left == "" || right == "" || !slices.Contains([]string{"==", "===", "!=", "<", "<=", ">", ">=", "~=", "in", "not in"}, operator) {
-		return nil, errMarkerSyntax
+	if m.Left.Variable == "extra" {
+		m.Right.Text = canonicalName(m.Right.Text)
 	}
-	if left == "extra" && right[0] == '\'' {
-		right = "'" + canonicalName(strings.Trim(right, "'")) + "'"
-	}
-	return clauses{{left + " " + operator + " " + right}}, nil
-}
-
-// operand returns the canonical spelling of a marker's string or variable token, and "" for any other token.
-func operand(token string) string {
-	switch {
-	case token[0] == '"', token[0] == '\'':
-		return "'" + token[1:len(token)-1] + "'"
-	case token == "python_implementation":
-		return "platform_python_implementation"
-	case token[0] >= 'a' && token[0] <= 'z':
-		return strings.ReplaceAll(token, ".", "_") // os.name is the old name of os_name
-	}
-	return ""
+	spell := func(o marker.Operand) string { return cmp.Or(o.Variable, "'"+o.Text+"'") }
+	return clauses{{spell(m.Left) + " " + m.Operator + " " + spell(m.Right)}}, nil
 }
