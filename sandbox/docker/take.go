@@ -13,9 +13,9 @@ import (
 	cerrdefs "github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/image"
 
+	"gavel/internal/base/hostos"
 	"gavel/sandbox"
 	"gavel/sandbox/container"
-	"gavel/sandbox/imageinodes"
 	"gavel/sandbox/rootfs"
 )
 
@@ -111,7 +111,7 @@ func (r *Runner) untag(ctx context.Context, tag string) error {
 // them. It never removes the image `keep` or images in use, and returns an error if these leave too little space.
 func (r *Runner) makeRoom(ctx context.Context, more int64, keep string) error {
 	exceeds := func(held int64) bool { return r.config.ImageBytes > 0 && held+more > r.config.ImageBytes }
-	held, err := r.dropWhile(ctx, keep, func(held int64) bool { return exceeds(held) || imageinodes.Short(r.dataDir, more) })
+	held, err := r.dropWhile(ctx, keep, func(held int64) bool { return exceeds(held) || hostos.InodesOf(r.dataDir).ShortForImage(more) })
 	if err == nil && more > 0 && exceeds(held) {
 		return container.Unavailable(fmt.Errorf("the image needs %d bytes, but the images in use leave too little room within this worker's image limit of %d bytes; try again later", more, r.config.ImageBytes))
 	}

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"gavel/internal/base/hostos"
 	"gavel/sandbox"
-	"gavel/sandbox/imageinodes"
 )
 
 // reserve reserves `more` bytes of the size limit for the caller. It removes unused images if necessary.
@@ -84,7 +84,7 @@ func (s *Store) DropUnused() error { return s.dropWhile(func() bool { return tru
 
 // freeInodes removes unused images until the disk has enough inodes for an image of `more` bytes.
 func (s *Store) freeInodes(more int64) error {
-	return s.dropWhile(func() bool { return imageinodes.Short(s.dir, more) })
+	return s.dropWhile(func() bool { return hostos.InodesOf(s.dir).ShortForImage(more) })
 }
 
 // dropWhile removes unused images one by one, the least recently used first, while needed returns true.

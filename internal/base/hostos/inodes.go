@@ -48,3 +48,9 @@ func (i Inodes) Full() bool { return i.Free < i.Spare() }
 func (i Inodes) Short(more int64) bool {
 	return i.Total > 0 && i.Free-more < min(i.Total/marginParts, maxMarginInodes)
 }
+
+// ShortForImage reports whether there are probably too few free inodes to unpack an image of the given size.
+func (i Inodes) ShortForImage(bytes int64) bool {
+	const bytesPerInode = 8 << 10 // half of the mean size of a file in Debian, so the estimate is seldom too low
+	return i.Short(bytes / bytesPerInode)
+}
