@@ -1,4 +1,4 @@
-// Package repocheck tests the repository itself: what the releases promised, the floors of
+// Package repocheck tests the repository itself: what the releases promised, the layers of
 // docs/design/ARCHITECTURE.md, the form of files, and the generated docs.
-// Each room tests its own behaviour.
+// Each part tests its own behaviour.
 package repocheck

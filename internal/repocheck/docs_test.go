@@ -159,12 +159,12 @@ func functionsOf(t *testing.T, file string) map[string]bool {
 func TestTheManualIsOfToday(t *testing.T) {
 	for _, page := range append(manual(t), "README.md") {
 		name := filepath.Base(page)
-		if strings.HasPrefix(page, "docs/spec/") || name == "UPGRADING.md" || name == "OLD-RELEASES.md" || name == "CHANGELOG.md" {
+		if strings.HasPrefix(page, "docs/spec/") || name == "UPGRADING.md" || name == "CHANGELOG.md" {
 			continue
 		}
 		text := strings.Join(linesOf(t, page), "\n")
 		if found := earlier.FindString(text); found != "" {
-			t.Errorf("%s says %q, which belongs to UPGRADING.md or OLD-RELEASES.md", page, found)
+			t.Errorf("%s says %q, which belongs to UPGRADING.md or CHANGELOG.md", page, found)
 		}
 	}
 }

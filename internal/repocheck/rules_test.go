@@ -7,21 +7,21 @@ import (
 	"strings"
 )
 
-// room is a public directory with its private half. It imports itself and the rooms of lower floors.
-type room struct {
-	floor int
+// part is a group of directories. It imports itself and the parts of lower layers.
+type part struct {
+	layer int
 	dirs  []string
 }
 
-// testFloor is above the product: tests, their kits, and the programs that build and measure gavel.
-const testFloor = 8
+// testLayer is above the product: tests, their kits, and the programs that build and measure gavel.
+const testLayer = 8
 
 // offline are the checks that need no farm.
 var offline = []string{"verify", "internal/proof", "internal/bazel/gate", "internal/project/jobfile", "internal/release/releasefolder"}
 
-// rooms is the table of floors in docs/design/ARCHITECTURE.md. A package belongs to the longest directory that holds it.
-var rooms = []room{
-	{testFloor, []string{"internal/e2e", "internal/repocheck", "internal/testkit", "internal/tools", "docs/examples", "packaging"}},
+// parts is the table of layers in docs/design/ARCHITECTURE.md. A package belongs to the longest directory that holds it.
+var parts = []part{
+	{testLayer, []string{"internal/e2e", "internal/repocheck", "internal/testkit", "internal/tools", "docs/examples", "packaging"}},
 	{7, []string{"cmd/gavel", "internal/recovery", "internal/kube", "internal/bazel"}},
 	{6, []string{"coordinator"}},
 	{6, []string{"worker"}},
@@ -44,7 +44,7 @@ const cheats = "gavel/internal/testkit/cheat"
 // pureLeaves hold the rules, and the plurals that their texts need. Each imports only those before it, and pureStandard.
 var pureLeaves = []string{"raftfsm/wire", "raftfsm/escrow", "raftfsm/draw", "raftfsm/auction", "internal/base/plural", "internal/assurance", "raftfsm/build"}
 
-// barred are imports that the floors would allow. A pattern that ends in a slash includes the packages below it.
+// barred are imports that the layers would allow. A pattern that ends in a slash includes the packages below it.
 var barred = []struct {
 	dirs, patterns []string
 	reason         string
@@ -87,13 +87,13 @@ func underAny(path string, dirs []string) bool {
 	return false
 }
 
-// roomOf returns the room of a package, or nil.
-func roomOf(dir string) (found *room) {
+// partOf returns the part of a package, or nil.
+func partOf(dir string) (found *part) {
 	longest := 0
-	for i, r := range rooms {
+	for i, r := range parts {
 		for _, d := range r.dirs {
 			if under(dir, d) && len(d) > longest {
-				found, longest = &rooms[i], len(d)
+				found, longest = &parts[i], len(d)
 			}
 		}
 	}
@@ -112,14 +112,14 @@ func importFinding(dir, path string) string {
 		return fmt.Sprintf("%s is a pure leaf and may not import %s", dir, path)
 	}
 	if under(dir, "raftfsm") {
-		if standard || ours && roomOf(inner) == roomOf(dir) || dir == "raftfsm/beacon" && under(path, "github.com/consensys/gnark-crypto") {
+		if standard || ours && partOf(inner) == partOf(dir) || dir == "raftfsm/beacon" && under(path, "github.com/consensys/gnark-crypto") {
 			return ""
 		}
 		return fmt.Sprintf("the state machine has no clock, disk or library, so it may not import %s", path)
 	}
 	for _, b := range barred {
 		matches := func(p string) bool { return p == path || strings.HasSuffix(p, "/") && strings.HasPrefix(path+"/", p) }
-		if underAny(dir, b.dirs) && roomOf(dir).floor != testFloor && slices.ContainsFunc(b.patterns, matches) {
+		if underAny(dir, b.dirs) && partOf(dir).layer != testLayer && slices.ContainsFunc(b.patterns, matches) {
 			return fmt.Sprintf("%s may not import %s: %s", dir, path, b.reason)
 		}
 	}
@@ -128,11 +128,11 @@ func importFinding(dir, path string) string {
 			return fmt.Sprintf("only %s may import %s", owner, module)
 		}
 	}
-	from, to := roomOf(dir), roomOf(inner)
-	if !ours || to == nil || from == to || from.floor > to.floor || under(dir, "cmd") && path == cheats {
+	from, to := partOf(dir), partOf(inner)
+	if !ours || to == nil || from == to || from.layer > to.layer || under(dir, "cmd") && path == cheats {
 		return ""
 	}
-	return fmt.Sprintf("%s (floor %d) may not import %s (floor %d)", dir, from.floor, inner, to.floor)
+	return fmt.Sprintf("%s (layer %d) may not import %s (layer %d)", dir, from.layer, inner, to.layer)
 }
 
 // deterministicFindings are what may not occur where every replica must compute

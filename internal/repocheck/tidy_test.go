@@ -114,8 +114,8 @@ func inspect(files fs.FS) ([]string, error) {
 	}
 	for dir, sources := range t.packages {
 		t.inspectForm(dir, sources)
-		if roomOf(dir) == nil {
-			t.find(dir, "no room in the table of floors; move it to its owner")
+		if partOf(dir) == nil {
+			t.find(dir, "no part in the table of layers; move it to its owner")
 			continue
 		}
 		t.inspectImports(dir, sources)
@@ -277,17 +277,17 @@ const doc = "// Package x owns a thing.\n"
 // Each file here breaks one rule, and the test must say which.
 func TestTidyFindsWhatIsWrong(t *testing.T) {
 	for where, c := range map[string]struct{ text, want string }{
-		"worker/a.go":               {doc + "package x\nimport _ \"gavel/coordinator\"", "worker (floor 6) may not import coordinator (floor 6)"},
+		"worker/a.go":               {doc + "package x\nimport _ \"gavel/coordinator\"", "worker (layer 6) may not import coordinator (layer 6)"},
 		"worker/state.go":           {doc + "package x\nimport _ \"gavel/raftfsm\"", "a worker holds no farm state"},
 		"coordinator/a.go":          {doc + "package x\nimport _ \"gavel/sandbox/native\"", "a coordinator runs no build"},
-		"verify/a.go":               {doc + "package x\nimport _ \"gavel/worker\"", "verify (floor 2) may not import worker"},
+		"verify/a.go":               {doc + "package x\nimport _ \"gavel/worker\"", "verify (layer 2) may not import worker"},
 		"verify/b.go":               {doc + "package x\nimport _ \"google.golang.org/grpc\"", "verify may not import google.golang.org/grpc"},
-		"api/a.go":                  {doc + "package x\nimport _ \"gavel/worker\"", "api (floor 3) may not import worker"},
+		"api/a.go":                  {doc + "package x\nimport _ \"gavel/worker\"", "api (layer 3) may not import worker"},
 		"sandbox/a.go":              {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
 		"coordinator/docker.go":     {doc + "package x\nimport _ \"github.com/docker/docker/client\"", "only sandbox/docker may import github.com/docker/docker"},
 		"sandbox/rootfs/a.go":       {doc + "package x\nimport _ \"github.com/google/go-containerregistry/pkg/name\"", "only sandbox/image may import github.com/google/go-containerregistry"},
-		"internal/reapi/a.go":       {doc + "package x\nimport _ \"gavel/coordinator/service\"", "(floor 5) may not import coordinator/service"},
-		"cas/a.go":                  {doc + "package x\nimport _ \"gavel/sandbox\"", "cas (floor 1) may not import sandbox"},
+		"internal/reapi/a.go":       {doc + "package x\nimport _ \"gavel/coordinator/service\"", "(layer 5) may not import coordinator/service"},
+		"cas/a.go":                  {doc + "package x\nimport _ \"gavel/sandbox\"", "cas (layer 1) may not import sandbox"},
 		"raftfsm/a.go":              {doc + "package x\nimport _ \"github.com/hashicorp/raft-boltdb/v2\"", "may not import github.com/hashicorp/raft-boltdb/v2"},
 		"raftfsm/cache.go":          {doc + "package x\nimport _ \"github.com/hashicorp/golang-lru/v2\"", "may not import github.com/hashicorp/golang-lru/v2"},
 		"raftfsm/retry.go":          {doc + "package x\nimport _ \"gavel/internal/base/retry\"", "the state machine has no clock"},
@@ -304,12 +304,12 @@ func TestTidyFindsWhatIsWrong(t *testing.T) {
 		"raftfsm/draw/map.go":       {doc + "package x\nfunc f(m map[int]int) { for range m {} }", "a loop over a map"},
 		"raftfsm/draw/generic.go":   {doc + "package x\nfunc f[M ~map[int]int](m M) { for range m {} }", "a loop over a map"},
 		"raftfsm/wire/loop.go":      {doc + "package x\nfunc Other(m map[int]int) { for range m {} }", "a loop over a map"},
-		"util/a.go":                 {doc + "package x", "no room in the table"},
+		"util/a.go":                 {doc + "package x", "no part in the table"},
 		"internal/lab/cmd.go":       {doc + "package x\nimport _ \"gavel/cmd/gavel\"", "may not import cmd/gavel"},
-		"cmd/gavel/kit.go":          {doc + "package x\nimport _ \"gavel/internal/testkit/longtest\"", "may not import internal/testkit/longtest (floor 8)"},
-		"worker/cheat.go":           {doc + "package x\nimport _ \"gavel/internal/testkit/cheat\"", "may not import internal/testkit/cheat (floor 8)"},
-		"sandbox/native/kit.go":     {doc + "package x\nimport _ \"gavel/internal/testkit/sandboxtest\"", "may not import internal/testkit/sandboxtest (floor 8)"},
-		"internal/lab/kit.go":       {doc + "package x\nimport _ \"gavel/internal/testkit/longtest\"", "may not import internal/testkit/longtest (floor 8)"},
+		"cmd/gavel/kit.go":          {doc + "package x\nimport _ \"gavel/internal/testkit/longtest\"", "may not import internal/testkit/longtest (layer 8)"},
+		"worker/cheat.go":           {doc + "package x\nimport _ \"gavel/internal/testkit/cheat\"", "may not import internal/testkit/cheat (layer 8)"},
+		"sandbox/native/kit.go":     {doc + "package x\nimport _ \"gavel/internal/testkit/sandboxtest\"", "may not import internal/testkit/sandboxtest (layer 8)"},
+		"internal/lab/kit.go":       {doc + "package x\nimport _ \"gavel/internal/testkit/longtest\"", "may not import internal/testkit/longtest (layer 8)"},
 		"internal/lab/doc.go":       {"package x", "no package doc"},
 		"internal/lab/long.go":      {doc + "package x\n" + strings.Repeat("\n", maxFileLines), "wants a split"},
 		"internal/lab/old.go":       {doc + "package x\n// F is old.\n//\n// Depre" + "cated: use G.\nfunc F() {}", "nothing stays for old programs"},

@@ -8,8 +8,8 @@ ACTIONLINT  = $(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shel
 INIT        = sandbox/native/embed/init.bin sandbox/container/embed/init.bin
 CHECKER     = verify/page/parts/made
 # What starts goroutines or guards against them, with all of raftfsm and verify. Whole farms are left to make long.
-ROOMS       = api cas coordinator $(filter-out internal/e2e internal/lab internal/repocheck internal/tools,$(wildcard internal/*)) sandbox worker
-RACED      ?= ./raftfsm/... ./verify/... $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(ROOMS))
+CONCURRENT       = api cas coordinator $(filter-out internal/e2e internal/lab internal/repocheck internal/tools,$(wildcard internal/*)) sandbox worker
+RACED      ?= ./raftfsm/... ./verify/... $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(CONCURRENT))
 # What is another thing with these tags.
 TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd coordinator internal raftfsm sandbox verify worker)
 TAGS        = -tags itest,gavel_init,sid
@@ -44,7 +44,7 @@ LEFT_OUT = testkit/|tools/|repocheck|lab|store/oldstore|coordinator/[a-z]+|cmd/g
 QUICK ?= 1
 REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/($(LEFT_OUT)))") ./internal/testkit/promtext
 
-# A release's version, such as 1.2.3; without it gavel says what Go noted of the checkout.
+# A release's version, such as 1.2.3; without it gavel says 0.9-dev.
 VERSION ?=
 LDFLAGS ?=
 RELEASE = $(if $(VERSION),-X gavel/cmd/gavel/cli.release=$(VERSION:v%=%))

@@ -15,12 +15,15 @@ import (
 )
 
 // release is the version that `make build VERSION=…` and `make dist` set at link time. If it is empty, the version
-// comes from Go's build information.
+// is `unreleased`.
 var release string
+
+// unreleased is the version of a program that was built from a checkout.
+const unreleased = "0.9-dev"
 
 // builtFrom is the output of gavel version --json.
 type builtFrom struct {
-	Version  string `json:"version"`            // a release, or (devel)
+	Version  string `json:"version"`            // a release, or unreleased
 	Commit   string `json:"commit,omitempty"`   // the commit from which it was built, if Go recorded it
 	Time     string `json:"time,omitempty"`     // of the commit
 	Modified bool   `json:"modified,omitempty"` // the checkout held more than the commit
@@ -34,15 +37,12 @@ type builtFrom struct {
 
 func ReadVersion() builtFrom {
 	v := builtFrom{
-		Version: cmp.Or(release, "(devel)"), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
+		Version: cmp.Or(release, unreleased), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH,
 		Protocol: api.Protocol, DataFormat: raftfsm.DataFormat,
 	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return v
-	}
-	if release == "" && info.Main.Version != "" {
-		v.Version = info.Main.Version
 	}
 	for _, s := range info.Settings {
 		switch s.Key {

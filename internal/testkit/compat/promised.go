@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// Releases are the commits of all releases, the oldest first. internal/tools/scripts/machines reads this line.
+// Releases are the commits of all releases, the oldest first: 0.1, 0.2 and so on. internal/tools/scripts/machines reads this line.
 var Releases = []string{"4ff4668", "c4bcb39", "beabdd49", "0b7fcf57", "1997cb3f", "0472053b", "818b05d0", "ef2a0a81"}
 
 // Last returns the commit of the newest release.
@@ -97,7 +97,7 @@ func Announced(t *testing.T, root string, breaks []Break) {
 // announces reports whether a changelog announces a break above the section of the last release.
 // The removal of a command or a type covers its flags or members.
 func announces(text, name string) bool {
-	unreleased, _, _ := strings.Cut(text, "\n## "+Last())
+	unreleased, _, _ := strings.Cut(text, fmt.Sprintf("\n## 0.%d\n", len(Releases)))
 	if strings.Contains(unreleased, "Changed `"+name+"`") {
 		return true
 	}

@@ -1,10 +1,13 @@
 package compat
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 func TestOnlyTheUnreleasedPartOfTheChangelogAnnouncesABreak(t *testing.T) {
 	text := "## Unreleased\n- Removed `gavel lab`.\n- Changed `client.Report`.\n- `gavel verify --strict` is on.\n" +
-		"\n## " + Last() + "\n- Removed `gavel demo`.\n"
+		fmt.Sprintf("\n## 0.%d\n- Removed `gavel demo`.\n", len(Releases))
 	for name, want := range map[string]bool{
 		"gavel lab":             true,
 		"gavel lab odds --json": true,
