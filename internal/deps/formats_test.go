@@ -161,6 +161,17 @@ func TestRefusedLocks(t *testing.T) {
 	}
 }
 
+func TestOtherSpellingsGiveTheSamePackages(t *testing.T) {
+	all := formats(t)
+	for old, spelled := range map[string]string{"optional: true": "optional: TRUE", "source_hash = ": "source_hash =\u00a0 "} {
+		f := all[slices.IndexFunc(all, func(f format) bool { return strings.Contains(f.text, old) })]
+		s, err := bringText(t, f.name, strings.Replace(f.text, old, spelled, 1))
+		if err != nil || len(s.Packages) != 1 || laidOut(t, s)[f.place] != "the package" {
+			t.Errorf("%s with %q: %v", f.name, spelled, err)
+		}
+	}
+}
+
 func TestFindThroughMake(t *testing.T) {
 	dir := directory(t, map[string]string{"go.sum": "", "Cargo.lock": "", "yarn.lock": "", "uv.lock": "", "Makefile": "# no cargo\nall:\n\t$(GO) build\ndocs:\n\t@yarn docs\n"})
 	if locks, maybe := Find(dir, []string{"make"}), LeftOut(dir, []string{"make"}); !slices.Equal(locks, []string{"go.sum"}) || !strings.HasSuffix(maybe, "--lock go.sum --lock yarn.lock") {

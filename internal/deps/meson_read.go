@@ -127,10 +127,11 @@ func parse(text string) (*wrap, error) {
 			if _, twice := w.values[last]; twice {
 				return nil, fmt.Errorf("line %d: %s is set twice", i+1, last)
 			}
-			if strings.HasPrefix(pair[2], `"`) || strings.HasPrefix(pair[2], "'") {
+			value := strings.TrimSpace(pair[2]) // like Python, also a no-break space
+			if strings.HasPrefix(value, `"`) || strings.HasPrefix(value, "'") {
 				return nil, fmt.Errorf("line %d: Meson reads the quotes as part of %s: remove them", i+1, last)
 			}
-			w.values[last] = pair[2]
+			w.values[last] = value
 		}
 	}
 	if w.kind == "" {

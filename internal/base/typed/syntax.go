@@ -79,6 +79,7 @@ var (
 	curly     = regexp.MustCompile("^[“”„«»‘’]")
 	curlyKey  = regexp.MustCompile(`”\s*:`)
 	curlyEnd  = regexp.MustCompile(`”\s*[,}\]]*$`)
+	comment   = regexp.MustCompile(`^(//|/\*|#)`)
 	leading   = regexp.MustCompile(`^\w+`)
 	sheetRow  = regexp.MustCompile(`^\s*("\s*\{|\{\s*[\t;,]|\{"\s*$)|"""|""\w+""`)
 	elseWords = map[string]string{"True": "true", "TRUE": "true", "False": "false", "FALSE": "false", "None": "null", "nil": "null", "yes": "true", "no": "false"}
@@ -108,8 +109,6 @@ func cause(text []byte, at int, says string) string {
 		return "a closing quote is missing at the end of this line"
 	case strings.Contains(says, "string literal"):
 		return `a text contains a tab or another control character: remove it`
-	case bytes.HasPrefix(rest, []byte("//")), bytes.HasPrefix(rest, []byte("/*")), first == '#':
-		return "JSON has no comments: remove this one"
 	case (first == '}' || first == ']') && last == ',':
 		return "there must be no comma before a closing } or ]: remove it"
 	case first == ',' && (last == ',' || last == '{' || last == '['):
@@ -145,6 +144,8 @@ func causeOfFile(text []byte, at int) string {
 		return "this is a web page or XML: save the file itself, not the page that shows it"
 	case bytes.HasPrefix(bytes.TrimSpace(line), []byte("```")):
 		return "the lines with ``` belong to Markdown: remove them"
+	case comment.Match(text[at:]):
+		return "JSON has no comments: remove this one"
 	case sheetRow.Match(line):
 		return bySpreadsheet
 	case curly.Match(text[at:]), curlyKey.Match(line):

@@ -89,6 +89,13 @@ func parsePnpm(text []byte) (documents []*yaml.Node, err error) {
 // pnpmKey matches name@1.0.0, /name@1.0.0(peer@2.0.0) and /name/1.0.0_peer@2.0.0.
 var pnpmKey = regexp.MustCompile(`^/?((?:@[^/@]+/)?[^/@]+)[@/]([^(_]*)`)
 
+// isOptional reports whether an entry has optional: true. YAML also has True and TRUE. A release does not count these,
+// because its packages must stay those of stored releases.
+func (r *lockReader) isOptional(entry *yaml.Node) bool {
+	value := field(entry, "optional").Value
+	return value == "true" || strings.EqualFold(value, "true") && (r.web == nil || r.web.Release == nil)
+}
+
 // addPnpmLock adds the packages of a pnpm-lock.yaml. The build gets them as a registry made of files, which all
 // versions of pnpm support. pnpm's own store is not used, because its format differs between versions.
 //
@@ -106,7 +113,7 @@ func (r *lockReader) addPnpmLock(text []byte) error {
 	for key, snapshot := range pairs(field(top, "snapshots")) {
 		key, _, _ = strings.Cut(key, "(")
 		was, seen := optional[key]
-		optional[key] = field(snapshot, "optional").Value == "true" && (was || !seen)
+		optional[key] = r.isOptional(snapshot) && (was || !seen)
 	}
 	for key, p := range pairs(field(top, "packages")) {
 		e := &entry{name: field(p, "name").Value, version: field(p, "version").Value, about: object{}}
@@ -121,7 +128,7 @@ func (r *lockReader) addPnpmLock(text []byte) error {
 				e.about[word], _ = json.Marshal(list) // strings can always be written
 			}
 		}
-		if (optional[key] || field(p, "optional").Value == "true") && !e.installsOn(r.processor()) {
+		if (optional[key] || r.isOptional(p)) && !e.installsOn(r.processor()) {
 			r.others++
 		} else if err := r.addResolution(e, field(p, "resolution"), mirrored); err != nil {
 			return fmt.Errorf("line %d: %s: %w", p.Line, e.label(), err)

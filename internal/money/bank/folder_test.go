@@ -46,6 +46,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		header + "007,alice,-5\n":                            "more than 0",
 		header + "007,alice,5 €\n":                           "no unit",
 		header + "1.23457E+15,alice,5\n":                     "rounded",
+		header + "007,alice,1.2345E+03\n":                    "without an exponent",
+		header + "007,j\xfcrgen,5\n":                         "not in UTF-8",
 		header + "caf\xe9,alice,5\n":                         "ASCII",
 		header + "\"007,alice,5\n":                           "line 2",
 		"007,alice,5\n":                                      "needs a header",

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"gavel/internal/base/typed"
 	"gavel/raftfsm/escrow"
@@ -123,6 +124,9 @@ var (
 // readAmount reads credits with a decimal point or comma.
 func readAmount(cell string) (escrow.Credits, error) {
 	text := strings.TrimPrefix(cell, "+")
+	if rounded.MatchString(text) {
+		return 0, fmt.Errorf("a spreadsheet may have rounded the amount to %.40s: write it without an exponent", cell)
+	}
 	if unclearAmount.MatchString(text) {
 		return 0, fmt.Errorf("the amount %s can be read in two ways: write %s or %s0", cell, noDigit.ReplaceAllString(text, ""), text)
 	}
@@ -145,6 +149,9 @@ func (x row) payment() (p Payment, err error) {
 	}
 	p.Reference = x.cells[0]
 	p.Account = strings.TrimPrefix(x.cells[1], "'") // the mark of sheet.Text, in a line from a payout's file
+	if !utf8.ValidString(p.Account) {
+		return p, fmt.Errorf("the account %.40q is not in UTF-8: save the file as CSV in UTF-8", p.Account)
+	}
 	if rounded.MatchString(p.Reference) {
 		return p, fmt.Errorf("a spreadsheet has rounded the reference to %s: format that column as text", p.Reference)
 	}

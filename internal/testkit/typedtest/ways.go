@@ -75,6 +75,7 @@ func JSONWays(text string) []Way {
 		Way{"with curly quotes", []byte(curly), "curly quotes"},
 		Way{"with a comma before the end", []byte(body + ",\n}\n"), "comma"},
 		Way{"with a comment", []byte(text[:at] + " // mine" + text[at:]), "comments"},
+		Way{"with a comment above it", []byte("// mine\n" + text), "comments"},
 		Way{"with a comment as in a shell", []byte(text[:at] + "\n# mine" + text[at:]), "comments"},
 		Way{"with single quotes", []byte(strings.ReplaceAll(text, `"`, "'")), "double quotes"},
 		Way{"with special blanks, from a web page", []byte(text[:at+1] + "\u00a0" + text[at+1:]), "blank"},
