@@ -43,7 +43,7 @@ func (p *program) readBodies() (*code, error) {
 	}}
 	for _, importPath := range slices.Sorted(maps.Keys(p.units)) {
 		u, dir := p.units[importPath], strings.TrimPrefix(importPath, "gavel/")
-		if r := partOf(dir); !u.ours() || r != nil && r.floor == testLayer {
+		if r := partOf(dir); !u.ours() || r != nil && r.layer == testLayer {
 			continue
 		}
 		var files []*ast.File
