@@ -1,29 +1,32 @@
 // Gavel is a build farm whose machines need not trust each other: start one with "gavel up",
 // submit a build with "gavel submit", and see "gavel --help".
 //
-// Package commands assembles the program. These packages have the commands, and each larger one maps its files in doc.go:
+// Package commands assembles the program. Each command is defined in one package, with all its subcommands, and each
+// larger package maps its files in doc.go:
 //
-//	builds                submit, quote, init, wait, status, logs, download, cancel, diff
-//	internal/runrelease   run, release
-//	internal/explaining   explain, and diff of two builds
-//	internal/diffrelease  diff FILE --release
-//	bazel                 bazel, confirm, flaky, proxy, bazelrc, credential-helper, push, platform, keys token
-//	proof                 verify, prove, recall, audit, rebuild, challenge, witness, statement
-//	internal/rebuilding   the work of rebuild --release and --published
-//	market                account, treasurer, pool, lease, ticket
-//	internal/admission    account admit
-//	study                 lab
-//	access                login, logout, keys export
-//	ci                    ci
-//	internal/team         team
-//	local                 up, demo
-//	internal/down         down
-//	operate               builds, cluster, coordinator, worker, image, keys
-//	cluster               cluster init, join, prepare and remove
-//	joining               cluster invite, worker join
-//	internal/disaster     backup, restore, cluster recover and accept, keys vouch
-//	internal/store        store
-//	internal/doctor       doctor
+//	account      account, treasurer
+//	bazel        bazel, confirm, flaky, proxy, bazelrc, credential-helper, push, platform, team
+//	builds       submit, quote, init, wait, status, builds, logs, download, cancel, explain, diff
+//	cluster      cluster, backup, restore
+//	coordinator  coordinator, store
+//	doctor       doctor
+//	image        image
+//	jobs         run, release
+//	keys         keys
+//	lab          lab
+//	login        login, logout, ci
+//	market       pool, lease, ticket
+//	proof        verify, prove, recall, audit, statement, challenge, witness
+//	rebuild      rebuild
+//	up           up, down, demo
+//	worker       worker
 //
-// Package cli has the code that all commands share, and package founding creates a new farm's directory.
+// The commands share these packages:
+//
+//	cli      exit statuses, common flags, output to a terminal, and gavel version
+//	connect  the connection to a farm, and the build that an argument names
+//	ui       tables, and the reports and logs of builds
+//	cilog    the log of a CI job
+//	proving  getting the proof of a file from a farm
+//	help     the short help, and manual pages
 package main

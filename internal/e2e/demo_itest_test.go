@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/cmd/gavel/local"
+	"gavel/cmd/gavel/up"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
 )
@@ -40,7 +40,7 @@ func demoBinary(t *testing.T) string {
 // demoRuns runs a demo whose first build is project, and checks everything in its JSON.
 func demoRuns(t *testing.T, project string, argv []string, env ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), local.DemoTimeout+time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), up.DemoTimeout+time.Minute)
 	defer cancel()
 	c := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	c.Env = append(append(os.Environ(), farmtest.PlayVariable+"=1"), env...)

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/mod/sumdb/note"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/founding"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/publictool"
 	"gavel/verify/dossier"

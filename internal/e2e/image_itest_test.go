@@ -14,7 +14,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas/disk"
-	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/image"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/store/kv"
 	"gavel/internal/testkit/farmtest"
@@ -58,12 +58,12 @@ func playImageOnEveryKindOfSandbox(t *testing.T) {
 	if again, _ := f.AddImage("other/name:1", root); again != digest {
 		t.Errorf("the same directory is %s and then %s", digest, again)
 	}
-	var listed []operate.ImageReport
+	var listed []image.ImageReport
 	f.Ask(&listed, "image", "list")
 	if len(listed) != 1 || listed[0].Digest != digest || listed[0].Size != size || !slices.Equal(listed[0].Names, []string{"busybox", "other/name:1"}) {
 		t.Errorf("listed as %+v", listed)
 	}
-	var shown operate.ImageReport
+	var shown image.ImageReport
 	f.Ask(&shown, "image", "show", digest)
 	if shown.Platform == "" || shown.AddedBy != "requester" || len(shown.Layers) != 1 || shown.Source != root {
 		t.Errorf("shown as %+v", shown)
@@ -135,7 +135,7 @@ func playImagesComeAndGo(t *testing.T) {
 	refused("no such image", "image", "rm", "unknown")
 	refused("no such image", "image", "show", "unknown")
 	var gone struct {
-		Images []operate.ImageReport
+		Images []image.ImageReport
 		Bytes  uint64
 	}
 	f.Ask(&gone, "image", "gc")

@@ -27,10 +27,10 @@ import (
 	"gavel/api"
 	"gavel/api/client"
 	"gavel/cas"
-	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/cluster"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/protocol/oldrules"
 	"gavel/internal/store/oldstore"
 	"gavel/internal/testkit/compat"
@@ -65,17 +65,17 @@ func TestReleasedFarmsLiveOn(t *testing.T) {
 			f.HasAll(dir)
 			hasMarks(t, f)
 			f.Audits()
-			var cluster operate.ClusterReport
-			f.Ask(&cluster, "cluster", "status")
-			if settings, err := founding.ReadSettings(farmdir.Dir(f.Dir)); err != nil || settings.Private != (cluster.Rules == uint32(build.NewestRules)) {
-				t.Fatalf("the farm has rules %d, and the settings %+v (%v)", cluster.Rules, settings, err)
+			var status cluster.ClusterReport
+			f.Ask(&status, "cluster", "status")
+			if settings, err := founding.ReadSettings(farmdir.Dir(f.Dir)); err != nil || settings.Private != (status.Rules == uint32(build.NewestRules)) {
+				t.Fatalf("the farm has rules %d, and the settings %+v (%v)", status.Rules, settings, err)
 			} else if !settings.Private {
 				refusesNewBuilds(t, f)
 			}
-			var now operate.RulesReport
+			var now cluster.RulesReport
 			f.Ask(&now, "cluster", "rules", "newest")
-			if now.Rules != uint32(build.NewestRules) || cluster.Rules > now.Rules {
-				t.Fatalf("the rules went from %d to %+v", cluster.Rules, now)
+			if now.Rules != uint32(build.NewestRules) || status.Rules > now.Rules {
+				t.Fatalf("the rules went from %d to %+v", status.Rules, now)
 			}
 			f.Submit(farmtest.Honest).Report(client.ExitDone)
 			f.Conserved()
@@ -280,7 +280,7 @@ func (b *bazelFarm) cached(action *repb.Digest) (r *repb.ActionResult) {
 
 // refusesUnderOldRules checks that Bazel gets no new build from a farm under older rules, and is told the cure.
 func (b *bazelFarm) refusesUnderOldRules(action *repb.Digest) {
-	var report operate.RulesReport
+	var report cluster.RulesReport
 	b.f.Ask(&report, "cluster", "rules", "--key", farmdir.Dir(b.f.Dir).Key(farmdir.KeyRequester)) // farm.json still has the paths of the release
 	if oldrules.Refusal(build.Rules(report.Rules)) == "" {
 		return

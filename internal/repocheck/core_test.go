@@ -14,9 +14,9 @@ var mapEntry = regexp.MustCompile(`[a-z0-9_./*]+\.go\b`)
 // mappedPackages are the core, and the packages whose listing is too long to explain itself.
 var mappedPackages = []string{
 	"raftfsm", "raftfsm/build", "worker", "api/client", "coordinator/service",
-	"cmd/gavel/access", "cmd/gavel/bazel", "cmd/gavel/builds", "cmd/gavel/cli", "cmd/gavel/cluster",
-	"cmd/gavel/founding", "cmd/gavel/joining", "cmd/gavel/local", "cmd/gavel/market", "cmd/gavel/operate",
-	"cmd/gavel/proof", "cmd/gavel/labcommands", "cmd/gavel/jobs", "cmd/gavel/account", "cmd/gavel/rebuild",
+	"cmd/gavel/account", "cmd/gavel/bazel", "cmd/gavel/builds", "cmd/gavel/cli", "cmd/gavel/cluster", "cmd/gavel/jobs",
+	"cmd/gavel/keys", "cmd/gavel/lab", "cmd/gavel/login", "cmd/gavel/market", "cmd/gavel/proof", "cmd/gavel/rebuild",
+	"cmd/gavel/up", "cmd/gavel/worker", "internal/farmdir/founding",
 }
 
 // The doc.go of each mapped package lists its files. A file that the map lacks has no stage or group,

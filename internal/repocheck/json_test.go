@@ -28,7 +28,7 @@ var encoded = []struct{ by, name string }{
 	{"cluster recover", "internal/recovery.Report"},
 	{"cluster status", "cmd/gavel.clusterReport"},
 	{"cluster handover", "cmd/gavel.handoverReport"},
-	{"cluster rules", "cmd/gavel/operate.RulesReport"},
+	{"cluster rules", "cmd/gavel/cluster.RulesReport"},
 	{"confirm", "api/client.Confirmed"},
 	{"confirm FILE", "cmd/gavel/bazel.fileReport"},
 	{"demo", "cmd/gavel.demoSummary"},
@@ -42,8 +42,8 @@ var encoded = []struct{ by, name string }{
 	{"keys new, keys show", "cmd/gavel.shownKey"},
 	{"keys history (each), keys revoke, keys rotate", "cmd/gavel.keyHistoryReport"},
 	{"keys token list (each)", "internal/reapi/tokens.Listed"},
-	{"lab attack", "cmd/gavel/labcommands.attackReport"},
-	{"lab attack --deviations", "cmd/gavel/labcommands.deviationsReport"},
+	{"lab attack", "cmd/gavel/lab.attackReport"},
+	{"lab attack --deviations", "cmd/gavel/lab.deviationsReport"},
 	{"lab candle", "cmd/gavel.candleReport"},
 	{"lab compare (each)", "cmd/gavel.compareRow"},
 	{"lab mechanisms (each)", "lab.Measured"},
@@ -65,7 +65,7 @@ var encoded = []struct{ by, name string }{
 	{"run --list (each)", "cmd/gavel/jobs.listedJob"},
 	{"statement", "cmd/gavel/proof.statementReport"},
 	{"status without a build (each)", "api/client.Recent"},
-	{"store status, store gc", "cmd/gavel/operate.StoreReport"},
+	{"store status, store gc", "cmd/gavel/coordinator.StoreReport"},
 	{"team list (each)", "api/client.Team"},
 	{"team withdrawn (each)", "api/client.Fallen"},
 	{"ticket list", "cmd/gavel.lotteryReport"},
@@ -82,12 +82,12 @@ var encoded = []struct{ by, name string }{
 	{"file of lab clear", "internal/lab/cases.Case"},
 	{"file of verify --policy", "verify/policy.policyFile"},
 	{"file farm.json", "internal/farmdir.File"},
-	{"file up.json", "cmd/gavel/founding.Settings"},
+	{"file up.json", "internal/farmdir/founding.Settings"},
 }
 
 // renamed says where a type of encoded is today, if it has another name there. A type that
 // moved and kept its name, but for its first letter's case, is found without a line here.
-var renamed = map[string]string{"cmd/gavel/internal/store.Report": "cmd/gavel/operate.StoreReport"}
+var renamed = map[string]string{"cmd/gavel/internal/store.Report": "cmd/gavel/coordinator.StoreReport"}
 
 // Programs that read what a command prints as JSON find every key that they know, with the
 // same kind of value; and the files that people wrote for gavel have only keys that it knows.

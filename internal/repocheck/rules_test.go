@@ -22,7 +22,7 @@ var offline = []string{"verify", "internal/proof", "internal/bazel/gate", "inter
 // parts is the table of layers in docs/design/ARCHITECTURE.md. A package belongs to the longest directory that holds it.
 var parts = []part{
 	{testLayer, []string{"internal/e2e", "internal/repocheck", "internal/testkit", "internal/tools", "docs/examples", "packaging"}},
-	{7, []string{"cmd/gavel", "internal/recovery", "internal/kube", "internal/bazel"}},
+	{7, []string{"cmd/gavel", "internal/recovery", "internal/kube", "internal/bazel", "internal/farmdir/founding", "internal/node/supervisor"}},
 	{6, []string{"coordinator"}},
 	{6, []string{"worker"}},
 	{5, []string{"internal/reapi", "internal/bazel/buildevents"}},

@@ -23,7 +23,7 @@ import (
 )
 
 // MaxMembers is the most keys that an operator can have.
-const MaxMembers = MaxKeys
+const MaxMembers = maxKeys
 
 // LedgerReport is the JSON output of gavel account, in micro-credits.
 type LedgerReport struct {
@@ -138,7 +138,7 @@ has an account too, its escrow, until it has settled.`,
 			return json.NewEncoder(call.Term.Out).Encode(r)
 		}
 		if own, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{}); err == nil { // older farms have no books
-			defer SayOverpaid(call.Term, own)
+			defer sayOverpaid(call.Term, own)
 		}
 		return r.write(call.Term, answer.Currency)
 	})

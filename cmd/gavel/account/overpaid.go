@@ -19,11 +19,11 @@ import (
 // The package reports such payouts to the farm, and prints the resulting debts. The farm decides which account owes how
 // much.
 
-// BookOverpaid tells the farm about payouts that were paid but that a recovery has lost from its history.
+// bookOverpaid tells the farm about payouts that were paid but that a recovery has lost from its history.
 //
 // It normally sends the command Reconcile, which older versions of the farm's rules accept too. If m has payouts to
 // accounts that the farm has lost as well, it sends ReconcileAll, which needs newer rules.
-func BookOverpaid(ctx context.Context, f *client.Farm, rules build.Rules, m *build.ReconcileAll) (err error) {
+func bookOverpaid(ctx context.Context, f *client.Farm, rules build.Rules, m *build.ReconcileAll) (err error) {
 	const newer = "Under the newest rules that account alone owes the amount: gavel cluster rules newest"
 	switch {
 	case len(m.Strangers) == 0:
@@ -42,16 +42,16 @@ func BookOverpaid(ctx context.Context, f *client.Farm, rules build.Rules, m *bui
 	return nil
 }
 
-// SayOverpaid prints the debts that accounts have from payouts lost in a recovery.
-func SayOverpaid(term *cli.Terminal, own *gavelv1.BooksResponse) {
+// sayOverpaid prints the debts that accounts have from payouts lost in a recovery.
+func sayOverpaid(term *cli.Terminal, own *gavelv1.BooksResponse) {
 	for _, o := range own.Overpaid {
 		term.Say("%s owes %s credits of payout %s, and the bank is short of that much. Its next credits repay it",
 			cli.Visible(o.Name), escrow.Credits(o.Owed), cli.Visible(o.Reference))
 	}
 }
 
-// AddOverpaid adds the debts from lost payouts to a JSON object, in micro-credits, and returns the object.
-func AddOverpaid(report map[string]any, own *gavelv1.BooksResponse) map[string]any {
+// addOverpaid adds the debts from lost payouts to a JSON object, in micro-credits, and returns the object.
+func addOverpaid(report map[string]any, own *gavelv1.BooksResponse) map[string]any {
 	var list []map[string]any
 	for _, o := range own.Overpaid {
 		list = append(list, map[string]any{"reference": o.Reference, "account": o.Name, "owed": o.Owed})

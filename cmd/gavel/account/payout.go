@@ -104,9 +104,9 @@ func writePayouts(term *cli.Terminal, own *gavelv1.BooksResponse, asJSON bool) e
 	}
 	slices.SortStableFunc(list, func(a, b payoutReport) int { return a.Asked.Compare(b.Asked) })
 	if asJSON {
-		return term.JSON(AddOverpaid(map[string]any{"treasurer": own.TreasurerName, "payouts": list}, own))
+		return term.JSON(addOverpaid(map[string]any{"treasurer": own.TreasurerName, "payouts": list}, own))
 	}
-	defer SayOverpaid(term, own)
+	defer sayOverpaid(term, own)
 	if len(list) == 0 {
 		term.Say("there are no payouts to show")
 		return nil

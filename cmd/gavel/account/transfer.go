@@ -13,7 +13,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/cmd/gavel/joining"
 	"gavel/internal/logins"
 	"gavel/internal/money/books"
 	"gavel/raftfsm/build"
@@ -48,7 +47,7 @@ func (o *owner) dial(ctx context.Context, farm, key string) (*client.Farm, error
 	if err := cli.CheckName("an account", o.from); err != nil {
 		return nil, err
 	}
-	at, key, err = joining.LocateWorker(farm, key, o.from)
+	at, key, err = connect.LocateWorker(farm, key, o.from)
 	if err != nil {
 		return nil, err
 	}

@@ -378,7 +378,7 @@ account then owes the rest, and its next credits repay it. The others go on.`,
 				return cli.Usage("%s: %v", args[0], err)
 			}
 		}
-		if err := BookOverpaid(ctx, f, build.Rules(own.Rules), m); err != nil {
+		if err := bookOverpaid(ctx, f, build.Rules(own.Rules), m); err != nil {
 			return err
 		}
 		now, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{Current: true})
@@ -387,10 +387,10 @@ account then owes the rest, and its next credits repay it. The others go on.`,
 		}
 		term, paid := cli.NewTerminal(c), len(m.Paid)+len(m.Strangers)
 		if asJSON {
-			return term.JSON(AddOverpaid(map[string]any{"paid": paid, "done": m.Done}, now))
+			return term.JSON(addOverpaid(map[string]any{"paid": paid, "done": m.Done}, now))
 		}
 		term.Say("payouts that the books now have as paid: %d", paid)
-		SayOverpaid(term, now)
+		sayOverpaid(term, now)
 		if m.Done {
 			term.Say("transfers and payouts go on")
 		}

@@ -38,7 +38,7 @@ type runFlags struct {
 
 // Command returns the command gavel bazel.
 func Command() *cobra.Command {
-	f := runFlags{proxyFlags: proxyFlags{orderFlags: orderFlags{verify: "100%", lasts: 12 * time.Hour}, renews: true, onlyMe: knowsCallers}}
+	f := runFlags{proxyFlags: proxyFlags{OrderFlags: OrderFlags{verify: "100%", Lasts: 12 * time.Hour}, renews: true, onlyMe: knowsCallers}}
 	c := &cobra.Command{
 		Use:   "bazel [flags] [STARTUP OPTIONS] COMMAND ...",
 		Short: "run Bazel on the farm, and check all that it has built",
@@ -116,7 +116,7 @@ func (f *runFlags) checkFlags() (tokens.Order, error) {
 			return tokens.Order{}, cli.Usage("%v", err)
 		}
 	}
-	order, err := f.order()
+	order, err := f.Order()
 	order.Limits = tokens.ReadOnly | tokens.IgnoreUploads
 	return order, err
 }

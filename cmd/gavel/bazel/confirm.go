@@ -38,7 +38,7 @@ type confirmFlags struct {
 	// ofRun is true if the report is printed for gavel bazel, and false for gavel confirm.
 	ofRun bool
 	// The following flags apply to gavel confirm FILE.
-	orderFlags
+	OrderFlags
 	source string
 	job    string
 }

@@ -1,6 +1,6 @@
-// Package bazel has the commands for Bazel and other tools whose builds consist of many small actions. They let Bazel
-// build on a farm, check its results, and list the actions that are not reproducible. Package internal/reapi submits
-// the actions. This package keeps no build state between two runs.
+// Package bazel has the commands for Bazel and other tools whose builds consist of many small actions: bazel, confirm,
+// flaky, proxy, bazelrc, credential-helper, push, platform and team. Package internal/reapi submits the actions. This
+// package keeps no build state between two runs.
 //
 // The files:
 //
@@ -21,7 +21,6 @@
 //	proxy_users.go       which local user has called a proxy
 //	terms.go             the flags for the pool, speed and budget of a proxy or a token
 //	push.go              gavel push
-//	token.go             gavel keys token
 //	runpage*.go          the web page of a run
 //	team*.go             gavel team
 package bazel

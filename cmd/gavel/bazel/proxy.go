@@ -36,7 +36,7 @@ const proxyAddress = "127.0.0.1:8980"
 
 // proxyFlags are the flags of gavel proxy.
 type proxyFlags struct {
-	orderFlags
+	OrderFlags
 	listen string
 	onlyMe bool
 	shared bool // --only-me=false was given
@@ -89,14 +89,14 @@ gavel up prints.`,
 	flags := c.Flags()
 	flags.StringVar(&f.listen, "listen", proxyAddress, "`HOST:PORT` for Bazel")
 	flags.BoolVar(&f.onlyMe, "only-me", knowsCallers, "serve only you and root; with --only-me=false, whoever reaches the proxy builds with your key")
-	f.add(c, 12*time.Hour, "default: no limit")
+	f.Add(c, 12*time.Hour, "default: no limit")
 	flags.Lookup("for").Usage = "how long the order is valid; with this flag the proxy then ends, and without it renews the order"
 	return c
 }
 
 // checkFeasible returns an error if the flags allow no action to be built at all, for example because --total is below the
 // possible cost of one action.
-func (f *orderFlags) checkFeasible(info *gavelv1.InfoResponse, terms func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)) error {
+func (f *OrderFlags) checkFeasible(info *gavelv1.InfoResponse, terms func(*gavelv1.InfoResponse, *action.Action) (*build.Terms, error)) error {
 	if f.testsOnce && !build.Rules(info.Rules).Has(build.RuleTestsOnce) {
 		return cli.Refused(fmt.Errorf("--tests once needs rules version %d, but the farm uses version %d: leave the flag out, or ask the admin to switch with `gavel cluster rules newest`", build.RuleTestsOnce.Since(), max(1, info.Rules)))
 	}
@@ -123,7 +123,7 @@ func connectionFlags(farm, key string) (flags string) {
 }
 
 func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
-	order, err := f.order()
+	order, err := f.Order()
 	if err != nil {
 		return err
 	}
@@ -182,7 +182,7 @@ func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client
 	defer end(nil)
 	var until time.Time
 	if !f.renews {
-		until = time.Now().Add(f.lasts)
+		until = time.Now().Add(f.Lasts)
 		go func() { end(awaitTime(valid, until)) }()
 	}
 	var token *tokens.Holder
@@ -251,7 +251,7 @@ func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens
 }
 
 // pipelineConfig returns the configuration of a pipeline that submits actions with the settings in order.
-func (f *orderFlags) pipelineConfig(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, log *slog.Logger) (none pipeline.Config, _ error) {
+func (f *OrderFlags) pipelineConfig(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, log *slog.Logger) (none pipeline.Config, _ error) {
 	logKey, err := farm.LogKey()
 	if err != nil {
 		return none, err

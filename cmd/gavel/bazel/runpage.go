@@ -29,10 +29,10 @@ type PagePublisher struct {
 	cancel context.CancelFunc
 }
 
-// StartPage begins to follow a file of --build_event_json_file, which need not exist yet. proxy is the address of the Build
+// startPage begins to follow a file of --build_event_json_file, which need not exist yet. proxy is the address of the Build
 // Event Service on this machine. Another goroutine calls started with the id of each invocation, until Close returns.
 // Call End and then Close.
-func StartPage(file, proxy string, started func(invocation string)) *PagePublisher {
+func startPage(file, proxy string, started func(invocation string)) *PagePublisher {
 	ctx, cancel := context.WithCancel(context.Background()) // after Ctrl-C, the page still says that the run was cancelled
 	p := &PagePublisher{file: file, last: make(chan *os.File, 1), done: make(chan struct{}), cancel: cancel}
 	go func() {

@@ -10,40 +10,40 @@ import (
 	"gavel/internal/reapi/tokens"
 )
 
-// orderFlags are the flags that set how Bazel's actions are built and how much they may cost. Proxies and tokens both
+// OrderFlags are the flags that set how Bazel's actions are built and how much they may cost. Proxies and tokens both
 // use them.
-type orderFlags struct {
+type OrderFlags struct {
 	pool, verify            string
 	validators              uint32
 	maxPrice, budget, total cli.Credits
-	lasts                   time.Duration
+	Lasts                   time.Duration
 	testsOnce               bool
 	early                   bool
 }
 
-// add adds the flags to a command. lasts is the default of --for. noTotal is the help text for the case that --total is
+// Add adds the flags to a command. lasts is the default of --for. noTotal is the help text for the case that --total is
 // not given.
-func (f *orderFlags) add(c *cobra.Command, lasts time.Duration, noTotal string) {
+func (f *OrderFlags) Add(c *cobra.Command, lasts time.Duration, noTotal string) {
 	flags := c.Flags()
 	f.addPool(c)
 	f.addAmounts(c, noTotal)
 	flags.StringVar(&f.verify, "verify", "100%", "the chance that other machines build an action again, such as 5%")
-	flags.DurationVar(&f.lasts, "for", lasts, "how long the order is valid")
+	flags.DurationVar(&f.Lasts, "for", lasts, "how long the order is valid")
 	f.addSpeed(c)
 }
 
-func (f *orderFlags) addPool(c *cobra.Command) {
+func (f *OrderFlags) addPool(c *cobra.Command) {
 	c.Flags().StringVar(&f.pool, "pool", "", "the pool that builds (default: the farm's rate pool; its default pool if that is private, or with --max-price or --budget)")
 }
 
 // addSpeed adds the flags that shorten Bazel's wait.
-func (f *orderFlags) addSpeed(c *cobra.Command) {
+func (f *OrderFlags) addSpeed(c *cobra.Command) {
 	c.Flags().Var(cli.Tests(&f.testsOnce), "tests", "once: nobody runs a test again; verify: tests are checked like other actions")
 	c.Flags().BoolVar(&f.early, "early", false, "give Bazel each result before others have built it again; only in a private pool")
 }
 
 // addAmounts adds the flags for validators and credits.
-func (f *orderFlags) addAmounts(c *cobra.Command, noTotal string) {
+func (f *OrderFlags) addAmounts(c *cobra.Command, noTotal string) {
 	f.maxPrice.Value = client.DefaultMaxPrice
 	flags := c.Flags()
 	flags.Uint32Var(&f.validators, "validators", client.DefaultValidators, "how many other machines build an action again")
@@ -52,17 +52,17 @@ func (f *orderFlags) addAmounts(c *cobra.Command, noTotal string) {
 	flags.Var(&f.total, "total", "the most that all actions cost together, in credits ("+noTotal+")")
 }
 
-// order returns the build settings and spending limits that the flags describe.
-func (f *orderFlags) order() (o tokens.Order, err error) {
+// Order returns the build settings and spending limits that the flags describe.
+func (f *OrderFlags) Order() (o tokens.Order, err error) {
 	o = tokens.Order{
 		Each:  client.Order{Pool: f.pool, Validators: f.validators, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()},
-		Total: f.total.Value, For: f.lasts, Early: f.early, TestsOnce: f.testsOnce,
+		Total: f.total.Value, For: f.Lasts, Early: f.early, TestsOnce: f.testsOnce,
 	}
 	if o.Each.SamplePPM, err = cli.ParsePercent(f.verify); err != nil {
 		return o, err
 	}
-	if f.lasts <= 0 {
-		return o, cli.Usage("--for %v: want a time above 0, such as 8h", f.lasts)
+	if f.Lasts <= 0 {
+		return o, cli.Usage("--for %v: want a time above 0, such as 8h", f.Lasts)
 	}
 	return o, nil
 }

@@ -87,7 +87,7 @@ Exit status:
 		},
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, args []string) error {
 			if len(args) == 1 || namesTwoBuilds(args[0], args[1]) {
-				ids, err := connect.BuildIDs(ctx, cli.NewTerminal(c), f.farm, f.key, NamesStep, args...)
+				ids, err := connect.BuildIDs(ctx, cli.NewTerminal(c), f.farm, f.key, namesStep, args...)
 				if err != nil {
 					return uncomparable(err)
 				}
@@ -127,14 +127,14 @@ func namesTwoBuilds(a, b string) bool {
 		return false
 	}
 	isBuild := func(name string) bool {
-		return NamesStep(name) && connect.IsAbsent(name) || connect.IsJob(name)
+		return namesStep(name) && connect.IsAbsent(name) || connect.IsJob(name)
 	}
 	return isBuild(a) && isBuild(b)
 }
 
 // diffBuilds compares the actions of two builds, and then their outputs.
 func diffBuilds(ctx context.Context, term *cli.Terminal, f *DiffFlags, a, b string) error {
-	d, err := DiffActions(ctx, f.farm, f.key, a, b, f.Options())
+	d, err := diffActions(ctx, f.farm, f.key, a, b, f.Options())
 	if err != nil {
 		return uncomparable(err)
 	}

@@ -1,5 +1,5 @@
-// Package builds has the commands about builds: submit, quote, init, wait, status, logs, download, cancel and diff. It
-// defines their flags and prints their reports. The logic is in gavel/api/client.
+// Package builds has the commands about builds: submit, quote, init, wait, status, builds, logs, download, cancel,
+// explain and diff. It defines their flags and prints their reports. The logic is in gavel/api/client.
 //
 // The files:
 //
@@ -13,6 +13,7 @@
 //	status.go          gavel status
 //	status_page.go     the full report of one build
 //	status_auction.go  the bids, the winner and the price in that report
+//	builds.go          gavel builds
 //	cancel.go          gavel cancel
 //	diff.go            gavel diff of a build's results, of files or of directories
 //	download.go        gavel download
@@ -22,5 +23,4 @@
 //	wait.go            gavel wait
 //	explain*.go        gavel explain, and gavel diff of two builds
 //	diff_release*.go   gavel diff --release
-//	cancel_refused.go  why a build cannot be cancelled
 package builds

@@ -30,8 +30,8 @@ import (
 // far down. The JSON output has all changes.
 const maxDiffLines = 40
 
-// NamesStep reports whether an argument has the form BUILD or BUILD/N.
-func NamesStep(text string) bool { return parseStep(text) != nil }
+// namesStep reports whether an argument has the form BUILD or BUILD/N.
+func namesStep(text string) bool { return parseStep(text) != nil }
 
 // Difference is how two builds differ. gavel diff --json prints it.
 type Difference struct {
@@ -56,8 +56,8 @@ type side struct {
 
 var errUnreadable = errors.New("another account submitted the build, or the store has evicted the build's command")
 
-// DiffActions compares two builds that the user's key can read.
-func DiffActions(ctx context.Context, farm, key, a, b string, o diff.Options) (d *Difference, err error) {
+// diffActions compares two builds that the user's key can read.
+func diffActions(ctx context.Context, farm, key, a, b string, o diff.Options) (d *Difference, err error) {
 	at, err := logins.Locate(farm)
 	if err != nil {
 		return nil, err

@@ -12,13 +12,12 @@
 //	flags_mistyped.go     hints for a mistyped command, flag or duration
 //	flags_names.go        checks of names
 //	flags_once.go         a flag of a check or a build takes no second, different value
+//	flags_farm.go         the help of the flags with which a farm is founded
 //	output.go             standard output remembers a failed write
 //	terminal.go           output to a terminal or a pipe
 //	terminal_progress.go  the line that shows progress
 //	terminal_wrap.go      text is wrapped to the terminal's width
-//	terminal_hangup.go    the signal of a closed terminal
-//	nodes.go              log flags of coordinators and workers, and the pipes on which they announce themselves
+//	nodes.go              the flags of coordinators and workers
 //	version.go            gavel version
 //	linuxonly.go          the refusals of the programs for macOS and Windows
-//	workertimeout.go         the flag --worker-timeout
 package cli

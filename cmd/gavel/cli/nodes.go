@@ -3,48 +3,13 @@
 package cli
 
 import (
-	"os"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"gavel/internal/node/daemon"
 	"gavel/internal/protocol/amount"
 )
-
-// readyVariable is the name of an environment variable that gavel up sets for each node. It identifies the inherited
-// pipe on which the node reports that it is ready.
-//
-// The node must check the variable before it writes to the pipe's descriptor. An older gavel up passes no such pipe
-// when it restarts a node, and the descriptor may then belong to another file.
-const readyVariable = "GAVEL_READY_PIPE"
-
-// AnnouncePipe returns the environment entry (NAME=VALUE) by which a child node recognises the pipe that it inherits.
-func AnnouncePipe(pipe *os.File) (setting string, err error) {
-	number, _, err := pipeNumber(pipe.Fd())
-	return readyVariable + "=" + number, err
-}
-
-// TakePipe returns the inherited pipe that gavel up announced with AnnouncePipe, or nil if the descriptor is not that
-// pipe. It hides the pipe and its environment variable from child processes.
-func TakePipe(descriptor uintptr) *os.File {
-	announced := os.Getenv(readyVariable)
-	_ = os.Unsetenv(readyVariable) // fails only for malformed names
-	number, isPipe, err := pipeNumber(descriptor)
-	if err != nil || !isPipe || number != announced {
-		return nil
-	}
-	unix.CloseOnExec(int(descriptor))
-	return os.NewFile(descriptor, "gavel up")
-}
-
-func pipeNumber(descriptor uintptr) (number string, isPipe bool, err error) {
-	var s unix.Stat_t
-	err = unix.Fstat(int(descriptor), &s)
-	return strconv.FormatUint(s.Ino, 10), s.Mode&unix.S_IFMT == unix.S_IFIFO, err
-}
 
 // LogFlags adds the flags --log-format and --log-level for a node's log.
 func LogFlags(c *cobra.Command, format, level *string) {
@@ -56,4 +21,48 @@ func LogFlags(c *cobra.Command, format, level *string) {
 func (c *Credits) Amount() *amount.Amount {
 	a := amount.Amount(c.Value)
 	return &a
+}
+
+// NodeFlags are the flags that coordinator and worker share.
+type NodeFlags struct {
+	Log   daemon.Log
+	watch daemon.Watch
+}
+
+func (d *NodeFlags) Add(c *cobra.Command) {
+	f := c.Flags()
+	if f.Lookup("log-file") == nil {
+		f.StringVar(&d.Log.Path, "log-file", "", "write a line for each event to this `FILE`; - is standard error")
+	}
+	LogFlags(c, &d.Log.Format, &d.Log.Level)
+	f.StringVar(&d.watch.Listen, "metrics-listen", "", "answer HTTP requests for /metrics, /healthz, /readyz and /debug/pprof/ on `HOST:PORT`")
+	f.BoolVar(&d.watch.Remote, "metrics-remote", false, "allow an address for --metrics-listen that other machines reach")
+}
+
+// Apply writes the flags that were given into a node's configuration.
+func (d *NodeFlags) Apply(c *cobra.Command, format, level, listen *string, remote *bool) error {
+	for _, f := range []struct {
+		name     string
+		from, to *string
+	}{{"log-format", &d.Log.Format, format}, {"log-level", &d.Log.Level, level}, {"metrics-listen", &d.watch.Listen, listen}} {
+		if c.Flags().Changed(f.name) {
+			*f.to = *f.from
+		}
+	}
+	if c.Flags().Changed("metrics-remote") {
+		*remote = d.watch.Remote
+	}
+	for _, err := range []error{daemon.Log{Format: *format, Level: *level}.Validate(), daemon.Watch{Listen: *listen, Remote: *remote}.Validate()} {
+		if err != nil {
+			return Refused(err)
+		}
+	}
+	return nil
+}
+
+func TetherFlag(c *cobra.Command, on *bool) {
+	c.Flags().BoolVar(on, "tethered", false, "stop when standard input ends")
+	if err := c.Flags().MarkHidden("tethered"); err != nil {
+		panic(err) // this happens only if the flag does not exist
+	}
 }

@@ -17,8 +17,8 @@ import (
 // recover, cluster accept and keys vouch. It defines their flags and output, and starts no node. No command sends a
 // coordinator's own keys or the admin's key anywhere, unless a flag asks for it.
 
-// AcceptCommand returns the command gavel cluster accept.
-func AcceptCommand() *cobra.Command {
+// acceptCommand returns the command gavel cluster accept.
+func acceptCommand() *cobra.Command {
 	var dir string
 	c := &cobra.Command{
 		Use:   "accept ID",

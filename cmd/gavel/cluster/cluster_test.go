@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/founding"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 	"gavel/raftfsm/build"
 )
 
@@ -37,7 +37,7 @@ func check(t *testing.T, err error) {
 func TestKeysAreNeitherReplacedNorGivenANewLog(t *testing.T) {
 	m := founding.Machine{Dir: farmdir.Dir(t.TempDir())}
 	found := func(name string) error {
-		_, err := run(t, InitCommand(), "--dir", string(m.Dir), "--listen", "127.0.0.1:0", "--name", name)
+		_, err := run(t, initCommand(), "--dir", string(m.Dir), "--listen", "127.0.0.1:0", "--name", name)
 		return err
 	}
 	if found(founding.RequesterName) == nil {
@@ -58,19 +58,19 @@ func TestKeysAreNeitherReplacedNorGivenANewLog(t *testing.T) {
 // A mistyped service became a directory, and the error about a broken invitation showed its secret half.
 func TestMistypedLinesAreRefused(t *testing.T) {
 	for _, store := range []string{"s3:/bucket", "127.0.0.1:9092", "~/blobs", "init.go"} {
-		_, err := run(t, InitCommand(), "--dir", t.TempDir(), "--listen", "127.0.0.1:0", "--store", store)
+		_, err := run(t, initCommand(), "--dir", t.TempDir(), "--listen", "127.0.0.1:0", "--store", store)
 		if !strings.HasPrefix(fmt.Sprint(err), "--store: ") {
 			t.Errorf("--store %s: %v", store, err)
 		}
 	}
-	if _, err := run(t, JoinCommand(), "gavelinvite1_AAAA", "BBBB"); !strings.Contains(fmt.Sprint(err), "not intact") {
+	if _, err := run(t, joinCommand(), "gavelinvite1_AAAA", "BBBB"); !strings.Contains(fmt.Sprint(err), "not intact") {
 		t.Errorf("an invitation in two words: %v", err)
 	}
 }
 
 func TestProvisionalAnswersNeedAPrivateFarm(t *testing.T) {
 	for _, flag := range []string{"--early", "--direct"} {
-		_, err := run(t, InitCommand(), "--dir", t.TempDir(), "--listen", "127.0.0.1:0", flag)
+		_, err := run(t, initCommand(), "--dir", t.TempDir(), "--listen", "127.0.0.1:0", flag)
 		if !strings.HasPrefix(fmt.Sprint(err), flag+" needs --private") {
 			t.Errorf("%s: %v", flag, err)
 		}

@@ -1,25 +1,27 @@
-// Package cluster has the commands that create a farm of several machines and change its coordinators: gavel cluster
-// init, join, prepare and remove. It starts no node. A coordinator's keys are generated on its machine and never leave
+// Package cluster has gavel cluster, which creates a farm of several machines and shows and changes its coordinators,
+// and gavel backup and restore. It starts no node. A coordinator's keys are generated on its machine and never leave
 // it.
 //
 // The files:
 //
+//	cluster.go             gavel cluster, and its status
 //	init.go                gavel cluster init
+//	faults.go              the faults and warnings that a cluster's status shows
+//	invite.go              gavel cluster invite
+//	invite_kubernetes.go   the workers' invitation of the Helm chart, and its renewal
 //	join.go                gavel cluster join
 //	prepare.go             gavel cluster prepare
 //	prepare_kubernetes.go  the same in a pod of the Helm chart
 //	remove.go              gavel cluster remove
-//	rules.go               the admin's command that switches the rules
-//	rules_old.go           gavel up switches a private farm whose rules take no new builds
 //	wait.go                waiting until a change of the coordinators is complete
-//	faults.go              the faults and warnings that a cluster's status shows
+//	handover.go            gavel cluster handover
+//	rules.go               gavel cluster rules
+//	rules_old.go           gavel up switches a private farm whose rules take no new builds
 //	backup.go              gavel backup
 //	stream.go              a backup on standard input or output
 //	restore.go             gavel restore
 //	recover.go             gavel cluster recover
 //	report.go              the report of a recovery
 //	accept.go              gavel cluster accept
-//	vouch*.go              gavel keys vouch
-//	oldkey.go              the advice to keep a replaced key
 //	other.go               the refusals on macOS and Windows
 package cluster

@@ -10,10 +10,10 @@ import (
 	"gavel/raftfsm"
 )
 
-// Faults returns a sentence for each fault in a cluster's status, and reports whether the coordinators' replicated
+// faults returns a sentence for each fault in a cluster's status, and reports whether the coordinators' replicated
 // states differ. Coordinators normally detect that themselves. Faults also compares their state hashes, because earlier
 // releases do not.
-func Faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
+func faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
 	all = []string{}
 	add := func(n *gavelv1.NodeStatus, fault string) {
 		if line := printable.Spaced(n.Name + ": " + fault); fault != "" && !slices.Contains(all, line) {
@@ -48,8 +48,8 @@ func Faults(status *gavelv1.ClusterResponse) (all []string, statesDiffer bool) {
 	return all, statesDiffer
 }
 
-// Warnings returns a sentence for each warning of a coordinator, such as an unsafe setting or an expiring certificate.
-func Warnings(status *gavelv1.ClusterResponse) (all []string) {
+// warnings returns a sentence for each warning of a coordinator, such as an unsafe setting or an expiring certificate.
+func warnings(status *gavelv1.ClusterResponse) (all []string) {
 	for _, n := range status.Nodes {
 		for _, warning := range n.Warnings {
 			all = append(all, printable.Spaced(n.Name+": "+warning))

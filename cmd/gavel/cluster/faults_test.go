@@ -22,7 +22,7 @@ func TestFaults(t *testing.T) {
 		{&gavelv1.NodeStatus{State: unreachable, Standing: "leaving"}, "", false},
 	} {
 		c.b.Name = "b"
-		all, differ := Faults(&gavelv1.ClusterResponse{Nodes: []*gavelv1.NodeStatus{{Name: "a", State: "leader", Index: 5, StateHash: []byte{1}}, c.b}})
+		all, differ := faults(&gavelv1.ClusterResponse{Nodes: []*gavelv1.NodeStatus{{Name: "a", State: "leader", Index: 5, StateHash: []byte{1}}, c.b}})
 		if got := strings.Join(all, "\n"); got != c.want || differ != c.differ {
 			t.Errorf("%v: %q, %v", c.b, got, differ)
 		}

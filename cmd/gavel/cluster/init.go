@@ -10,11 +10,11 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir/founding"
 )
 
-// InitCommand returns the command gavel cluster init.
-func InitCommand() *cobra.Command {
+// initCommand returns the command gavel cluster init.
+func initCommand() *cobra.Command {
 	var m founding.Machine
 	var private, keyless bool
 	c := &cobra.Command{
@@ -59,8 +59,8 @@ coordinator if its disk is lost.`,
 	c.Flags().BoolVar(&private, "private", false, "a farm of your own machines: no bids and no prices")
 	c.Flags().BoolVar(&m.Early, "early", false, "with --private: let Bazel ask for results before others have built them again")
 	c.Flags().BoolVar(&m.Direct, "direct", false, "with --private: as --early, and idle workers run short actions at once")
-	c.Flags().BoolVar(&keyless, "keyless", false, founding.KeylessUsage)
-	c.Flags().StringVar(&m.Treasurer, "treasurer", "", founding.TreasurerUsage)
+	c.Flags().BoolVar(&keyless, "keyless", false, cli.KeylessUsage)
+	c.Flags().StringVar(&m.Treasurer, "treasurer", "", cli.TreasurerUsage)
 	c.Flags().StringVar(&m.WorkerTimeout, "worker-timeout", "", cli.WorkerTimeoutUsage+" (default 4.5s)")
 	return c
 }
@@ -74,7 +74,7 @@ func machineFlags(c *cobra.Command, m *founding.Machine) {
 	f.StringVar(&m.TLSKey, "tls-key", "", "the PEM `FILE` with the key of --tls-certificate")
 	f.StringVar(&m.Retain, "retain", "", "the `TIME` for which the farm keeps files that nobody uses: forever, 36h, … (default 30d in a new farm)")
 	f.StringVar(&m.RetainProofs, "retain-proofs", "", "the `TIME` for which the farm keeps what the proofs of files need: forever, 90d, … (default 365d in a new farm)")
-	f.BoolVar(&m.PublicLog, "public-log", false, founding.PublicLogUsage)
+	f.BoolVar(&m.PublicLog, "public-log", false, cli.PublicLogUsage)
 	m.Budget.Flags(f, "50%")
 	f.StringVar(&m.Store, "store", "", "the `STORE` for blobs: a directory, s3://BUCKET[/PREFIX]?endpoint=URL or grpc://HOST:PORT[/INSTANCE] (default: the farm's service if it has one, else DIR/store, mirrored to the other coordinators)")
 }

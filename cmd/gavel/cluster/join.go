@@ -21,11 +21,11 @@ import (
 	"gavel/api/seal"
 	"gavel/cas/remote"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/coordinator/members"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/logins"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -33,8 +33,8 @@ import (
 	"gavel/verify/keys"
 )
 
-// JoinCommand returns the command gavel cluster join.
-func JoinCommand() *cobra.Command {
+// joinCommand returns the command gavel cluster join.
+func joinCommand() *cobra.Command {
 	var n newcomer
 	c := &cobra.Command{
 		Use:   "join INVITATION",

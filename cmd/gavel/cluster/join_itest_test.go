@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/joining"
+	"gavel/cmd/gavel/connect"
 	"gavel/coordinator"
 	"gavel/internal/testkit/longtest"
 )
@@ -33,7 +33,7 @@ func TestEveryCoordinatorGivesTheAnswersThatInitWasAskedFor(t *testing.T) {
 				}
 				return c
 			}
-			_, err := run(t, InitCommand(), "--dir", first, "--listen", "127.0.0.1:0", "--private", flag)
+			_, err := run(t, initCommand(), "--dir", first, "--listen", "127.0.0.1:0", "--private", flag)
 			check(t, err)
 			config := configOf(first)
 			founder.Go(func() {
@@ -41,13 +41,13 @@ func TestEveryCoordinatorGivesTheAnswersThatInitWasAskedFor(t *testing.T) {
 					t.Error(err)
 				}
 			})
-			f, err := Connect(ctx, first, "")
+			f, err := connect.DialObserver(ctx, first, "")
 			check(t, err)
 			defer f.Close()
 			check(t, await(ctx, f, &cli.Terminal{Out: io.Discard, Err: t.Output()}, func(v *clusterView) (string, error) { return v.pending(), nil }))
-			line, err := run(t, joining.InviteCommand(), "--farm", first)
+			line, err := run(t, inviteCommand(), "--farm", first)
 			check(t, err)
-			_, err = run(t, JoinCommand(), strings.Fields(line)[3], "--dir", second, "--name", "second", "--listen", "127.0.0.1:0")
+			_, err = run(t, joinCommand(), strings.Fields(line)[3], "--dir", second, "--name", "second", "--listen", "127.0.0.1:0")
 			check(t, err)
 			configOf(second)
 		})

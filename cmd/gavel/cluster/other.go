@@ -11,5 +11,9 @@ import (
 // RestoreCommand returns the command gavel restore.
 func RestoreCommand() *cobra.Command { return cli.LinuxOnlyCommand("restore") }
 
-// RecoverCommand returns the command gavel cluster recover.
-func RecoverCommand() *cobra.Command { return cli.LinuxOnlyCommand("recover") }
+// These subcommands of gavel cluster need Linux.
+
+func initCommand() *cobra.Command    { return cli.LinuxOnlyCommand("init") }
+func joinCommand() *cobra.Command    { return cli.LinuxOnlyCommand("join") }
+func prepareCommand() *cobra.Command { return cli.LinuxOnlyCommand("prepare") }
+func recoverCommand() *cobra.Command { return cli.LinuxOnlyCommand("recover") }

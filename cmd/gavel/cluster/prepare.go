@@ -39,8 +39,8 @@ type preparer struct {
 	private              bool
 }
 
-// PrepareCommand returns the command gavel cluster prepare.
-func PrepareCommand() *cobra.Command {
+// prepareCommand returns the command gavel cluster prepare.
+func prepareCommand() *cobra.Command {
 	var p preparer
 	c := &cobra.Command{
 		Use:   "prepare --name NAME --invitations DIR",

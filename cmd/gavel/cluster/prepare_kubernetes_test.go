@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/founding"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/kube/kubetest"
 )
 

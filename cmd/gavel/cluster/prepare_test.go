@@ -32,7 +32,7 @@ func TestPrepareFoundsOneFarm(t *testing.T) {
 	prepare := func(dir, name string) error {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		c := PrepareCommand()
+		c := prepareCommand()
 		c.SetOut(io.Discard)
 		c.SetErr(onWaiting(stop))
 		c.SetArgs([]string{"--dir", dir, "--name", name, "--founder", "gavel-0", "--invitations", invitations, "--listen", "127.0.0.1:0", "--advertise", name + ".invalid"})
@@ -65,7 +65,7 @@ func TestPrepareFoundsOneFarm(t *testing.T) {
 
 func TestAdvertiseTakesAHost(t *testing.T) {
 	for _, host := range []string{"0.0.0.0", "::", "farm.invalid:7300", "http://farm.invalid", "two words", "$(POD).invalid"} {
-		if _, err := run(t, InitCommand(), "--dir", t.TempDir(), "--listen", "127.0.0.1:0", "--advertise", host); !strings.Contains(fmt.Sprint(err), "--advertise") {
+		if _, err := run(t, initCommand(), "--dir", t.TempDir(), "--listen", "127.0.0.1:0", "--advertise", host); !strings.Contains(fmt.Sprint(err), "--advertise") {
 			t.Errorf("%q: %v", host, err)
 		}
 	}

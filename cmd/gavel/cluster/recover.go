@@ -21,11 +21,11 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/internal/base/plural"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/logins"
 	"gavel/internal/recovery"
 	"gavel/raftfsm/build"
@@ -180,8 +180,8 @@ func (o *common) report(term *cli.Terminal, r *recovery.Report) error {
 	return nil
 }
 
-// RecoverCommand returns the command gavel cluster recover.
-func RecoverCommand() *cobra.Command {
+// recoverCommand returns the command gavel cluster recover.
+func recoverCommand() *cobra.Command {
 	var o common
 	var config string
 	var dry bool

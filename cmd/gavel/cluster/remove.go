@@ -17,8 +17,8 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// RemoveCommand returns the command gavel cluster remove.
-func RemoveCommand() *cobra.Command {
+// removeCommand returns the command gavel cluster remove.
+func removeCommand() *cobra.Command {
 	var reason string
 	var detach bool
 	c := connect.Command(&cobra.Command{

@@ -15,7 +15,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/joining"
+	"gavel/cmd/gavel/connect"
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
 	"gavel/coordinator/duty"
@@ -42,21 +42,21 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 		return ended
 	}
 	until := func(dir string, pending func(*clusterView) string) {
-		f, err := Connect(ctx, dir, "")
+		f, err := connect.DialObserver(ctx, dir, "")
 		check(t, err)
 		defer f.Close()
 		check(t, await(ctx, f, &cli.Terminal{Out: io.Discard, Err: t.Output()}, func(v *clusterView) (string, error) { return pending(v), nil }))
 	}
 	join := func(dir string) {
-		line, err := run(t, joining.InviteCommand(), "--farm", first)
+		line, err := run(t, inviteCommand(), "--farm", first)
 		check(t, err)
 		for range 2 { // as after an interruption, and with other ports
 			check(t, os.RemoveAll(filepath.Join(dir, "coordinator.json")))
-			_, err = run(t, JoinCommand(), strings.Fields(line)[3], "--dir", dir, "--name", "node-"+filepath.Base(dir), "--listen", "127.0.0.1:0")
+			_, err = run(t, joinCommand(), strings.Fields(line)[3], "--dir", dir, "--name", "node-"+filepath.Base(dir), "--listen", "127.0.0.1:0")
 			check(t, err)
 		}
 	}
-	_, err := run(t, InitCommand(), "--dir", first, "--listen", "127.0.0.1:0")
+	_, err := run(t, initCommand(), "--dir", first, "--listen", "127.0.0.1:0")
 	check(t, err)
 	archive := func(dir string) *duty.Archive {
 		a, err := duty.OpenArchive(filepath.Join(dir, "coordinator", "archive.db"))
@@ -81,7 +81,7 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 		}
 		return ""
 	})
-	_, err = run(t, RemoveCommand(), "coordinator-1", "--farm", first)
+	_, err = run(t, removeCommand(), "coordinator-1", "--farm", first)
 	check(t, err)
 	check(t, <-founder)
 	start(late)
@@ -94,7 +94,7 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	if err := <-start(first); !errors.Is(err, consensus.ErrForgotten) {
 		t.Errorf("the founder with an empty directory: %v", err)
 	}
-	_, err = run(t, RemoveCommand(), "node-"+filepath.Base(second), "--farm", late, "--key", farmdir.Dir(first).Key(farmdir.KeyAdmin))
+	_, err = run(t, removeCommand(), "node-"+filepath.Base(second), "--farm", late, "--key", farmdir.Dir(first).Key(farmdir.KeyAdmin))
 	check(t, err)
 	check(t, <-successor)
 	cancel()

@@ -19,11 +19,11 @@ import (
 
 	"gavel/cas/remote"
 	"gavel/cmd/gavel/cli"
-	"gavel/cmd/gavel/founding"
 	"gavel/coordinator"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/nodedir"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/node/backup"
 	"gavel/internal/recovery"
 )

@@ -12,7 +12,7 @@ import (
 	"gavel/api"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/poolcheck"
+	"gavel/cmd/gavel/market"
 	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
 	"gavel/internal/protocol/oldrules"
@@ -77,12 +77,12 @@ func switchUnlessHarmful(ctx context.Context, admin *client.Farm, info *gavelv1.
 	if slices.ContainsFunc(info.Pools, func(p *gavelv1.Pool) bool { return p.Lane != build.LaneHouse.String() }) {
 		return errPrices
 	}
-	losers, err := poolcheck.Losers(ctx, admin, info, build.NewestRules)
+	losers, err := market.Losers(ctx, admin, info, build.NewestRules)
 	if err != nil {
 		return fmt.Errorf("asking which workers would lose work: %w", err)
 	}
 	if len(losers) > 0 {
 		return fmt.Errorf("%s would lose work, and gavel cluster rules says why", strings.Join(losers, ", "))
 	}
-	return SwitchRules(ctx, admin, build.NewestRules, "gavel up: the farm's rules took no new builds")
+	return switchRules(ctx, admin, build.NewestRules, "gavel up: the farm's rules took no new builds")
 }

@@ -5,16 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/dataformat"
 	"gavel/internal/base/retry"
-	"gavel/internal/logins"
 	"gavel/raftfsm"
 )
 
@@ -46,8 +43,8 @@ func fetchView(ctx context.Context, f *client.Farm) (*clusterView, error) {
 
 func stands(n *gavelv1.NodeStatus, s raftfsm.Standing) bool { return n.Standing == s.String() }
 
-// Changing returns the reason why a change of the cluster's members is not complete, or "" if no change is under way.
-func Changing(nodes []*gavelv1.NodeStatus) (what string) {
+// changing returns the reason why a change of the cluster's members is not complete, or "" if no change is under way.
+func changing(nodes []*gavelv1.NodeStatus) (what string) {
 	for _, n := range nodes {
 		switch {
 		case stands(n, raftfsm.StandingCandidate) && n.State == unreachable:
@@ -61,12 +58,12 @@ func Changing(nodes []*gavelv1.NodeStatus) (what string) {
 	return what
 }
 
-// Await blocks until the farm accepts builds and no change of its members or its group key is under way.
-func Await(ctx context.Context, f *client.Farm, term *cli.Terminal) error {
+// awaitChange blocks until the farm accepts builds and no change of its members or its group key is under way.
+func awaitChange(ctx context.Context, f *client.Farm, term *cli.Terminal) error {
 	return await(ctx, f, term, func(v *clusterView) (string, error) { return v.pending(), nil })
 }
 
-// pending returns the reason why Await must keep waiting, or "" if there is none.
+// pending returns the reason why awaitChange must keep waiting, or "" if there is none.
 func (v *clusterView) pending() string {
 	led, margin := false, 0
 	for _, n := range v.nodes {
@@ -89,7 +86,7 @@ func (v *clusterView) pending() string {
 	case !v.info.Ready:
 		return "the coordinators make their group key"
 	}
-	return cmp.Or(Changing(v.nodes), v.info.Handover)
+	return cmp.Or(changing(v.nodes), v.info.Handover)
 }
 
 // await polls the farm until pending returns "" or an error. It prints each distinct reason that pending returns.
@@ -111,19 +108,4 @@ func await(ctx context.Context, f *client.Farm, term *cli.Terminal, pending func
 			return &cli.Exit{Code: client.ExitInterrupted, Err: errors.New("stopped waiting. The change continues; gavel cluster status shows it")}
 		}
 	}
-}
-
-// Connect connects to a farm to read its status. If no key is given and the farm's directory has no requester, as on a
-// coordinator that joined later, it uses that coordinator's key.
-func Connect(ctx context.Context, farm, key string) (*client.Farm, error) {
-	at, err := logins.Locate(farm)
-	if err != nil {
-		return nil, err
-	}
-	if at.Dir != "" && key == "" && os.Getenv(logins.KeyVariable) == "" {
-		if file, err := at.Dir.Read(); err == nil && file.Requester.Key == "" {
-			key = at.Dir.Key(dataformat.MachineNode)
-		}
-	}
-	return client.ConnectAt(ctx, at, key)
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/access"
 	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/builds"
@@ -24,10 +23,14 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/connect"
+	"gavel/cmd/gavel/coordinator"
+	"gavel/cmd/gavel/image"
 	"gavel/cmd/gavel/jobs"
+	"gavel/cmd/gavel/keys"
+	"gavel/cmd/gavel/login"
 	"gavel/cmd/gavel/market"
-	"gavel/cmd/gavel/operate"
 	"gavel/cmd/gavel/proof"
+	"gavel/cmd/gavel/worker"
 	"gavel/internal/base/hostos"
 )
 
@@ -137,9 +140,9 @@ type bySystem struct {
 func groups() []group {
 	linux := linuxCommands()
 	return []group{
-		{"Builds:", []*cobra.Command{builds.SubmitCommand(), jobs.Command(), jobs.ReleaseCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), operate.BuildsCommand(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.ExplainCommand(), builds.WithReleaseFlag(builds.DiffCommand(), linux.build), bazel.Command(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
+		{"Builds:", []*cobra.Command{builds.SubmitCommand(), jobs.Command(), jobs.ReleaseCommand(), builds.QuoteCommand(), builds.InitCommand(), builds.WaitCommand(), builds.StatusCommand(), builds.Command(), builds.LogsCommand(), builds.DownloadCommand(), builds.CancelCommand(), builds.ExplainCommand(), builds.WithReleaseFlag(builds.DiffCommand(), linux.build), bazel.Command(), bazel.FlakyCommand(), bazel.ConfirmCommand(), linux.proxy, bazel.BazelrcCommand(), bazel.HelperCommand(), bazel.PushCommand()}},
 		{"Proofs:", []*cobra.Command{proof.VerifyCommand(), proof.ProveCommand(), proof.RecallCommand(), proof.AuditCommand(), linux.rebuild, proof.ChallengeCommand(), proof.WitnessCommand()}},
 		{"Market:", []*cobra.Command{account.Command(), proof.StatementCommand(), account.TreasurerCommand(), market.PoolCommand(), market.LeaseCommand(), market.TicketCommand(), linux.lab}},
-		{"A farm:", []*cobra.Command{access.LoginCommand(), access.LogoutCommand(), access.CICommand(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, operate.ImageCommand(), bazel.PlatformCommand(), operate.ClusterCommand(), operate.StoreCommand(), cluster.BackupCommand(), cluster.RestoreCommand(), operate.KeysCommand(), linux.coordinator, operate.WorkerCommand(), linux.doctor}},
+		{"A farm:", []*cobra.Command{login.Command(), login.LogoutCommand(), login.CICommand(), bazel.TeamCommand(), linux.up, linux.down, linux.demo, image.Command(), bazel.PlatformCommand(), cluster.Command(), coordinator.StoreCommand(), cluster.BackupCommand(), cluster.RestoreCommand(), keys.Command(), linux.coordinator, worker.Command(), linux.doctor}},
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/connect"
-	"gavel/cmd/gavel/operate"
+	keyscmd "gavel/cmd/gavel/keys"
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
 	"gavel/verify/keys"
@@ -200,5 +200,5 @@ func workerNames(ctx context.Context, f *client.Farm) (names []cobra.Completion,
 // keyNames returns the accounts whose keys can change, and the name of the cluster's key.
 func keyNames(ctx context.Context, f *client.Farm) ([]cobra.Completion, error) {
 	names, err := accountNames(ctx, f)
-	return append(names, operate.ClusterName), err
+	return append(names, keyscmd.ClusterName), err
 }

@@ -16,8 +16,9 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/builds"
+	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/commands"
-	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/keys"
 	"gavel/cmd/gavel/proof"
 	"gavel/internal/farmdir"
 	"gavel/internal/testkit/farmtest"
@@ -92,7 +93,7 @@ func changeKeys(t *testing.T, f *farmtest.Farm) {
 	}
 	do(client.ExitDone, "is revoked", "keys", "revoke", "worker-1", "--reason", "lost")
 	do(client.ExitDone, "a new laptop", "keys", "history")
-	var history []operate.KeyHistoryReport
+	var history []keys.KeyHistoryReport
 	f.Ask(&history, "keys", "history", "worker-1")
 	if len(history) != 1 || !history[0].Revoked || len(history[0].Events) != 1 || history[0].Events[0].By != "admin" || history[0].Events[0].Reason != "lost" {
 		t.Errorf("the history of worker-1: %+v", history)
@@ -128,7 +129,7 @@ func comeBack(t *testing.T, f *farmtest.Farm, do func(code int, says string, arg
 	}
 	f.Start()
 	do(client.ExitDone, "is now the key of the cluster", "keys", "rotate", "cluster", key("cluster-next"), "--key", key("cluster"))
-	var h operate.HandoverReport
+	var h cluster.HandoverReport
 	f.Ask(&h, "cluster", "handover", "--reason", "yearly")
 	if h.Old == h.New || len(h.New) != 192 {
 		t.Errorf("the handover: %+v", h)

@@ -6,12 +6,11 @@ import (
 	"maps"
 
 	"gavel/cmd/gavel/bazel"
-	"gavel/cmd/gavel/cluster"
+	"gavel/cmd/gavel/coordinator"
 	"gavel/cmd/gavel/doctor"
-	"gavel/cmd/gavel/labcommands"
-	"gavel/cmd/gavel/local"
-	"gavel/cmd/gavel/operate"
+	labcmd "gavel/cmd/gavel/lab"
 	"gavel/cmd/gavel/rebuild"
+	"gavel/cmd/gavel/up"
 	"gavel/internal/lab"
 	"gavel/internal/node/daemon"
 	"gavel/internal/protocol/trialfarm"
@@ -31,8 +30,8 @@ func MaybeInit() {
 
 func linuxCommands() bySystem {
 	return bySystem{
-		up: local.UpCommand(), down: local.DownCommand(), demo: local.DemoCommand(), coordinator: operate.CoordinatorCommand(),
-		rebuild: rebuild.Command(), lab: labcommands.LabCommand(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(cluster.Connect),
+		up: up.Command(), down: up.DownCommand(), demo: up.DemoCommand(), coordinator: coordinator.Command(),
+		rebuild: rebuild.Command(), lab: labcmd.Command(), proxy: bazel.ProxyCommand(), doctor: doctor.Command(),
 		build: rebuild.BuildRemaining,
 	}
 }

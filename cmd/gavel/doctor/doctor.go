@@ -58,8 +58,8 @@ type report struct {
 	toolFailures []string // those of Problems and Notes that are about tools
 }
 
-// Command returns the command gavel doctor. dial connects to the farm of --farm.
-func Command(dial func(ctx context.Context, farm, key string) (*client.Farm, error)) *cobra.Command {
+// Command returns the command gavel doctor.
+func Command() *cobra.Command {
 	var config engine.RunnerConfig
 	c := connect.Command(&cobra.Command{
 		Use:   "doctor",
@@ -84,7 +84,7 @@ and as the worker runs. The second line has the cgroups of gavel's units.
 
 The exit status is 1 if no sandbox starts, and otherwise 0.`,
 		Args: cli.Wants(),
-	}, connect.Role{KeyFlag: cli.KeyFlag, Dial: dial}, "print JSON", func(ctx context.Context, call *connect.Call) error {
+	}, connect.Observer, "print JSON", func(ctx context.Context, call *connect.Call) error {
 		if config.Kind = typed.Word(config.Kind); !slices.Contains(Kinds, config.Kind) {
 			return cli.Usage("--sandbox is %q, want one of %s%s", config.Kind, strings.Join(Kinds, ", "), typed.Meant(config.Kind, Kinds))
 		}

@@ -72,7 +72,7 @@ func TestDoctorTriesASandboxAndLeavesNothing(t *testing.T) {
 		"--dir absent":                     client.ExitUsage,
 	} {
 		var out bytes.Buffer
-		c, dir := Command(client.ConnectKey), t.TempDir()
+		c, dir := Command(), t.TempDir()
 		c.SilenceUsage = true
 		c.SetOut(&out)
 		c.SetErr(io.Discard)

@@ -12,7 +12,6 @@ import (
 	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/cmd/gavel/poolcheck"
 	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -258,7 +257,7 @@ few workers give is refused. Builds that are under way keep theirs.`,
 		}
 		if profile != "" {
 			workers, _ := farm.Workers(ctx) // the pool has changed, and gavel worker list says the same
-			poolcheck.SayLeftOut(call.Term, workers)
+			SayLeftOut(call.Term, workers)
 		}
 		return showPools(ctx, farm, call.Term, m.Name, call.JSON)
 	})

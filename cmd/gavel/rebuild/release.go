@@ -56,7 +56,7 @@ func rebuildRelease(ctx context.Context, c *cobra.Command, f *rebuildFlags, file
 		return jobs.Repeat(ctx, term, f.farm, f.key, f.json, checked, cmp.Or(f.output, checked.Folder))
 	}
 	o := rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log, Progress: func(line string) { term.Say("%s", line) }}
-	result, err := Rebuild(ctx, checked, file, o, f.image)
+	result, err := rebuildJobs(ctx, checked, file, o, f.image)
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the results differ
 	}
@@ -75,7 +75,7 @@ func rebuildPublished(ctx context.Context, c *cobra.Command, f *rebuildFlags, pa
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
 	q := RebuildQuestion{Paths: paths, Clone: f.release.Source, Tag: f.release.Tag, JobFile: f.jobFile, ImageSource: f.image}
-	answer, err := CompareRebuilt(ctx, term, q, rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log})
+	answer, err := compareRebuilt(ctx, term, q, rebuild.Options{Runner: b.runner, Dir: b.dir, OutputDir: f.output, Log: b.log})
 	if err != nil {
 		return cli.Refused(err) // exit status 1 would say that the files differ
 	}

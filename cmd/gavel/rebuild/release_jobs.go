@@ -44,12 +44,12 @@ type rebuilder struct {
 	file string // that the reader named
 }
 
-// Rebuild runs the jobs of a verified release on this machine, and compares the results with the release. Each job gets
+// rebuildJobs runs the jobs of a verified release on this machine, and compares the results with the release. Each job gets
 // the locally built outputs of the jobs that it needs.
 //
 // file is the released file that was checked. If imageSource is not empty, it is tried for images before the release's
 // folder and the registries. If o.OutputDir is not empty, the outputs are copied there.
-func Rebuild(ctx context.Context, c *verifying.Checked, file string, o rebuild.Options, imageSource string) (_ *Rebuilt, err error) {
+func rebuildJobs(ctx context.Context, c *verifying.Checked, file string, o rebuild.Options, imageSource string) (_ *Rebuilt, err error) {
 	if err := c.Commit.Use(c.Proof.Release.Recipe); err != nil { // a further proof may have had another
 		return nil, err
 	}

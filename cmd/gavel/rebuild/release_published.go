@@ -55,9 +55,9 @@ type comparer struct {
 	examine func(context.Context, *jobfile.Job) error
 }
 
-// CompareRebuilt builds a tag's jobs and compares their outputs with the published files in q. It stops building once each
+// compareRebuilt builds a tag's jobs and compares their outputs with the published files in q. It stops building once each
 // file has been compared with an output of the same name. If o.OutputDir is not empty, the outputs are copied there.
-func CompareRebuilt(ctx context.Context, term *cli.Terminal, q RebuildQuestion, o rebuild.Options) (_ *Answer, err error) {
+func compareRebuilt(ctx context.Context, term *cli.Terminal, q RebuildQuestion, o rebuild.Options) (_ *Answer, err error) {
 	files, err := compare.List(q.Paths)
 	if err != nil {
 		return nil, err

@@ -115,12 +115,12 @@ func Age(at time.Time) string {
 	if at.IsZero() {
 		return ""
 	}
-	return Rough(time.Since(at))
+	return rough(time.Since(at))
 }
 
-// Rough formats a duration in a single unit, such as "5m". It counts hours up to two days. A negative duration, from a
+// rough formats a duration in a single unit, such as "5m". It counts hours up to two days. A negative duration, from a
 // clock that is ahead, gives "0s".
-func Rough(d time.Duration) string {
+func rough(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d < time.Minute:

@@ -81,7 +81,7 @@ func TestPipeHasEveryFieldWhole(t *testing.T) {
 
 func TestRough(t *testing.T) {
 	for d, want := range map[time.Duration]string{-time.Hour: "0s", 59 * time.Second: "59s", 119 * time.Second: "1m", 47 * time.Hour: "47h", 49 * time.Hour: "2d"} {
-		if got := Rough(d); got != want {
+		if got := rough(d); got != want {
 			t.Errorf("%v is %q, want %q", d, got, want)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/testkit/cheat"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"

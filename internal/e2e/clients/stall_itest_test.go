@@ -11,7 +11,7 @@ import (
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/cluster"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -65,7 +65,7 @@ func TestWorkersStandStill(t *testing.T) {
 	}
 
 	f.Cli(client.ExitDone, "cluster", "rules", "--worker-timeout", "1m")
-	var now operate.RulesReport
+	var now cluster.RulesReport
 	f.Ask(&now, "cluster", "rules")
 	if now.WorkerTimeoutMillis != 60_000 {
 		t.Errorf("the worker timeout is %d ms, want a minute", now.WorkerTimeoutMillis)

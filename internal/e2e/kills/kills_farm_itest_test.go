@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/founding"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/testkit/farmtest"
 	"gavel/verify/keys"
 )

@@ -15,7 +15,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/account"
-	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/testkit/containertest"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"

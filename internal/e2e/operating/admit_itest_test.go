@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/cluster"
 	"gavel/internal/testkit/farmtest"
 )
 
@@ -80,7 +80,7 @@ func TestJoiningAndLeavingNameWhatTheyAffect(t *testing.T) {
 
 	o.says(done, "account admit acme --add ann")
 	o.says(done, "keys revoke ann", "token laptop: revoked", "CI rule app: jobs still log in, until the account is dropped", "gavel account admit acme --drop ann")
-	var status operate.ClusterReport
+	var status cluster.ClusterReport
 	o.Ask(&status, "cluster", "status")
 	if u := status.Unadmitted; u == nil || !slices.Equal(u.Strangers, []string{"ben"}) || len(u.Customers)+len(u.Workers)+len(status.Faults) > 0 {
 		t.Errorf("not admitted are %+v, and the faults are %q", u, status.Faults)

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/issuertest"

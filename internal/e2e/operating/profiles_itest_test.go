@@ -19,7 +19,7 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/cluster"
 	"gavel/internal/farmdir"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
@@ -95,7 +95,7 @@ func (r *rollout) admin(args ...string) (code int, said string) {
 // await returns when all coordinators answer, and the named worker has stated a profile.
 func (r *rollout) await(worker, profile string) {
 	farmtest.Eventually(r.T, func() bool {
-		var status operate.ClusterReport
+		var status cluster.ClusterReport
 		_, out, _ := farmtest.Call(r.T.Context(), "cluster", "status", "--json", "--farm", r.Dir)
 		if json.Unmarshal([]byte(out), &status) != nil || status.Leader == "" {
 			return false

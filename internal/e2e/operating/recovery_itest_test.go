@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/proof"
 	"gavel/coordinator"
 	"gavel/internal/farmdir"
@@ -327,7 +327,7 @@ func TestSurvivorBuildsAgain(t *testing.T) {
 	running := endless(f)
 	failsWith(t, client.ExitUsage, "another process holds it", "cluster", "recover", "--dir", m.at("two"), "--key", m.admin)
 	farmtest.Eventually(t, func() bool {
-		status := printed[operate.ClusterReport](t, "cluster", "status", "--farm", f.Dir)
+		status := printed[cluster.ClusterReport](t, "cluster", "status", "--farm", f.Dir)
 		return len(status.Nodes) == 3 && status.Nodes[0].Index == status.Nodes[1].Index && status.Nodes[1].Index == status.Nodes[2].Index
 	}, "the survivor knows of the build")
 	m.kill("two", "three")

@@ -16,7 +16,7 @@ import (
 
 	"gavel/api"
 	"gavel/api/client"
-	"gavel/cmd/gavel/founding"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/publictool"

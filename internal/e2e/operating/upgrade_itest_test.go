@@ -24,8 +24,8 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas"
-	"gavel/cmd/gavel/founding"
-	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/cluster"
+	"gavel/internal/farmdir/founding"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/issuertest"
 	"gavel/internal/testkit/longtest"
@@ -244,7 +244,7 @@ func (c *company) upgradeWorker(name string) {
 // awaitCoordinators waits until all coordinators answer and have a leader, and returns their addresses.
 func (c *company) awaitCoordinators() (addresses []string) {
 	farmtest.Eventually(c.T, func() bool {
-		var report operate.ClusterReport
+		var report cluster.ClusterReport
 		out, err := c.try(c.old, nil, "cluster", "status", "--json", "--farm", c.Dir)
 		if err != nil || json.Unmarshal([]byte(out), &report) != nil {
 			return false

@@ -43,11 +43,6 @@ func Of(c worker.Config) string {
 	return typed.Word(c.Misbehave)
 }
 
-// Set makes a configuration ask for a kind of cheating, or for none if kind is "".
-func Set(c *worker.Config, kind string) {
-	c.Misbehave = kind
-}
-
 // Run runs a worker like worker.Run. If the configuration asks for a kind of cheating, the
 // worker cheats. On a farm that is not simulated, such a worker is not started, and Run
 // returns ErrRefused.
@@ -59,7 +54,7 @@ func Run(ctx context.Context, c worker.Config) error {
 	if !slices.Contains(Kinds, kind) {
 		return fmt.Errorf(`%w: "misbehave" is %q, want one of %s`, ErrRefused, kind, strings.Join(Kinds, ", "))
 	}
-	Set(&c, "")
+	c.Misbehave = ""
 	c.DrainAfterSlash = new(false) // a cheat goes on
 	if kind == Forge {
 		lowball(&c)

@@ -280,7 +280,7 @@ func TestCrasherDiesOnceItsCommandBegan(t *testing.T) {
 
 func TestUnknownKindIsRefused(t *testing.T) {
 	c := worker.Config{}
-	Set(&c, "rob")
+	c.Misbehave = "rob"
 	if err := Run(t.Context(), c); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), `"rob", want one of forge, `) {
 		t.Errorf("got %v", err)
 	}

@@ -102,7 +102,7 @@ func TestOnlySimulatedFarmsGetCheats(t *testing.T) {
 			}
 			f := &fakeFarm{simulated: simulated, genesis: world.Genesis, work: cancel}
 			c := worker.Config{Name: "w", Dir: dir, Endpoints: []string{f.serve(t)}, KeyFile: filepath.Join(dir, "key"), Pool: "main", Operator: "o", Machine: "m"}
-			Set(&c, kind)
+			c.Misbehave = kind
 			err := Run(ctx, c)
 			f.mu.Lock()
 			worked, said := slices.Contains(f.calls, "Work"), slices.Contains(f.calls, "Send")

@@ -8,8 +8,8 @@ import (
 	"os"
 	"testing"
 
-	"gavel/cmd/gavel/founding"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 )
 
 // New writes the files that gavel up makes before it starts a node.

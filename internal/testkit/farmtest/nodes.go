@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/account"
-	"gavel/cmd/gavel/operate"
+	"gavel/cmd/gavel/cluster"
 	"gavel/internal/farmdir"
 )
 
@@ -141,10 +141,10 @@ func (f *Farm) Leader() string {
 }
 
 // Led returns the cluster's status once a coordinator leads. On a busy machine there may be an election at any time.
-func (f *Farm) Led() (c operate.ClusterReport) {
+func (f *Farm) Led() (c cluster.ClusterReport) {
 	f.T.Helper()
 	Eventually(f.T, func() bool {
-		c = operate.ClusterReport{}
+		c = cluster.ClusterReport{}
 		f.Ask(&c, "cluster", "status")
 		return c.Leader != ""
 	}, "a coordinator leads")

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"gavel/cmd/gavel/commands"
-	"gavel/cmd/gavel/founding"
 	"gavel/internal/farmdir"
+	"gavel/internal/farmdir/founding"
 	"gavel/raftfsm/build"
 )
 

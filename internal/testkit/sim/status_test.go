@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"gavel/api/client"
+	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/commands"
-	"gavel/cmd/gavel/operate"
 	dialing "gavel/internal/base/dialer"
 	"gavel/internal/display"
 	"gavel/internal/farmdir"
@@ -326,7 +326,7 @@ func (c *clinic) playImagesOnly() {
 // compare asks status about a pool, submits a build there, and fails the test if the two disagree.
 func (c *clinic) compare(pool string) display.Ability {
 	asked := c.gavel("cluster", "status", "--json", "--can-build", pool, "--key", c.keyOf("requester-1"))
-	var report operate.ClusterReport
+	var report cluster.ClusterReport
 	if err := json.Unmarshal(asked.stdout, &report); err != nil {
 		c.t.Fatalf("%v\n%s", err, asked.text)
 	}

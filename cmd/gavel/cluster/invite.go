@@ -1,0 +1,163 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"gavel/api/client"
+	"gavel/api/invitation"
+	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/connect"
+	"gavel/internal/display/words"
+	"gavel/raftfsm/escrow"
+)
+
+// inviteCommand returns the command gavel cluster invite.
+func inviteCommand() *cobra.Command {
+	var worker, reusable bool
+	var revoke, release string
+	var reuse client.Reuse
+	var stake cli.Credits
+	o := client.Invite{Role: escrow.Coordinator}
+	c := connect.Command(&cobra.Command{
+		Use:   "invite",
+		Short: "print the line with which one more machine joins the farm",
+		Long: `Prints the line with which one more machine joins the farm, as coordinator or as
+worker. Run that line on the new machine. It is good once, and it is a secret
+until it is used or expires. This command needs the admin's key.
+
+  gavel cluster invite --farm farm
+  gavel cluster invite --farm farm --worker --operator acme
+
+gavel up --join takes the invitation too. It joins and then runs the machine.
+
+Workers of one operator never validate each other in a pool with prices, so name
+the company or person that really controls the machine.
+
+In such a pool a sponsor lends the worker its stake, so that it can work at once.
+What the worker earns goes to the sponsor until the loan is repaid; then the
+stake is its own. Stake that it withdraws earlier returns to the sponsor. gavel
+account shows the loans, and gavel keys revoke NAME takes one back.
+
+A reusable invitation is for machines that come and go. Any number may join with
+it, and --at-once of them may be there at one time:
+
+  gavel cluster invite --worker --operator acme --reusable --at-once 50
+  gavel cluster invite --revoke INVITATION
+
+While it is valid, builds wait for its workers to come. The record of one that
+has gone expires: its stake goes back to the sponsor, and what it has earned
+beyond the loan goes to --payee.
+
+With --kubernetes the command runs in the Helm chart's pod RELEASE-admin until
+SIGTERM. It takes the admin's key from the Secret RELEASE-keys, and logs in with
+it. It writes the invitation into the Secret RELEASE-invitations, and replaces it
+after a third of its life. It never replaces one that was revoked.`,
+		Args: cli.Wants(),
+	}, connect.Admin, connect.NoJSON, func(ctx context.Context, call *connect.Call) error {
+		given := call.Command.Flags().Changed
+		if given("revoke") {
+			return revokeInvitation(ctx, call, revoke)
+		}
+		if reusable {
+			o.Reuse = &reuse
+			if !given("expires") {
+				o.Life = client.MaxInvitationLife
+			}
+		}
+		switch o.Stake = stake.Asked(); {
+		case reusable && (!worker || !given("at-once")):
+			return cli.Usage("--reusable is for workers, and needs a limit: add --worker and --at-once N")
+		case !reusable && slices.ContainsFunc([]string{"at-once", "wait", "forget-after", "payee", "kubernetes"}, given):
+			return cli.Usage("--at-once, --wait, --forget-after, --payee and --kubernetes are for a reusable invitation: add --reusable")
+		case min(reuse.Wait, reuse.ForgetAfter) < time.Second || max(reuse.Wait, reuse.ForgetAfter) > 24*time.Hour:
+			return cli.Usage("--wait and --forget-after must be between 1s and 24h")
+		case worker && o.Operator == "":
+			return cli.Usage("the worker's operator is missing: give --operator NAME")
+		case worker:
+			o.Role = escrow.Worker
+		case o.Stake != nil || o.Sponsor != "" || o.Pool != "":
+			return cli.Usage("--stake, --sponsor and --pool are for a worker: add --worker")
+		}
+		if err := cli.CheckName("an operator", o.Operator); err != nil && o.Operator != "" {
+			return err
+		}
+		if release != "" {
+			return renewInKubernetes(ctx, call.Term, release, call.Farm, o)
+		}
+		f, err := call.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		v, err := f.Invite(ctx, &o)
+		if err != nil {
+			return err
+		}
+		term := call.Term
+		if info, err := f.Info(ctx); err == nil && info.Simulated {
+			term.Say("warning: this is a trial farm, which gavel up made on one machine. Its attestations say SIMULATED for ever, also with more machines, and other people's checks count it as one machine. gavel up --machines N makes a real farm")
+		}
+		if v.Stake > 0 {
+			term.Say("%s lends the worker a stake of %s credits when it joins", o.Sponsor, v.Stake)
+		}
+		if !reusable {
+			term.Say("run this line on the new %v within %s. It is good once; keep it secret until then", v.Role, words.Lasting(o.Life))
+		} else {
+			if reuse.Payee != "" {
+				term.Say("%s gets what a worker has earned when its record expires (--payee)", reuse.Payee)
+			}
+			term.Say("run this line on each new worker within %s, or give it to gavel worker --join-file. It admits %s at once; keep it secret", words.Lasting(o.Life), words.Count(reuse.AtOnce, "worker"))
+		}
+		_, err = fmt.Fprintln(call.Term.Out, v.Command()) // the terminal would hide it
+		return err
+	})
+	f := c.Flags()
+	f.DurationVar(&o.Life, "expires", time.Hour, "how long the invitation is valid; a reusable one 720h unless given")
+	f.BoolVar(&worker, "worker", false, "invite a worker, not a coordinator")
+	f.StringVar(&o.Operator, "operator", "", "the `NAME` of the operator that the machine belongs to; a new name admits a new operator")
+	f.StringVar(&o.Pool, "pool", "", "the worker's `POOL` (default: the farm's first)")
+	f.Var(&stake, "stake", "the stake that the worker is lent, in credits (default: 500; none in a private pool, or with a treasurer and no --sponsor)")
+	f.StringVar(&o.Sponsor, "sponsor", "", "the `ACCOUNT` that lends the stake (default: the richest of treasury, admin and coordinators)")
+	f.BoolVar(&reusable, "reusable", false, "let any number of workers join with it, one after the other")
+	f.IntVar(&reuse.AtOnce, "at-once", 0, "with --reusable: at most `N` of its workers are there at one time, up to 512")
+	f.DurationVar(&reuse.Wait, "wait", client.DefaultLinger, "with --reusable: how long a build waits for its workers to come")
+	f.DurationVar(&reuse.ForgetAfter, "forget-after", client.DefaultLinger, "with --reusable: after how long the record of a gone worker expires")
+	f.StringVar(&reuse.Payee, "payee", "", "with --reusable: the `ACCOUNT` that gets an expired worker's own credits (default: the sponsor)")
+	f.StringVar(&release, "kubernetes", "", "with --reusable: keep the invitation valid in a Secret of this Helm `RELEASE`")
+	f.StringVar(&revoke, "revoke", "", "make no invitation, but have this `INVITATION` admit nobody any more; its record from gavel restore works too")
+	return c
+}
+
+func revokeInvitation(ctx context.Context, call *connect.Call, text string) error {
+	for _, name := range []string{"expires", "worker", "operator", "pool", "stake", "sponsor", "reusable", "at-once", "wait", "forget-after", "payee", "kubernetes"} {
+		if call.Command.Flags().Changed(name) {
+			return cli.Usage("--revoke does not create an invitation: leave --%s out", name)
+		}
+	}
+	v, err := parseRevoked(text)
+	if err != nil {
+		return cli.Refused(err)
+	}
+	f, err := call.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	if err := f.RevokeInvitation(ctx, v); err != nil {
+		return cli.NotDone("the invitation is not revoked", err)
+	}
+	call.Term.Say("the invitation admits nobody any more. Machines that have joined stay: gavel worker remove takes one out")
+	return nil
+}
+
+// parseRevoked reads the value of --revoke: an invitation for any role, or its record.
+func parseRevoked(text string) (*invitation.Invitation, error) {
+	if invitation.IsRecord(text) {
+		public, err := invitation.ParseRecord(text)
+		return &invitation.Invitation{JoinInvitation: public}, err
+	}
+	return invitation.ParseAnyRole(invitation.StripCommand(text))
+}

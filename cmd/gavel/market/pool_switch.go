@@ -1,0 +1,148 @@
+package market
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"gavel/api/client"
+	gavelv1 "gavel/api/gavel/v1"
+	"gavel/cmd/gavel/cli"
+	"gavel/internal/display"
+	"gavel/internal/protocol/buildsize"
+	"gavel/internal/toolclass"
+	"gavel/raftfsm/build"
+)
+
+// WarnAtSwitch prints which release each worker runs, and which workers would get no builds after a switch to the given
+// rules version. It only informs: it neither prompts nor prevents the switch.
+func WarnAtSwitch(ctx context.Context, term *cli.Terminal, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) {
+	workers, said, err := predict(ctx, f, info, to)
+	if err != nil {
+		term.Say("the farm has not said which workers lose work under rules %d (%v): gavel worker list shows them after the switch", to, err)
+		return
+	}
+	if len(workers) == 0 {
+		return
+	}
+	sayReleases(term, workers, said)
+	if !slices.ContainsFunc(workers, isLeftOut) {
+		term.Say("Under rules %d no worker loses work", to)
+		return
+	}
+	term.Say("Under rules %d these workers are left without work:", to)
+	SayLeftOut(term, workers)
+}
+
+// Losers returns the names of the workers that would lose work after a switch to the given rules version.
+func Losers(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) (names []string, err error) {
+	workers, _, err := predict(ctx, f, info, to)
+	for _, w := range workers {
+		if isLeftOut(w) {
+			names = append(names, w.Name)
+		}
+	}
+	return names, err
+}
+
+func isLeftOut(w *client.Worker) bool { return len(w.LeftOut) > 0 }
+
+// predict returns the farm's workers. Their field LeftOut says why they would get no builds under the rules version `to`.
+//
+// The map `said` has the sandbox that each connected worker has described to its coordinator, by the worker's id. Under
+// older rules this is the only source of a worker's release and sandbox profile, because the replicated state stores
+// neither.
+func predict(ctx context.Context, f *client.Farm, info *gavelv1.InfoResponse, to build.Rules) (workers []*client.Worker, said map[string]*gavelv1.Sandbox, err error) {
+	workers, err = f.Workers(ctx)
+	cluster, failed := f.Farm().Cluster(ctx, &gavelv1.ClusterRequest{})
+	if err = cmp.Or(err, failed); err != nil {
+		return nil, nil, err
+	}
+	said = map[string]*gavelv1.Sandbox{}
+	for _, n := range cluster.Nodes {
+		maps.Copy(said, n.Sandboxes)
+	}
+	workers = slices.DeleteFunc(workers, func(w *client.Worker) bool { return w.State == client.WorkerRemoved })
+	begins := func(rule build.Rule) bool { return !build.Rules(info.Rules).Has(rule) && to.Has(rule) }
+	if begins(build.RuleOneProfile) {
+		noteProfiles(info, workers, said)
+	}
+	if begins(build.RuleArchitectures) {
+		for _, pool := range info.Pools {
+			noteArchitectures(buildsize.Rules(pool), workers)
+		}
+	}
+	return workers, said, toolclass.NoteLosers(info, to, workers)
+}
+
+// noteArchitectures marks the workers that would run no images once a pool has one architecture: that of most of its
+// parties, or of a tie the first in the alphabet.
+func noteArchitectures(pool *build.Pool, workers []*client.Worker) {
+	parties := map[string]map[string]bool{}
+	workers = slices.DeleteFunc(slices.Clone(workers), func(w *client.Worker) bool { return !serves(w, pool) || build.ArchitectureOf(w.Class) == "" })
+	for _, w := range workers {
+		own := build.ArchitectureOf(w.Class)
+		if parties[own] == nil {
+			parties[own] = map[string]bool{}
+		}
+		parties[own][(&build.Worker{Operator: w.Operator, Machine: w.Machine}).DomainIn(pool)] = true
+	}
+	if len(parties) < 2 {
+		return
+	}
+	common := slices.MaxFunc(slices.Sorted(maps.Keys(parties)), func(a, b string) int { return len(parties[a]) - len(parties[b]) })
+	for _, w := range workers {
+		if build.ArchitectureOf(w.Class) != common {
+			w.LeftOut = append(w.LeftOut, fmt.Sprintf("gets no builds in the farm's images from pool %s, which is for %s: let it join a pool of its own architecture", pool.Name, common))
+		}
+	}
+}
+
+// sayReleases prints a line for each release, with the workers that run it.
+func sayReleases(term *cli.Terminal, workers []*client.Worker, said map[string]*gavelv1.Sandbox) {
+	names := map[string][]string{}
+	for _, w := range workers {
+		release := cmp.Or(w.Release, said[w.ID].GetRelease())
+		names[release] = append(names[release], w.Name)
+	}
+	for _, release := range slices.Sorted(maps.Keys(names)) {
+		which := "release " + release
+		if release == "" {
+			which = "an unknown release"
+		}
+		term.Say("Workers of %s: %s", which, strings.Join(names[release], ", "))
+	}
+}
+
+// noteProfiles marks the workers that would get no builds once each pool demands one sandbox profile. A profile
+// identifies how a sandbox behaves, and a pool starts with one that is common among its workers. The reason is appended
+// to each such worker's field LeftOut.
+//
+// The map `said` has the sandbox that each connected worker has reported, by the worker's id. For a worker that the map
+// lacks, LeftOut is replaced by a note that its release is unknown.
+func noteProfiles(info *gavelv1.InfoResponse, workers []*client.Worker, said map[string]*gavelv1.Sandbox) {
+	for _, pool := range info.Pools {
+		rules := buildsize.Rules(pool)
+		var heard []*client.Worker
+		var members []build.Offering
+		for _, w := range workers {
+			if m, ok := said[w.ID]; ok && serves(w, rules) && w.State != client.WorkerDraining && w.State != client.WorkerSick {
+				heard, members = append(heard, w), append(members, build.Offering{Sandbox: display.ReadSandbox(m), Platforms: w.Platforms})
+			}
+		}
+		p := build.CommonProfile(members, rules.Lane)
+		for i, w := range heard {
+			if why := display.WhyLeftOut(members[i].Sandbox, w.Platforms, pool.Name, rules.Lane, p, slices.Values(members)); why != "" {
+				w.LeftOut = append(w.LeftOut, why)
+			}
+		}
+	}
+	for _, w := range workers {
+		if said[w.ID] == nil {
+			w.LeftOut = []string{"is not connected to a coordinator of this release, so its own release is not known. An older one gets no builds from pools with prices"}
+		}
+	}
+}
