@@ -23,10 +23,9 @@
 //
 // The commands share these packages:
 //
-//	cli      exit statuses, common flags, output to a terminal, and gavel version
+//	cli      exit statuses, common flags, output to a terminal or a CI job's log, and gavel version
 //	connect  the connection to a farm, and the build that an argument names
 //	ui       tables, and the reports and logs of builds
-//	cilog    the log of a CI job
 //	proving  getting the proof of a file from a farm
 //	help     the short help, and manual pages
 package main

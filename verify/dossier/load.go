@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"gavel/internal/base/hostos"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/internal/openflag"
 )
 
 // File names of a dossier's parts in their directory.
@@ -133,7 +133,7 @@ func ReadGenesis(raw []byte) (*raftfsm.Genesis, error) {
 // readBeside reads a dossier file that the user did not name. The directory may come from an untrusted sender. So readBeside
 // never blocks on a pipe, and its errors quote the path, which could contain terminal escape sequences.
 func readBeside(path string) ([]byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|openflag.NonBlocking, 0)
+	f, err := os.OpenFile(path, os.O_RDONLY|hostos.NonBlocking, 0)
 	if at := new(fs.PathError); errors.As(err, &at) {
 		return nil, fmt.Errorf("opening %q: %w", path, at.Err)
 	}

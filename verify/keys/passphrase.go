@@ -14,7 +14,6 @@ import (
 
 	"gavel/internal/base/hostos"
 	"gavel/internal/base/typed"
-	"gavel/verify/internal/openflag"
 )
 
 // These environment variables supply a passphrase, and are tried in this order: the passphrase itself, a file that
@@ -152,7 +151,7 @@ func askPassphrase(path string, newKey bool) ([]byte, error) {
 	if runtime.GOOS == "windows" {
 		name = "CONIN$"
 	}
-	tty, err := os.OpenFile(name, os.O_RDWR|openflag.NoTerminal, 0)
+	tty, err := os.OpenFile(name, os.O_RDWR|hostos.NoTerminal, 0)
 	if err != nil {
 		return nil, fmt.Errorf("there is no terminal to ask for the passphrase; set %s to the passphrase, %s to a file that holds it, or %s to an open file descriptor", PasswordVariable, PasswordFileVariable, PasswordFDVariable)
 	}

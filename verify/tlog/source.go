@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"gavel/verify/internal/openflag"
+	"gavel/internal/base/hostos"
 )
 
 // ErrTooLarge says that a file is larger than the limit given to Read.
@@ -56,7 +56,7 @@ func openInside(dir, path string) (*os.File, int64, error) {
 		return nil, 0, err
 	}
 	defer func() { _ = root.Close() }()
-	f, err := root.OpenFile(filepath.FromSlash(path), os.O_RDONLY|openflag.NonBlocking, 0) // a fifo would never open
+	f, err := root.OpenFile(filepath.FromSlash(path), os.O_RDONLY|hostos.NonBlocking, 0) // a fifo would never open
 	if err != nil {
 		return nil, 0, explainOpenError(root, path, err)
 	}

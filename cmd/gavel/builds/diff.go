@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/durable"
@@ -197,7 +196,7 @@ func (a shownDiff) print(term *cli.Terminal, asJSON bool) error {
 		return term.JSON(a.DiffAnswer)
 	}
 	for _, r := range a.Comparisons {
-		if err := cilog.Render(term.Out, r.Text); err != nil {
+		if err := cli.RenderDefused(term.Out, r.Text); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/durable"
 	"gavel/internal/project/detect"
@@ -153,5 +152,5 @@ func showOrigins(c *cobra.Command, term *cli.Terminal, report *published.Report)
 	if c.Flag("json").Value.String() == "true" {
 		return term.JSON(report)
 	}
-	return cilog.Render(term.Out, report.Text)
+	return cli.RenderDefused(term.Out, report.Text)
 }

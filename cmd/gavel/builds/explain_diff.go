@@ -15,7 +15,6 @@ import (
 	"gavel/api/refusal"
 	"gavel/cas"
 	casclient "gavel/cas/client"
-	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/bazel/explain"
 	"gavel/internal/display"
@@ -220,7 +219,7 @@ func (d *Difference) Print(term *cli.Terminal, asJSON bool) error {
 	}
 	for _, r := range d.Comparisons {
 		term.Print("\n%s", term.Paint(cli.Bold, "Outputs"))
-		if err := cilog.Render(term.Out, r.Text); err != nil {
+		if err := cli.RenderDefused(term.Out, r.Text); err != nil {
 			return err
 		}
 	}

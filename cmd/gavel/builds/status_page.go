@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/display/words"
@@ -24,7 +23,7 @@ type reportPrinter struct{ *client.Report }
 // print prints the report as JSON or as text.
 func (r reportPrinter) print(term *cli.Terminal, asJSON bool) error {
 	if asJSON {
-		return json.NewEncoder(cilog.JSON(term.Out)).Encode(r.Report)
+		return json.NewEncoder(cli.DefusedJSON(term.Out)).Encode(r.Report)
 	}
 	return r.write(term)
 }

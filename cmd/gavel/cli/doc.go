@@ -17,6 +17,10 @@
 //	terminal.go           output to a terminal or a pipe
 //	terminal_progress.go  the line that shows progress
 //	terminal_wrap.go      text is wrapped to the terminal's width
+//	cilog.go              the log of a CI job has the output of parallel builds in blocks
+//	cilog_folds.go        GitHub and GitLab fold these blocks
+//	cilog_defuse.go       a stranger's text cannot give a command to the CI service
+//	redact.go             keys, invitations and tokens are hidden in text
 //	nodes.go              the flags of coordinators and workers
 //	version.go            gavel version
 //	linuxonly.go          the refusals of the programs for macOS and Windows

@@ -14,7 +14,6 @@ import (
 
 	"gavel/api/client"
 	"gavel/cas/tree"
-	"gavel/cmd/gavel/cilog"
 	"gavel/internal/base/printable"
 	"gavel/internal/display/words"
 	"gavel/internal/project/upload"
@@ -32,7 +31,7 @@ type Terminal struct {
 	over string     // the last line of err, which the next text replaces; "" if there is none; guarded by mu
 
 	makeBlocks sync.Once
-	blocks     *cilog.Log // see Blocks
+	blocks     *CILog // see Blocks
 }
 
 func NewTerminal(c *cobra.Command) *Terminal {
@@ -50,9 +49,9 @@ func IsTerminal(w io.Writer) bool {
 
 // Blocks returns the log that writes the output of builds to Err in foldable blocks. It is used if Out is not a
 // terminal.
-func (t *Terminal) Blocks() *cilog.Log {
+func (t *Terminal) Blocks() *CILog {
 	t.makeBlocks.Do(func() {
-		t.blocks = cilog.New(func(text string) { t.write(t.Err, text) })
+		t.blocks = NewCILog(func(text string) { t.write(t.Err, text) })
 	})
 	return t.blocks
 }
@@ -60,8 +59,8 @@ func (t *Terminal) Blocks() *cilog.Log {
 // Say writes a line of progress.
 func (t *Terminal) Say(format string, args ...any) {
 	line := Fit(fmt.Sprintf(format, escapeArgs(args)...), Columns(t.Err))
-	if !IsTerminal(t.Err) || cilog.InJob() {
-		line = cilog.Defuse(line)
+	if !IsTerminal(t.Err) || InCIJob() {
+		line = Defuse(line)
 	}
 	t.Blocks().Between(func() { t.write(t.Err, line+"\n") })
 }
@@ -77,15 +76,15 @@ func (t *Terminal) Detail(format string, args ...any) {
 // job, because elsewhere programs may parse the line.
 func (t *Terminal) Print(format string, args ...any) {
 	line := Fit(fmt.Sprintf(format, escapeArgs(args)...), Columns(t.Out))
-	if cilog.InJob() {
-		line = cilog.Defuse(line)
+	if InCIJob() {
+		line = Defuse(line)
 	}
 	t.Blocks().Between(func() { t.write(t.Out, line+"\n") })
 }
 
 // JSON writes the result as indented JSON.
 func (t *Terminal) JSON(result any) error {
-	e := json.NewEncoder(cilog.JSON(t.Out))
+	e := json.NewEncoder(DefusedJSON(t.Out))
 	e.SetIndent("", "  ")
 	return e.Encode(result)
 }
@@ -161,7 +160,7 @@ func escapeArgs(args []any) []any {
 // Visible escapes characters that would control a terminal or be invisible, except line ends and tabs. It also redacts
 // secret keys.
 func Visible(s string) string {
-	return printable.Text(cilog.Redact(s))
+	return printable.Text(Redact(s))
 }
 
 const (

@@ -19,7 +19,6 @@ import (
 	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/bazel"
 	"gavel/cmd/gavel/builds"
-	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/cluster"
 	"gavel/cmd/gavel/connect"
@@ -70,7 +69,7 @@ func Run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		e = cli.Usage("%v", err)
 	}
 	if e.Err != nil {
-		fmt.Fprintln(stderr, cli.Fit(cilog.Defuse("gavel: "+cli.Visible(e.Err.Error())), cli.Columns(stderr)))
+		fmt.Fprintln(stderr, cli.Fit(cli.Defuse("gavel: "+cli.Visible(e.Err.Error())), cli.Columns(stderr)))
 		if e.Code == client.ExitUsage && e.Manual {
 			fmt.Fprintln(stderr, cli.Fit(fmt.Sprintf("Nothing was done. `%s --help` explains the command.", command.CommandPath()), cli.Columns(stderr)))
 		}

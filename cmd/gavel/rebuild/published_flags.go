@@ -19,7 +19,6 @@ import (
 	"gavel/cas/plaindir"
 	"gavel/cas/tree"
 	"gavel/cmd/gavel/builds"
-	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
@@ -153,7 +152,7 @@ const shownMatches = 5
 
 func (r *PublishedReport) print(term *cli.Terminal, log *client.Tail, asJSON bool) error {
 	if asJSON {
-		return json.NewEncoder(cilog.JSON(term.Out)).Encode(r)
+		return json.NewEncoder(cli.DefusedJSON(term.Out)).Encode(r)
 	}
 	if r.Equal {
 		term.Print("%s  %s: this machine's result equals the published one", term.Paint(cli.Green, "equal"), r.What)
@@ -181,7 +180,7 @@ func (r *PublishedReport) print(term *cli.Terminal, log *client.Tail, asJSON boo
 		term.Print("  %s", n)
 	}
 	if r.Differences != nil {
-		if err := cilog.Render(term.Out, r.Differences.Text); err != nil {
+		if err := cli.RenderDefused(term.Out, r.Differences.Text); err != nil {
 			return fmt.Errorf("printing the differences: %w", err)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/opencontainers/go-digest"
 
 	"gavel/api/client"
-	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
@@ -146,7 +145,7 @@ func hostPart(class string) string {
 
 func (r *RebuildReport) print(term *cli.Terminal, log *client.Tail, asJSON bool) error {
 	if asJSON {
-		return json.NewEncoder(cilog.JSON(term.Out)).Encode(r)
+		return json.NewEncoder(cli.DefusedJSON(term.Out)).Encode(r)
 	}
 	if r.Equal {
 		term.Print("%s  build %s: this machine got the same result as %s", term.Paint(cli.Green, "equal"), r.Build, r.Worker)
@@ -175,7 +174,7 @@ func (r *RebuildReport) print(term *cli.Terminal, log *client.Tail, asJSON bool)
 		term.Print("  input %s is %s, but the attestation names %s", diff.QuoteWhole(x.Path), x.Got, x.Want)
 	}
 	if r.Explained != nil {
-		if err := cilog.Render(term.Out, r.Explained.Text); err != nil {
+		if err := cli.RenderDefused(term.Out, r.Explained.Text); err != nil {
 			return fmt.Errorf("printing the differences: %w", err)
 		}
 	}

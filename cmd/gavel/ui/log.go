@@ -15,7 +15,6 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/seal"
-	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/retry"
 	"gavel/internal/protocol/buildlog"
@@ -38,7 +37,7 @@ type Log struct {
 	filter     *filter            // nil for a pipe
 	write      func(string) error // gets what the filter returns
 	unfinished func(line string)  // gets the line that has no end yet; it may be nil
-	block      *cilog.Source      // nil unless the log is written in blocks
+	block      *cli.CISource      // nil unless the log is written in blocks
 
 	next    map[[32]byte]uint64 // for each assignment, the offset of the first part that was not read
 	builder [32]byte            // the assignment of the last part
@@ -91,9 +90,9 @@ func (s *Stream) Remark(text string) { s.Term.Say("%s-- %s --", filtered(s.Prefi
 
 func (s *Stream) blockLog(unfinished func(line string)) *Log {
 	block := s.Term.Blocks().Add(Plain(strings.ReplaceAll(s.Title, "\n", " ")))
-	colour := os.Getenv("NO_COLOR") == "" && (s.Term.Live || cilog.ShowsColours())
+	colour := os.Getenv("NO_COLOR") == "" && (s.Term.Live || cli.CIShowsColours())
 	return &Log{term: s.Term, prefix: s.Prefix, filter: &filter{colour: colour}, unfinished: unfinished, block: block, write: func(text string) error {
-		block.Write(cilog.Redact(text)) // more people read a CI log than a terminal
+		block.Write(cli.Redact(text)) // more people read a CI log than a terminal
 		return nil
 	}}
 }

@@ -17,7 +17,6 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/cmd/gavel/cilog"
 	"gavel/cmd/gavel/cli"
 )
 
@@ -83,7 +82,7 @@ func open(term *cli.Terminal, plain string, private bool, logIn func() (string, 
 
 // isPrivate reports whether out is a terminal that only the user reads. A CI job's terminal is not private, because
 // some CI services publish its output.
-func isPrivate(out io.Writer) bool { return cli.IsTerminal(out) && !cilog.InJob() }
+func isPrivate(out io.Writer) bool { return cli.IsTerminal(out) && !cli.InCIJob() }
 
 // loginLink returns a one-time link that logs a browser in and redirects it to path. It tells the user that the
 // coordinator received the user's log key.

@@ -1,4 +1,4 @@
-package openflag
+package hostos
 
 // These flags for os.OpenFile are zero, because they have no meaning in a browser.
 const (

@@ -1,4 +1,4 @@
-package cilog
+package cli
 
 import (
 	"gavel/api/invitation"

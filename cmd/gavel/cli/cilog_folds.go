@@ -1,4 +1,4 @@
-package cilog
+package cli
 
 import (
 	"fmt"
@@ -6,31 +6,31 @@ import (
 	"time"
 )
 
-// service identifies the CI service that shows the log. It determines the markers for foldable blocks.
-type service int
+// ciService identifies the CI service that shows the log. It determines the markers for foldable blocks.
+type ciService int
 
 const (
-	unknown service = iota
+	unknownService ciService = iota
 	gitHub
 	gitLab
 )
 
-func serviceHere() service {
+func ciServiceHere() ciService {
 	switch {
 	case os.Getenv("GITHUB_ACTIONS") == "true":
 		return gitHub
 	case os.Getenv("GITLAB_CI") != "":
 		return gitLab
 	}
-	return unknown
+	return unknownService
 }
 
-// ShowsColours reports whether the CI service is known to show colours.
-func ShowsColours() bool { return serviceHere() != unknown }
+// CIShowsColours reports whether the CI service is known to show colours.
+func CIShowsColours() bool { return ciServiceHere() != unknownService }
 
 // begin returns the line that begins a foldable block in the CI service's log. The argument `name` must be unique
 // within the log, because GitLab identifies a block by it.
-func (s service) begin(name, title string) string {
+func (s ciService) begin(name, title string) string {
 	switch s {
 	case gitHub:
 		return "::group::" + title + "\n"
@@ -41,7 +41,7 @@ func (s service) begin(name, title string) string {
 }
 
 // end returns the line that ends a block, or "" if it needs none.
-func (s service) end(name string) string {
+func (s ciService) end(name string) string {
 	switch s {
 	case gitHub:
 		return "::endgroup::\n"

@@ -1,6 +1,4 @@
-// Package cilog writes to the log of a CI job. It keeps the output of parallel builds in blocks, which GitHub and
-// GitLab fold. It never lets a stranger's text give a command to the CI service.
-package cilog
+package cli
 
 import (
 	"io"
@@ -58,17 +56,17 @@ func defuseLine(line string) string {
 	return defused
 }
 
-// InJob reports whether the environment says that gavel runs in a CI job.
-func InJob() bool {
+// InCIJob reports whether the environment says that gavel runs in a CI job.
+func InCIJob() bool {
 	return slices.ContainsFunc([]string{"CI", "GITHUB_ACTIONS", "GITLAB_CI", "TF_BUILD", "TEAMCITY_VERSION"}, func(name string) bool {
 		return os.Getenv(name) != ""
 	})
 }
 
-// JSON returns a writer for a json.Encoder that encodes untrusted text. In a CI job it escapes CI commands inside JSON
+// DefusedJSON returns a writer for a json.Encoder that encodes untrusted text. In a CI job it escapes CI commands inside JSON
 // strings, without changing the decoded value. Elsewhere it returns w.
-func JSON(w io.Writer) io.Writer {
-	if !InJob() {
+func DefusedJSON(w io.Writer) io.Writer {
+	if !InCIJob() {
 		return w
 	}
 	return jsonWriter{w}
@@ -84,10 +82,10 @@ func (w jsonWriter) Write(value []byte) (int, error) {
 	return len(value), nil
 }
 
-// Render calls render to write text to w. In a CI job it buffers the text, and escapes CI commands with Defuse before
+// RenderDefused calls render to write text to w. In a CI job it buffers the text, and escapes CI commands with Defuse before
 // writing it.
-func Render(w io.Writer, render func(io.Writer) error) error {
-	if !InJob() {
+func RenderDefused(w io.Writer, render func(io.Writer) error) error {
+	if !InCIJob() {
 		return render(w)
 	}
 	var text strings.Builder

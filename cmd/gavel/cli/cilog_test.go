@@ -1,4 +1,4 @@
-package cilog
+package cli
 
 import (
 	"encoding/json"
@@ -60,7 +60,7 @@ func TestJSONKeepsItsValue(t *testing.T) {
 	for ci, wantObeyed := range map[string]bool{"": true, "true": false} {
 		inService(t, "CI", ci)
 		var out strings.Builder
-		if err := json.NewEncoder(JSON(&out)).Encode(text); err != nil {
+		if err := json.NewEncoder(DefusedJSON(&out)).Encode(text); err != nil {
 			t.Fatal(err)
 		}
 		var got string
@@ -74,7 +74,7 @@ func TestAReportIsDefusedOnlyInAJob(t *testing.T) {
 	for job, want := range map[string]string{"": "+ ##vso[a]\n", "True": "+ ## vso[a]\n"} {
 		inService(t, "TF_BUILD", job)
 		var out strings.Builder
-		err := Render(&out, func(w io.Writer) error {
+		err := RenderDefused(&out, func(w io.Writer) error {
 			_, err := io.WriteString(w, "+ ##vso[a]\n")
 			return err
 		})
@@ -93,9 +93,9 @@ func inService(t *testing.T, variable, value string) {
 }
 
 // recorded returns a log, and a function that returns what the log has written since the last call.
-func recorded() (l *Log, news func() string) {
+func recorded() (l *CILog, news func() string) {
 	var out strings.Builder
-	l = New(func(text string) { out.WriteString(text) })
+	l = NewCILog(func(text string) { out.WriteString(text) })
 	return l, func() string {
 		l.mu.Lock()
 		defer l.mu.Unlock()

@@ -1,4 +1,4 @@
-package cilog
+package cli
 
 import (
 	"crypto/rand"
@@ -16,26 +16,26 @@ const (
 	maxHeldBytes = 8 << 20
 )
 
-// Log writes the output of several builds in blocks. A block contains whole lines of one build, below that build's
+// CILog writes the output of several builds in blocks. A block contains whole lines of one build, below that build's
 // title. At most one block is open, and the output of its build is written without delay. Log is safe for concurrent
 // use.
-type Log struct {
+type CILog struct {
 	write   func(text string)
-	service service
+	service ciService
 
 	mu       sync.Mutex
 	began    time.Time // when the first source was added
 	sources  int       // that are not closed
-	open     *Source   // whose block is open, or nil
+	open     *CISource // whose block is open, or nil
 	name     string    // of the open block
 	lastText time.Time // when a build's text was last written
 }
 
-// New returns a Log that calls write with whole lines of text.
-func New(write func(text string)) *Log { return &Log{write: write, service: serviceHere()} }
+// NewCILog returns a Log that calls write with whole lines of text.
+func NewCILog(write func(text string)) *CILog { return &CILog{write: write, service: ciServiceHere()} }
 
 // Between ends the open block and calls write, so that a CI service never folds gavel's own lines into a block.
-func (l *Log) Between(write func()) {
+func (l *CILog) Between(write func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.endBlock()
@@ -43,13 +43,13 @@ func (l *Log) Between(write func()) {
 }
 
 // WroteWithin reports whether a build's text was written during the last d.
-func (l *Log) WroteWithin(d time.Duration) bool {
+func (l *CILog) WroteWithin(d time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Since(l.lastText) < d
 }
 
-func (l *Log) endBlock() {
+func (l *CILog) endBlock() {
 	if l.open == nil {
 		return
 	}
@@ -59,9 +59,9 @@ func (l *Log) endBlock() {
 	}
 }
 
-// Source is the output of one build. The mutex of its log guards its fields.
-type Source struct {
-	log   *Log
+// CISource is the output of one build. The mutex of its log guards its fields.
+type CISource struct {
+	log   *CILog
 	title string
 	shown bool // it has had a block
 	held  strings.Builder
@@ -69,19 +69,19 @@ type Source struct {
 }
 
 // Add returns the source of a build. The title must be one line without control characters. The caller must close the source.
-func (l *Log) Add(title string) *Source {
+func (l *CILog) Add(title string) *CISource {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.began.IsZero() {
 		l.began = time.Now()
 	}
 	l.sources++
-	return &Source{log: l, title: strings.TrimSpace(Defuse(title))}
+	return &CISource{log: l, title: strings.TrimSpace(Defuse(title))}
 }
 
 // Write adds whole lines of the build's output. They must contain no control characters other than colour codes, tabs
 // and line ends.
-func (s *Source) Write(lines string) {
+func (s *CISource) Write(lines string) {
 	if lines == "" {
 		return
 	}
@@ -99,13 +99,13 @@ func (s *Source) Write(lines string) {
 }
 
 // Flush writes the buffered output.
-func (s *Source) Flush() {
+func (s *CISource) Flush() {
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
 	s.flush()
 }
 
-func (s *Source) flush() {
+func (s *CISource) flush() {
 	if s.timer != nil {
 		s.timer.Stop()
 		s.timer = nil
@@ -129,7 +129,7 @@ func (s *Source) flush() {
 }
 
 // Close writes the buffered output, and ends the source's block.
-func (s *Source) Close() {
+func (s *CISource) Close() {
 	l := s.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
