@@ -84,8 +84,10 @@ func TestBatchVerifiesUnknownBeacons(t *testing.T) {
 func TestOnlyVerifiedSignaturesAreKnown(t *testing.T) {
 	f := new(FSM)
 	verify := cryptography{&f.known}.signature
-	signer, other, msg := key("worker", 0), key("worker", 1), []byte("command")
-	sig, forged := realSign(signer, msg), realSign(other, msg)
+	signer, sign := key(t, "worker-0")
+	other, signOther := key(t, "worker-1")
+	msg := []byte("command")
+	sig, forged := sign(msg), signOther(msg)
 	if f.VerifySignature(signer, msg, forged) == nil || verify(signer, msg, forged) == nil {
 		t.Error("a forgery passes")
 	}

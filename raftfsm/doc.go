@@ -43,6 +43,7 @@
 //	coordinator.go, coordinator_*.go  the members of the cluster, their group key, handovers and recovery
 //	log_*.go                          an entry's records for the transparency log, and their replay by auditors
 //	genesis.go, genesis_envelope.go   how a farm is founded
+//	probe.go, probe_indexes.go        what the tests in ./scenarios see and change of the state
 //	rules.go                          how a farm switches to newer rules
 //
 // State is divided into concerns. Each concern is a type that owns some records and the indexes derived

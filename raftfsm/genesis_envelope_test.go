@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -24,13 +23,15 @@ func (r *asReleased) Code(c *wire.Coder) {
 
 // newestGenesis has a rate pool and a treasurer, which the first rules lack, and needs several founders of its envelope.
 func newestGenesis(t testing.TB) *Genesis {
-	g := *newFarm(t, farmOptions{lane: build.LaneRate, workers: 8, replicas: 1, real: true, drop: credit}).genesis
-	g.Drop, g.Founders = 0, append(slices.Clone(g.Founders), Founder{treasurerKey, "treasurer", escrow.Treasury})
-	return signedGenesis(t, &g)
+	g := sampleGenesis(t)
+	treasurer, _ := key(t, "treasurer")
+	g.Founders = append(g.Founders, Founder{treasurer, "treasurer", escrow.Treasury})
+	return signedGenesis(t, g)
 }
 
 func signedGenesis(t testing.TB, g *Genesis) *Genesis {
-	check(t, g.Sign(func(msg []byte) ([]byte, error) { return realSign(g.AdminKey, msg), nil }))
+	_, sign := key(t, "admin")
+	check(t, g.Sign(func(msg []byte) ([]byte, error) { return sign(msg), nil }))
 	return g
 }
 

@@ -51,7 +51,7 @@ func constants(t *testing.T) func(name string) float64 {
 }
 
 // A bound on what is there at once caps a rate: the bound, divided by the time for which each stays. This test only
-// computes the rates from the constants, and prints them with -v. TestNoConstantCapsTheFarm of raftfsm submits at leastRate.
+// computes the rates from the constants, and prints them with -v. TestNoConstantCapsTheFarm of raftfsm/scenarios submits at leastRate.
 func TestComputedRatesOfTheBounds(t *testing.T) {
 	c := constants(t)
 	const (
