@@ -1,6 +1,4 @@
-// Package hostport tells a farm's addresses from its directory. It reads no file, because a download can bring a directory
-// that has the name of an address.
-package hostport
+package typed
 
 import (
 	"net"
@@ -8,8 +6,9 @@ import (
 	"strings"
 )
 
-// List parses a comma-separated list of HOST:PORT. It returns nil for any other text, such as ./farm:1.
-func List(text string) (all []string) {
+// Addresses parses a comma-separated list of HOST:PORT. It returns nil for any other text, such as ./farm:1. It does not
+// look at the disk, because a download can bring a directory that has the name of an address.
+func Addresses(text string) (all []string) {
 	for part := range strings.SplitSeq(text, ",") {
 		part = strings.TrimSpace(part)
 		host, port, err := net.SplitHostPort(part)
