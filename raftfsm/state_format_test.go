@@ -17,7 +17,7 @@ func TestDataFormatIsDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	table := regexp.MustCompile(`(?s)\| data format \|.*?\n\n`).Find(manual)
-	rows := regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllSubmatch(table, -1)
+	rows := regexp.MustCompile(`(?m)\| (\d+) \|$`).FindAllSubmatch(table, -1)
 	if len(rows) == 0 {
 		t.Fatal("docs/guides/operating/UPGRADING.md has no table of data formats")
 	}
