@@ -23,8 +23,8 @@ import (
 	"gavel/api"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cmd/gavel/builds"
 	"gavel/cmd/gavel/cli"
+	"gavel/cmd/gavel/ui"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
@@ -152,7 +152,7 @@ func (f *benchFarm) run(ctx context.Context, b *testing.B, run int) *lifetime {
 		b.Fatalf("build %x ended with %v", id, last)
 	}
 	var log bytes.Buffer
-	if err := builds.PrintLog(ctx, f.benchClient, &cli.Terminal{Out: &log, Err: io.Discard}, id, false); err != nil {
+	if err := ui.NewLog(&cli.Terminal{Out: &log, Err: io.Discard}).Print(ctx, f.benchClient, id, false, -1); err != nil {
 		b.Fatal(err)
 	}
 	l.began, l.ended = commandTimes(b, log.String())

@@ -22,9 +22,6 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// MaxMembers is the most keys that an operator can have.
-const MaxMembers = maxKeys
-
 // LedgerReport is the JSON output of gavel account, in micro-credits.
 type LedgerReport struct {
 	Accounts []AccountReport `json:"accounts"`
@@ -137,7 +134,7 @@ has an account too, its escrow, until it has settled.`,
 		if call.JSON {
 			return json.NewEncoder(call.Term.Out).Encode(r)
 		}
-		if own, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{}); err == nil { // older farms have no books
+		if own, err := booksOf(f).Books(ctx, &gavelv1.BooksRequest{}); err == nil { // an error costs only the warning
 			defer sayOverpaid(call.Term, own)
 		}
 		return r.write(call.Term, answer.Currency)

@@ -15,9 +15,9 @@ import (
 	"gavel/verify/keys"
 )
 
-// maxKeys is the most keys that one operator's list can have, because the whole list must fit into one command to the
+// MaxKeys is the most keys that one operator's list can have, because the whole list must fit into one command to the
 // farm. A test checks that it matches the farm's limit.
-const maxKeys = 512
+const MaxKeys = 512
 
 // admitCommand returns the command gavel account admit, which changes which keys may act for an operator.
 func admitCommand() *cobra.Command {
@@ -112,8 +112,8 @@ func (f *admitFlags) change(args []string) (*change, error) {
 	if err := cli.CheckName("an operator", args[0]); err != nil {
 		return nil, err
 	}
-	if n := len(args) - 1; n > maxKeys {
-		return nil, cli.Usage("%d keys are too many: an operator can have at most %d", n, maxKeys)
+	if n := len(args) - 1; n > MaxKeys {
+		return nil, cli.Usage("%d keys are too many: an operator can have at most %d", n, MaxKeys)
 	}
 	c := &change{Operator: args[0], Outside: f.outside, Replace: len(f.sections) == 0}
 	for i := 1; i < len(args); i++ {

@@ -2,11 +2,9 @@ package account
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"gavel/api/client"
@@ -60,8 +58,8 @@ func admit(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change) e
 	}
 	term.Say("operator %s: %s", c.Operator, words.Count(len(list.Members), "key"))
 	sayAdded(ctx, f, term, c, e, after)
-	lines := slices.Concat(e.notes, replacedLines(c, e, before, after))
-	if len(e.drop) > 0 && after.admissions != nil {
+	lines := slices.Concat(e.notes, replacedLines(c, e, before))
+	if len(e.drop) > 0 {
 		lines = append(lines, reportAfterDrop(ctx, f, held, after).droppedLines(c.Operator, e.drop)...)
 	}
 	for _, w := range after.admissions.GetUnlistedWorkers() {
@@ -105,9 +103,6 @@ func (o operatorList) apply(c *change, e *edit, r *snapshot) (*build.Admit, *sna
 			return nil, nil, cli.NotDone(unchanged, err)
 		}
 		r, err = o.read()
-		if err == nil && r.admissions == nil && !c.Replace {
-			err = errors.New("the coordinator that answers now runs an earlier release")
-		}
 		if err != nil {
 			return nil, nil, fmt.Errorf("the keys of %s were changed, but could not be read again: %w", c.Operator, err)
 		}
@@ -139,26 +134,15 @@ func sayAdded(ctx context.Context, f *client.Farm, term *cli.Terminal, c *change
 }
 
 // replacedLines returns messages about the effects of replacing an operator's whole key list, such as the workers that
-// stay and the keys that are dropped.
-func replacedLines(c *change, e *edit, before, after *snapshot) (lines []string) {
+// stay.
+func replacedLines(c *change, e *edit, before *snapshot) (lines []string) {
 	if !c.Replace {
 		return nil
 	}
 	if len(e.kept) > 0 {
 		lines = append(lines, fmt.Sprintf("%s keeps its workers: %s", c.Operator, firstNames(before.names(e.kept), len(e.kept), shownWorkers)))
-	}
-	var dropped []string
-	for _, id := range e.drop {
-		dropped = append(dropped, before.name(id))
-	}
-	slices.Sort(dropped)
-	if len(dropped) > 0 {
-		lines = append(lines, fmt.Sprintf("warning: the new list lacks %s. To add keys and keep the others, use --add", strings.Join(dropped, ", ")))
-	} else if len(e.kept) == 0 {
+	} else {
 		lines = append(lines, fmt.Sprintf("this list replaces all keys that %s had before", c.Operator))
-	}
-	if before.admissions == nil || after.admissions == nil {
-		lines = append(lines, "the coordinator runs an earlier release, so it may have dropped keys that are not named here. Such a coordinator refuses a dropped key only new builds: gavel keys revoke shuts the key out")
 	}
 	return lines
 }

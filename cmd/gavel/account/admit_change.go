@@ -37,9 +37,6 @@ type edit struct {
 // plan resolves the names and keys in a change to accounts. An error is a message for the admin, and means that the
 // change must not be sent.
 func (r *snapshot) plan(c *change) (*edit, error) {
-	if r.admissions == nil && !c.Replace {
-		return nil, fmt.Errorf("the coordinator runs an earlier release, which does not tell the keys of %s. Upgrade all coordinators, or leave out --add and --drop and name every key that stays", c.Operator)
-	}
 	e := new(edit)
 	for _, p := range c.Add {
 		if err := r.planAdd(e, c, p); err != nil {
@@ -53,7 +50,7 @@ func (r *snapshot) plan(c *change) (*edit, error) {
 	}
 	if c.Replace {
 		r.planRest(e, c.Operator)
-		if len(e.drop) > 0 && r.admissions != nil { // an earlier release has no other way to drop a key
+		if len(e.drop) > 0 {
 			return nil, r.unnamedDrops(e, c.Operator)
 		}
 	}
@@ -81,7 +78,7 @@ func (r *snapshot) planAdd(e *edit, c *change, p party) error {
 		return err
 	}
 	m, name := build.Member{Account: id, Machine: p.Machine}, r.name(id)
-	if other := r.accounts[id].GetOperator(); r.admissions != nil && other != c.Operator && slices.Contains(r.names(r.list(other).Members), name) {
+	if other := r.accounts[id].GetOperator(); other != c.Operator && slices.Contains(r.names(r.list(other).Members), name) {
 		return fmt.Errorf("%s belongs to operator %s. First run: gavel account admit %[2]s --drop %[1]s", name, other)
 	}
 	if old, listed := r.entry(r.list(c.Operator), id); listed && m.Machine == "" && (!c.Replace || r.isWorker(id)) {
@@ -216,5 +213,5 @@ func (r *snapshot) edited(c *change, e *edit) (*build.Admit, error) {
 // has reports whether the farm has exactly this list.
 func (r *snapshot) has(list *build.Admit) bool {
 	old := r.lists[list.Operator]
-	return r.admissions != nil && old != nil && old.Outside == list.Outside && slices.Equal(old.Members, list.Members)
+	return old != nil && old.Outside == list.Outside && slices.Equal(old.Members, list.Members)
 }

@@ -41,7 +41,7 @@ func parties(words string) (all []party) {
 }
 
 // sampleRoll has the operators acme, with these entries, and beta. Ben's key is now ben-2. The workers rack, first and
-// stolen are registered, joined is not, and gone was removed. Without entries, the coordinator runs an earlier release.
+// stolen are registered, joined is not, and gone was removed.
 func sampleRoll(t *testing.T, acme *build.Admit) *snapshot {
 	t.Helper()
 	accounts := new(gavelv1.AccountsResponse)
@@ -63,9 +63,7 @@ func sampleRoll(t *testing.T, acme *build.Admit) *snapshot {
 		{Account: rawKey("ben"), Key: []byte("ben-2"), Events: []*gavelv1.KeyEvent{{OldKey: []byte("ben")}}},
 		{Account: rawKey("stolen"), Key: []byte("stolen"), Revoked: true},
 	}
-	if acme != nil {
-		accounts.Admissions = &gavelv1.Admissions{Operators: [][]byte{wire.Encode(acme), wire.Encode(listOf("beta", "bea"))}}
-	}
+	accounts.Admissions = &gavelv1.Admissions{Operators: [][]byte{wire.Encode(acme), wire.Encode(listOf("beta", "bea"))}}
 	r, err := newSnapshot(accounts, workers, changed)
 	if err != nil {
 		t.Fatal(err)
@@ -153,28 +151,6 @@ func TestAFullListTakesNoMore(t *testing.T) {
 	}
 }
 
-// An earlier release does not tell the lists, so --add would drop everybody whom the guess lacks.
-func TestAnEarlierReleaseTakesOnlyWholeLists(t *testing.T) {
-	r := sampleRoll(t, nil)
-	for _, c := range []*change{{Operator: "acme", Add: parties("eve")}, {Operator: "acme", Drop: parties("ann")}} {
-		if _, err := r.plan(c); !strings.Contains(fmt.Sprint(err), "earlier release") {
-			t.Errorf("%+v: the error is %v", c, err)
-		}
-	}
-	c := &change{Operator: "acme", Replace: true, Add: parties("ben-2.pub bea.pub")}
-	e, err := r.plan(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := r.edited(c, e)
-	if want := listOf("acme", "ben", "bea", "rack=m-rack", "first=m-first", "stolen=m-stolen"); err != nil || !slices.Equal(got.Members, want.Members) {
-		t.Errorf("got %+v and %v, want %+v", got, err, want)
-	}
-	if said := strings.Join(replacedLines(c, e, r, r), "\n"); !strings.Contains(said, "lacks ann, ") {
-		t.Errorf("ann is not named: %s", said)
-	}
-}
-
 // Another admin has read the list before Ann was dropped, and sends it with Eve afterwards.
 func TestAChangeThatWasOverwrittenIsSentAgain(t *testing.T) {
 	for overwrites, fails := range map[int]bool{0: false, 1: false, maxSends: true} {
@@ -200,5 +176,12 @@ func TestAChangeThatWasOverwrittenIsSentAgain(t *testing.T) {
 		if (err != nil) != fails || hasAnn != fails || hasEve != (overwrites > 0) {
 			t.Errorf("after %d overwrites: %v; Ann is listed: %v, Eve: %v", overwrites, err, hasAnn, hasEve)
 		}
+	}
+}
+
+// Without the lists, --add would send a list that has only the new keys.
+func TestAnAnswerWithoutTheListsIsRefused(t *testing.T) {
+	if _, err := newSnapshot(new(gavelv1.AccountsResponse), nil, nil); !strings.Contains(fmt.Sprint(err), "does not report") {
+		t.Errorf("the error is %v", err)
 	}
 }

@@ -29,9 +29,6 @@ func showAndConfirm(ctx context.Context, call *connect.Call, confirm bool) error
 	if err != nil {
 		return cli.NotDone(unchanged, err)
 	}
-	if farm.admissions == nil {
-		return cli.Refused(fmt.Errorf("%s: the coordinator runs an earlier release, which does not report the keys", unchanged))
-	}
 	release := build.KeyRelease(f.Rosters().RecoveryID(f.Cluster()))
 	_, held := farm.lists[release.Operator]
 	delete(farm.lists, release.Operator)

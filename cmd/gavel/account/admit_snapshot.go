@@ -3,6 +3,7 @@ package account
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -24,14 +25,12 @@ import (
 
 // snapshot holds the farm's accounts and workers and the operators' key lists, as read at one time with the admin's key.
 type snapshot struct {
-	accounts map[build.ID]*gavelv1.Account
-	workers  map[build.ID]*gavelv1.Worker // the registered workers that were not removed
-	owners   map[build.ID]build.ID        // the account of each key that an account has or had, if its key was ever changed
-	current  map[build.ID]build.ID        // the key of each such account
-	revoked  map[build.ID]bool
-	lists    map[string]*build.Admit // by operator
-	// admissions is nil if the coordinator runs an earlier release that does not report the key lists. They are then
-	// inferred from the accounts.
+	accounts   map[build.ID]*gavelv1.Account
+	workers    map[build.ID]*gavelv1.Worker // the registered workers that were not removed
+	owners     map[build.ID]build.ID        // the account of each key that an account has or had, if its key was ever changed
+	current    map[build.ID]build.ID        // the key of each such account
+	revoked    map[build.ID]bool
+	lists      map[string]*build.Admit // by operator
 	admissions *gavelv1.Admissions
 }
 
@@ -54,6 +53,9 @@ func readSnapshot(ctx context.Context, f *client.Farm) (*snapshot, error) {
 }
 
 func newSnapshot(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, changed []*gavelv1.KeyHistory) (*snapshot, error) {
+	if accounts.Admissions == nil { // an edit of lists that only seem empty would drop every key
+		return nil, refusal.Because(errors.New("the coordinator does not report the operators' keys: upgrade it"))
+	}
 	r := &snapshot{
 		accounts: map[build.ID]*gavelv1.Account{}, workers: map[build.ID]*gavelv1.Worker{}, owners: map[build.ID]build.ID{},
 		current: map[build.ID]build.ID{}, revoked: map[build.ID]bool{}, lists: map[string]*build.Admit{}, admissions: accounts.Admissions,
@@ -76,9 +78,6 @@ func newSnapshot(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, 
 			r.owners[build.AccountID(e.OldKey)] = account
 		}
 	}
-	if r.admissions == nil {
-		r.guessLists()
-	}
 	for _, raw := range r.admissions.GetOperators() {
 		list := new(build.Admit)
 		if err := wire.Decode(raw, list); err != nil {
@@ -87,16 +86,6 @@ func newSnapshot(accounts *gavelv1.AccountsResponse, workers []*gavelv1.Worker, 
 		r.lists[list.Operator] = list
 	}
 	return r, nil
-}
-
-// guessLists infers the operators' key lists for a coordinator of an earlier release, which does not report them. It
-// lists each account under the operator that the account had when it was opened.
-func (r *snapshot) guessLists() {
-	for id, a := range r.accounts {
-		if a.Operator != "" && a.Role != escrow.Coordinator.String() {
-			r.lists[a.Operator], _ = r.list(a.Operator).With(build.Member{Account: id, Machine: r.workers[id].GetMachine()})
-		}
-	}
 }
 
 // list returns an operator's list, which is empty for a new operator.

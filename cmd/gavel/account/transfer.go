@@ -15,6 +15,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/logins"
 	"gavel/internal/money/books"
+	"gavel/internal/project/joborder"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -74,7 +75,7 @@ func booksOf(f *client.Farm) books.Remote { return books.Remote{Client: f.Client
 
 // parseAmount reads credits above 0.
 func parseAmount(text string) (escrow.Credits, error) {
-	amount, err := cli.ParseCredits(text)
+	amount, err := joborder.ParseCredits(text)
 	if err != nil {
 		return 0, cli.Usage("%v", err)
 	}

@@ -11,8 +11,6 @@ import (
 	rapb "github.com/bazelbuild/remote-apis/build/bazel/remote/asset/v1"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"gavel/cas"
 	casclient "gavel/cas/client"
@@ -94,11 +92,8 @@ func push(ctx context.Context, farm grpc.ClientConnInterface, path string, q *ra
 	if err == nil {
 		_, err = rapb.NewPushClient(farm).PushBlob(ctx, q)
 	}
-	switch status.Code(err) {
-	case codes.OK:
+	if err == nil {
 		return d, nil
-	case codes.Unimplemented:
-		return d, cli.Usage("this farm runs a release without the Remote Asset API: ask its operator to upgrade")
 	}
 	return d, cli.NotDone("pushing "+path, err)
 }

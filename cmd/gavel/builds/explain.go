@@ -268,8 +268,6 @@ func refused(err error) error {
 	switch status.Code(err) {
 	case codes.OK:
 		return nil
-	case codes.Unimplemented:
-		return cli.Refused(errors.New("this farm's release does not support gavel explain: upgrade its coordinators"))
 	case codes.FailedPrecondition:
 		return unknown(fmt.Errorf("%w: %s", errNoAction, status.Convert(err).Message()))
 	case codes.NotFound:

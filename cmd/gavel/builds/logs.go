@@ -64,11 +64,6 @@ The exit status is 1 if a finished build's log is lost, removed or cut off.`,
 	return c
 }
 
-// PrintLog decrypts a build's log and prints it to term's output.
-func PrintLog(ctx context.Context, f *client.Farm, term *cli.Terminal, id [32]byte, followIt bool) error {
-	return ui.NewLog(term).Print(ctx, f, id, followIt, -1)
-}
-
 // runLogTimeout is how long gavel logs waits for a log that a worker sends after the verdict.
 const runLogTimeout = 2 * time.Second
 

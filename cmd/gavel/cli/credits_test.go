@@ -3,18 +3,10 @@ package cli
 import (
 	"strings"
 	"testing"
-
-	"gavel/raftfsm/escrow"
 )
 
 // The error for a number that is too large names the highest one.
 func TestTooLargeNumbersNameTheMost(t *testing.T) {
-	if _, err := ParseCredits("99999999999999"); err == nil || !strings.Contains(err.Error(), "the limit is 4611686018427.387904") {
-		t.Errorf("an amount: %v", err)
-	}
-	if v, err := ParseCredits("4611686018427.387904"); err != nil || v != escrow.MaxCredits {
-		t.Errorf("the largest amount: %v, %v", v, err)
-	}
 	last := uint8(2)
 	n := NumberOf(&last, 1, 4)
 	for _, bad := range []string{"300", "5", "0", "-1", "x", "", "99999999999999999999999"} {

@@ -7,7 +7,7 @@
 //	exit.go               exit statuses, and the errors that carry them
 //	flags.go              --farm and --key
 //	flags_credits.go      flags that take credits or a bounded integer
-//	flags_values.go       flags that take sizes, percentages, variables and other values
+//	flags_values.go       sizes, and the flag --tests
 //	flags_invitation.go   the argument that is an invitation
 //	flags_mistyped.go     hints for a mistyped command, flag or duration
 //	flags_names.go        checks of names

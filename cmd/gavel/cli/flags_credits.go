@@ -39,9 +39,6 @@ func (c *Credits) Asked() *escrow.Credits {
 	return &v
 }
 
-// ParseCredits reads an amount. If it is too large, the error says what the highest amount is.
-func ParseCredits(text string) (escrow.Credits, error) { return joborder.ParseCredits(text) }
-
 // number is a flag value that holds an integer from low to high.
 type number[N ~uint8 | ~uint32] struct {
 	to        *N

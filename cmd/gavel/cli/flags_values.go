@@ -4,18 +4,7 @@ import (
 	"errors"
 
 	"gavel/internal/base/typed"
-	"gavel/internal/project/joborder"
-	"gavel/verify/attest"
 )
-
-// ParseEnv reads NAME=VALUE pairs, and sorts them by name.
-func ParseEnv(list []string) ([]attest.EnvVar, error) { return joborder.ParseEnv(list) }
-
-// ParsePercent reads "5%" or "0.5%" as parts per million.
-func ParsePercent(text string) (uint32, error) { return joborder.ParsePercent(text) }
-
-// ParseThousandths reads "1.5" as 1500.
-func ParseThousandths(text string) (int64, error) { return joborder.ParseThousandths(text) }
 
 // ParseBytes parses a size such as "512MiB", "4G" or "1.5GB". Units with an i, and units of one letter, are powers of
 // 1024.

@@ -1,10 +1,7 @@
 package cli
 
 import (
-	"slices"
 	"testing"
-
-	"gavel/verify/attest"
 )
 
 func TestParseBytes(t *testing.T) {
@@ -28,37 +25,4 @@ func FuzzParseBytes(f *testing.F) {
 			t.Errorf("parseBytes(%q) = %d", s, n)
 		}
 	})
-}
-
-func TestParsePercent(t *testing.T) {
-	for text, want := range map[string]uint32{
-		"100%": 1_000_000, "5%": 50_000, "0.5%": 5_000, "0.0001%": 1,
-		"0%": 0, "5": 0, "101%": 0, "-5%": 0, "0.00001%": 0, "%": 0, "five%": 0,
-	} {
-		got, err := ParsePercent(text)
-		if (err != nil) != (want == 0) || got != want {
-			t.Errorf("parsePercent(%q) = %d, %v; want %d", text, got, err, want)
-		}
-	}
-}
-
-func TestParseThousandths(t *testing.T) {
-	for text, want := range map[string]int64{"1": 1000, "1.5": 1500, "0.001": 1, "0": 0, "-1": 0, "1.0001": 0, "two": 0} {
-		got, err := ParseThousandths(text)
-		if (err != nil) != (want == 0) || got != want {
-			t.Errorf("parseThousandths(%q) = %d, %v; want %d", text, got, err, want)
-		}
-	}
-}
-
-func TestParseEnv(t *testing.T) {
-	got, err := ParseEnv([]string{"B=2=3", "A="})
-	if want := []attest.EnvVar{{Name: "A"}, {Name: "B", Value: "2=3"}}; err != nil || !slices.Equal(got, want) {
-		t.Errorf("got %v, %v", got, err)
-	}
-	for _, bad := range [][]string{{"A"}, {"=1"}, {"A=1", "A=2"}} {
-		if got, err := ParseEnv(bad); err == nil {
-			t.Errorf("parseEnv(%q) = %v", bad, got)
-		}
-	}
 }

@@ -24,7 +24,7 @@ func TestNamesWithoutRoomAreRefused(t *testing.T) {
 		t.Fatal(stderr)
 	}
 	tooMany := []string{"account", "admit", "acme"}
-	for range account.MaxMembers + 1 {
+	for range account.MaxKeys + 1 {
 		tooMany = append(tooMany, key+".pub")
 	}
 	for _, c := range []struct {
@@ -43,16 +43,16 @@ func TestNamesWithoutRoomAreRefused(t *testing.T) {
 	}
 }
 
-// MaxMembers is exactly the number that fits into the command's encoding.
+// MaxKeys is exactly the number that fits into the command's encoding.
 func TestMostMembersFit(t *testing.T) {
-	a := build.Admit{Operator: "acme", Members: make([]build.Member, account.MaxMembers)}
+	a := build.Admit{Operator: "acme", Members: make([]build.Member, account.MaxKeys)}
 	raw := wire.Encode(&a)
 	if err := wire.Decode(raw, &build.Admit{}); err != nil {
 		t.Error(err)
 	}
 	defer func() {
 		if recover() == nil {
-			t.Errorf("%d keys have room, and are refused", account.MaxMembers+1)
+			t.Errorf("%d keys have room, and are refused", account.MaxKeys+1)
 		}
 	}()
 	a.Members = append(a.Members, build.Member{})

@@ -3,7 +3,6 @@ package image
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -88,8 +87,6 @@ func pullsFrom(list *gavelv1.AllowedRegistries) string {
 
 func registriesError(err error) error {
 	switch status.Code(err) {
-	case codes.Unimplemented:
-		return cli.Refused(errors.New("the farm's coordinators run a release that cannot pull images; upgrade them, or use gavel image add"))
 	case codes.PermissionDenied, codes.FailedPrecondition, codes.ResourceExhausted:
 		return cli.Refused(refusal.Plain(err))
 	}

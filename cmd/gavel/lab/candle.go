@@ -57,18 +57,12 @@ bid.`,
 			if err := out.check(); err != nil {
 				return err
 			}
-			if c.Flags().Changed("blocks") && c.Flags().Changed("bidders") {
-				return cli.Usage("--blocks and --bidders mean the same: give only one")
-			}
-			if !c.Flags().Changed("blocks") && !c.Flags().Changed("bidders") || !c.Flags().Changed("value") {
+			if !c.Flags().Changed("blocks") || !c.Flags().Changed("value") {
 				return cli.Usage("give --blocks N, --value V and --rival X, such as --blocks 101 --value 100 --rival 60")
 			}
 			r.Blocks = r.Bidders
 			if err := r.solve(c.Flags().Changed("alpha")); err != nil {
 				return labRefused(err)
-			}
-			if c.Flags().Changed("bidders") {
-				cli.NewTerminal(c).Say("--bidders is the old name of --blocks: the number of bidders does not matter here")
 			}
 			err := out.print(c, r, func(w *tabwriter.Writer) {
 				fmt.Fprintf(w, "%d blocks; a value of %s against a rival's %s\n\n", r.Blocks, chart.Short(r.Value), chart.Short(r.Rival))
@@ -98,8 +92,6 @@ bid.`,
 	}
 	out.define(c, "the expected utility over α")
 	c.Flags().IntVar(&r.Bidders, "blocks", 0, "`N`, the number of blocks in which the candle may go out")
-	c.Flags().IntVar(&r.Bidders, "bidders", 0, "the old name of --blocks; it never was the number of bidders")
-	c.Flags().Lookup("bidders").Hidden = true
 	c.Flags().Float64Var(&r.Value, "value", 0, "`V`, what winning is worth to you")
 	c.Flags().Float64Var(&r.Rival, "rival", 0, "`X`, what winning is worth to your highest rival")
 	c.Flags().Float64Var(&r.Alpha, "alpha", 0, "also show this strategy of your own, α")

@@ -12,7 +12,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -267,7 +266,7 @@ func TestLabSampling(t *testing.T) {
 
 func TestLabCandle(t *testing.T) {
 	var got map[string]float64
-	labJSON(t, &got, "candle", "--bidders", "101", "--value", "100", "--rival", "60")
+	labJSON(t, &got, "candle", "--blocks", "101", "--value", "100", "--rival", "60")
 	for _, v := range labVectors(t) {
 		for field, want := range v.Expect {
 			if v.Rule == "lab-candle-strategy" && !near(got[field], want, 0.001) {
@@ -277,14 +276,12 @@ func TestLabCandle(t *testing.T) {
 	}
 }
 
-// The n of a candle auction is the number of blocks in which the candle may go out. The flag was once
-// called --bidders, and programs that use that name go on.
+// The n of a candle auction is the number of blocks in which the candle may go out.
 func TestLabCandleBlocks(t *testing.T) {
-	var blocks, bidders map[string]float64
+	var blocks map[string]float64
 	labJSON(t, &blocks, "candle", "--blocks", "101", "--value", "100", "--rival", "60")
-	labJSON(t, &bidders, "candle", "--bidders", "101", "--value", "100", "--rival", "60")
-	if !reflect.DeepEqual(blocks, bidders) || blocks["blocks"] != 101 || blocks["bidders"] != 101 || blocks["alpha"] != 0.1 {
-		t.Errorf("--blocks gives %v, --bidders %v", blocks, bidders)
+	if blocks["blocks"] != 101 || blocks["bidders"] != 101 || blocks["alpha"] != 0.1 {
+		t.Errorf("--blocks gives %v", blocks)
 	}
 }
 
@@ -314,8 +311,8 @@ func TestLabPlots(t *testing.T) {
 		"many":     {"compare", "--values", "9,8,7,6,5,4,3,2,1"},
 		"reverse":  {"compare", "--costs", "0,2", "--reserve", "5"},
 		"simulate": {"simulate", "--mechanism", "vickrey", "--reserve", "2", "--rounds", "100", "--sybils", "2"},
-		"candle":   {"candle", "--bidders", "101", "--value", "100", "--rival", "60"},
-		"hopeless": {"candle", "--bidders", "2", "--value", "1", "--rival", "100", "--alpha", "0.5"},
+		"candle":   {"candle", "--blocks", "101", "--value", "100", "--rival", "60"},
+		"hopeless": {"candle", "--blocks", "2", "--value", "1", "--rival", "100", "--alpha", "0.5"},
 		"odds":     append([]string{"odds"}, pool...),
 		"lone":     {"odds", "--workers", "1", "--colluders", "1", "--validators", "1"},
 		"stake":    append([]string{"stake", "--max-price", "1"}, pool...),
@@ -400,7 +397,6 @@ func TestLabRefusals(t *testing.T) {
 		{append(odds("20", "6", "3"), "--panel", "9"), "refused (out-of-range)"},
 		{append(odds("20", "6", "3"), "--panel", "4"), "must have an odd number"},
 		{stake("--max-price", "1", "--panel", "6"), "must have an odd number"},
-		{stake("--max-price", "1", "--reserve", "2"), "--max-price and --reserve mean the same: give only one"},
 		{append(odds("20", "6", "3"), "--sample", "5"), "--sample \"5\""},
 		{append(odds("20", "6", "3"), "--sample", "0%"), "--sample"},
 		{append(odds("20", "6", "3"), "--sample", "101%"), "--sample"},
@@ -412,14 +408,13 @@ func TestLabRefusals(t *testing.T) {
 		{stake("--max-price", "1", "--panel", "0"), "refused (no-stake)"},
 		{stake("--max-price", "1", "--plot", "stake"), ".svg or .png"},
 		{[]string{"candle"}, "give --blocks N, --value V"},
-		{[]string{"candle", "--blocks", "5", "--bidders", "5", "--value", "1"}, "mean the same: give only one"},
 		{[]string{"odds"}, "give --workers N and --colluders C"},
 		{[]string{"odds", "--workers", "20"}, "give --workers N and --colluders C"},
 		{[]string{"stake", "--max-price", "1"}, "give --workers N and --colluders C"},
-		{[]string{"candle", "--bidders", "1", "--value", "1"}, "refused (out-of-range)"},
-		{[]string{"candle", "--bidders", "5", "--value", "-1"}, "refused (out-of-range)"},
-		{[]string{"candle", "--bidders", "5", "--value", "1", "--alpha", "2"}, "refused (out-of-range)"},
-		{[]string{"candle", "--bidders", "5", "--value", "1", "--alpha", "0"}, "refused (out-of-range)"},
+		{[]string{"candle", "--blocks", "1", "--value", "1"}, "refused (out-of-range)"},
+		{[]string{"candle", "--blocks", "5", "--value", "-1"}, "refused (out-of-range)"},
+		{[]string{"candle", "--blocks", "5", "--value", "1", "--alpha", "2"}, "refused (out-of-range)"},
+		{[]string{"candle", "--blocks", "5", "--value", "1", "--alpha", "0"}, "refused (out-of-range)"},
 		{[]string{"simulate"}, "--mechanism"},
 		{[]string{"simulate", "--mechanism", "english"}, "refused (unknown-rule)"},
 		{[]string{"simulate", "--mechanism", "vickrey", "--reserve", "2", "--distribution", "dutch"}, "refused (out-of-range)"},

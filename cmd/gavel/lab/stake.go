@@ -61,9 +61,6 @@ With --json amounts are micro-credits. "stake" is for the first share, and
 			if !f.price.Given && !f.risk.Given {
 				return cli.Usage("give --max-price R, --value-at-risk X, or both")
 			}
-			if c.Flags().Changed("max-price") && c.Flags().Changed("reserve") {
-				return cli.Usage("--max-price and --reserve mean the same: give only one")
-			}
 			_, r, err := f.read(c)
 			if err != nil {
 				return err
@@ -85,8 +82,6 @@ With --json amounts are micro-credits. "stake" is for the first share, and
 	f.define(c)
 	out.define(c, "the stake over the sampling rate and the number of colluders")
 	c.Flags().Var(&f.price, "max-price", "R, the most that a builder is paid, in credits")
-	c.Flags().Var(&f.price, "reserve", "another name for --max-price; give only one of them")
-	c.Flags().Lookup("reserve").Hidden = true
 	c.Flags().Var(&f.risk, "value-at-risk", "X, what a forged output is worth to a forger, in credits")
 	return c
 }

@@ -24,11 +24,11 @@ func TestLabWording(t *testing.T) {
 		never []string
 	}{
 		"no bid gains": { // told a bid of 601, a chance of -8.7e-18 and a utility of 4e-15
-			append(candle, "--bidders", "101", "--rival", "600"),
+			append(candle, "--blocks", "101", "--rival", "600"),
 			[]string{"best            -      do not bid  0       0\n", "No bid that can win earns anything: do not bid."}, []string{"e-", "601"}},
 		"the document's bid loses": {
-			append(candle, "--bidders", "2", "--rival", "60"), []string{"1/√(2−1) = 1, means a bid of 160. This is above the value of 100"}, []string{"do not bid"}},
-		"a bid that gains": {append(candle, "--bidders", "101", "--rival", "60"), []string{"best            0.06262"}, []string{"do not bid", "above the value"}},
+			append(candle, "--blocks", "2", "--rival", "60"), []string{"1/√(2−1) = 1, means a bid of 160. This is above the value of 100"}, []string{"do not bid"}},
+		"a bid that gains": {append(candle, "--blocks", "101", "--rival", "60"), []string{"best            0.06262"}, []string{"do not bid", "above the value"}},
 		"costs are drawn, and paid out": {
 			[]string{"simulate", "--mechanism", "vickrey", "--reserve", "2", "--rounds", "100"}, []string{"costs uniform", "paid out, all honest"}, []string{"values", "revenue"}},
 		"values are drawn, and earn": {
@@ -115,7 +115,7 @@ func TestLabResultThatIsNotWritten(t *testing.T) {
 	}
 	for _, args := range [][]string{
 		{"clear", path}, {"clear", path, "--check"}, {"mechanisms"}, {"mechanisms", "--json"}, {"compare", "--values", "4,2"},
-		{"odds", "--workers", "20", "--colluders", "6"}, {"candle", "--bidders", "3", "--value", "1"},
+		{"odds", "--workers", "20", "--colluders", "6"}, {"candle", "--blocks", "3", "--value", "1"},
 	} {
 		var stderr strings.Builder
 		if code := commands.Run(t.Context(), append([]string{"lab"}, args...), full{}, &stderr); code != client.ExitFailed || !strings.Contains(stderr.String(), errFull.Error()) {

@@ -17,6 +17,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/ociimage"
+	"gavel/internal/project/joborder"
 	"gavel/internal/project/upload"
 	"gavel/raftfsm/build"
 	"gavel/sandbox/image"
@@ -158,7 +159,7 @@ func (f *debFlags) buildHere(ctx context.Context, term *cli.Terminal, b *bench, 
 		return err
 	}
 	defer img.Close()
-	env, err := cli.ParseEnv(f.Env)
+	env, err := joborder.ParseEnv(f.Env)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"gavel/internal/farmdir/founding"
 	"gavel/internal/node/daemon"
 	"gavel/internal/node/supervisor"
+	"gavel/internal/project/joborder"
 	"gavel/internal/testkit/cheat"
 	"gavel/worker"
 )
@@ -154,7 +155,7 @@ says which it is. It looks again at each start.
 				return err
 			}
 			if c.Flags().Changed("verify") {
-				if s.VerifyPPM, err = cli.ParsePercent(verify); err != nil {
+				if s.VerifyPPM, err = joborder.ParsePercent(verify); err != nil {
 					return err
 				}
 			}
