@@ -21,7 +21,7 @@ func wantKept(t *testing.T, r *Registry) {
 	_, err := r.Unname(t.Context(), "tools:latest", alice, false)
 	refusals := []error{err}
 	for _, spelling := range []string{"tools:latest", "tools", "library/tools"} {
-		refusals = append(refusals, r.Put(t.Context(), spelling, image(alice, "other"), alice, false, isStored))
+		refusals = append(refusals, r.Put(t.Context(), spelling, sampleImage(alice, "other"), alice, false, isStored))
 	}
 	for _, err := range refusals {
 		if !errors.Is(err, ErrTaken) || !strings.Contains(err.Error(), "`gavel image rm tools:latest --key FARM/keys/admin`") {
@@ -37,33 +37,33 @@ func wantKept(t *testing.T, r *Registry) {
 func TestAFormerMemberChangesOnlyWhatSheAddedLater(t *testing.T) {
 	r, members := withMembers(t)
 	members[alice] = true
-	put(t, r, "tools:latest", image(alice, "first"), alice)
-	put(t, r, "tools:latest", image(alice, "second"), alice)
+	put(t, r, "tools:latest", sampleImage(alice, "first"), alice)
+	put(t, r, "tools:latest", sampleImage(alice, "second"), alice)
 	members[alice] = false
 	wantKept(t, r)
 
-	put(t, r, "own", image(alice, "third"), alice)
-	put(t, r, "own", image(alice, "fourth"), alice)
+	put(t, r, "own", sampleImage(alice, "third"), alice)
+	put(t, r, "own", sampleImage(alice, "fourth"), alice)
 	if img, err := r.Find("own"); err != nil || !r.Owns(alice, img) {
 		t.Errorf("a customer does not own her image: %v", err)
 	}
 	if _, err := r.Unname(t.Context(), "tools:latest", bob, true); err != nil {
 		t.Errorf("the admin cannot free the name: %v", err)
 	}
-	put(t, r, "tools", image(bob, "fifth"), bob)
+	put(t, r, "tools", sampleImage(bob, "fifth"), bob)
 }
 
 func TestImagesWithoutAMarkGetItBeforeADrop(t *testing.T) {
 	r, members := withMembers(t)
-	put(t, r, "tools:latest", image(alice, "first"), alice) // without a mark, as an earlier release wrote it
-	put(t, r, "bobs", image(bob, "second"), bob)
+	put(t, r, "tools:latest", sampleImage(alice, "first"), alice) // without a mark, as an earlier release wrote it
+	put(t, r, "bobs", sampleImage(bob, "second"), bob)
 	members[alice] = true
 	if err := r.MarkMembers(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	members[alice] = false
 	wantKept(t, r)
-	put(t, r, "bobs", image(bob, "third"), bob)
+	put(t, r, "bobs", sampleImage(bob, "third"), bob)
 }
 
 func TestAFormerMemberDisplacesNoManifest(t *testing.T) {

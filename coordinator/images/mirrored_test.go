@@ -41,9 +41,9 @@ func TestMirroredRegistriesAreOne(t *testing.T) {
 			want(err, nil)
 			return len(gone)
 		}
-		img := image(alice, "config", "layer")
+		img := sampleImage(alice, "config", "layer")
 		put(t, next(), "debian", img, alice)
-		want(next().Put(ctx, "debian", image(bob, "other"), bob, false, isStored), ErrTaken)
+		want(next().Put(ctx, "debian", sampleImage(bob, "other"), bob, false, isStored), ErrTaken)
 		_, err := next().Unname(ctx, "debian", alice, false)
 		want(err, nil)
 		_, err = next().Use(ctx, img.Root())
@@ -59,7 +59,7 @@ func TestMirroredRegistriesAreOne(t *testing.T) {
 		want(err, ErrNotFound)
 
 		r := next()
-		put(t, r, "debian", image(bob, "other"), bob)
+		put(t, r, "debian", sampleImage(bob, "other"), bob)
 		want(os.Remove(r.nameFile("debian")), nil) // as after a crash that left only the revision
 		r, err = Open(r.dir)
 		want(errors.Join(err, r.Mirror(ctx, mirrortest.New(t, 1)[0].Mirror)), nil)
@@ -77,9 +77,9 @@ func TestCollectedLayersLeaveEveryCoordinator(t *testing.T) {
 		if err := errors.Join(here.Mirror(ctx, nodes[0].Mirror), there.Mirror(ctx, nodes[1].Mirror)); err != nil {
 			t.Fatal(err)
 		}
-		gone, added := image(alice, "gone", "layer"), time.Now()
+		gone, added := sampleImage(alice, "gone", "layer"), time.Now()
 		put(t, here, "gone", gone, alice)
-		put(t, here, "stays", image(alice, "stays", "layer"), alice)
+		put(t, here, "stays", sampleImage(alice, "stays", "layer"), alice)
 		_, unnamed := here.Unname(ctx, "gone", alice, false)
 		time.Sleep(admission)
 		_, err := here.Collect(ctx, Collection{
@@ -98,7 +98,7 @@ func TestCollectedLayersLeaveEveryCoordinator(t *testing.T) {
 }
 
 func FuzzRevision(f *testing.F) {
-	img := image(alice, "config", "layer")
+	img := sampleImage(alice, "config", "layer")
 	record, _ := json.Marshal(img)
 	f.Add("records/"+img.Config.Hash+".json", `{"version":2,"content":`+string(record)+`}`)
 	f.Add("names/61.json", `{"version":2,"content":{"name":"a"}}`)

@@ -14,14 +14,14 @@ import (
 )
 
 func withManifest(by [32]byte, n int) *Image {
-	img := image(by, "config", "layer")
+	img := sampleImage(by, "config", "layer")
 	img.Manifests = []Manifest{{fmt.Sprintf("sha256:%064x", n), by}}
 	return img
 }
 
 func TestNoAccountDisplacesAnothersManifest(t *testing.T) {
 	r := open(t)
-	put(t, r, "old", image(alice, "config", "layer"), alice) // as a release added it
+	put(t, r, "old", sampleImage(alice, "config", "layer"), alice) // as a release added it
 	put(t, r, "old", withManifest(alice, 0), alice)
 	for n := range maxAccountManifests + 1 {
 		put(t, r, "bobs", withManifest(bob, 1+n), bob)
@@ -35,12 +35,12 @@ func TestNoAccountDisplacesAnothersManifest(t *testing.T) {
 
 func TestAnotherSpellingOfANameIsTaken(t *testing.T) {
 	r := open(t)
-	put(t, r, "library/debian", image(alice, "config"), alice)
-	put(t, r, "debian:latest", image(alice, "config"), alice)
-	if err := r.Put(t.Context(), "debian", image(bob, "other"), bob, false, isStored); !errors.Is(err, ErrTaken) {
+	put(t, r, "library/debian", sampleImage(alice, "config"), alice)
+	put(t, r, "debian:latest", sampleImage(alice, "config"), alice)
+	if err := r.Put(t.Context(), "debian", sampleImage(bob, "other"), bob, false, isStored); !errors.Is(err, ErrTaken) {
 		t.Error(err)
 	}
-	if err := r.Put(t.Context(), "docker://registry.example/app:1", image(bob, "other"), bob, true, isStored); !errors.Is(err, ociimage.ErrName) {
+	if err := r.Put(t.Context(), "docker://registry.example/app:1", sampleImage(bob, "other"), bob, true, isStored); !errors.Is(err, ociimage.ErrName) {
 		t.Errorf("the name of a pulled tag: %v", err)
 	}
 }

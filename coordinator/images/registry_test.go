@@ -26,8 +26,8 @@ func open(t *testing.T) *Registry {
 	return r
 }
 
-// image is made of named blobs, the first its config.
-func image(by [32]byte, blobs ...string) *Image {
+// sampleImage is made of named blobs, the first its config.
+func sampleImage(by [32]byte, blobs ...string) *Image {
 	img := &Image{Config: cas.Of([]byte(blobs[0])), Platform: "linux/amd64", AddedBy: by}
 	for _, b := range blobs[1:] {
 		img.Layers = append(img.Layers, cas.Of([]byte(b)))
@@ -46,7 +46,7 @@ func put(t *testing.T, r *Registry, name string, img *Image, by [32]byte) {
 
 func TestNamesMoveByTheirOwners(t *testing.T) {
 	r := open(t)
-	first, second := image(alice, "c1", "base"), image(bob, "c2", "base", "more")
+	first, second := sampleImage(alice, "c1", "base"), sampleImage(bob, "c2", "base", "more")
 	put(t, r, "debian:12", first, alice)
 	if err := r.Put(t.Context(), "debian:12", second, bob, false, isStored); !errors.Is(err, ErrTaken) {
 		t.Errorf("a stranger takes a name: %v", err)
@@ -89,7 +89,7 @@ func TestWhatOneProcessWritesAnotherReads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	img := image(alice, "c", "l")
+	img := sampleImage(alice, "c", "l")
 	put(t, r, "x", img, alice)
 	if got, err := other.Find("x"); err != nil || got.Root() != img.Root() {
 		t.Errorf("%+v, %v", got, err)
@@ -107,7 +107,7 @@ func TestWhatOneProcessWritesAnotherReads(t *testing.T) {
 	for i := range 20 {
 		at := []*Registry{r, other}[i%2]
 		all.Go(func() {
-			if err := at.Put(t.Context(), fmt.Sprintf("n%d", i), image(alice, fmt.Sprint(i), "shared"), alice, false, isStored); err != nil {
+			if err := at.Put(t.Context(), fmt.Sprintf("n%d", i), sampleImage(alice, fmt.Sprint(i), "shared"), alice, false, isStored); err != nil {
 				t.Error(err)
 			}
 		})
@@ -125,7 +125,7 @@ func all(unwanted bool) func() (func(*Image) bool, error) {
 
 func TestCollectKeepsWhatIsNeeded(t *testing.T) {
 	r := open(t)
-	named, live, loose, looser := image(alice, "c1", "base", "named"), image(alice, "c2", "base", "live"), image(alice, "c3", "base", "loose"), image(alice, "c4", "loose", "looser", "looser")
+	named, live, loose, looser := sampleImage(alice, "c1", "base", "named"), sampleImage(alice, "c2", "base", "live"), sampleImage(alice, "c3", "base", "loose"), sampleImage(alice, "c4", "loose", "looser", "looser")
 	for _, img := range []*Image{live, loose, looser, named} {
 		put(t, r, "x", img, alice) // the name moves on
 	}
@@ -185,7 +185,7 @@ func TestCollectKeepsWhatIsNeeded(t *testing.T) {
 // A build's image is safe from when it is asked for until the build is in the farm state.
 func TestAnImageInUseIsNotCollected(t *testing.T) {
 	r := open(t)
-	img := image(alice, "c", "l")
+	img := sampleImage(alice, "c", "l")
 	put(t, r, "x", img, alice)
 	if _, err := r.Unname(t.Context(), "x", alice, false); err != nil {
 		t.Fatal(err)
@@ -218,7 +218,7 @@ func TestWaitingEndsWithItsContext(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	err = r.change(t.Context(), func() error { return other.Put(ctx, "x", image(alice, "c"), alice, false, isStored) })
+	err = r.change(t.Context(), func() error { return other.Put(ctx, "x", sampleImage(alice, "c"), alice, false, isStored) })
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("got %v", err)
 	}
@@ -258,7 +258,7 @@ func TestNames(t *testing.T) {
 		}
 	}
 	gone := errors.New("not stored")
-	if err := r.Put(t.Context(), "x", image(alice, "c"), alice, false, func() error { return gone }); !errors.Is(err, gone) {
+	if err := r.Put(t.Context(), "x", sampleImage(alice, "c"), alice, false, func() error { return gone }); !errors.Is(err, gone) {
 		t.Errorf("an image that is not stored: %v", err)
 	}
 	if _, err := r.Find("x"); !errors.Is(err, ErrNotFound) {
@@ -269,7 +269,7 @@ func TestNames(t *testing.T) {
 // gavel recall --image NAME missed all that was built before the name had moved.
 func TestANameRemembersItsImages(t *testing.T) {
 	r := open(t)
-	a, b, c := image(alice, "a", "base"), image(alice, "b", "base"), image(alice, "c", "base")
+	a, b, c := sampleImage(alice, "a", "base"), sampleImage(alice, "b", "base"), sampleImage(alice, "c", "base")
 	for _, img := range []*Image{a, b, b, c, a} {
 		put(t, r, "tools", img, alice)
 	}
