@@ -94,3 +94,6 @@ const (
 	// listed under two addresses.
 	MaxEndpoints = 64
 )
+
+// MaxListedBuilds is the largest number of builds that a farm lists at once.
+const MaxListedBuilds = 500

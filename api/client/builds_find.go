@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
@@ -20,7 +21,7 @@ const (
 	// MinBuildPrefix is the minimum number of hex digits in a short build id.
 	MinBuildPrefix = 8
 	// ListedBuilds is the maximum number of builds that the farm lists at once.
-	ListedBuilds = 500
+	ListedBuilds = api.MaxListedBuilds
 )
 
 // ShortID returns the prefix of a build's id that is shown to people. Every command accepts it.

@@ -14,6 +14,7 @@ import (
 	"gavel/api/storedaction"
 	"gavel/cas"
 	"gavel/internal/display"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/verify/diff"
 	"gavel/verify/result"
 )
@@ -55,7 +56,7 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 	}
 	list := flakyList{}
 	for _, b := range own {
-		if _, others := splitByResult(b); len(others) == 0 {
+		if !resultdiff.Differ(b) {
 			continue
 		}
 		actions, err := differingActions(ctx, store, b)
@@ -65,7 +66,7 @@ func (f *Farm) Flaky(ctx context.Context, o diff.Options) ([]*Flaky, error) {
 		compared := sync.OnceValue(func() []*diff.Report {
 			bounded, cancel := context.WithTimeout(ctx, flakyTimeout)
 			defer cancel()
-			answer, err := compareBuild(bounded, store, b, o)
+			answer, err := resultdiff.Compare(bounded, store, b, o, resultdiff.UploadTimeout)
 			if err != nil {
 				return nil // the store no longer has enough files for a comparison
 			}

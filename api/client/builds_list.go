@@ -51,8 +51,8 @@ func (f *Farm) List(ctx context.Context, n int, running bool) ([]*Listed, error)
 		return nil, fmt.Errorf("asking for the farm's time: %w", refusal.Plain(err))
 	}
 	out, seen := []*Listed{}, make(map[string]bool)
-	for skip := uint32(0); ; skip += maxListedBuilds / 2 { // pages overlap, because new builds may arrive meanwhile
-		list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: maxListedBuilds, Skip: skip})
+	for skip := uint32(0); ; skip += ListedBuilds / 2 { // pages overlap, because new builds may arrive meanwhile
+		list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: ListedBuilds, Skip: skip})
 		if err != nil {
 			return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 		}
@@ -65,7 +65,7 @@ func (f *Farm) List(ctx context.Context, n int, running bool) ([]*Listed, error)
 				return out, nil
 			}
 		}
-		if len(list.Builds) < maxListedBuilds {
+		if len(list.Builds) < ListedBuilds {
 			return out, nil
 		}
 	}

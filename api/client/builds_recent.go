@@ -77,12 +77,9 @@ func (f *Farm) overviewOf(ctx context.Context, b *gavelv1.Build) *display.Overvi
 	return facts.Whole()
 }
 
-// maxListedBuilds is the largest number of builds that a farm lists at once.
-const maxListedBuilds = 500
-
 // ownBuilds returns the builds that this account has submitted or worked on, from the farm's build list, newest first.
 func (f *Farm) ownBuilds(ctx context.Context) ([]*gavelv1.Build, error) {
-	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: maxListedBuilds})
+	list, err := f.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: ListedBuilds})
 	if err != nil {
 		return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 	}

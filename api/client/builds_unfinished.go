@@ -14,8 +14,8 @@ func (f *Farm) UnderWay(ctx context.Context) ([][32]byte, error) { return f.unde
 func (f *Farm) underWay(ctx context.Context, farm gavelv1.FarmClient) ([][32]byte, error) {
 	var ids [][32]byte
 	seen := map[[32]byte]bool{}
-	for skip := uint32(0); ; skip += maxListedBuilds / 2 { // pages overlap, because settled builds may leave the list meanwhile
-		list, err := farm.ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: maxListedBuilds, Skip: skip})
+	for skip := uint32(0); ; skip += ListedBuilds / 2 { // pages overlap, because settled builds may leave the list meanwhile
+		list, err := farm.ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: ListedBuilds, Skip: skip})
 		if err != nil {
 			return nil, fmt.Errorf("asking for the farm's builds: %w", refusal.Plain(err))
 		}
@@ -32,7 +32,7 @@ func (f *Farm) underWay(ctx context.Context, farm gavelv1.FarmClient) ([][32]byt
 				ids = append(ids, id)
 			}
 		}
-		if len(list.Builds) < maxListedBuilds {
+		if len(list.Builds) < ListedBuilds {
 			return ids, nil
 		}
 	}

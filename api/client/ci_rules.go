@@ -10,6 +10,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/openid"
 	"gavel/api/refusal"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -72,7 +73,7 @@ func (f *Farm) AddCIRule(ctx context.Context, o *CIRule) error {
 	}
 	o.Budget = cmp.Or(o.Budget, new(int64(r.Budget)))
 	r.Budget = escrow.Credits(*o.Budget)
-	if err := CheckAmount("budget", r.Budget, 0, MaxAmount); err != nil {
+	if err := buildterms.CheckAmount("budget", r.Budget, 0, MaxAmount); err != nil {
 		return err
 	}
 	_, err = f.Do(ctx, build.TypeCIRule, &build.ChangeCIRule{Rule: r})

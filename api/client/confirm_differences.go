@@ -3,14 +3,12 @@ package client
 import (
 	"context"
 	"encoding/hex"
-	"slices"
 	"strings"
 
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/base/retry"
-	"gavel/raftfsm/build"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/verify/result"
 )
 
@@ -43,27 +41,10 @@ func (f *Farm) nameDifferences(ctx context.Context, c *Confirmed) {
 		}
 		actions, err := actionsOf(ctx, store, b)
 		if row := max(0, x.Action); err == nil && row < len(actions) && !actions[row].Test {
-			x.setDifferences(actions[row], differencesIn(ctx, store, b))
+			x.setDifferences(actions[row], resultdiff.Files(ctx, store, b))
 		}
 		return nil
 	})
-}
-
-// differencesIn compares the lists of files of a build's runs, apart from rechecks, which no worker uploads. It returns
-// nil unless it can read them all before ctx ends, because a missing run may differ in other files.
-func differencesIn(ctx context.Context, store cas.Store, b *gavelv1.Build) (all []result.Difference) {
-	first, others := splitByResult(b)
-	others = slices.DeleteFunc(others, func(p *party) bool { return p.attempt.Round == build.RoundRecheck.String() })
-	read := func(p *party) bool { return p.read(ctx, store) }
-	for _, group := range byResult(others) {
-		for !read(first) || !slices.ContainsFunc(group, read) { // workers upload a differing result after the verdict
-			if !retry.Pause(ctx, evidenceEvery) {
-				return nil
-			}
-		}
-		all = append(all, result.Compare(first.manifest, group[slices.IndexFunc(group, read)].manifest)...)
-	}
-	return all
 }
 
 // setDifferences sorts the declared outputs of an action by whether the runs of its build differ in them.

@@ -13,6 +13,7 @@ import (
 	"gavel/internal/proof/gather"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/raftfsm/build"
 )
 
@@ -160,7 +161,7 @@ func actionsOf(ctx context.Context, store blobSource, b *gavelv1.Build) ([]numbe
 
 // resultsOf returns one result per action of a build. It returns no results for a shift that failed as a whole.
 func resultsOf(ctx context.Context, store blobSource, manifest []byte, size uint64, of []numberedAction) ([]*build.Manifest, error) {
-	m, err := readManifest(ctx, store, manifest, size)
+	m, err := resultdiff.ReadManifest(ctx, store, manifest, size)
 	switch {
 	case err != nil:
 		return nil, err

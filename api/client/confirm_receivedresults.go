@@ -14,6 +14,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/bazel/gate"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/raftfsm/build"
 )
 
@@ -135,7 +136,7 @@ func (l *checkList) addDirect(ctx context.Context, store blobSource, a *gavelv1.
 		return err
 	}
 	early := &gate.Early{Result: idOf(a.ManifestDigest), Worker: idOf(a.Worker)}
-	if m, err := readManifest(ctx, store, a.ManifestDigest, a.ManifestBytes); err == nil {
+	if m, err := resultdiff.ReadManifest(ctx, store, a.ManifestDigest, a.ManifestBytes); err == nil {
 		early.Files = m.Outputs
 	} else if !errors.Is(err, cas.ErrNotFound) {
 		return err

@@ -29,18 +29,15 @@
 //	          connect_weblogin.go         a login link for a coordinator's web pages
 //	order     order.go                    an Order is checked, gets its terms and its pool, and is submitted
 //	          order_action.go             the action is completed, and its inputs are uploaded
-//	          order_amounts.go            the limits on amounts of credits
 //	          order_estimate.go           the draft of an order's terms, and the run time that it declares
 //	          order_imageenv.go           the environment variables that come from the image
 //	          order_escrow.go             a submission waits for credits that the account's other builds hold
 //	          order_lowbalance.go         the terms are lowered, or the pool is changed, if the account has too few credits
 //	          order_packages.go           the packages of lock files are added to the inputs
-//	          order_payforspeed.go        how the requester's offer falls with time (--worth-per-minute)
 //	          order_warmdirs.go           directories that workers keep between builds (--warm)
 //	          order_withheldcommand.go    the command is kept out of the attestations
 //	price     price_quote.go              the estimated cost of an order
 //	          price_sellers.go            what each seller will bid for a build of another size
-//	          price_bill.go               the itemised cost of a settled build in a rate pool
 //	run       run.go                      Run and Finish: whether a build is tried again
 //	          run_resubmit.go             a refused submission is repeated; the terms of a replacement build
 //	          run_resume.go               whether a later process may reuse an earlier build
@@ -52,6 +49,7 @@
 //	          report_failure.go           how a failed command is explained
 //	          report_logtail.go           the lines of a failed build's log that are shown
 //	          report_failingrun.go        the failing run of a build whose results differ, and the tests that differ
+//	          report_finish.go            when an auction's winner finished, and what that was worth
 //	          report_signals.go           the names of signals
 //	          report_jvm.go               advice for a JVM that ran out of memory
 //	          report_oneprocessor.go      advice for a slow command that had one processor
@@ -69,8 +67,6 @@
 //	          download_sideoutputs.go     its stdout, stderr and other files that are not compared
 //	          download_unwritten.go       the list of the files that a download did not write
 //	compare   compare.go                  how the workers' results differ (gavel diff)
-//	          compare_firstdifference.go  the first differing file and byte, for a report
-//	          compare_manifests.go        the comparison for an account that may not read the files
 //	confirm   confirm.go                  the results that an account has received are checked (gavel confirm)
 //	          confirm_receivedresults.go  which results that check covers
 //	          confirm_receivedbuild.go    the verdicts and results of one such build

@@ -19,6 +19,7 @@ import (
 	"gavel/internal/display/words"
 	"gavel/internal/project/upload"
 	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 )
@@ -98,7 +99,7 @@ func (f *Farm) DownloadUnchecked(ctx context.Context, id [32]byte, to string) er
 	if err != nil {
 		return err
 	}
-	m, err := readManifest(ctx, store, b.Manifest, b.ManifestBytes)
+	m, err := resultdiff.ReadManifest(ctx, store, b.Manifest, b.ManifestBytes)
 	if err != nil {
 		return f.explainHiddenBlob(ctx, b, err)
 	}

@@ -22,6 +22,7 @@ import (
 	"gavel/internal/farmdir"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/lineageclient"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -38,7 +39,7 @@ const attestationsFirst = 15 * time.Millisecond
 // the build, the status list records the withdrawal if there was one, and workers have uploaded any results that
 // differ. When the context `timeout` is done, it returns the incomplete answer.
 func fetchAttestations(ctx, timeout context.Context, f *Farm, b *gavelv1.Build) (*gavelv1.AttestationsResponse, error) {
-	pauses := retry.Backoff{First: attestationsFirst, Most: evidenceEvery}
+	pauses := retry.Backoff{First: attestationsFirst, Most: resultdiff.RetryEvery}
 	for {
 		answer, err := f.Farm().Attestations(ctx, &gavelv1.GetBuildRequest{Build: b.Id})
 		if err != nil {

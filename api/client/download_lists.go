@@ -12,6 +12,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/base/shortid"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/internal/protocol/sideoutputs"
 )
 
@@ -62,7 +63,7 @@ func (f *Farm) ListResult(ctx context.Context, id [32]byte) ([]tree.Entry, error
 	if err != nil {
 		return nil, err
 	}
-	m, err := readManifest(ctx, store, b.Manifest, b.ManifestBytes)
+	m, err := resultdiff.ReadManifest(ctx, store, b.Manifest, b.ManifestBytes)
 	if err != nil {
 		return nil, f.explainHiddenBlob(ctx, b, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"gavel/api/invitation"
 	"gavel/api/refusal"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 	"gavel/internal/protocol/trialfarm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -150,7 +151,7 @@ func (o *Invite) fillWorkerInvitation(v *build.JoinInvitation, pools []*gavelv1.
 	}
 	o.Stake = cmp.Or(o.Stake, new(DefaultLoan))
 	v.Stake = *o.Stake
-	if err := CheckAmount("stake", v.Stake, 0, MaxAmount); err != nil || v.Stake == 0 {
+	if err := buildterms.CheckAmount("stake", v.Stake, 0, MaxAmount); err != nil || v.Stake == 0 {
 		return err
 	}
 	sponsor, err := findSponsor(accounts, o.Sponsor)

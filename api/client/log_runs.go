@@ -8,6 +8,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
 	"gavel/internal/protocol/buildlog"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/raftfsm/build"
 )
 
@@ -25,11 +26,11 @@ func (f *Farm) RunLog(ctx context.Context, b *gavelv1.Build, runs buildlog.Runs,
 		switch {
 		case err == nil:
 			return run, text, nil
-		case errors.Is(err, buildlog.ErrMissing) && len(runs.Asked()) > 0 && retry.Pause(timeout, evidenceEvery):
+		case errors.Is(err, buildlog.ErrMissing) && len(runs.Asked()) > 0 && retry.Pause(timeout, resultdiff.RetryEvery):
 		case ctx.Err() != nil:
 			return run, nil, ctx.Err()
 		default:
-			return run, nil, noLogError(run, err)
+			return run, nil, resultdiff.NoLogError(run, err)
 		}
 	}
 }

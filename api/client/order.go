@@ -25,10 +25,9 @@ import (
 	"gavel/internal/farmdir"
 	"gavel/internal/project/upload"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 	"gavel/internal/protocol/trialfarm"
-	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/draw"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
 	"gavel/verify/diff"
@@ -36,13 +35,13 @@ import (
 
 const (
 	// DefaultMaxPrice is the maximum payment to a builder, unless the order sets one.
-	DefaultMaxPrice = buildsize.FlatPrice
+	DefaultMaxPrice = buildterms.DefaultMaxPrice
 	// DefaultTimeout is the command's time limit, unless the order sets one.
-	DefaultTimeout = 10 * time.Minute
+	DefaultTimeout = buildterms.DefaultTimeout
 	// DefaultValidators is the number of validators, unless the order sets one.
-	DefaultValidators = 2
-	// deadlineMillis is how long, in farm time, a build may wait to be awarded to a builder.
-	deadlineMillis = 3_600_000
+	DefaultValidators = buildterms.DefaultValidators
+	// MaxAmount is the highest amount that the farm accepts for a build or a pool.
+	MaxAmount = buildterms.MaxAmount
 )
 
 // Order describes a build to submit. NewOrder returns one with the default terms.
@@ -86,7 +85,7 @@ type Order struct {
 	// Reports are paths of side outputs, relative to Dir. The farm keeps these files if the command makes them, but never compares them.
 	Reports []string
 	// Warm lists directories under the command's home directory. Each worker keeps their contents between this account's
-	// builds. See CleanWarm.
+	// builds. Write each as ~/DIR or /tmp/DIR.
 	Warm []string
 	// Once runs the command only once, with no rebuild to verify the result. All pools allow this for a test (a
 	// command without outputs). Private pools allow it for any build.
@@ -314,145 +313,19 @@ func (d *draft) refusedOption(err error) string {
 	return ""
 }
 
-// choosePool returns the pool with this name, or the farm's default pool if name is empty.
-func choosePool(pools []*gavelv1.Pool, name string) (*gavelv1.Pool, error) {
-	if len(pools) == 0 {
-		return nil, errors.New("the farm has no pool of workers")
-	}
-	var names []string
-	for _, p := range pools {
-		if name == "" || p.Name == name {
-			return p, nil
-		}
-		names = append(names, p.Name)
-	}
-	return nil, refusal.OfOption("pool", refusal.Malformed("there is no pool %q on this farm: the pools are %s", name, strings.Join(names, ", ")))
-}
-
-// maxPrice returns the maximum payment to the builder: the amount in the order, or else a default for the pool's lane. A
-// lottery has no prices. In a batch pool the default is the most that the build can cost at the pool's reserve price.
-func (o *Order) maxPrice(pool *gavelv1.Pool) (escrow.Credits, error) {
-	switch pool.Lane {
-	case build.LaneLottery.String():
-		if o.MaxPrice != nil {
-			return 0, refusal.OfOption("max-price", refusal.Malformed("pool %s has no prices, because a lottery assigns its slots: leave --max-price out", pool.Name))
-		}
-		return 0, nil
-	case build.LaneBatch.String():
-		return o.batchPrice(pool.Name, &build.BatchRules{Reserve: escrow.Credits(pool.Reserve), Metered: pool.Metered})
-	}
-	if o.MaxPrice == nil {
-		return DefaultMaxPrice, nil
-	}
-	return *o.MaxPrice, nil
-}
-
-// batchPrice returns the highest price that a build can have in a batch pool, or --max-price if that is higher.
-func (o *Order) batchPrice(pool string, rules *build.BatchRules) (escrow.Credits, error) {
-	maximum := rules.Most(o.Action.TimeoutMillis)
-	why, cheaper := fmt.Sprintf("the reserve price of pool %s", pool), ""
-	if rules.Metered {
-		timeout := words.LastingMillis(o.Action.TimeoutMillis)
-		why = fmt.Sprintf("the most that a build can cost in pool %s (the reserve price of %s per core-second for the full --timeout of %s)", pool, rules.Reserve, timeout)
-		cheaper = ", or a shorter --timeout"
-	}
-	switch {
-	case maximum > MaxAmount:
-		return 0, refusal.OfOption("timeout", refusal.Malformed("%s is more than %s credits, the highest amount that the farm accepts: give a shorter --timeout", why, MaxAmount))
-	case o.MaxPrice == nil:
-		return maximum, nil
-	case *o.MaxPrice < maximum:
-		return 0, refusal.OfOption("max-price", refusal.Malformed("--max-price %s is below %s, which is %s. Give --max-price %s%s", *o.MaxPrice, maximum, why, maximum, cheaper))
-	}
-	return *o.MaxPrice, nil
-}
-
 // Terms returns the terms that the requester signs, and the chosen pool. The fields that depend on the upload are left
 // unset. If ExpectTime is 0, Terms assumes a run time of one second; unlike Place, it does not look at earlier builds.
 func (o *Order) Terms(info *gavelv1.InfoResponse, logKey [32]byte) (*build.Terms, *gavelv1.Pool, error) {
-	pool, err := choosePool(info.Pools, o.Pool)
-	if err != nil {
-		return nil, nil, err
-	}
-	// In a rate pool, do not mark the time as a guess, because the pool would then always rebuild and ignore SamplePPM.
-	e := buildsize.Estimate{Millis: shortGuess.Milliseconds(), Guess: pool.Lane != build.LaneRate.String()}
-	t, err := o.terms(info, pool, o.estimateOr(e))
-	if t != nil {
-		t.LogKey = logKey
-	}
-	return t, pool, err
+	return o.request().Terms(info, logKey)
 }
 
-func (o *Order) terms(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e buildsize.Estimate) (*build.Terms, error) {
-	t := &build.Terms{
-		Pool: pool.Name, Kind: o.Kind, Platform: o.Action.Root, TimeoutMillis: o.Action.TimeoutMillis, Validators: o.Validators,
-		SamplePPM: o.SamplePPM, DeadlineMillis: info.FarmMillis + deadlineMillis, Cached: o.Cached, Vary: o.Vary, Expect: o.Expect,
+// request returns the part of the order that decides its terms.
+func (o *Order) request() *buildterms.Request {
+	return &buildterms.Request{
+		Action: o.Action, Pool: o.Pool, Kind: o.Kind, Validators: o.Validators, SamplePPM: o.SamplePPM, Vary: o.Vary, Expect: o.Expect,
+		Warm: o.Warm, Cached: o.Cached, Once: o.Once, ExpectTime: o.ExpectTime,
+		MaxPrice: o.MaxPrice, Budget: o.Budget, ValueAtRisk: o.ValueAtRisk, Priority: o.Priority, WorthPerMinute: o.WorthPerMinute,
 	}
-	if t.SamplePPM == 0 {
-		t.SamplePPM = draw.PPM
-	}
-	house := pool.Lane == build.LaneHouse.String()
-	for _, a := range []struct {
-		option string
-		amount *escrow.Credits
-	}{{"max-price", o.MaxPrice}, {"budget", o.Budget}, {"value-at-risk", o.ValueAtRisk}, {"priority", o.Priority}} {
-		if house && a.amount != nil {
-			return nil, refusal.OfOption(a.option, refusal.Malformed("pool %s is private and has no prices: leave --max-price, --budget, --value-at-risk and --priority out", pool.Name))
-		}
-		if err := CheckAmount(a.option, amountOrZero(a.amount), 0, MaxAmount); err != nil {
-			return nil, err
-		}
-	}
-	if err := o.verifyNever(t, house); err != nil {
-		return nil, refusal.OfOption("verify", err)
-	}
-	if err := o.setWarmDirs(t, house); err != nil {
-		return nil, refusal.OfOption("warm", err)
-	}
-	t.ValueAtRisk, t.Priority = amountOrZero(o.ValueAtRisk), amountOrZero(o.Priority)
-	rules, caps := buildsize.Rules(pool), buildsize.Caps{Price: o.MaxPrice, Budget: o.Budget}
-	if rules.Lane.Auctions() {
-		e = o.guessForBidders(e)
-	}
-	if build.Rules(info.Rules).Has(build.RuleDeclaredSize) {
-		if err := buildsize.Declare(t, rules, buildsize.Of(&o.Action, nil), e, caps); err != nil {
-			return nil, refusal.Because(tooLow{err})
-		}
-	}
-	if rules.Lane == build.LaneRate {
-		caps.Mark(t, rules)
-		coverRisk(t, info, caps)
-	}
-	if house || rules.Lane == build.LaneRate {
-		return t, o.setValueOfSpeed(t, pool)
-	}
-	price, err := o.maxPrice(pool)
-	if err != nil {
-		return nil, err
-	}
-	t.Reserve, t.Value = price, auction.Constant(price)
-	t.Budget = rules.LeastBudget(buildsize.Params(info), t)
-	if o.Budget != nil {
-		t.Budget = *o.Budget
-	}
-	coverRisk(t, info, caps)
-	return t, o.setValueOfSpeed(t, pool)
-}
-
-// coverRisk raises the budget in t to the amount that the order's ValueAtRisk calls for, unless the user has set a
-// budget. It applies only if the farm's rules include build.RuleFinesFollowPay. Under that rule, a smaller budget would
-// mean a smaller fine for a worker that forges the result.
-func coverRisk(t *build.Terms, info *gavelv1.InfoResponse, caps buildsize.Caps) {
-	if caps.Budget == nil && build.Rules(info.Rules).Has(build.RuleFinesFollowPay) {
-		t.Budget = max(t.Budget, t.RiskBudget())
-	}
-}
-
-func amountOrZero(amount *escrow.Credits) escrow.Credits {
-	if amount == nil {
-		return 0
-	}
-	return *amount
 }
 
 func (o *Order) uploadAction(ctx context.Context, to cas.Uploader) error {

@@ -9,6 +9,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -50,7 +51,7 @@ func (f *Farm) submitFunded(ctx context.Context, d *draft) (*gavelv1.Receipt, er
 		if err != nil {
 			return nil, err
 		}
-		d.terms.DeadlineMillis = now + deadlineMillis
+		d.terms.DeadlineMillis = now + buildterms.DeadlineMillis
 	}
 }
 
@@ -134,8 +135,8 @@ func (w *escrowWaiter) readFunds(ctx context.Context) error {
 // findOwners adds the given escrow accounts to w.own. It lists builds, newest first, only until it knows them all.
 func (w *escrowWaiter) findOwners(ctx context.Context, me account, escrows []*gavelv1.Account) error {
 	unknown := func(a *gavelv1.Account) bool { _, known := w.own[build.ID(a.Id)]; return !known }
-	for skip := uint32(0); slices.ContainsFunc(escrows, unknown); skip += maxListedBuilds / 2 { // pages overlap, as in underWay
-		list, err := w.farm.ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: maxListedBuilds, Skip: skip})
+	for skip := uint32(0); slices.ContainsFunc(escrows, unknown); skip += ListedBuilds / 2 { // pages overlap, as in underWay
+		list, err := w.farm.ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: ListedBuilds, Skip: skip})
 		if err != nil {
 			return err
 		}
@@ -144,7 +145,7 @@ func (w *escrowWaiter) findOwners(ctx context.Context, me account, escrows []*ga
 				w.own[build.EscrowID(build.ID(b.Id))] = me.owns(b)
 			}
 		}
-		if len(list.Builds) < maxListedBuilds {
+		if len(list.Builds) < ListedBuilds {
 			break
 		}
 	}

@@ -5,21 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/display/words"
 	"gavel/internal/project/upload"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 )
 
 const (
 	firstGuess = buildsize.FirstGuess
-	// shortGuess is the expected run time that Order.Terms declares by default. It is short because callers of Order.Terms
-	// build many small actions.
-	shortGuess = time.Second
 	// earlierAsked is how many earlier builds of a command are used to estimate its run time.
 	earlierAsked = 16
 )
@@ -46,11 +43,6 @@ type draft struct {
 	basis    string
 }
 
-// tooLow is the error for an order whose maximum price or budget is too low for the build's declared size.
-type tooLow struct{ error }
-
-func (e tooLow) Unwrap() error { return e.error }
-
 // draft resolves an order's image, pool, expected run time and terms. It changes nothing on the farm.
 func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if err := order.check(); err != nil {
@@ -76,42 +68,24 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if err := f.completeAction(ctx, o, build.Rules(d.info.Rules)); err != nil {
 		return nil, err
 	}
-	if d.pool, err = choosePool(d.info.Pools, o.Pool); err != nil {
+	if d.pool, err = buildterms.ChoosePool(d.info.Pools, o.Pool); err != nil {
 		return nil, err
 	}
 	d.rules = buildsize.Rules(d.pool)
 	if err := f.estimate(ctx, d); err != nil {
 		return nil, err
 	}
-	if d.terms, err = o.terms(d.info, d.pool, d.estimate); errors.As(err, new(tooLow)) {
+	if d.terms, err = o.request().InPool(d.info, d.pool, d.estimate); errors.As(err, new(buildterms.TooLowError)) {
 		err = refusal.Because(fmt.Errorf("%w. Raise that amount or leave the flag out. You can also give a shorter --expect-time or --timeout", err))
 	}
 	return d, err
-}
-
-// estimateOr returns the order's ExpectTime as an estimate. If ExpectTime is not set, it returns `otherwise`.
-func (o *Order) estimateOr(otherwise buildsize.Estimate) buildsize.Estimate {
-	if o.ExpectTime > 0 {
-		return buildsize.Estimate{Millis: max(1, o.ExpectTime.Milliseconds())}
-	}
-	return otherwise
-}
-
-// guessForBidders returns the estimate to declare in a pool with auctions. A guess is normally not declared there, and
-// sellers with a rate then bid for firstGuess. A longer guess is declared, unless the requester pays for speed, because
-// sellers would promise that time. buildsize.Declare itself declares the guess for a build that is larger than a slot.
-func (o *Order) guessForBidders(e buildsize.Estimate) buildsize.Estimate {
-	if !e.Guess || e.Millis <= firstGuess.Milliseconds() || o.WorthPerMinute != nil {
-		return e
-	}
-	return buildsize.ForBidders(e, buildsize.Of(&o.Action, nil))
 }
 
 // estimate predicts how long a draft's command will run. It uses only the farm's record of earlier builds, so all
 // machines of an account get the same estimate.
 func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	a := &d.order.Action
-	d.estimate, d.basis = d.order.estimateOr(buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}), basisGuess
+	d.estimate, d.basis = d.order.request().EstimateOr(buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}), basisGuess
 	if !d.estimate.Guess {
 		d.basis = basisGiven
 	}

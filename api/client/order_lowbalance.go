@@ -6,6 +6,7 @@ import (
 
 	"gavel/internal/display/words"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -20,7 +21,7 @@ func (f *Farm) fitToBalance(ctx context.Context, d *draft, balance escrow.Credit
 	fitted := *d
 	t := fitted.termsWithin(balance)
 	if other := buildsize.DefaultPool(d.info.Pools); t == nil && d.order.Pool == "" && other != "" && other != d.pool.Name {
-		fitted.pool, _ = choosePool(d.info.Pools, other)
+		fitted.pool, _ = buildterms.ChoosePool(d.info.Pools, other)
 		fitted.rules = buildsize.Rules(fitted.pool)
 		if f.estimate(ctx, &fitted) != nil {
 			return false
@@ -47,15 +48,15 @@ func (f *Farm) fitToBalance(ctx context.Context, d *draft, balance escrow.Credit
 func (d *draft) termsWithin(balance escrow.Credits) *build.Terms {
 	o, e := *d.order, d.estimate
 	fits := func() *build.Terms {
-		if t, err := o.terms(d.info, d.pool, e); err == nil && t.Budget+t.Priority <= balance {
+		if t, err := o.request().InPool(d.info, d.pool, e); err == nil && t.Budget+t.Priority <= balance {
 			return t
 		}
 		return nil
 	}
 	switch {
 	case d.rules.Lane == build.LaneRate && e == buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}:
-		step := shortGuess.Milliseconds()
-		steps := sort.Search(int(firstGuess/shortGuess), func(i int) bool { e.Millis = int64(i+1) * step; return fits() == nil })
+		step := buildterms.ShortGuess.Milliseconds()
+		steps := sort.Search(int(firstGuess/buildterms.ShortGuess), func(i int) bool { e.Millis = int64(i+1) * step; return fits() == nil })
 		e.Millis = int64(max(1, steps)) * step
 	case d.rules.Lane.Auctions():
 		price := balance - d.terms.Priority - (d.terms.Budget - d.terms.Reserve)

@@ -37,9 +37,9 @@ func TestTermsFitTheBalance(t *testing.T) {
 		d := &draft{
 			order: o, rules: &c.pool, pool: &gavelv1.Pool{Lane: c.pool.Lane.String(), Rules: wire.Encode(&c.pool)},
 			info:     &gavelv1.InfoResponse{Rules: uint32(build.NewestRules), AuctioneerFee: 100_000, ValidatorFee: 1_000_000, UploadFee: 1_000_000},
-			estimate: o.estimateOr(buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}),
+			estimate: o.request().EstimateOr(buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true}),
 		}
-		if d.terms, err = o.terms(d.info, d.pool, d.estimate); err != nil {
+		if d.terms, err = o.request().InPool(d.info, d.pool, d.estimate); err != nil {
 			t.Fatal(err)
 		}
 		got := d.termsWithin(c.balance)
@@ -58,7 +58,7 @@ func TestNewCommandDeclaresItsCoresToBidders(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.Action.Limits.CPUMillis = cpuMillis
-		terms, err := o.terms(&gavelv1.InfoResponse{Rules: uint32(build.NewestRules)}, pool, buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true})
+		terms, err := o.request().InPool(&gavelv1.InfoResponse{Rules: uint32(build.NewestRules)}, pool, buildsize.Estimate{Millis: firstGuess.Milliseconds(), Guess: true})
 		if err != nil || terms.Size != want {
 			t.Errorf("%d thousandths of a core: %+v, %v; want %+v", cpuMillis, terms, err, want)
 		}

@@ -1,53 +1,12 @@
 package client
 
 import (
-	"path"
 	"slices"
-	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/api/refusal"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/draw"
 )
-
-// CleanWarm converts the arguments of --warm (~/DIR or /tmp/DIR) to the form that build.Terms stores: sorted paths relative to /tmp.
-func CleanWarm(list []string) (dirs []string, err error) {
-	for _, given := range list {
-		dir := given
-		for _, home := range []string{"~/", "$HOME/"} {
-			if rest, ok := strings.CutPrefix(given, home); ok {
-				dir = "/tmp/" + rest
-			}
-		}
-		dir, ok := strings.CutPrefix(path.Clean(dir), "/tmp/")
-		if !ok {
-			return nil, refusal.Malformed("--warm %q: want a directory below the build's home, which is /tmp, such as /tmp/.cache/go-build. Quote a path that begins with ~, so that your "+
-				"shell does not expand it. If the cache is in the source directory, move the cache to /tmp, for example with --env CARGO_TARGET_DIR=/tmp/target", given)
-		}
-		dirs = append(dirs, dir)
-	}
-	slices.Sort(dirs)
-	if dirs = slices.Compact(dirs); build.CheckWarm(dirs) != nil {
-		return nil, refusal.Malformed("--warm: %v", build.CheckWarm(dirs))
-	}
-	return dirs, nil
-}
-
-// setWarmDirs checks o.Warm against the order's other options, and copies the directories into t.
-func (o *Order) setWarmDirs(t *build.Terms, private bool) (err error) {
-	switch {
-	case len(o.Warm) == 0:
-		return nil
-	case o.Vary != 0 || o.ValueAtRisk != nil:
-		return refusal.Malformed("--warm cannot be combined with --vary or --value-at-risk: leave --warm out")
-	case !private && t.SamplePPM > 0 && t.SamplePPM < draw.PPM:
-		return refusal.Malformed("--warm needs --verify 100%% in pool %s, because a worker loses no stake for a wrong result from a warm cache", t.Pool)
-	}
-	t.Warm, err = CleanWarm(o.Warm)
-	return err
-}
 
 // noteWarm records which workers built with a warm cache, and which of those got a different result when they
 // rebuilt without the cache.

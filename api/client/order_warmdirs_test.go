@@ -8,18 +8,6 @@ import (
 	"gavel/raftfsm/build"
 )
 
-func TestCleanWarm(t *testing.T) {
-	got, err := CleanWarm([]string{"/tmp/target/", "~/.cache/go-build", "$HOME/.cache/go-build"})
-	if err != nil || !slices.Equal(got, []string{".cache/go-build", "target"}) {
-		t.Errorf("got %q, %v", got, err)
-	}
-	for _, bad := range [][]string{{""}, {"~/"}, {"/tmp"}, {"target"}, {"/tmp/../etc"}, {"/tmp/a", "/tmp/a/b"}} {
-		if got, err := CleanWarm(bad); err == nil {
-			t.Errorf("CleanWarm(%q) = %q", bad, got)
-		}
-	}
-}
-
 // After many warm builds a rate pool would be told a time at which it stops every cold worker.
 func TestWarmBuildsDeclareTheTimeOfAColdRun(t *testing.T) {
 	ran := func(millis int64, warm bool) *gavelv1.Build {

@@ -5,26 +5,29 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/opencontainers/go-digest"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/display"
+	"gavel/internal/display/words"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/protocol/buildlog"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/raftfsm/build"
-	"gavel/raftfsm/wire"
 )
+
+// Bill is the itemised cost of a build in a rate pool, a pool that pays workers by run time.
+type Bill = display.Bill
+
+// BillLine is the part of a Bill for one worker's run of the build.
+type BillLine = display.BillLine
 
 // Report describes a build and its result. It is the JSON output of gavel submit and gavel status. Amounts are
 // micro-credits. Builds of a private pool have no amounts.
@@ -269,16 +272,16 @@ func NewReport(b *gavelv1.Build) *Report {
 		r.Verdict = build.Unverified.String()
 	}
 	if err := assurancepb.Contradicted(b); err != nil {
-		r.Contradicted, r.Delivered, r.Reason = true, false, sentences(r.Reason, err.Error()+". The farm does not hand out this result")
+		r.Contradicted, r.Delivered, r.Reason = true, false, words.Sentences(r.Reason, err.Error()+". The farm does not hand out this result")
 	}
-	r.ExpectedMillis, r.Bill = b.Size.GetMillis(), NewBill(b)
+	r.ExpectedMillis, r.Bill = b.Size.GetMillis(), display.NewBill(b)
 	if r.Stopped() {
 		r.Contradicted, r.Delivered, r.Reason = false, false, stopReason(b)
 	}
 	r.flaky = len(buildlog.Failing(b)) > 0 && slices.ContainsFunc(buildlog.RunsOf(b), func(run buildlog.Run) bool { return !run.Failed() })
 	r.onlyCopied = b.Verdict != build.Unsampled.String() && assurancepb.Of(b).Verdict == assurance.Unsampled
 	if r.onlyCopied {
-		r.Reason = sentences(r.Reason, "No other machine rebuilt the result: the other workers had only its digest, not its files")
+		r.Reason = words.Sentences(r.Reason, "No other machine rebuilt the result: the other workers had only its digest, not its files")
 	}
 	r.noteWarm(b)
 	if a := assurancepb.Of(b); a.Verdict == assurance.Reproduced && a.Narrowed() {
@@ -343,19 +346,19 @@ func Gather(ctx context.Context, f *Farm, b *gavelv1.Build, wait time.Duration) 
 	}
 	timeout, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	difference := explainDifference(timeout, store, b)
+	difference := resultdiff.Explain(timeout, store, b)
 	if disputed {
 		r.explainFailingRun(ctx, timeout, f, b, len(storedAction(ctx, store, b).NotCompared()) > 0)
 	}
 	if r.Failed() {
-		r.Reason = sentences(r.Reason, r.jvmAdvice(ctx, store, b))
-		r.Reason = sentences(r.Reason, emptySubmodules(ctx, store, b))
+		r.Reason = words.Sentences(r.Reason, r.jvmAdvice(ctx, store, b))
+		r.Reason = words.Sentences(r.Reason, emptySubmodules(ctx, store, b))
 	}
 	if difference != "" && !r.Stopped() {
-		r.Reason = sentences(r.Reason, difference)
+		r.Reason = words.Sentences(r.Reason, difference)
 	}
 	if buildsize.DiffersByMachine(b) {
-		r.Reason = sentences(r.Reason, processorAdvice(b, storedAction(ctx, store, b)))
+		r.Reason = words.Sentences(r.Reason, processorAdvice(b, storedAction(ctx, store, b)))
 	}
 	if slowUnderDefaultCPUs(b) {
 		r.OneProcessor = oneProcessorAdvice(storedAction(ctx, store, b))
@@ -390,7 +393,7 @@ func (r *Report) Tell(b *gavelv1.Build) {
 	}
 	r.explainEnd(b)
 	r.explainLabel(b)
-	r.Reason = sentences(r.Reason, noBidAdvice(b))
+	r.Reason = words.Sentences(r.Reason, noBidAdvice(b))
 	r.explainVaried()
 }
 
@@ -418,36 +421,4 @@ func (r *Report) explainLabel(b *gavelv1.Build) {
 	default:
 		r.Reason = "unverified (sampled pool): " + r.Reason
 	}
-}
-
-func sentences(a, b string) string {
-	a, b = strings.TrimRight(a, ". "), strings.TrimRight(b, ". ")
-	if a == "" || b == "" {
-		return a + b
-	}
-	return a + ". " + strings.ToUpper(b[:1]) + b[1:]
-}
-
-// maxManifestBytes limits the size of a manifest that is read into memory. It is enough for 200,000 outputs.
-const maxManifestBytes = 256 << 20
-
-// readManifest reads a result's manifest, the list of its outputs. The manifest must be in the store already. Only the requester may read it.
-func readManifest(ctx context.Context, from cas.Store, sum []byte, size uint64) (*build.Manifest, error) {
-	if len(sum) != 32 || size > maxManifestBytes {
-		return nil, fmt.Errorf("reading the result: its manifest is invalid (digest length %d, size %d bytes)", len(sum), size)
-	}
-	r, err := from.Open(ctx, cas.OfSum([32]byte(sum), int64(size)))
-	if err != nil {
-		return nil, fmt.Errorf("reading the result: %w", err)
-	}
-	defer r.Close()
-	raw, err := io.ReadAll(r)
-	if err != nil {
-		return nil, fmt.Errorf("reading the result: %w", err)
-	}
-	m := new(build.Manifest)
-	if err := wire.Decode(raw, m); err != nil {
-		return nil, fmt.Errorf("reading the result: %w", err)
-	}
-	return m, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"gavel/internal/display"
+	"gavel/internal/display/words"
 	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
 )
@@ -180,7 +181,7 @@ func (r *Report) Err() error {
 	if r.WithdrawnBy != "" { // the report's reason is about the verdict
 		return fmt.Errorf("build %s: %s, because challenge %s found a different result", ShortID(r.Build), OutcomeWithdrawn.Clause(), r.WithdrawnBy)
 	}
-	return errors.New(sentences("build "+ShortID(r.Build)+": "+r.Judge().Clause(), r.ReasonBesideLog()))
+	return errors.New(words.Sentences("build "+ShortID(r.Build)+": "+r.Judge().Clause(), r.ReasonBesideLog()))
 }
 
 // FailedTests returns an error if the build has failed only by its reports of tests. No attestation covers these reports,

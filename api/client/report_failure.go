@@ -35,7 +35,7 @@ func (r *Report) explainEnd(b *gavelv1.Build) {
 		return
 	}
 	if text := r.describeFailure(b); text != "" {
-		r.Reason = sentences(text, r.Reason)
+		r.Reason = words.Sentences(text, r.Reason)
 	}
 }
 
@@ -43,7 +43,7 @@ func (r *Report) explainEnd(b *gavelv1.Build) {
 func (r *Report) describeFailure(b *gavelv1.Build) string {
 	switch b.Status {
 	case build.StatusExited.String():
-		return sentences(explainExitCode(b.ExitCode), OneWord("", r.Command))
+		return words.Sentences(explainExitCode(b.ExitCode), OneWord("", r.Command))
 	case build.StatusTimeout.String():
 		return "the command hit its timeout: give it more time with --timeout"
 	case build.StatusOOM.String():

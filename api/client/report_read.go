@@ -17,6 +17,9 @@ import (
 	"gavel/cas/client"
 	"gavel/internal/base/shortid"
 	"gavel/internal/display"
+	"gavel/internal/display/words"
+	"gavel/internal/protocol/junit"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/raftfsm/build"
 )
 
@@ -37,7 +40,7 @@ func (f *Farm) readResult(ctx context.Context, store *client.Client, b *gavelv1.
 		return nil, f.explainHiddenBlob(ctx, b, err)
 	}
 	r.Tell(b)
-	r.Reason = sentences(r.testFailure(), r.Reason)
+	r.Reason = words.Sentences(r.testFailure(), r.Reason)
 	r.SetOutcome(r.Judge())
 	return r, nil
 }
@@ -52,7 +55,7 @@ func (f *Farm) TestFailure(ctx context.Context, id [32]byte) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("reading the test reports of build %s: %w", shortid.Of(id), refusal.Plain(err))
 	}
-	return tests.failure(), nil
+	return tests.Failure(), nil
 }
 
 // testsOf counts the tests of a build. It returns nil if the build has no JUnit report.
@@ -69,7 +72,7 @@ func (f *Farm) testsOf(ctx context.Context, id [32]byte) (*Tests, error) {
 	if err != nil {
 		return nil, err
 	}
-	return readTests(ctx, store, files)
+	return junit.ReadTests(ctx, store, files)
 }
 
 // readOverview returns the overview of a build. With an error it returns an incomplete one, which may hide a failed
@@ -85,7 +88,7 @@ func readOverview(ctx context.Context, from cas.Opener, b *gavelv1.Build) (*disp
 
 // readOutputs adds what follows from the delivered result's lists of files.
 func (r *Report) readOutputs(ctx context.Context, store *client.Client, b *gavelv1.Build) error {
-	delivered, err := readManifest(ctx, store, b.Manifest, b.ManifestBytes)
+	delivered, err := resultdiff.ReadManifest(ctx, store, b.Manifest, b.ManifestBytes)
 	if err != nil {
 		return err
 	}
@@ -96,7 +99,7 @@ func (r *Report) readOutputs(ctx context.Context, store *client.Client, b *gavel
 	r.Outputs, r.NotCompared, r.Streams = append(r.Outputs, regularFiles(delivered.Outputs)...), regularFiles(files), streams
 	r.hasFiles = slices.ContainsFunc(slices.Concat(delivered.Outputs, files), func(o build.Output) bool { return o.Type != build.OutputDir })
 	if len(b.Annex) > 0 {
-		if r.Tests, err = readTests(ctx, store, files); err != nil {
+		if r.Tests, err = junit.ReadTests(ctx, store, files); err != nil {
 			return err
 		}
 		r.MissingReports = undelivered(storedAction(ctx, store, b).NotCompared(), &build.Manifest{Outputs: files})

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -13,7 +14,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/project/junit"
+	"gavel/internal/protocol/junit"
 	"gavel/internal/testkit/samples"
 	"gavel/raftfsm/build"
 )
@@ -67,21 +68,6 @@ func TestReasonNamesTheFailure(t *testing.T) {
 	}
 }
 
-func TestSidesOfADifference(t *testing.T) {
-	a, others := splitByResult(samples.Judged())
-	if a == nil || a.name != "worker-3" || len(others) != 2 || others[0].name != "worker-8" || others[1].name != "worker-8 (second try)" {
-		t.Errorf("got %v against %v", a, others)
-	}
-	if _, others := splitByResult(&gavelv1.Build{Result: samples.ID(1), Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 1), samples.Attempt(0, 1, "2", 1)}}); len(others) != 0 {
-		t.Errorf("equal results have sides: %v", others)
-	}
-	// No result is delivered, so the first one is compared with the rest.
-	a, others = splitByResult(&gavelv1.Build{Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 4), samples.Attempt(0, 1, "2", 5)}})
-	if a.name != "worker-1" || len(others) != 1 {
-		t.Errorf("got %v against %v", a, others)
-	}
-}
-
 // A job that piped its runner into tee was called ok, beside "2 tests, 1 failed".
 func TestAReportThatContradictsTheExitStatusFailsTheBuildOrGivesAWarning(t *testing.T) {
 	counted := func(total, failed, skipped int) *Tests {
@@ -116,11 +102,18 @@ func TestOnlyAJUnitReportBeyondTheLimitIsUnread(t *testing.T) {
 	for start, unread := range map[string]bool{"<testsuite>": true, "<coverage>": false} {
 		content := []byte(start + strings.Repeat(" ", junit.MaxBytes))
 		d := cas.Of(content)
-		got, err := readTests(t.Context(), reportContents{d: content}, []build.Output{{Path: "a.xml", Type: build.OutputFile, Digest: d.Sum(), Size: uint64(d.Size)}})
+		got, err := junit.ReadTests(t.Context(), reportContents{d: content}, []build.Output{{Path: "a.xml", Type: build.OutputFile, Digest: d.Sum(), Size: uint64(d.Size)}})
 		if err != nil || (got != nil && len(got.Unread) == 1) != unread {
 			t.Errorf("%s: %+v, %v", start, got, err)
 		}
 	}
+}
+
+// reportContents is a store in memory.
+type reportContents map[cas.Digest][]byte
+
+func (c reportContents) Open(_ context.Context, d cas.Digest) (io.ReadCloser, error) {
+	return io.NopCloser(bytes.NewReader(c[d])), nil
 }
 
 // lossyStore is a store that answers for one blob with an error.
@@ -141,7 +134,7 @@ func (s lossyStore) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, erro
 func TestAStoreErrorIsNoUnreadReport(t *testing.T) {
 	for _, size := range []int64{10, junit.MaxBytes + 1} {
 		d := cas.OfSum([32]byte{1}, size)
-		got, err := readTests(t.Context(), lossyStore{lost: d, err: syscall.ECONNRESET}, []build.Output{{Path: "a.xml", Type: build.OutputFile, Digest: d.Sum(), Size: uint64(size)}})
+		got, err := junit.ReadTests(t.Context(), lossyStore{lost: d, err: syscall.ECONNRESET}, []build.Output{{Path: "a.xml", Type: build.OutputFile, Digest: d.Sum(), Size: uint64(size)}})
 		if got != nil || !errors.Is(err, syscall.ECONNRESET) {
 			t.Errorf("%d bytes: %+v, %v", size, got, err)
 		}

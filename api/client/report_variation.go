@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/display/words"
 	"gavel/raftfsm/build"
 )
 
@@ -67,10 +68,10 @@ func (r *Report) explainVaried() {
 	unstable := r.found(build.FindUnstable)
 	switch {
 	case len(on) > 0 && unstable:
-		r.Reason = sentences(r.Reason, "some validators found that the result depends on "+strings.Join(on, ", ")+", and others got different results in the same environment")
+		r.Reason = words.Sentences(r.Reason, "some validators found that the result depends on "+strings.Join(on, ", ")+", and others got different results in the same environment")
 	case len(on) > 0:
-		r.Reason = sentences(r.Reason, "the result depends on "+strings.Join(on, ", "))
+		r.Reason = words.Sentences(r.Reason, "the result depends on "+strings.Join(on, ", "))
 	case unstable:
-		r.Reason = sentences(r.Reason, "the build is not deterministic: its result differs even in the same environment")
+		r.Reason = words.Sentences(r.Reason, "the build is not deterministic: its result differs even in the same environment")
 	}
 }

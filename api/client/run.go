@@ -14,6 +14,7 @@ import (
 	"gavel/internal/display/words"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 )
 
 // Stopped reports whether a rate pool ended the command before its timeout, because the command ran far longer
@@ -171,8 +172,8 @@ func (f *Farm) finish(ctx context.Context, id [32]byte, t tries, seen func(*gave
 		}
 		id, err = f.resubmit(ctx, last)
 		unsent := why == againInterrupted && err != nil && ctx.Err() != nil && !errors.Is(err, api.ErrOutcomeUnknown) // ctx ended before the replacement was submitted
-		if unsent || errors.As(err, new(tooLow)) || errors.As(err, new(*api.RefusedError)) {
-			r.Replaces, r.Reason = replaces, sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
+		if unsent || errors.As(err, new(buildterms.TooLowError)) || errors.As(err, new(*api.RefusedError)) {
+			r.Replaces, r.Reason = replaces, words.Sentences(r.Reason, "it was not submitted again: "+refusal.Plain(err).Error())
 			return r, notAgain, nil
 		}
 		if err != nil {

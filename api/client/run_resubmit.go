@@ -16,6 +16,7 @@ import (
 	"gavel/internal/display/words"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -114,7 +115,7 @@ func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, 
 	if err := wire.Decode(ended.Terms, t); err != nil {
 		return nil, nil, fmt.Errorf("reading the terms of build %x: %w", ended.Id, err)
 	}
-	pool, err := choosePool(info.Pools, t.Pool)
+	pool, err := buildterms.ChoosePool(info.Pools, t.Pool)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -125,14 +126,14 @@ func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, 
 			*caps.Budget -= cost
 		}
 		if err := buildsize.Declare(t, rules, t.Size, buildsize.After(ended.LimitMillis), caps); err != nil {
-			return nil, nil, tooLow{err}
+			return nil, nil, buildterms.TooLowError{Err: err}
 		}
 		caps.Mark(t, rules)
-		coverRisk(t, info, caps)
+		buildterms.CoverRisk(t, info, caps)
 	} else if t.Budget > rules.LeastBudget(buildsize.Params(info), t) && t.Budget != t.RiskBudget() {
 		t.Budget -= cost
 	}
-	const step = deadlineMillis / 4 // the deadline is rounded, so that two concurrent callers sign the same terms
-	t.DeadlineMillis = ended.SettledMillis + max(0, info.FarmMillis-ended.SettledMillis)/step*step + deadlineMillis
+	const step = buildterms.DeadlineMillis / 4 // the deadline is rounded, so that two concurrent callers sign the same terms
+	t.DeadlineMillis = ended.SettledMillis + max(0, info.FarmMillis-ended.SettledMillis)/step*step + buildterms.DeadlineMillis
 	return t, pool, nil
 }

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/display"
 	"gavel/internal/display/words"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 	"gavel/internal/protocol/oldrules"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -29,8 +29,8 @@ var storedImage = "sha256:" + strings.Repeat("0", 64)
 
 // DefaultTerms returns the terms that gavel submit without flags signs for a command that has not run before.
 func DefaultTerms(st *raftfsm.State, pool *build.Pool) (*build.Terms, error) {
-	order := client.Order{Validators: client.DefaultValidators}
-	order.Action.Root, order.Action.TimeoutMillis = build.PlatformHost, client.DefaultTimeout.Milliseconds()
+	order := buildterms.Request{Validators: buildterms.DefaultValidators}
+	order.Action.Root, order.Action.TimeoutMillis = build.PlatformHost, buildterms.DefaultTimeout.Milliseconds()
 	if pool.Lane == build.LaneRate { // other lanes are told no guess
 		order.ExpectTime = buildsize.FirstGuess
 	}

@@ -3,6 +3,7 @@ package service
 import (
 	"time"
 
+	"gavel/api"
 	"gavel/api/seal"
 	"gavel/raftfsm/build"
 )
@@ -60,7 +61,7 @@ const (
 	deliverTimeout = 5 * time.Minute
 
 	// maxListed is the maximum number of builds in a ListBuilds response.
-	maxListed     = 500
+	maxListed     = api.MaxListedBuilds
 	defaultListed = 50
 	// maxCommands is the size of the cache that maps actions to commands. The size is twice the number of settled
 	// builds that the farm state retains. maxCommandsRead limits how many actions one call reads from the store.

@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api/client"
 	"gavel/cas"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/verify/diff"
 )
 
@@ -46,11 +46,11 @@ func (w *Window) difference(v *visit) (*view, error) {
 	}
 	ctx, cancel := context.WithTimeout(v.Context(), compareTimeout)
 	defer cancel()
-	var answer *client.DiffAnswer
+	var answer *resultdiff.Answer
 	select {
 	case w.comparing <- struct{}{}:
 		defer func() { <-w.comparing }()
-		answer, err = client.CompareResults(ctx, w.Farm.Blobs.View(w.viewerOf(v, b)), b, diff.Options{MaxDecompressedBytes: maxComparedBytes}, 0)
+		answer, err = resultdiff.Compare(ctx, w.Farm.Blobs.View(w.viewerOf(v, b)), b, diff.Options{MaxDecompressedBytes: maxComparedBytes}, 0)
 	case <-ctx.Done():
 	}
 	if ctx.Err() != nil {

@@ -8,9 +8,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/protocol/buildlog"
+	"gavel/internal/protocol/resultdiff"
 	"gavel/raftfsm/build"
 )
 
@@ -53,7 +53,7 @@ func (w *Window) fillFailingRun(v *visit, p *buildPage) error {
 		return nil
 	}
 	shown, known := runs.Builder()
-	x := client.ReadFailingRun(v.Context(), p.Build, w.runReader(v, p.Build))
+	x, _ := resultdiff.RunSource{Build: p.Build, Read: w.runReader(v, p.Build), DeclaresReports: true}.FailingRun(v.Context())
 	if x != nil {
 		x.ReportsMissing = x.ReportsMissing && p.Action != nil && len(p.Action.NotCompared()) > 0
 		p.FailingRun = x.Sentences()

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/api/client"
+	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm/build"
@@ -45,7 +45,7 @@ func (w *Window) buildID(v *visit) (build.ID, error) {
 func (w *Window) completeID(v *visit, digits string) (err error) {
 	var underWay []*gavelv1.Build
 	if v.Reader.Name != "" || !w.isPrivate() { // others may know only the log
-		if underWay, _, err = w.Farm.UnderWay(v.Context(), client.ListedBuilds); err != nil {
+		if underWay, _, err = w.Farm.UnderWay(v.Context(), api.MaxListedBuilds); err != nil {
 			return err
 		}
 	}

@@ -3,7 +3,6 @@ package webui
 import (
 	"cmp"
 
-	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/display"
 	"gavel/internal/protocol/buildsize"
@@ -94,11 +93,11 @@ func (w *Window) nameBuilds(v *visit, list ...shownBuild) []*gavelv1.InvocationN
 func (b shownBuild) Stopped() bool { return b.Status == buildsize.Stopped }
 
 // Bill returns the itemised cost of a settled build in a rate pool, and nil for any other build.
-func (b shownBuild) Bill() *client.Bill { return client.NewBill(b.Build) }
+func (b shownBuild) Bill() *display.Bill { return display.NewBill(b.Build) }
 
 // Doing describes the current activity of a build that has no verdict yet.
 func (b shownBuild) Doing() string {
-	what, _ := client.Doing(b.Build)
+	what, _ := display.Doing(b.Build)
 	return what
 }
 

@@ -21,3 +21,18 @@ func TestClientsLinkNoEngine(t *testing.T) {
 		}
 	}
 }
+
+// The coordinator once imported the client for some wording, and so depended on the fetchers of all package managers.
+func TestCoordinatorLinksNoPackageManager(t *testing.T) {
+	list := exec.Command("go", "list", "-deps", "./coordinator")
+	list.Env, list.Stderr = append(os.Environ(), "GOOS=linux"), os.Stderr
+	out, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for pkg := range strings.FieldsSeq(string(out)) {
+		if underAny(pkg, []string{"gavel/api/client", "gavel/internal/deps"}) {
+			t.Errorf("the coordinator links %s; move what it needs from there to internal/protocol or internal/display", pkg)
+		}
+	}
+}

@@ -41,7 +41,7 @@ var encoded = []struct{ by, name string }{
 	{"init", "cmd/gavel/builds.InitReport"},
 	{"keys new, keys show", "cmd/gavel.shownKey"},
 	{"keys history (each), keys revoke, keys rotate", "cmd/gavel.keyHistoryReport"},
-	{"keys token list (each)", "internal/reapi/tokens.Listed"},
+	{"keys token list (each)", "internal/reapi/tokenclient.Listed"},
 	{"lab attack", "cmd/gavel/lab.attackReport"},
 	{"lab attack --deviations", "cmd/gavel/lab.deviationsReport"},
 	{"lab candle", "cmd/gavel.candleReport"},

@@ -12,7 +12,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/shortid"
-	"gavel/internal/reapi/tokens"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -96,7 +96,7 @@ func (r *snapshot) letsIn(account build.ID) bool {
 
 // addTokensAndRules adds a row for each valid token and each CI rule.
 func (r *snapshot) addTokensAndRules(ctx context.Context, f *client.Farm, t *ui.Table) error {
-	all, err := tokens.List(ctx, f)
+	all, err := tokenclient.List(ctx, f)
 	if err != nil {
 		return fmt.Errorf("reading the tokens: %w", refusal.Plain(err))
 	}
@@ -109,7 +109,7 @@ func (r *snapshot) addTokensAndRules(ctx context.Context, f *client.Farm, t *ui.
 		admitted[a.Name] = a.Admission != raftfsm.AdmissionStranger.String()
 	}
 	for _, token := range all {
-		if token.State == tokens.Valid && admitted[token.Owner] {
+		if token.State == tokenclient.Valid && admitted[token.Owner] {
 			t.Row("token", cmp.Or(token.Name, "-"), token.Owner, shortid.Of(token.Order))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/shortid"
-	"gavel/internal/reapi/tokens"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/raftfsm/build"
 )
 
@@ -22,7 +22,7 @@ const holdingsTimeout = 10 * time.Second
 // holdings are the teams, tokens, CI rules and images that the caller may see.
 type holdings struct {
 	teams  []client.Team
-	tokens []tokens.Listed
+	tokens []tokenclient.Listed
 	rules  []client.CIRule
 	images []*gavelv1.Image
 	unread []string // a warning for each kind that could not be read
@@ -47,7 +47,7 @@ func readHoldings(ctx context.Context, f *client.Farm, asAdmin bool) *holdings {
 		note("teams", err)
 	}
 	if rules.Has(build.RuleStandingOrders) {
-		h.tokens, err = tokens.List(ctx, f)
+		h.tokens, err = tokenclient.List(ctx, f)
 		note("tokens", err)
 	}
 	switch {
@@ -74,7 +74,7 @@ type ties struct {
 func (h *holdings) tiesOf(id build.ID, name string) ties {
 	t := ties{team: teamOf(h.teams, name)}
 	for _, token := range h.tokens {
-		if token.Owner == name && token.State == tokens.Valid {
+		if token.Owner == name && token.State == tokenclient.Valid {
 			t.tokens = append(t.tokens, cmp.Or(token.Name, shortid.Of(token.Order)))
 			t.tokenIDs = append(t.tokenIDs, shortid.Of(token.Order))
 		}

@@ -8,7 +8,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/shortid"
-	"gavel/internal/reapi/tokens"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -16,7 +16,7 @@ import (
 // A replaced key once got no report, although the tokens that it had made went on working.
 func TestEachChangeNamesWhatStillGivesAccess(t *testing.T) {
 	held := &holdings{
-		tokens: []tokens.Listed{{Order: key("token"), Name: "laptop", Owner: "ann", State: tokens.Valid}},
+		tokens: []tokenclient.Listed{{Order: key("token"), Name: "laptop", Owner: "ann", State: tokenclient.Valid}},
 		rules:  []client.CIRule{{Name: "app", Payer: "ann"}},
 	}
 	as := func(admission raftfsm.Admission) *AdmissionReport {

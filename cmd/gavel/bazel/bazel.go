@@ -18,6 +18,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/bazel/bazelcall"
 	"gavel/internal/bazel/gate"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/internal/reapi/tokens"
 )
 
@@ -107,13 +108,13 @@ Any other status is Bazel's own, or that of the program which run has started.`,
 }
 
 // checkFlags validates the flags and returns the build settings that they describe, or a usage error.
-func (f *runFlags) checkFlags() (tokens.Order, error) {
+func (f *runFlags) checkFlags() (tokenclient.Order, error) {
 	if f.validators == 0 {
-		return tokens.Order{}, cli.Usage("--validators 0 confirms nothing: give 1 or more")
+		return tokenclient.Order{}, cli.Usage("--validators 0 confirms nothing: give 1 or more")
 	}
 	for _, label := range f.accept {
 		if err := gate.CheckAccepted(label); err != nil {
-			return tokens.Order{}, cli.Usage("%v", err)
+			return tokenclient.Order{}, cli.Usage("%v", err)
 		}
 	}
 	order, err := f.Order()
@@ -161,7 +162,7 @@ func exitAs(status int, err error) error {
 }
 
 // build connects a run of Bazel to the farm, for as long as Bazel and the gate need it.
-func (f *runFlags) build(ctx context.Context, r *gatedRun, order tokens.Order) error {
+func (f *runFlags) build(ctx context.Context, r *gatedRun, order tokenclient.Order) error {
 	session, err := connect.AsJob(ctx, r.term, f.farm, f.key)
 	if err != nil {
 		return withStatus(ctx, exitNoFarm, err)
@@ -201,7 +202,7 @@ func explainLateFlags(term *cli.Terminal, c *cobra.Command, args []string) {
 type runProxy struct{ address, pages string }
 
 // startProxy serves Bazel on a free port of this machine until stop is called. Ctrl-C does not end it, so Bazel can cancel its actions.
-func (f *runFlags) startProxy(ctx context.Context, term *cli.Terminal, farm *client.Farm, order tokens.Order) (none runProxy, stop func(), _ error) {
+func (f *runFlags) startProxy(ctx context.Context, term *cli.Terminal, farm *client.Farm, order tokenclient.Order) (none runProxy, stop func(), _ error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return none, nil, fmt.Errorf("listening for Bazel: %w", err)

@@ -25,7 +25,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/durable"
 	"gavel/internal/bazel/toolchain"
-	"gavel/internal/reapi/tokens"
+	"gavel/internal/reapi/tokenclient"
 )
 
 // Bounds of Bazel's --jobs. The minimum is high because one worker slot builds many short actions as a single build (a
@@ -208,7 +208,7 @@ func jobsFor(slots int) int { return min(max(minJobs, jobsPerSlot*slots), maxJob
 
 // forToken sets the address and the certificate in rc for a Bazel that connects directly to the farm with a token.
 func (f *bazelrcFlags) forToken(ctx context.Context, farm *client.Farm, rc *bazelrc, term *cli.Terminal) error {
-	if _, err := tokens.Supported(ctx, farm); err != nil {
+	if _, err := tokenclient.Supported(ctx, farm); err != nil {
 		return err
 	}
 	at, err := gavelv1.NewTokensClient(farm.CASConn()).Endpoint(ctx, &gavelv1.EndpointRequest{})

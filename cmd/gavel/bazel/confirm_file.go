@@ -23,7 +23,7 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/requirement"
 	"gavel/internal/reapi/pipeline"
-	"gavel/internal/reapi/tokens"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 )
@@ -151,7 +151,7 @@ func (f *confirmFlags) repeat(ctx context.Context, term *cli.Terminal, farm *cli
 	ordered := uint32(StepDemand{Validators: int(f.validators)}.Ordered(weak))
 	each := client.Order{Pool: cmp.Or(f.pool, weak[len(weak)-1].Assurance.Pool), Validators: ordered, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()}
 	log := slog.New(slog.NewTextHandler(term.Err, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	parts, err := f.pipelineConfig(ctx, farm, tokens.Order{Each: each}, time.Time{}, log)
+	parts, err := f.pipelineConfig(ctx, farm, tokenclient.Order{Each: each}, time.Time{}, log)
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ import (
 	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/proxyserver"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -153,7 +154,7 @@ func proxy(ctx context.Context, call *connect.Call, f *proxyFlags) error {
 
 // serve runs the proxy for Bazel until ctx ends or the proxy may build no more, for example because its time is over.
 // farmFlags are the --farm and --key flags for commands that it suggests. It calls ready once Bazel can connect.
-func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client.Farm, order tokens.Order, listener net.Listener, farmFlags string, ready func(pages string, until time.Time)) error {
+func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client.Farm, order tokenclient.Order, listener net.Listener, farmFlags string, ready func(pages string, until time.Time)) error {
 	info, err := farm.Info(ctx)
 	if err != nil {
 		return err
@@ -185,9 +186,9 @@ func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client
 		until = time.Now().Add(f.Lasts)
 		go func() { end(awaitTime(valid, until)) }()
 	}
-	var token *tokens.Holder
+	var token *tokenclient.Holder
 	if order.Early { // the coordinators run its pipeline, so that its answers get their verdicts without this process
-		if token, err = tokens.Hold(ctx, farm, order, f.renews); err != nil {
+		if token, err = tokenclient.Hold(ctx, farm, order, f.renews); err != nil {
 			return cli.Refused(err)
 		}
 		defer func() {
@@ -239,7 +240,7 @@ func (f *proxyFlags) announce(term *cli.Terminal, address, pages string, until t
 
 // server starts an in-process pipeline that submits Bazel's actions with the settings in order, and returns its front
 // end. It calls end when the credits of --total are spent.
-func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, session frontend.Session, end func(error), log *slog.Logger) (*frontend.Server, error) {
+func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokenclient.Order, until time.Time, session frontend.Session, end func(error), log *slog.Logger) (*frontend.Server, error) {
 	parts, err := f.pipelineConfig(ctx, farm, order, until, log)
 	if err != nil {
 		return nil, err
@@ -251,7 +252,7 @@ func (f *proxyFlags) server(ctx context.Context, farm *client.Farm, order tokens
 }
 
 // pipelineConfig returns the configuration of a pipeline that submits actions with the settings in order.
-func (f *OrderFlags) pipelineConfig(ctx context.Context, farm *client.Farm, order tokens.Order, until time.Time, log *slog.Logger) (none pipeline.Config, _ error) {
+func (f *OrderFlags) pipelineConfig(ctx context.Context, farm *client.Farm, order tokenclient.Order, until time.Time, log *slog.Logger) (none pipeline.Config, _ error) {
 	logKey, err := farm.LogKey()
 	if err != nil {
 		return none, err
@@ -282,7 +283,7 @@ const revokeTimeout = 3 * time.Second
 
 // revoke revokes the token of a stopping proxy, which ends its permission to submit builds. A failure only prints a
 // message.
-func revoke(term *cli.Terminal, token *tokens.Holder) {
+func revoke(term *cli.Terminal, token *tokenclient.Holder) {
 	ctx, cancel := context.WithTimeout(context.Background(), revokeTimeout)
 	defer cancel()
 	if err := token.Revoke(ctx); err != nil {

@@ -15,7 +15,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
-	"gavel/internal/reapi/tokens"
+	"gavel/internal/reapi/tokenclient"
 )
 
 const (
@@ -80,14 +80,14 @@ func (w *keyWatch) check(ctx context.Context) error {
 
 // awaitRefusal blocks until the farm permanently refuses the key or the token, and returns the reason. Meanwhile it
 // renews the token, if there is one.
-func awaitRefusal(ctx context.Context, farm gavelv1.FarmClient, token *tokens.Holder) error {
+func awaitRefusal(ctx context.Context, farm gavelv1.FarmClient, token *tokenclient.Holder) error {
 	for key := (keyWatch{farm: farm}); ; {
-		revoked := token != nil && errors.Is(token.Keep(ctx), tokens.ErrRevoked)
+		revoked := token != nil && errors.Is(token.Keep(ctx), tokenclient.ErrRevoked)
 		if err := key.check(ctx); err != nil { // the better reason, because a token ends with its key
 			return err
 		}
 		if revoked {
-			return tokens.ErrRevoked
+			return tokenclient.ErrRevoked
 		}
 		if !retry.Pause(ctx, askEvery) {
 			return ctx.Err()

@@ -8,7 +8,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/project/joborder"
-	"gavel/internal/reapi/tokens"
+	"gavel/internal/reapi/tokenclient"
 )
 
 // OrderFlags are the flags that set how Bazel's actions are built and how much they may cost. Proxies and tokens both
@@ -54,8 +54,8 @@ func (f *OrderFlags) addAmounts(c *cobra.Command, noTotal string) {
 }
 
 // Order returns the build settings and spending limits that the flags describe.
-func (f *OrderFlags) Order() (o tokens.Order, err error) {
-	o = tokens.Order{
+func (f *OrderFlags) Order() (o tokenclient.Order, err error) {
+	o = tokenclient.Order{
 		Each:  client.Order{Pool: f.pool, Validators: f.validators, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()},
 		Total: f.total.Value, For: f.Lasts, Early: f.early, TestsOnce: f.testsOnce,
 	}

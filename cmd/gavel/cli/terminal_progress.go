@@ -8,6 +8,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/display"
 )
 
 // pulse is a progress display that shows a build's current phase and its duration while there is no other message. On a
@@ -79,7 +80,7 @@ func (p *pulse) Stop() {
 
 // Show updates the display from a newer snapshot of the build.
 func (p *pulse) Show(b *gavelv1.Build) {
-	what, millis := client.Doing(b)
+	what, millis := display.Doing(b)
 	p.mu.Lock()
 	changed := what != p.what
 	if changed {

@@ -13,6 +13,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/ui"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 )
@@ -68,7 +69,7 @@ have --read-only and --ignore-uploads.`,
 		if ignoreUploads {
 			order.Limits |= tokens.IgnoreUploads
 		}
-		t, err := tokens.Open(ctx, f, order)
+		t, err := tokenclient.Open(ctx, f, order)
 		if err != nil {
 			return cli.NotDone("no token was made", err)
 		}
@@ -96,7 +97,7 @@ A token leaves the list a day after its end.
   gavel keys token list --farm farm`,
 		Args: cli.Wants(),
 	}, connect.Requester, "print the tokens as JSON, with amounts in micro-credits", connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
-		list, err := tokens.List(ctx, f)
+		list, err := tokenclient.List(ctx, f)
 		switch {
 		case err != nil:
 			return err
@@ -139,13 +140,13 @@ given early still get their verdict. The admin's key can end any token.
 TOKEN is the token's name, at least 8 digits of its id, or the token itself.`,
 		Args: cli.Wants("TOKEN"),
 	}, connect.Requester, connect.NoJSON, connect.First(func(ctx context.Context, f *client.Farm, call *connect.Call) error {
-		list, err := tokens.List(ctx, f)
+		list, err := tokenclient.List(ctx, f)
 		if err != nil {
 			return err
 		}
-		t, err := tokens.Find(list, call.Args[0])
+		t, err := tokenclient.Find(list, call.Args[0])
 		if err == nil {
-			err = tokens.Revoke(ctx, f, t.Order)
+			err = tokenclient.Revoke(ctx, f, t.Order)
 		}
 		if err != nil {
 			return cli.NotDone("no token was revoked", err)

@@ -13,6 +13,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/display/words"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -133,7 +134,7 @@ func checkPrice(price cli.Credits) error {
 	if !price.Given {
 		return cli.Usage("the price is missing: give --price CREDITS")
 	}
-	return client.CheckAmount("price", price.Value, 0, client.MaxAmount)
+	return buildterms.CheckAmount("price", price.Value, 0, client.MaxAmount)
 }
 
 func parseOffer(text string) (uint64, error) {

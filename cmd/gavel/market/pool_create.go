@@ -16,6 +16,7 @@ import (
 	"gavel/internal/base/typed"
 	"gavel/internal/display/words"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/auction"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -248,7 +249,7 @@ func (f *poolFlags) rules(p *build.Pool, given func(string) bool) error {
 			return cli.Usage("--pricing: %v", err)
 		}
 		p.Batch = build.BatchRules{EpochMillis: f.epoch.Milliseconds(), Reserve: f.reserve.Value, Pricing: pricing, Metered: f.metered}
-		return firstOf(lasts("epoch", f.epoch, minWait, maxWait), client.CheckAmount("reserve", f.reserve.Value, 1, maxUnitReserve))
+		return firstOf(lasts("epoch", f.epoch, minWait, maxWait), buildterms.CheckAmount("reserve", f.reserve.Value, 1, maxUnitReserve))
 	case build.LaneLease:
 		reserve := f.reserve.Value
 		if !given("reserve") {
@@ -264,14 +265,14 @@ func (f *poolFlags) rules(p *build.Pool, given func(string) bool) error {
 		if least := time.Duration(f.samples) * time.Millisecond; f.ending < least {
 			return cli.Usage("--ending %s is too short: with --samples %d it must last at least %s, one millisecond per sample", words.Lasting(f.ending), f.samples, words.Lasting(least))
 		}
-		return firstOf(lasts("period", f.period, minPeriod, maxPeriod), lasts("opening", f.opening, 0, maxPeriod), lasts("ending", f.ending, 0, maxPeriod), client.CheckAmount("reserve", reserve, 0, client.MaxAmount))
+		return firstOf(lasts("period", f.period, minPeriod, maxPeriod), lasts("opening", f.opening, 0, maxPeriod), lasts("ending", f.ending, 0, maxPeriod), buildterms.CheckAmount("reserve", reserve, 0, client.MaxAmount))
 	case build.LaneLottery:
 		rule, err := auction.ParseTicketRule(f.rule)
 		if err != nil {
 			return cli.Usage("--rule: %v", err)
 		}
 		p.Lottery = build.LotteryRules{Price: f.ticket.Value, Rule: rule, Lookahead: f.lookahead, SlotMillis: f.slot.Milliseconds()}
-		return firstOf(client.CheckAmount("ticket", f.ticket.Value, 0, client.MaxAmount), lasts("slot", f.slot, minWait, maxWait))
+		return firstOf(buildterms.CheckAmount("ticket", f.ticket.Value, 0, client.MaxAmount), lasts("slot", f.slot, minWait, maxWait))
 	}
 	return nil
 }

@@ -7,12 +7,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/dossier"
@@ -66,7 +66,7 @@ func (f *rateFlags) set(r *build.RateRules, epoch time.Duration) error {
 	if bytes < minCoreBytes || bytes > build.MaxMemoryBytes {
 		return cli.Usage("--core-memory %s: want %dMiB to %dGiB", f.coreMemory, minCoreBytes>>20, build.MaxMemoryBytes>>30)
 	}
-	return firstOf(lasts("epoch", epoch, minWait, maxWait), client.CheckAmount("validator-rate", r.ValidatorRate, 1, maxRate),
+	return firstOf(lasts("epoch", epoch, minWait, maxWait), buildterms.CheckAmount("validator-rate", r.ValidatorRate, 1, maxRate),
 		lasts("fixed", f.fixed, 0, maxFixed), lasts("floor", f.floor, 0, maxFloor))
 }
 
@@ -106,8 +106,8 @@ func (f *settingFlags) set(s *build.Settings, given func(string) bool) error {
 	if err := lasts("bidding", f.bidding, time.Millisecond, maxBidding); err != nil && given("bidding") {
 		return err
 	}
-	return firstOf(client.CheckAmount("auctioneer-fee", s.AuctioneerFee, 0, maxFee), client.CheckAmount("validator-fee", s.ValidatorFee, 0, maxFee),
-		client.CheckAmount("upload-fee", s.UploadFee, 0, maxFee))
+	return firstOf(buildterms.CheckAmount("auctioneer-fee", s.AuctioneerFee, 0, maxFee), buildterms.CheckAmount("validator-fee", s.ValidatorFee, 0, maxFee),
+		buildterms.CheckAmount("upload-fee", s.UploadFee, 0, maxFee))
 }
 
 // complete checks that the farm's rules version supports the pool. If the pool has its own fees, it fills in the farm's
@@ -192,7 +192,7 @@ few workers give is refused. Builds that are under way keep theirs.`,
 		m.Name = call.Args[0]
 		priced := false
 		for _, p := range prices {
-			if err := client.CheckAmount(p.flag, p.amount.Value, p.low, p.high); err != nil && p.amount.Given {
+			if err := buildterms.CheckAmount(p.flag, p.amount.Value, p.low, p.high); err != nil && p.amount.Given {
 				return err
 			}
 			priced = priced || p.amount.Given

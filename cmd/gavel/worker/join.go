@@ -32,6 +32,7 @@ import (
 	"gavel/internal/logins"
 	"gavel/internal/node/diskbudget"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/protocol/buildterms"
 	"gavel/internal/protocol/hostid"
 	"gavel/internal/toolclass"
 	"gavel/raftfsm"
@@ -119,7 +120,7 @@ func (n *newcomer) check() error {
 	if err := n.checkSandbox(os.Geteuid()); err != nil {
 		return err
 	}
-	return client.CheckAmount("price", n.price.Value, 0, client.MaxAmount)
+	return buildterms.CheckAmount("price", n.price.Value, 0, client.MaxAmount)
 }
 
 // join makes this machine a worker of the farm that issued the invitation. It writes the key before it sends it to the

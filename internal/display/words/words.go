@@ -89,3 +89,12 @@ func Size(n int64) string {
 	}
 	return fmt.Sprintf("%.1f MB", float64(n)/1e6)
 }
+
+// Sentences joins two sentences with a full stop. Either may be empty.
+func Sentences(a, b string) string {
+	a, b = strings.TrimRight(a, ". "), strings.TrimRight(b, ". ")
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + ". " + strings.ToUpper(b[:1]) + b[1:]
+}

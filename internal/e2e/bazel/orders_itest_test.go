@@ -17,6 +17,7 @@ import (
 	"gavel/cas"
 	casclient "gavel/cas/client"
 	"gavel/internal/project/upload"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/internal/reapi/tokens"
 	"gavel/internal/testkit/farmtest"
 	"gavel/raftfsm/build"
@@ -41,11 +42,11 @@ func refuses(f *farmtest.Farm, cause string, args ...string) {
 	}
 }
 
-func listed(f *farmtest.Farm, name string, flags ...string) tokens.Listed {
+func listed(f *farmtest.Farm, name string, flags ...string) tokenclient.Listed {
 	f.T.Helper()
-	var list []tokens.Listed
+	var list []tokenclient.Listed
 	f.Ask(&list, append([]string{"keys", "token", "list"}, flags...)...)
-	return must(tokens.Find(list, name))(f.T)
+	return must(tokenclient.Find(list, name))(f.T)
 }
 
 // submitFor plays a coordinator's front end: it submits a script under the token of a key's account.
@@ -104,7 +105,7 @@ func TestCoordinatorSubmitsUnderAnOrder(t *testing.T) {
 		t.Errorf("the owner reads %q", log)
 	}
 	f.Cli(client.ExitDone, "keys", "token", "revoke", "laptop", "--key", filepath.Join(f.Dir, "keys", "admin"))
-	if got := listed(f, "laptop", "--key", key); got.State != tokens.Revoked || got.Spent == 0 || int64(got.Spent) != 1000e6-int64(f.Account("team-1").Available) {
+	if got := listed(f, "laptop", "--key", key); got.State != tokenclient.Revoked || got.Spent == 0 || int64(got.Spent) != 1000e6-int64(f.Account("team-1").Available) {
 		t.Errorf("the token is %+v, and its owner has %+v", got, f.Account("team-1"))
 	}
 	farmtest.CheckAudit(t, f, 1)

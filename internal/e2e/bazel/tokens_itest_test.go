@@ -17,6 +17,7 @@ import (
 
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/internal/reapi/tokens"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/longtest"
@@ -89,7 +90,7 @@ func TestTokensInAPrivatePool(t *testing.T) {
 	f.Cli(client.ExitDone, "confirm")
 
 	w.useToken(f, "short", "--for", "1s")
-	farmtest.Eventually(t, func() bool { return listed(f, "short").State == tokens.Expired }, "the token expires")
+	farmtest.Eventually(t, func() bool { return listed(f, "short").State == tokenclient.Expired }, "the token expires")
 	w.fails("token expired", "//:g0")
 	f.Audits()
 }

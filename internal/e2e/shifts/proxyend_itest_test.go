@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc"
 
 	"gavel/api/client"
-	"gavel/internal/reapi/tokens"
+	"gavel/internal/reapi/tokenclient"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/issuertest"
 	"gavel/raftfsm/draw"
@@ -103,7 +103,7 @@ func TestAHeldTokenIsRenewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer farm.Close()
-	h, err := tokens.Hold(ctx, farm, tokens.Order{Each: client.Order{Validators: 2, SamplePPM: draw.PPM}, For: life}, true)
+	h, err := tokenclient.Hold(ctx, farm, tokenclient.Order{Each: client.Order{Validators: 2, SamplePPM: draw.PPM}, For: life}, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +128,7 @@ func TestAHeldTokenIsRenewed(t *testing.T) {
 		if err := h.Keep(ctx); err != nil {
 			t.Fatal(err)
 		}
-		list, err := tokens.List(ctx, farm)
+		list, err := tokenclient.List(ctx, farm)
 		return err == nil && len(list) >= 3
 	}, "Keep renews nothing")
 }

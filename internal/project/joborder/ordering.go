@@ -18,6 +18,7 @@ import (
 	"gavel/internal/base/typed"
 	"gavel/internal/deps"
 	"gavel/internal/ociimage"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -92,7 +93,7 @@ func set(o *client.Order, option, text string) (err error) {
 		return o.CheckReports()
 	case "warm":
 		o.Warm = append(o.Warm, text)
-		_, err = client.CleanWarm(o.Warm)
+		_, err = buildterms.CleanWarm(o.Warm)
 	case "lock":
 		none := typed.Word(text) == deps.None
 		if o.Locks != nil && (none || len(o.Locks) == 0) {

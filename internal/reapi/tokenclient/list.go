@@ -1,4 +1,4 @@
-package tokens
+package tokenclient
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/internal/base/shortid"
+	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
@@ -81,12 +82,13 @@ func List(ctx context.Context, farm *client.Farm) ([]Listed, error) {
 // Find returns the token that word identifies by its name, a prefix of its id, or its full text. Names can be reused,
 // so a valid token is preferred to tokens that have ended.
 func Find(list []Listed, word string) (Listed, error) {
-	if strings.Contains(word, Prefix) {
-		t, err := Parse(word)
+	if strings.Contains(word, tokens.Prefix) {
+		t, err := tokens.Parse(word)
 		if err != nil {
 			return Listed{}, refusal.Because(err)
 		}
-		word = hex.EncodeToString(t.order[:])
+		id := t.Order()
+		word = hex.EncodeToString(id[:])
 	}
 	var valid, ended []Listed
 	for _, t := range list {

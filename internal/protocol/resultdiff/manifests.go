@@ -1,4 +1,4 @@
-package client
+package resultdiff
 
 import (
 	"context"
@@ -13,24 +13,30 @@ import (
 	"gavel/raftfsm/wire"
 	"gavel/verify/diff"
 	"gavel/verify/evidence"
+	"gavel/verify/result"
 )
 
-// compareLists compares results by their manifests (file lists) alone, for accounts that did not submit the build and so may
+// Log reads the files of a farm's transparency log.
+type Log interface {
+	Read(ctx context.Context, path string, maxBytes int64) ([]byte, error)
+}
+
+// CompareManifests compares results by their manifests (file lists) alone, for accounts that did not submit the build and so may
 // not read its files. It compares the delivered result with the results of the attempts that `chosen` selects. The delivered
 // manifest is public in the log. A worker may also read its own manifest, and the admin may read a slashed worker's.
-func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Build, chosen func(*gavelv1.Attempt) bool) *DiffAnswer {
+func CompareManifests(ctx context.Context, store cas.Store, log Log, b *gavelv1.Build, chosen func(*gavelv1.Attempt) bool) *Answer {
 	a, others := splitByResult(b)
-	answer := &DiffAnswer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
+	answer := &Answer{Build: hex.EncodeToString(b.Id), Same: len(others) == 0, Comparisons: []*diff.Report{}}
 	if own := slices.DeleteFunc(slices.Clone(others), func(p *party) bool { return !chosen(p.attempt) }); len(own) > 0 {
 		others = own // if own is empty, no chosen result differs from `a`, so compare all differing results
 	}
-	timeout, cancel := context.WithTimeout(ctx, EvidencePatience)
+	timeout, cancel := context.WithTimeout(ctx, UploadTimeout)
 	defer cancel()
 	for _, group := range byResult(others) {
 		o := group[0]
 		// The log entry and the worker's upload arrive shortly after the verdict. A recheck's result is never uploaded.
 		comes := b.Delivered && chosen(o.attempt) && o.attempt.Round != build.RoundRecheck.String()
-		for !(f.readDeliveredManifest(ctx, a) && o.read(ctx, store)) && comes && retry.Pause(timeout, evidenceEvery) {
+		for !(a.readDeliveredManifest(ctx, log) && o.read(ctx, store)) && comes && retry.Pause(timeout, RetryEvery) {
 		}
 		x, y, note := a.manifest, o.manifest, "Only the account that submitted the build can read its files"
 		if x == nil || y == nil {
@@ -43,10 +49,10 @@ func (f *Farm) compareLists(ctx context.Context, store cas.Store, b *gavelv1.Bui
 }
 
 // readDeliveredManifest loads p.manifest from the transparency log, and reports whether it succeeded. The log has manifests only for delivered results.
-func (f *Farm) readDeliveredManifest(ctx context.Context, p *party) bool {
+func (p *party) readDeliveredManifest(ctx context.Context, log Log) bool {
 	if p.manifest == nil && len(p.attempt.Manifest) == sha256.Size {
 		sum, m := build.ID(p.attempt.Manifest), new(build.Manifest)
-		raw, err := published{f.Client}.Read(ctx, evidence.ManifestPath(sum), build.MaxManifestBytes)
+		raw, err := log.Read(ctx, evidence.ManifestPath(sum), build.MaxManifestBytes)
 		if err == nil && sha256.Sum256(raw) == sum && wire.Decode(raw, m) == nil {
 			p.manifest = m
 		}
@@ -63,4 +69,21 @@ func (p *party) placeholderManifest() *build.Manifest {
 	for m.Status = build.StatusExited; m.Status < build.StatusMissingOutput && m.Status.String() != p.attempt.Status; m.Status++ {
 	}
 	return m
+}
+
+// Files compares the lists of files of a build's runs, apart from rechecks, which no worker uploads. It returns
+// nil unless it can read them all before ctx ends, because a missing run may differ in other files.
+func Files(ctx context.Context, store cas.Store, b *gavelv1.Build) (all []result.Difference) {
+	first, others := splitByResult(b)
+	others = slices.DeleteFunc(others, func(p *party) bool { return p.attempt.Round == build.RoundRecheck.String() })
+	read := func(p *party) bool { return p.read(ctx, store) }
+	for _, group := range byResult(others) {
+		for !read(first) || !slices.ContainsFunc(group, read) { // workers upload a differing result after the verdict
+			if !retry.Pause(ctx, RetryEvery) {
+				return nil
+			}
+		}
+		all = append(all, result.Compare(first.manifest, group[slices.IndexFunc(group, read)].manifest)...)
+	}
+	return all
 }

@@ -1,4 +1,4 @@
-package tokens
+package tokenclient
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/client"
+	"gavel/internal/reapi/tokens"
 )
 
 // ErrRevoked says that the token of a Holder was revoked. A Holder never replaces such a token.
@@ -33,8 +34,8 @@ type Holder struct {
 // held is the current token together with the token that it replaced. The previous token stays valid for the calls that
 // began with it.
 type held struct {
-	token    Token
-	previous *Token
+	token    tokens.Token
+	previous *tokens.Token
 	opened   time.Time // by the wall clock, which goes on while the machine sleeps
 }
 

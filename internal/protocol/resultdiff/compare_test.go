@@ -1,6 +1,6 @@
 //go:build linux
 
-package client
+package resultdiff
 
 import (
 	"bytes"
@@ -45,27 +45,42 @@ func TestDiffOfABuild(t *testing.T) {
 	b := &gavelv1.Build{Id: samples.ID(7), State: build.Settled.String(), Result: delivered.Result, Attempts: []*gavelv1.Attempt{
 		opened(t, store, "worker-2", "on 2026-01-09", false), delivered, opened(t, store, "worker-3", "on 2026-01-09", false), opened(t, store, "worker-1", "on 2026-01-02", false),
 	}}
-	answer, err := compareBuild(t.Context(), store, b, diff.Options{})
+	answer, err := Compare(t.Context(), store, b, diff.Options{}, 0)
 	if err != nil || answer.Same || len(answer.Comparisons) != 1 || len(answer.Missing) != 0 {
 		t.Fatalf("%+v, %v", answer, err)
 	}
 	if r := answer.Comparisons[0]; r.A != "worker-1" || r.B != "worker-2, worker-3" || !strings.HasPrefix(r.Sentence(), "app: timestamp") {
 		t.Errorf("%s / %s: %s", r.A, r.B, r.Sentence())
 	}
-	if text := explainDifference(t.Context(), store, b); !strings.Contains(text, "app differs at byte 12") || !strings.Contains(text, "Likely why: app: timestamp, line 1: 2026-01-02 / 2026-01-09") {
+	if text := Explain(t.Context(), store, b); !strings.Contains(text, "app differs at byte 12") || !strings.Contains(text, "Likely why: app: timestamp, line 1: 2026-01-02 / 2026-01-09") {
 		t.Errorf("status says %s", text)
 	}
 
 	b.Attempts = b.Attempts[1:2]
-	if answer, err := compareBuild(t.Context(), store, b, diff.Options{}); err != nil || !answer.Same {
+	if answer, err := Compare(t.Context(), store, b, diff.Options{}, 0); err != nil || !answer.Same {
 		t.Errorf("one result: %+v, %v", answer, err)
 	}
 	b.Attempts = append(b.Attempts, opened(t, store, "worker-4", "withheld", true))
-	if answer, err := compareBuild(t.Context(), store, b, diff.Options{}); err != nil || answer.Same || len(answer.Missing) != 1 || answer.Missing[0] != "worker-4" {
+	if answer, err := Compare(t.Context(), store, b, diff.Options{}, 0); err != nil || answer.Same || len(answer.Missing) != 1 || answer.Missing[0] != "worker-4" {
 		t.Errorf("a result that nobody uploaded: %+v, %v", answer, err)
 	}
 	b.Attempts = nil
-	if _, err := compareBuild(t.Context(), store, b, diff.Options{}); err == nil {
+	if _, err := Compare(t.Context(), store, b, diff.Options{}, 0); err == nil {
 		t.Error("a build without a result is compared")
+	}
+}
+
+func TestSidesOfADifference(t *testing.T) {
+	a, others := splitByResult(samples.Judged())
+	if a == nil || a.name != "worker-3" || len(others) != 2 || others[0].name != "worker-8" || others[1].name != "worker-8 (second try)" {
+		t.Errorf("got %v against %v", a, others)
+	}
+	if _, others := splitByResult(&gavelv1.Build{Result: samples.ID(1), Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 1), samples.Attempt(0, 1, "2", 1)}}); len(others) != 0 {
+		t.Errorf("equal results have sides: %v", others)
+	}
+	// No result is delivered, so the first one is compared with the rest.
+	a, others = splitByResult(&gavelv1.Build{Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 4), samples.Attempt(0, 1, "2", 5)}})
+	if a.name != "worker-1" || len(others) != 1 {
+		t.Errorf("got %v against %v", a, others)
 	}
 }

@@ -1,21 +1,21 @@
-package tokens
+// Package tokenclient opens, lists, renews and revokes an account's tokens on a farm. Package tokens defines what a token
+// is, and how a coordinator checks one.
+package tokenclient
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"gavel/api/action"
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
-	"gavel/api/seal"
 	"gavel/internal/protocol/buildlog"
 	"gavel/internal/protocol/buildsize"
+	"gavel/internal/reapi/tokens"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -29,7 +29,7 @@ type Order struct {
 	Early     bool
 	TestsOnce bool   // nobody runs a test again
 	Name      string // may be empty
-	Limits    Limits
+	Limits    tokens.Limits
 }
 
 // Supported returns the farm's Info if its rules support tokens. Otherwise it returns an error that says how to
@@ -44,45 +44,35 @@ func Supported(ctx context.Context, farm *client.Farm) (*gavelv1.InfoResponse, e
 
 // Open creates a token for the account with which the argument `farm` is connected. To do so it opens a standing order,
 // which permits the coordinators to submit builds for that account within the given limits.
-func Open(ctx context.Context, farm *client.Farm, order Order) (Token, error) {
+func Open(ctx context.Context, farm *client.Farm, order Order) (tokens.Token, error) {
 	info, err := Supported(ctx, farm)
 	if err != nil {
-		return Token{}, err
+		return tokens.Token{}, err
 	}
 	m, err := order.command(info)
 	if err != nil {
-		return Token{}, err
+		return tokens.Token{}, err
 	}
 	owner, err := farm.Account(ctx)
 	if err != nil {
-		return Token{}, err
+		return tokens.Token{}, err
 	}
 	own, err := farm.LogKey()
 	if err != nil {
-		return Token{}, err
+		return tokens.Token{}, err
 	}
 	var request [16]byte
 	rand.Read(request[:])
 	id := build.OrderID(farm.Cluster(), owner, request)
 	key, err := buildlog.KeyOf(own, id[:])
 	if err != nil {
-		return Token{}, err
+		return tokens.Token{}, err
 	}
-	t := New(id, key, order.Limits, &m.Order)
+	t := tokens.New(id, key, order.Limits, &m.Order)
 	if _, err := farm.DoAs(ctx, request, build.TypeOpenOrder, m); err != nil {
-		return Token{}, err
+		return tokens.Token{}, err
 	}
 	return t, nil
-}
-
-// New makes a token with a new secret for the standing order o, which is an account's permission to submit builds
-// within limits. The argument `id` is the id that the order will have. New stores the hash of the secret and the public
-// log key in o.
-func New(id build.ID, logKey *seal.PrivateKey, l Limits, o *build.StandingOrder) Token {
-	t := Token{order: id}
-	rand.Read(t.secret[copy(t.secret[:], logKey.Bytes()):])
-	o.SecretHash, o.LogKey = t.hash(l), logKey.Public()
-	return t
 }
 
 // In returns the settings for each build of this order, on the farm that info describes. If the order names no pool,
@@ -94,18 +84,6 @@ func (order Order) In(info *gavelv1.InfoResponse) client.Order {
 		each.Pool = buildsize.DefaultPool(info.Pools)
 	}
 	return each
-}
-
-// Caps returns the highest price and budget for one build that is submitted with a token. The argument o is the token's
-// standing order, which holds its limits.
-func Caps(o *build.StandingOrder) (c buildsize.Caps) {
-	if o.MaxPrice > 0 {
-		c.Price = &o.MaxPrice
-	}
-	if maximum := min(cmp.Or(o.Budget, o.Total), o.Total); maximum > 0 {
-		c.Budget = &maximum
-	}
-	return c
 }
 
 // command returns the OpenOrder command for order, with the pool's defaults filled in. It returns an error if no action
@@ -145,22 +123,4 @@ func (order Order) command(info *gavelv1.InfoResponse) (*build.OpenOrder, error)
 func Revoke(ctx context.Context, farm *client.Farm, order build.ID) error {
 	_, err := farm.Do(ctx, build.TypeRevokeOrder, &build.RevokeOrder{Order: order})
 	return err
-}
-
-// Terms returns the pool, validators and prices with which to submit an action for a token. They come from the token's
-// standing order, which is the account's permission to submit builds within limits. The terms are computed as in
-// client.Order.Terms.
-func Terms(o *build.StandingOrder, info *gavelv1.InfoResponse, a *action.Action) (*build.Terms, error) {
-	each := client.Order{Action: *a, Pool: o.Pool, Validators: o.Validators, SamplePPM: o.SamplePPM}
-	auctioned := func(p *gavelv1.Pool) bool {
-		return p.Name == o.Pool && (p.Lane == build.LaneSpot.String() || p.Lane == build.LaneLease.String())
-	}
-	if o.MaxPrice > 0 || slices.ContainsFunc(info.Pools, auctioned) { // where the default is not the pool's own
-		each.MaxPrice = &o.MaxPrice
-	}
-	if o.Budget > 0 {
-		each.Budget = &o.Budget
-	}
-	t, _, err := each.Terms(info, o.LogKey)
-	return t, err
 }

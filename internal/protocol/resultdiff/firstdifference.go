@@ -1,4 +1,4 @@
-package client
+package resultdiff
 
 import (
 	"bytes"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
@@ -16,15 +15,6 @@ import (
 	"gavel/verify/result"
 )
 
-const (
-	// EvidencePatience is how long gavel waits for workers to upload a result that differs.
-	EvidencePatience = 5 * time.Second
-	// shownTimeout replaces EvidencePatience in Farm.Report. It is shorter because Farm.Report is usually called long
-	// after the build has settled, when a missing result will probably never be uploaded.
-	shownTimeout  = time.Second
-	evidenceEvery = 200 * time.Millisecond
-)
-
 // party is one side of a comparison of results: a worker, its run of the build, and the manifest of its result.
 type party struct {
 	name     string
@@ -32,12 +22,12 @@ type party struct {
 	manifest *build.Manifest
 }
 
-// explainDifference describes how the results of a build differ, down to the first differing file and byte. It returns "" if they
+// Explain describes how the results of a build differ, down to the first differing file and byte. It returns "" if they
 // are equal, or if the results were not uploaded before ctx ended.
-func explainDifference(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
+func Explain(ctx context.Context, store cas.Store, b *gavelv1.Build) string {
 	a, others := splitByResult(b)
 	for len(others) > 0 {
-		if text := compareSides(ctx, store, a, others); text != "" || !retry.Pause(ctx, evidenceEvery) {
+		if text := compareSides(ctx, store, a, others); text != "" || !retry.Pause(ctx, RetryEvery) {
 			return text
 		}
 	}
@@ -123,7 +113,7 @@ func (p *party) read(ctx context.Context, store cas.Store) bool {
 	if p.manifest == nil {
 		// All errors are ignored. A missing manifest may still be uploaded later, and other errors must not keep the user
 		// from seeing the verdict.
-		p.manifest, _ = readManifest(ctx, store, p.attempt.Manifest, p.attempt.ManifestBytes)
+		p.manifest, _ = ReadManifest(ctx, store, p.attempt.Manifest, p.attempt.ManifestBytes)
 	}
 	return p.manifest != nil
 }

@@ -1,4 +1,4 @@
-package client
+package buildterms
 
 import (
 	"math/big"
@@ -11,17 +11,17 @@ import (
 )
 
 // setValueOfSpeed sets t.Value so that the requester's offer falls over time, if the order sets WorthPerMinute.
-func (o *Order) setValueOfSpeed(t *build.Terms, pool *gavelv1.Pool) error {
-	if o.WorthPerMinute == nil {
+func (r *Request) setValueOfSpeed(t *build.Terms, pool *gavelv1.Pool) error {
+	if r.WorthPerMinute == nil {
 		return nil
 	}
 	if lane, _ := build.ParseLane(pool.Lane); !lane.Auctions() {
 		return refusal.Malformed("--worth-per-minute needs a pool with an auction for each build (lane spot or lease), but pool %s has the lane %s: leave the flag out, or choose another --pool", pool.Name, pool.Lane)
 	}
-	if err := CheckAmount("worth-per-minute", *o.WorthPerMinute, 0, MaxAmount); err != nil {
+	if err := CheckAmount("worth-per-minute", *r.WorthPerMinute, 0, MaxAmount); err != nil {
 		return err
 	}
-	t.Value = fallingValue(t.Reserve, *o.WorthPerMinute, t.TimeoutMillis+startMillis)
+	t.Value = fallingValue(t.Reserve, *r.WorthPerMinute, t.TimeoutMillis+startMillis)
 	return nil
 }
 
@@ -52,19 +52,4 @@ func fallingValue(maximum, perMinute escrow.Credits, lastMillis int64) auction.V
 		}
 	}
 	return v
-}
-
-// Finish records when an auction's winner finished, and what the result was then worth to a requester who pays for
-// speed. Since version 10 of the farm's rules, the field Worth depends on the field Millis only if the winner promised
-// a finish time.
-type Finish struct {
-	Millis int64 `json:"millis"` // since bidding opened
-	Worth  int64 `json:"worth"`  // in micro-credits; the winner is paid Worth minus Report.Reference
-}
-
-func finishOf(b *gavelv1.Build) *Finish {
-	if f := b.GetScoring().GetFinish(); f != nil {
-		return &Finish{Millis: f.FromMillis, Worth: f.Value}
-	}
-	return nil
 }

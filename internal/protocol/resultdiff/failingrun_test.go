@@ -1,4 +1,4 @@
-package client
+package resultdiff
 
 import (
 	"bytes"
@@ -51,7 +51,7 @@ func (f *flakyFarm) failingRun(t *testing.T) (*FailingRun, bool) {
 		}
 		return nil, buildlog.ErrMissing
 	}
-	return runSource{build: f.build, read: read, declaresReports: true}.failingRun(t.Context())
+	return RunSource{Build: f.build, Read: read, DeclaresReports: true}.FailingRun(t.Context())
 }
 
 // A flaky test passed on the builder and failed on a validator. The run was red, and its only log said PASS.

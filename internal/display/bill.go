@@ -1,10 +1,9 @@
-package client
+package display
 
 import (
 	"fmt"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/display"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -39,7 +38,7 @@ func NewBill(b *gavelv1.Build) *Bill {
 	if b.Lane != build.LaneRate.String() || b.State != build.Settled.String() || b.Contest != nil {
 		return nil
 	}
-	bill := &Bill{CPUMillis: b.PaidCpuMillis, FixedMillis: b.FixedMillis, Lines: []BillLine{}, Total: int64(display.Cost(b))}
+	bill := &Bill{CPUMillis: b.PaidCpuMillis, FixedMillis: b.FixedMillis, Lines: []BillLine{}, Total: int64(Cost(b))}
 	for _, a := range b.Attempts {
 		l := BillLine{Worker: a.Worker, Role: a.Round, Rate: b.ValidatorRate, WorkedMillis: a.WorkedMillis, PaidMillis: a.PaidMillis}
 		if a.Round == build.RoundFirst.String() {
