@@ -15,18 +15,15 @@ func (s *Store) PutAll(ctx context.Context, blobs []cas.Content) []error {
 	errs := make([]error, len(blobs))
 	var rows, files selection
 	for i, b := range blobs {
-		if s.small == nil || !smallblobs.Takes(int64(len(b.Data))) {
+		if s.rows == nil || !smallblobs.Takes(int64(len(b.Data))) {
 			files.add(i, b)
 		} else if errs[i] = errors.Join(ctx.Err(), check(b)); errs[i] == nil {
 			rows.add(i, b)
 		}
 	}
-	taken, err := s.putSmall(ctx, rows.blobs)
-	for k, i := range rows.indexes {
-		if err != nil {
+	if err := s.putSmall(ctx, rows.blobs); err != nil {
+		for _, i := range rows.indexes {
 			errs[i] = fmt.Errorf("storing blob %s: %w", blobs[i].Digest, err)
-		} else if !taken {
-			files.add(i, rows.blobs[k])
 		}
 	}
 	for k, err := range cas.PutEach(ctx, s, files.blobs) {
@@ -45,11 +42,10 @@ func (s *selection) add(i int, b cas.Content) {
 	s.indexes, s.blobs = append(s.indexes, i), append(s.blobs, b)
 }
 
-// putSmall stores small blobs that the caller has verified. If taken is false, the caller must store them as files.
-// That happens only with Options.Packs, or for an empty list.
-func (s *Store) putSmall(ctx context.Context, blobs []cas.Content) (taken bool, err error) {
-	if len(blobs) == 0 || s.options.Packs != nil && len(blobs) < packedFrom {
-		return false, nil
+// putSmall stores small blobs that the caller has verified.
+func (s *Store) putSmall(ctx context.Context, blobs []cas.Content) error {
+	if len(blobs) == 0 {
+		return nil
 	}
 	ds := make([]cas.Digest, len(blobs))
 	for i, b := range blobs {
@@ -57,23 +53,23 @@ func (s *Store) putSmall(ctx context.Context, blobs []cas.Content) (taken bool, 
 	}
 	done, err := s.admit(ctx, ds...)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer done()
 	return s.addSmall(ctx, blobs)
 }
 
 // addSmall writes small blobs. A blob that is copied for maintenance keeps the last-use time that it had at its source.
-func (s *Store) addSmall(ctx context.Context, blobs []cas.Content) (taken bool, err error) {
+func (s *Store) addSmall(ctx context.Context, blobs []cas.Content) error {
 	times, routine := cas.LastUsesFrom(ctx)
-	if !routine || s.rows == nil {
-		return s.small.Add(blobs)
+	if !routine {
+		return s.rows.Add(blobs)
 	}
 	used := make([]time.Time, len(blobs))
 	for i, b := range blobs {
 		used[i] = times.Of(b.Digest.String())
 	}
-	return true, s.rows.Restore(blobs, used)
+	return s.rows.Restore(blobs, used)
 }
 
 // check returns an error unless a blob matches its digest.

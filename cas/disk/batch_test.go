@@ -24,7 +24,7 @@ func TestPutAllIsPutOfEach(t *testing.T) {
 		"cache":   func() (*Store, error) { return Open(t.TempDir(), Options{Cache: true}) },
 		"engine":  func() (*Store, error) { return withEngine(t, Options{}), nil },
 	} {
-		for _, n := range []int{0, 1, packedFrom + 20} {
+		for _, n := range []int{0, 1, 32 + 20} {
 			s, err := open()
 			if err != nil {
 				t.Fatal(err)

@@ -21,7 +21,7 @@ func (o Options) useEvery() time.Duration {
 	return o.RecordUse
 }
 
-// SetRecordUse changes the store's Options.RecordUse. The store in Options.Packs keeps its own setting.
+// SetRecordUse changes the store's Options.RecordUse.
 func (s *Store) SetRecordUse(every time.Duration) {
 	s.useEvery.Store(int64(every))
 	if s.rows != nil {

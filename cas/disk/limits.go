@@ -11,8 +11,6 @@ const (
 	// writebackBytes is how much is written before the kernel is asked to start writing it to the
 	// disk, so that the final fsync is short.
 	writebackBytes = 512 << 10
-	// packedFrom is the minimum number of small blobs for which a batch is stored in Options.Packs.
-	packedFrom = 32
 	// maxChecksums limits the checksums of large blobs that a store remembers, with some 200 bytes each.
 	maxChecksums = 1 << 15
 	// useGranularity is the minimum time between two updates of a cached blob's last-use time. Recording every read would

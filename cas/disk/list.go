@@ -12,10 +12,9 @@ import (
 )
 
 // Each calls visit for every blob with the time of its last recorded use, until visit fails. visit may use the store.
-// A blob that is both in Options.Packs and in a file comes twice.
 func (s *Store) Each(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error {
-	if s.small != nil {
-		err := s.small.Each(func(d cas.Digest, used time.Time) error {
+	if s.rows != nil {
+		err := s.rows.Each(func(d cas.Digest, used time.Time) error {
 			if err := ctx.Err(); err != nil {
 				return err
 			}

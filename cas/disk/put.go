@@ -100,7 +100,7 @@ func (s *Store) commitSmall(ctx context.Context, b cas.Content, note func() erro
 			return err
 		}
 	}
-	if _, err := s.addSmall(ctx, []cas.Content{b}); err != nil {
+	if err := s.addSmall(ctx, []cas.Content{b}); err != nil {
 		return fmt.Errorf("storing blob %s: %w", b.Digest, err)
 	}
 	return nil

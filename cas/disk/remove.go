@@ -15,7 +15,7 @@ import (
 // number and total size. A dry run only counts them. A process that has a removed
 // blob open can still read it. A power cut may bring a removed blob back, complete.
 func (s *Store) Collect(ctx context.Context, unwanted func(hash string, info fs.FileInfo) bool, dry bool) (blobs int, bytes int64, err error) {
-	err = s.eachOwn(ctx, func(d cas.Digest, used time.Time) error {
+	err = s.eachOrFail(ctx, func(d cas.Digest, used time.Time) error {
 		if !unwanted(d.Hash, blobInfo{d, used}) {
 			return nil
 		}
@@ -31,13 +31,10 @@ func (s *Store) Collect(ctx context.Context, unwanted func(hash string, info fs.
 	return blobs, bytes, err
 }
 
-// eachOwn is like Each, but skips the blobs in Options.Packs. It fails if the store's directory is gone.
-func (s *Store) eachOwn(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error {
+// eachOrFail is like Each, but fails if the store's directory is gone.
+func (s *Store) eachOrFail(ctx context.Context, visit func(d cas.Digest, used time.Time) error) error {
 	if err := s.checkDirExists(); err != nil {
 		return err
-	}
-	if s.rows == nil {
-		return s.eachFile(ctx, visit)
 	}
 	return s.Each(ctx, visit)
 }

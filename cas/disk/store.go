@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/cas/pack"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/smallblobs"
 )
@@ -30,11 +29,6 @@ type Options struct {
 	RecordUse time.Duration
 	// Gate, if set, must admit blobs before they are written.
 	Gate Gate
-	// Journal has no effect: a store without an engine syncs each file.
-	Journal *Journal
-	// Packs, if set, is a second store that takes the small blobs of large batches. It is for a Store that has no database
-	// of its own. Both stores must have the same RecordUse. Trim, Collect, Scrub and SizeOf ignore the blobs in Packs.
-	Packs *pack.Store
 }
 
 // Gate decides whether a store has room for blobs.
@@ -54,23 +48,12 @@ type Store struct {
 	options  Options
 	useEvery atomic.Int64      // Options.useEvery, or what SetRecordUse was given
 	rows     *smallblobs.Store // has all small blobs; nil without an engine
-	small    smallBlobs        // rows, or Options.Packs, or nil
 	files    filesystem
 	staging  *staging
 	chunks   sync.Pool        // of *[chunkBytes]byte
 	made     [256]atomic.Bool // which directories of blobs/ are known to be on the disk
 
 	checksums checksums
-}
-
-// smallBlobs stores small blobs without creating a file for each. See smallblobs.Store.
-type smallBlobs interface {
-	Add([]cas.Content) (taken bool, err error)
-	Has(cas.Digest) bool
-	Missing(ds []cas.Digest, used time.Time) ([]cas.Digest, error)
-	Get(cas.Digest) ([]byte, error)
-	Each(visit func(d cas.Digest, used time.Time) error) error
-	Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error)
 }
 
 var _ cas.Batcher = (*Store)(nil)
@@ -82,7 +65,6 @@ func Open(dir string, o Options) (*Store, error) { return open(dir, o, nil, osFi
 // OpenIn opens a store that keeps its small blobs in a table of an engine, and the others in dir. The directory
 // belongs to the engine's process. Close the store before the engine.
 func OpenIn(db *kv.DB, t kv.Table, dir string, o Options) (*Store, error) {
-	o.Packs = nil
 	return open(dir, o, smallblobs.New(db, t, o.useEvery()), osFiles{})
 }
 
@@ -98,9 +80,7 @@ func open(dir string, o Options, rows *smallblobs.Store, files filesystem) (_ *S
 	}
 	stage := openStaging
 	if rows != nil {
-		s.small, stage = rows, ownStaging
-	} else if o.Packs != nil {
-		s.small = o.Packs
+		stage = ownStaging
 	}
 	if s.staging, err = stage(filepath.Join(s.dir, "incoming")); err != nil {
 		return nil, fmt.Errorf("opening blob store: %w", err)
@@ -150,21 +130,20 @@ func (s *Store) isRow(d cas.Digest) bool { return s.rows != nil && smallblobs.Ta
 
 // Has reports whether the store has a blob. Unlike Missing it does not record a use.
 func (s *Store) Has(d cas.Digest) bool {
-	if !s.isRow(d) {
-		if info, err := os.Lstat(s.path(d)); err == nil && info.Size() == d.Size {
-			return true
-		}
+	if s.isRow(d) {
+		return s.rows.Has(d)
 	}
-	return s.small != nil && s.small.Has(d)
+	info, err := os.Lstat(s.path(d))
+	return err == nil && info.Size() == d.Size
 }
 
 // notSmall returns the digests in ds that the store of small blobs does not have. It records a use of the blobs that it
 // finds there.
 func (s *Store) notSmall(ds []cas.Digest, used time.Time) ([]cas.Digest, error) {
-	if s.small == nil {
+	if s.rows == nil {
 		return ds, nil
 	}
-	rest, err := s.small.Missing(ds, used)
+	rest, err := s.rows.Missing(ds, used)
 	if err != nil {
 		return nil, fmt.Errorf("looking for blobs: %w", err)
 	}
@@ -200,16 +179,16 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(nil)), nil
 	}
 	routine := cas.IsRoutine(ctx)
-	if s.small != nil && smallblobs.Takes(d.Size) {
-		get := s.small.Get
-		if routine && s.rows != nil {
+	if s.isRow(d) {
+		get := s.rows.Get
+		if routine {
 			get = s.rows.Peek
 		}
-		if b, err := get(d); err == nil {
-			return io.NopCloser(bytes.NewReader(b)), nil
-		} else if s.isRow(d) || !errors.Is(err, cas.ErrNotFound) {
+		b, err := get(d)
+		if err != nil {
 			return nil, err
 		}
+		return io.NopCloser(bytes.NewReader(b)), nil
 	}
 	f, err := os.Open(s.path(d))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -261,3 +261,10 @@ func TestTrim(t *testing.T) {
 		t.Error("trimmed a store that is no cache")
 	}
 }
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

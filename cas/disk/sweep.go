@@ -36,10 +36,10 @@ func (s *Store) Sweep(ctx context.Context, before time.Time, keep func(hash stri
 			return err
 		})
 	}
-	if err == nil && s.small != nil { // after the files, which makes room on a full disk
+	if err == nil && s.rows != nil { // after the files, which makes room on a full disk
 		var n int
 		var size int64
-		n, size, err = s.small.Sweep(ctx, before, keep)
+		n, size, err = s.rows.Sweep(ctx, before, keep)
 		blobs, bytes = blobs+n, bytes+size
 	}
 	if err != nil {

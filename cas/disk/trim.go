@@ -19,7 +19,7 @@ func (s *Store) Trim(ctx context.Context, maxBytes int64) error {
 	}
 	var blobs []blobInfo
 	var total int64
-	err := s.eachOwn(ctx, func(d cas.Digest, used time.Time) error {
+	err := s.eachOrFail(ctx, func(d cas.Digest, used time.Time) error {
 		blobs, total = append(blobs, blobInfo{d, used}), total+du.Blocks(d.Size)
 		return nil
 	})

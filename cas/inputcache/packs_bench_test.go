@@ -56,7 +56,7 @@ func BenchmarkEngineInPlaceOfPacks(b *testing.B) {
 		engine := smallblobs.New(kvtest.Open(b), kv.Blobs, time.Minute)
 		for some := range slices.Chunk(blobs, packTogether>>11) {
 			timed("new packs", func() error { return packs.Add(some) })
-			timed("new engine", func() error { _, err := engine.Add(some); return err })
+			timed("new engine", func() error { err := engine.Add(some); return err })
 		}
 		timed("known packs", func() error {
 			for _, d := range ds {

@@ -1,7 +1,7 @@
 package pack
 
 const (
-	// MaxBlobBytes is the largest blob that a cache or a store takes.
+	// MaxBlobBytes is the largest blob that a cache takes.
 	MaxBlobBytes = 64 << 10
 	// packBytes is about how large a pack becomes before the next one is begun. The least recently
 	// used pack is removed as a whole.
@@ -15,8 +15,5 @@ const (
 	maxBlobs = 1 << 20
 	maxPacks = 512
 )
-
-// MaxStoredBlobs is the most that a Store took in earlier releases. It has no limit now.
-const MaxStoredBlobs = 1 << 20
 
 const packSuffix = ".pack"

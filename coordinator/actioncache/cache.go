@@ -25,7 +25,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/blake3names"
-	"gavel/coordinator/mirror"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/internal/reapi/frontend"
@@ -52,9 +51,7 @@ type Blobs interface {
 
 // Config holds the arguments of New.
 type Config struct {
-	Entries *Entries      // from OpenEntries
-	Dir     string        // without Entries, the directory of an engine for this cache alone
-	Copies  *mirror.Store // from Mirrored; nil if Dir is not mirrored
+	Entries *Entries // from OpenEntries
 	Caller  func(context.Context) ([32]byte, error)
 	// AccountOf returns the account of a caller. A caller may be one of several users of an account (see scope.Users), and
 	// each user's results are kept separate. If AccountOf is nil, every caller is an account.
@@ -129,7 +126,7 @@ func New(c Config) *Server {
 		c.Teammate = func(build.ID, string) raftfsm.Teammate { return raftfsm.Teammate{} }
 	}
 	s := &Server{config: c, calls: semaphore.NewWeighted(maxCalls)}
-	s.entries = entriesOf(&s.config)
+	s.entries = entries{&s.config, s.config.Entries}
 	return s
 }
 

@@ -13,7 +13,6 @@ import (
 	"gavel/coordinator/mirror"
 	"gavel/coordinator/mirroredrows"
 	"gavel/internal/store/kv"
-	"gavel/internal/store/oldstore/oldrows"
 	"gavel/internal/store/rows"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -46,23 +45,10 @@ func OpenEntries(db *kv.DB, m *mirror.Mirror) *Entries {
 	return mirroredrows.Open(actions, rows.New(db, kv.Actions), m)
 }
 
-// Mirrored registers a cache that has a directory of its own with the mirror. It returns the store to use as
-// Config.Copies.
-func Mirrored(m *mirror.Mirror, dir string, retain time.Duration) *mirror.Store {
-	return m.Add(actions.Name, mirroredrows.Open(actions, oldrows.Actions.Alone(dir), nil), retain)
-}
-
 // entries gives access to the rows of the cache: it computes their keys, reads them and mirrors them.
 type entries struct {
 	config *Config
 	set    *mirroredrows.Set
-}
-
-func entriesOf(c *Config) entries {
-	if c.Entries != nil {
-		return entries{c, c.Entries}
-	}
-	return entries{c, &mirroredrows.Set{Kind: actions, Table: oldrows.Actions.Alone(c.Dir), Copies: c.Copies}}
 }
 
 // parseEntry returns nil if there is no entry, or if it is damaged.

@@ -44,16 +44,17 @@ func (w *team) writeFile(dir, key string, content []byte) {
 	w.must(os.WriteFile(filepath.Join(dir, key[:2], key), content, 0o600))
 }
 
-// A program that gives the cache a directory finds the results that a release has left there.
+// The cache finds the results that an earlier release has left in files.
 func TestResultsInFilesAnswer(t *testing.T) {
 	w := newTeam(t, build.Agreed, true)
 	w.built()
-	c := w.server.config
-	c.Entries, c.Dir = nil, t.TempDir()
+	c, db, dir := w.server.config, kvtest.Open(t), t.TempDir()
 	w.change(func(r *rows.Row) {
 		key, _ := rows.ActionKeys.Text(r.Key)
-		w.writeFile(c.Dir, key, r.Content)
+		w.writeFile(filepath.Join(dir, "actions"), key, r.Content)
 	})
+	w.must(oldrows.Move(t.Context(), dir, db, nil))
+	c.Entries = OpenEntries(db, nil)
 	w.server = New(c)
 	if _, err := w.server.Find(t.Context(), Query{Caller: owner, Action: w.digest(w.action)}, w.order); err != nil {
 		t.Error(err)

@@ -31,10 +31,6 @@ var errClosed = errors.New("the store is closed")
 type Options struct {
 	// Cache marks the data as a cache that can be fetched again. Write then does not wait for the disk.
 	Cache bool
-	// Shared lets several processes take turns: each opens the engine when it needs it, and closes it a moment later. That
-	// is slow. It exists only for some public constructors of earlier releases, whose API promises that processes can share
-	// a directory.
-	Shared bool
 	// Log receives the errors of background work. It may be nil.
 	Log *slog.Logger
 	// FS has the engine's files. Nil means those of the operating system.
@@ -76,8 +72,10 @@ type engine struct {
 	files    *files
 	refusal  error // why it takes no writes
 	opened   time.Time
-	away     bool // see Options.Shared
 }
+
+// noEngine returns a placeholder for an engine that is not open.
+func noEngine() *engine { return &engine{files: new(files)} }
 
 // pebbleOf returns the Pebble of an engine that is open. No field or method that DB can reach may name a type of the
 // package pebble, not even a private one. Go would compile Pebble's generics again in every package that uses a DB.
@@ -97,10 +95,6 @@ func Open(dir string, o Options) (*DB, error) {
 	if err := db.lockDir(); err != nil {
 		return nil, fmt.Errorf("opening the store %s: %w", dir, err)
 	}
-	if o.Shared {
-		db.engine.Store(away())
-		return db, nil
-	}
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	if e := db.start(); e.instance == nil {
@@ -119,7 +113,7 @@ func (db *DB) lockDir() (err error) {
 	if err := durable.SyncDir(filepath.Dir(db.dir)); err != nil {
 		return err
 	}
-	if db.lock, err = os.OpenFile(filepath.Join(db.dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o644); err != nil || db.options.Shared {
+	if db.lock, err = os.OpenFile(filepath.Join(db.dir, "LOCK"), os.O_RDWR|os.O_CREATE, 0o644); err != nil {
 		return err
 	}
 	for range lockTries {
@@ -201,15 +195,8 @@ func (db *DB) use(do func(*engine) error) error {
 		return errClosed
 	}
 	db.mu.RLock()
-	e := db.engine.Load()
-	for ; e.away && !db.closed.Load(); e = db.engine.Load() {
-		db.mu.RUnlock()
-		if err := db.takeTurn(e); err != nil {
-			return fmt.Errorf("opening the store %s: %w", db.dir, err)
-		}
-		db.mu.RLock()
-	}
 	defer db.mu.RUnlock()
+	e := db.engine.Load()
 	if db.closed.Load() {
 		return errClosed
 	}
@@ -230,7 +217,7 @@ func (db *DB) Close() error {
 	err := db.failures.run(func() error {
 		db.mu.Lock()
 		defer db.mu.Unlock()
-		e := db.engine.Swap(away())
+		e := db.engine.Swap(noEngine())
 		if e.instance != nil && e.refusal == nil && !db.options.Cache && db.Damage() == nil && pebbleOf(e).Metrics().WAL.BytesIn > 0 && db.roomToStart() == nil {
 			_ = db.failures.run(pebbleOf(e).Flush) // the rows are safe in the log
 		}

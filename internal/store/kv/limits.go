@@ -21,11 +21,6 @@ const (
 	retryEvery = 50 * time.Millisecond
 	// lockTries is how often Open tries to lock the directory, with a pause of retryEvery between tries.
 	lockTries = 10
-	// turnLasts is how long a process keeps a shared engine open. Other processes poll its lock every turnPoll, and give up
-	// after turnTimeout.
-	turnLasts   = 100 * time.Millisecond
-	turnPoll    = 2 * time.Millisecond
-	turnTimeout = time.Minute
 	// reopenEvery is the minimum interval between attempts to reopen an engine that failed to open.
 	reopenEvery = time.Second
 	// inspectBytes is how many bytes of table files are verified at start-up, which takes about a second. Scrub verifies

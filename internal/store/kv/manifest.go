@@ -90,7 +90,7 @@ func (db *DB) checkFiles() (exists bool, _ error) {
 		return true, db.recordDamage(state.ManifestFilename, why)
 	}
 	// Pebble refuses damaged options, although it uses none of them and writes them again at each start.
-	if raw, err := readFile(fs, state.OptionsFilename); options > 0 && err == nil && settingsOf(db, away(), true).CheckCompatibility(db.dir, string(raw)) != nil {
+	if raw, err := readFile(fs, state.OptionsFilename); options > 0 && err == nil && settingsOf(db, noEngine(), true).CheckCompatibility(db.dir, string(raw)) != nil {
 		return true, fs.Remove(state.OptionsFilename)
 	}
 	return true, nil

@@ -37,78 +37,51 @@ var locks [256]sync.RWMutex
 // Table is a table of the engine. A change is visible at once, and durable after Sync. It is safe for concurrent use.
 type Table struct {
 	id kv.Table
-	db func() (*kv.DB, error)
+	db *kv.DB
 }
 
 // New returns a table of an open engine.
-func New(db *kv.DB, id kv.Table) *Table { return Lazy(func() (*kv.DB, error) { return db, nil }, id) }
-
-// Lazy returns a Table that calls db to get its engine at each use.
-func Lazy(db func() (*kv.DB, error), id kv.Table) *Table { return &Table{id: id, db: db} }
+func New(db *kv.DB, id kv.Table) *Table { return &Table{id: id, db: db} }
 
 // Get returns the row with a key, or nil.
 func (t *Table) Get(key []byte) (*Row, error) {
-	db, err := t.db()
-	if err != nil {
-		return nil, err
-	}
-	return t.get(db, key)
-}
-
-// Has reports for each key whether it has a row. It is faster than a Get for each.
-func (t *Table) Has(keys [][]byte) ([]bool, error) {
-	db, err := t.db()
-	if err != nil {
-		return nil, err
-	}
-	has := make([]bool, len(keys))
-	return has, db.GetAll(t.id, keys, func(i int, _ []byte) { has[i] = true })
-}
-
-func (t *Table) get(db *kv.DB, key []byte) (*Row, error) {
-	value, ok, err := db.Get(t.id, key)
+	value, ok, err := t.db.Get(t.id, key)
 	if !ok || err != nil {
 		return nil, err
 	}
 	return new(parse(key, value)), nil
 }
 
+// Has reports for each key whether it has a row. It is faster than a Get for each.
+func (t *Table) Has(keys [][]byte) ([]bool, error) {
+	has := make([]bool, len(keys))
+	return has, t.db.GetAll(t.id, keys, func(i int, _ []byte) { has[i] = true })
+}
+
 // Scan calls visit for the rows whose keys have a prefix, in order, until visit fails. visit may write.
 func (t *Table) Scan(ctx context.Context, prefix []byte, visit func(Row) error) error {
-	db, err := t.db()
-	if err != nil {
-		return err
-	}
-	return db.Scan(ctx, t.id, prefix, func(key, value []byte) error { return visit(parse(key, value)) })
+	return t.db.Scan(ctx, t.id, prefix, func(key, value []byte) error { return visit(parse(key, value)) })
 }
 
 // Put stores all rows or none.
 func (t *Table) Put(rows ...Row) error {
-	db, err := t.db()
-	if err != nil {
-		return err
-	}
 	var b kv.Batch
 	for _, r := range rows {
 		b.Set(t.id, r.Key, r.value())
 	}
 	locks[t.id].RLock()
 	defer locks[t.id].RUnlock()
-	return db.Note(&b)
+	return t.db.Note(&b)
 }
 
 // Change atomically updates the rows with the given keys. It calls change with each key's index and its current row, or
 // nil. change returns the new row, nil to remove the row, or its argument to keep it. change must not use the table.
 func (t *Table) Change(keys [][]byte, change func(i int, old *Row) *Row) error {
-	db, err := t.db()
-	if err != nil {
-		return err
-	}
 	locks[t.id].Lock()
 	defer locks[t.id].Unlock()
 	var b kv.Batch
 	for i, key := range keys {
-		old, err := t.get(db, key)
+		old, err := t.Get(key)
 		if err != nil {
 			return err
 		}
@@ -120,17 +93,11 @@ func (t *Table) Change(keys [][]byte, change func(i int, old *Row) *Row) error {
 			b.Set(t.id, key, next.value())
 		}
 	}
-	return db.Note(&b)
+	return t.db.Note(&b)
 }
 
 // Sync returns when all changes before it are on the disk.
-func (t *Table) Sync() error {
-	db, err := t.db()
-	if err != nil {
-		return err
-	}
-	return db.Sync()
-}
+func (t *Table) Sync() error { return t.db.Sync() }
 
 // Sweep removes the rows that are older than the time `before` and for which unwanted returns true. If unwanted is nil,
 // it removes all older rows.

@@ -104,8 +104,8 @@ func (s *Store) lastUses(ds []cas.Digest) ([]time.Time, error) {
 }
 
 // Add durably stores small blobs, which the caller has checked against their digests. It also rewrites blobs that
-// exist, so that its duration does not reveal which blobs the store has. taken is always true.
-func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
+// exist, so that its duration does not reveal which blobs the store has.
+func (s *Store) Add(blobs []cas.Content) error {
 	var b kv.Batch
 	now := time.Now()
 	for _, c := range blobs {
@@ -113,7 +113,7 @@ func (s *Store) Add(blobs []cas.Content) (taken bool, err error) {
 	}
 	s.removing.RLock()
 	defer s.removing.RUnlock()
-	return true, s.unsynced.watch(func() error { return s.db.Write(&b) }, func(failed *span) { failed.cover(now) })
+	return s.unsynced.watch(func() error { return s.db.Write(&b) }, func(failed *span) { failed.cover(now) })
 }
 
 // Restore is like Add, but sets each blob's last use to the corresponding time in used. If a later use is already

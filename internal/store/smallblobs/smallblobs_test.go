@@ -52,7 +52,7 @@ func TestAnEarlierUseReplacesNoLaterOne(t *testing.T) {
 // After a failed upload the client asked again, and heard that its blob was there. A restart then lost the blob.
 func TestABlobThatTheDiskHasRefusedIsMissing(t *testing.T) {
 	t.Run("an upload", func(t *testing.T) {
-		refuse(t, func(s *Store, blobs []cas.Content) error { _, err := s.Add(blobs); return err })
+		refuse(t, func(s *Store, blobs []cas.Content) error { err := s.Add(blobs); return err })
 	})
 	t.Run("a copy", func(t *testing.T) {
 		used := []time.Time{time.Now().Add(-time.Hour)}

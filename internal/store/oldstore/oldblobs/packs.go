@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"gavel/cas"
 	"gavel/internal/store/oldstore/oldcatalog"
@@ -78,23 +77,6 @@ func (p *Packs) CopyTo(ctx context.Context, w *Writer, walk *resume.Walk) error 
 		}
 	}
 	return w.Flush()
-}
-
-// MovePacks copies the blobs of the pack files in dir to w, and then removes the packs. It may be interrupted at any
-// point and run again.
-func MovePacks(ctx context.Context, dir string, w *Writer) error {
-	p := OpenPacks(dir)
-	defer p.Close() // it was only read
-	found, err := os.ReadDir(dir)
-	if err == nil {
-		err = p.CopyTo(ctx, w, nil)
-	}
-	for _, e := range found {
-		if err == nil && (e.Name() == catalogName || strings.HasSuffix(e.Name(), packSuffix)) {
-			err = ignoreAbsent(os.Remove(filepath.Join(dir, e.Name())))
-		}
-	}
-	return err
 }
 
 // read returns a small blob's bytes from its pack file. The result is shorter than the blob if the pack is truncated.

@@ -6,14 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
-
-	"gavel/cas/smallfile"
 )
 
 // Dir is the directory of the segments, below that of the store.
@@ -71,35 +67,4 @@ func Parse(raw []byte) (records []Record) {
 		records, raw = append(records, r), raw[end:]
 	}
 	return records
-}
-
-// Replay calls restore for the records of each segment whose process has died, and then removes the segment. A segment
-// that fails is kept, and the remaining segments are still replayed.
-func Replay(store string, restore func(Record) error) error {
-	segments, err := Segments(store)
-	for _, path := range segments {
-		err = errors.Join(err, replay(path, restore))
-	}
-	return err
-}
-
-func replay(segment string, restore func(Record) error) error {
-	f, err := smallfile.Lock(segment, os.O_RDONLY, syscall.LOCK_EX|syscall.LOCK_NB)
-	if errors.Is(err, syscall.EWOULDBLOCK) || errors.Is(err, fs.ErrNotExist) {
-		return nil // its process lives, or has ended in order
-	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	raw, err := io.ReadAll(f)
-	if err != nil || len(raw) == 0 { // an empty one may be about to be locked
-		return err
-	}
-	for _, r := range Parse(raw) {
-		if err := restore(r); err != nil {
-			return err
-		}
-	}
-	return os.Remove(segment)
 }
