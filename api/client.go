@@ -91,9 +91,8 @@ type Client struct {
 	asked    time.Time // when info was received
 }
 
-// UserAgent is the gRPC user agent that this client sends to coordinators. A farm that has only the weak sandbox
-// (sandbox/process) refuses clients without this user agent. Such clients are of earlier releases, and do not know that
-// sandbox's limits.
+// UserAgent is the gRPC user agent that this client sends to coordinators. A trial farm of release ef2a0a81 refuses
+// clients without it.
 const UserAgent = "gavel-client"
 
 // Dial finds a coordinator that answers, and learns the cluster's id. It returns ErrNoCluster when ctx ends or Timeout runs

@@ -5,9 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
 )
@@ -42,7 +39,7 @@ func (c *Client) askRosters(ctx context.Context, conn *link) bool {
 	known := len(c.Rosters())
 	answer, err := gavelv1.NewHistoryClient(conn).Rosters(ctx, &gavelv1.RostersRequest{Known: uint64(known)})
 	if err != nil {
-		return status.Code(err) == codes.Unimplemented // an earlier release lacks this call, and its membership never changes
+		return false
 	}
 	conn.polled.Store(new(time.Now()))
 	_, err = c.adoptRosters(c.Cluster(), known, answer.Changes)

@@ -8,13 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"gavel/coordinator/service"
 	"gavel/coordinator/storage"
 	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
 	"gavel/internal/node/daemon"
 	"gavel/internal/store/oldstore"
-	"gavel/internal/store/oldstore/oldblobs"
 )
 
 const (
@@ -58,7 +56,7 @@ func (n *node) moveOldStore(ctx context.Context, s *stores) error {
 	return n.linkSharedFiles()
 }
 
-// needsSharedStore reports whether the shared directory has an old store, to which an earlier release may still write.
+// needsSharedStore reports whether the shared directory has an old store that this node has not left yet.
 func (c *Config) needsSharedStore() bool {
 	return c.sharedDir() != "" && oldstore.Present(c.Store) && !exists(filepath.Join(c.StoreDir(), movedMark))
 }
@@ -77,24 +75,6 @@ func (n *node) migrateNewData(ctx context.Context, s *stores) error {
 		return nil
 	}
 	return errors.Join(oldstore.MoveAgain(ctx, n.config.Store, n.moveTarget(&s.here)), n.linkSharedFiles())
-}
-
-// shareOldStore connects the mirror to the old shared store, so that the node can run beside coordinators that are not
-// upgraded yet.
-func (n *node) shareOldStore(s *stores) error {
-	if !n.config.needsSharedStore() {
-		return nil
-	}
-	logs, err := service.OpenLogs(filepath.Join(n.config.Store, "logs"))
-	if err != nil {
-		return err
-	}
-	packs := oldblobs.OpenPacks(filepath.Join(n.config.Store, oldblobs.PacksDir))
-	n.onStop(packs.Close)
-	mirrored := storage.Stores(n.config.Store, packs)
-	mirrored["logs"] = logs.Mirrored()
-	s.mirror.Share(mirrored)
-	return nil
 }
 
 // leaveOldStore runs until the old store in the shared directory is removed.
@@ -116,19 +96,17 @@ func (n *node) leaveOldStore(ctx context.Context) {
 // advanceMigration takes the next steps of the move from one store that all coordinators share to a mirrored store for
 // each. It returns the names of the coordinators for which the move must wait.
 //
-// A coordinator of an earlier release does not mirror, and writes only to the shared store. Once all coordinators
-// mirror, every new write reaches the new stores. So one last copy from the shared store is enough. The shared store is
-// removed when every coordinator has made that copy.
+// Once every coordinator has answered, each has a store of its own, and none writes to the shared store. The shared store
+// is removed when every coordinator has made its last copy from it.
 func (n *node) advanceMigration(ctx context.Context) (awaited []string, err error) {
 	c, s := &n.config, n.stores
 	if c.needsSharedStore() {
-		if awaited = s.mirror.Unmirrored(); len(awaited) > 0 {
+		if awaited = s.mirror.NeverAnswered(); len(awaited) > 0 {
 			return awaited, nil
 		}
 		if err := n.migrateNewData(ctx, s); err != nil {
 			return nil, err
 		}
-		s.mirror.Share(nil)
 		if err := farmdir.WriteFile(filepath.Join(s.dir, movedMark), []byte("This store has all that the shared one had.\n"), 0o644); err != nil {
 			return nil, err
 		}

@@ -74,7 +74,7 @@ func (n *node) openMirror(s *stores) error {
 	s.logs.Room = s.budget
 	s.logs.Mirror(m)
 	s.mirror = m
-	return n.shareOldStore(s)
+	return nil
 }
 
 // openRemote sets up a storage service as the store for blobs. The service need

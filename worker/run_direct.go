@@ -83,7 +83,7 @@ func (d *answerer) offer(ctx context.Context, address string) {
 		err := d.serve(ctx, conn)
 		d.executor.log.Debug("a coordinator asks for no direct answers now", "address", address, "why", err)
 		wait := feedPause
-		if code := status.Code(err); code == codes.FailedPrecondition || code == codes.Unimplemented || code == codes.PermissionDenied {
+		if code := status.Code(err); code == codes.FailedPrecondition || code == codes.PermissionDenied {
 			wait = directMembersEvery
 		}
 		if !retry.Pause(ctx, wait) {

@@ -18,13 +18,6 @@ import (
 // ForeignTimeout is the time limit, in milliseconds, of an action whose REAPI client gave none.
 const ForeignTimeout = 10 * 60 * 1000
 
-// foreignIgnored lists platform properties that other farms use and this farm ignores. Each is either met by every
-// worker or does not apply here.
-var foreignIgnored = map[string][]string{
-	"osfamily": {"linux", ""}, "os": {"linux", ""}, "isa": {"x86-64", "x86_64", "amd64", ""}, "arch": {"amd64", "x86_64", "x86-64", ""},
-	"dockernetwork": {"off", "standard", ""}, "pool": nil, "cache-silo-key": nil,
-}
-
 // Place holds the settings that a farm derives from the platform properties of a client's action.
 type Place struct {
 	Root   string          // "host" or an image's config digest
@@ -42,29 +35,11 @@ type Place struct {
 // Routed reports whether the client's platform properties ask for a particular pool or machine kind.
 func (p Place) Routed() bool { return p.Pool != "" || p.Kind != "" }
 
-// Foreign is like ForeignAt, but converts the action as releases up to c4bcb39 did. Proxies of those releases
-// still offer results to the action cache, so the farm must be able to repeat their conversion.
-func Foreign(action, command []byte) (*Action, error) {
-	a, err := ForeignAt(action, command, build.RulesGuarded, func(p *repb.Platform) (Place, error) {
-		a := Action{Root: build.PlatformHost}
-		if err := a.readForeignPlatform(p); err != nil {
-			return Place{}, fmt.Errorf("%w: %w", ErrMalformed, err)
-		}
-		return Place{Root: a.Root, Limits: a.Limits, TimeoutMillis: ForeignTimeout, MaxTimeoutMillis: build.MaxTimeoutMillis}, nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	a.Silo = ""
-	_, _, err = a.Encode()
-	return a, err
-}
-
-// ForeignAt converts an action from a REAPI v2 client, such as Bazel, into the Action that a farm builds
-// under the given rules. The callback `place` derives the farm's settings from the client's platform
+// Foreign converts an action from a REAPI v2 client, such as Bazel, into the Action that a farm builds.
+// The callback `place` derives the farm's settings from the client's platform
 // properties. The same bytes and settings always give the same Action, so a caller can check that a farm's
 // action matches a client's. Errors come from the callback, or wrap ErrMalformed.
-func ForeignAt(action, command []byte, rules build.Rules, place func(*repb.Platform) (Place, error)) (*Action, error) {
+func Foreign(action, command []byte, place func(*repb.Platform) (Place, error)) (*Action, error) {
 	var m repb.Action
 	var c repb.Command
 	if err := cas.Unmarshal(action, &m); err != nil {
@@ -82,7 +57,7 @@ func ForeignAt(action, command []byte, rules build.Rules, place func(*repb.Platf
 	if err != nil {
 		return nil, err
 	}
-	a, err := foreign(&m, &c, rules, at)
+	a, err := foreign(&m, &c, at)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
@@ -90,8 +65,8 @@ func ForeignAt(action, command []byte, rules build.Rules, place func(*repb.Platf
 	return a, err
 }
 
-func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *Action, err error) {
-	a = &Action{Argv: c.Arguments, TimeoutMillis: at.TimeoutMillis, Root: at.Root, Limits: at.Limits, Annexed: rules.Has(build.RuleAnnex)}
+func foreign(m *repb.Action, c *repb.Command, at Place) (a *Action, err error) {
+	a = &Action{Argv: c.Arguments, TimeoutMillis: at.TimeoutMillis, Root: at.Root, Limits: at.Limits, Annexed: true}
 	if a.InputRoot, err = cas.FromProto(m.InputRootDigest); err != nil {
 		return nil, fmt.Errorf("invalid input root digest: %w", err)
 	}
@@ -122,12 +97,12 @@ func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *A
 	if err := a.setOutputs(c); err != nil {
 		return nil, err
 	}
-	a.Test = a.Annexed && a.runsTest() // runsTest must not see the image's variables, which are added below
+	a.Test = a.runsTest() // runsTest must not see the image's variables, which are added below
 	if err := a.declareLogs(at.Logs); err != nil {
 		return nil, err
 	}
 	further := at.Env
-	if a.Annexed && a.Root != build.PlatformHost {
+	if a.Root != build.PlatformHost {
 		further = slices.Concat(further, imageLocale)
 	}
 	for _, v := range further {
@@ -142,32 +117,3 @@ func foreign(m *repb.Action, c *repb.Command, rules build.Rules, at Place) (a *A
 // imageLocale sets LANG and clears the sandbox's LC_ALL for actions that run in an image. The image may lack
 // the locale. Bash prints a warning if LC_ALL names a missing locale, but not if LANG names one.
 var imageLocale = []attest.EnvVar{{Name: "LANG", Value: "C.UTF-8"}, {Name: "LC_ALL"}}
-
-func (a *Action) readForeignPlatform(platform *repb.Platform) error {
-	own := &repb.Platform{}
-	for _, p := range platform.GetProperties() {
-		name := strings.ToLower(p.GetName())
-		if values, ignored := foreignIgnored[name]; ignored {
-			if values != nil && !slices.Contains(values, strings.ToLower(p.Value)) {
-				return fmt.Errorf("the platform property %s=%s asks for a machine that this farm does not have", p.Name, p.Value)
-			}
-			continue
-		}
-		switch name {
-		case "container-image":
-			_, digest, found := strings.Cut(p.Value, "@")
-			if !found {
-				digest = strings.TrimPrefix(p.Value, "docker://")
-			}
-			if !strings.HasPrefix(digest, "sha256:") {
-				return fmt.Errorf("the platform property %s=%s must name an image by its digest, as docker://sha256:…; gavel image list shows the digests of this farm's images", p.Name, p.Value)
-			}
-			own.Properties = append(own.Properties, &repb.Platform_Property{Name: propertyRoot, Value: digest})
-		case propertyRoot, propertyMemory, propertyCPUs, propertyPids, propertyDisk:
-			own.Properties = append(own.Properties, &repb.Platform_Property{Name: name, Value: p.Value})
-		default:
-			return fmt.Errorf("the platform property %q is unknown; this farm supports container-image, memory, cpus, pids and disk", p.Name)
-		}
-	}
-	return a.readPlatform(own)
-}

@@ -33,24 +33,33 @@ func platformOf(properties ...string) *repb.Platform {
 	return p
 }
 
+func onHost(*repb.Platform) (Place, error) {
+	return Place{Root: build.PlatformHost, TimeoutMillis: ForeignTimeout, MaxTimeoutMillis: build.MaxTimeoutMillis}, nil
+}
+
 // An action is what the farm builds, whether its client speaks the first or the newest REAPI v2.
 func TestForeignActionsOfOldAndNewClients(t *testing.T) {
 	root := cas.Of([]byte("root"))
 	env := []*repb.Command_EnvironmentVariable{{Name: "PATH", Value: "/bin"}, {Name: "LANG", Value: "C"}}
 	image := "sha256:" + strings.Repeat("ab", 32)
+	inImage := func(p *repb.Platform) (Place, error) {
+		at, err := onHost(p)
+		at.Root = p.Properties[0].Value
+		return at, err
+	}
 	old := &repb.Command{
 		Arguments: []string{"sh", "-c", "x"}, EnvironmentVariables: env, WorkingDirectory: "src/",
 		//lint:ignore SA1019 clients of REAPI 2.0 have these
-		OutputFiles: []string{"b", "a/c"}, OutputDirectories: []string{"a/b", "b"}, Platform: platformOf("container-image", "docker://img@"+image, "OSFamily", "Linux"),
+		OutputFiles: []string{"b", "a/c"}, OutputDirectories: []string{"a/b", "b"}, Platform: platformOf("root", image),
 	}
 	young := &repb.Command{Arguments: old.Arguments, EnvironmentVariables: env, WorkingDirectory: "src", OutputPaths: []string{"b", "a/c", "a/b"}}
 	action := &repb.Action{InputRootDigest: root.Proto()}
-	a, err := Foreign(encoded(t, action), encoded(t, old))
+	a, err := Foreign(encoded(t, action), encoded(t, old), inImage)
 	if err != nil {
 		t.Fatal(err)
 	}
-	action.Platform = platformOf("root", image, "pool", "big")
-	b, err := Foreign(encoded(t, action), encoded(t, young))
+	action.Platform = platformOf("root", image)
+	b, err := Foreign(encoded(t, action), encoded(t, young), inImage)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,10 +67,10 @@ func TestForeignActionsOfOldAndNewClients(t *testing.T) {
 		t.Errorf("the old client's action is %+v, the new one's %+v", a, b)
 	}
 	old.OutputPaths = young.OutputPaths // Justbuild sends both
-	if both, err := Foreign(encoded(t, action), encoded(t, old)); err != nil || both.Digest != a.Digest {
+	if both, err := Foreign(encoded(t, action), encoded(t, old), inImage); err != nil || both.Digest != a.Digest {
 		t.Errorf("with the outputs in the old and the new fields it is %+v: %v", both, err)
 	}
-	if !slices.Equal(a.Outputs, []string{"a/b", "a/c", "b"}) || a.Env[0].Name != "LANG" || a.Root != image || a.TimeoutMillis != ForeignTimeout || a.WorkDir != "src" {
+	if !slices.Equal(a.Outputs, []string{"src/a/b", "src/a/c", "src/b"}) || a.Env[0].Name != "LANG" || a.Root != image || a.TimeoutMillis != ForeignTimeout || a.WorkDir != "src" {
 		t.Errorf("it is read as %+v", a)
 	}
 	raw, command, err := a.Encode()
@@ -83,9 +92,6 @@ func TestForeignActionsThatCannotBeBuilt(t *testing.T) {
 		"timeout":              func(a *repb.Action, _ *repb.Command) { a.Timeout = durationpb.New(-time.Second) },
 		"clean relative path":  func(_ *repb.Action, c *repb.Command) { c.OutputPaths = []string{"../x"} },
 		"working directory":    func(_ *repb.Action, c *repb.Command) { c.WorkingDirectory = "/etc" },
-		"does not have":        func(a *repb.Action, _ *repb.Command) { a.Platform = platformOf("OSFamily", "Windows") },
-		`"gpu" is unknown`:     func(a *repb.Action, _ *repb.Command) { a.Platform = platformOf("gpu", "1") },
-		"not a positive":       func(a *repb.Action, _ *repb.Command) { a.Platform = platformOf("memory", "much") },
 		"out of order or given": func(_ *repb.Action, c *repb.Command) {
 			c.EnvironmentVariables = []*repb.Command_EnvironmentVariable{{Name: "A"}, {Name: "A"}}
 		},
@@ -94,11 +100,11 @@ func TestForeignActionsThatCannotBeBuilt(t *testing.T) {
 		},
 	} {
 		a, c := good()
-		if _, err := Foreign(encoded(t, a), encoded(t, c)); err != nil {
+		if _, err := Foreign(encoded(t, a), encoded(t, c), onHost); err != nil {
 			t.Fatal(err)
 		}
 		change(a, c)
-		if _, err := Foreign(encoded(t, a), encoded(t, c)); !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), name) {
+		if _, err := Foreign(encoded(t, a), encoded(t, c), onHost); !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), name) {
 			t.Errorf("want an error with %q, got %v", name, err)
 		}
 	}
@@ -109,7 +115,7 @@ func FuzzForeign(f *testing.F) {
 	f.Add(encoded(f, &repb.Action{InputRootDigest: cas.Empty.Proto(), Platform: platformOf("cpus", "1.5")}), encoded(f, &repb.Command{Arguments: []string{"true"}, OutputPaths: []string{"a"}}))
 	f.Add([]byte{}, []byte{})
 	f.Fuzz(func(t *testing.T, action, command []byte) {
-		a, err := Foreign(action, command)
+		a, err := Foreign(action, command, onHost)
 		if err != nil {
 			if !errors.Is(err, ErrMalformed) {
 				t.Fatalf("an error that does not say whose fault it is: %v", err)

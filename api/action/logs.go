@@ -1,7 +1,6 @@
 package action
 
 import (
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -20,9 +19,6 @@ func (a *Action) declareLogs(patterns []string) error {
 	}
 	if !slices.ContainsFunc(a.Outputs, isLog) {
 		return nil
-	}
-	if !a.Annexed {
-		return errors.New("the action declares a log; " + NeedsRules9)
 	}
 	for _, output := range a.Outputs {
 		if isLog(output) {

@@ -13,9 +13,9 @@ import (
 	"gavel/raftfsm/build"
 )
 
-func withLogs(t *testing.T, rules build.Rules, c *repb.Command, patterns ...string) (*Action, error) {
+func withLogs(t *testing.T, c *repb.Command, patterns ...string) (*Action, error) {
 	c.Arguments = []string{"make"}
-	return ForeignAt(encoded(t, &repb.Action{InputRootDigest: cas.Empty.Proto()}), encoded(t, c), rules, func(*repb.Platform) (Place, error) {
+	return Foreign(encoded(t, &repb.Action{InputRootDigest: cas.Empty.Proto()}), encoded(t, c), func(*repb.Platform) (Place, error) {
 		return Place{Root: build.PlatformHost, TimeoutMillis: 1, MaxTimeoutMillis: 1, Logs: patterns}, nil
 	})
 }
@@ -31,7 +31,7 @@ func TestAPatternMatchesTheEndOfAnOutput(t *testing.T) {
 		"a/b/c/d/top.log":    nil,
 	} {
 		for _, dir := range []string{"", "main"} {
-			a, err := withLogs(t, build.NewestRules, &repb.Command{OutputPaths: outputs, WorkingDirectory: dir}, strings.Fields(patterns)...)
+			a, err := withLogs(t, &repb.Command{OutputPaths: outputs, WorkingDirectory: dir}, strings.Fields(patterns)...)
 			if err != nil || !slices.Equal(a.Reports, want) || len(a.Declared()) != len(outputs) {
 				t.Errorf("%s in %q gives %+v, want the logs %q: %v", patterns, dir, a, want, err)
 			}
@@ -46,8 +46,8 @@ func TestAnActionWithoutALogStaysAsItIs(t *testing.T) {
 		{OutputPaths: []string{"a.o"}, WorkingDirectory: "main"},
 		{OutputPaths: []string{"test.log", "test.xml"}, EnvironmentVariables: env},
 	} {
-		plain, err := withLogs(t, build.NewestRules, c)
-		declared, failed := withLogs(t, build.NewestRules, c, "*.log")
+		plain, err := withLogs(t, c)
+		declared, failed := withLogs(t, c, "*.log")
 		if err != nil || failed != nil || plain.Digest != declared.Digest {
 			t.Errorf("%+v (%v) becomes %+v (%v)", plain, err, declared, failed)
 		}
@@ -59,16 +59,12 @@ func TestLogsThatCannotBeDeclared(t *testing.T) {
 	for i := range MaxReports + 1 {
 		many = append(many, fmt.Sprint(i, ".log"))
 	}
-	for says, c := range map[string]struct {
-		rules build.Rules
-		*repb.Command
-	}{
-		"rules 9":                     {build.RulesGuarded, &repb.Command{OutputPaths: []string{"a.log"}}},
-		"narrower pattern":            {build.NewestRules, &repb.Command{OutputPaths: many}},
-		"overlap":                     {build.NewestRules, &repb.Command{OutputPaths: []string{"dir", "dir/a.log"}}},
-		"below the working directory": {build.NewestRules, &repb.Command{OutputPaths: []string{"../a", "a.log"}, WorkingDirectory: "main"}},
+	for says, c := range map[string]*repb.Command{
+		"narrower pattern":            {OutputPaths: many},
+		"overlap":                     {OutputPaths: []string{"dir", "dir/a.log"}},
+		"below the working directory": {OutputPaths: []string{"../a", "a.log"}, WorkingDirectory: "main"},
 	} {
-		if _, err := withLogs(t, c.rules, c.Command, "*.log"); !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), says) {
+		if _, err := withLogs(t, c, "*.log"); !errors.Is(err, ErrMalformed) || !strings.Contains(err.Error(), says) {
 			t.Errorf("the error is %v, want one with %q", err, says)
 		}
 	}

@@ -8,24 +8,13 @@ import (
 	"strings"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
-	"google.golang.org/protobuf/proto"
 
-	"gavel/cas"
 	"gavel/raftfsm/build"
 )
 
-const (
-	// maxForeignOutputs is the largest number of outputs that a client's command may declare. It equals the sandbox's
-	// limit. The command may list each output twice.
-	maxForeignOutputs = 125_000
-	// maxPlainOutputs limits the number of outputs of an action that has no side outputs (Action.Annexed is false). Other
-	// actions have the higher limit maxForeignOutputs.
-	maxPlainOutputs = 10_000
-)
-
-// NeedsRules9 is the advice that ends an error message if an action needs an annex (see Action.Annexed), but the farm's
-// rules are too old to support one.
-const NeedsRules9 = "that needs rules 9, which the farm's admin turns on with `gavel cluster rules newest`"
+// maxForeignOutputs is the largest number of outputs that a client's command may declare. It equals the sandbox's
+// limit. The command may list each output twice.
+const maxForeignOutputs = 125_000
 
 // askedOutputs records the output paths exactly as a REAPI client wrote them, for an action with an annex.
 // These spellings are not encoded in the farm's action, so clients that write the same outputs differently
@@ -52,13 +41,13 @@ const (
 	inDirectories
 )
 
-// setOutputs sets the outputs from a client's command. WorkDir and Annexed must already be set.
+// setOutputs sets the outputs from a client's command. WorkDir must already be set.
 func (a *Action) setOutputs(c *repb.Command) error {
 	outputs := declaredOutputs(c)
 	// An output may be, or contain, a symlink that points above the working directory. But symlinks must stay
 	// inside the result's tree. So if the action has its own working directory, make the output paths
 	// relative to the input root.
-	a.OutputsAtRoot = a.Annexed && a.WorkDir != "" && len(outputs) > 0
+	a.OutputsAtRoot = a.WorkDir != "" && len(outputs) > 0
 	a.Outputs = nil
 	for i := range outputs {
 		o := &outputs[i]
@@ -69,25 +58,17 @@ func (a *Action) setOutputs(c *repb.Command) error {
 			return fmt.Errorf("output path %q is absolute: give a path relative to the working directory", o.spelled)
 		case escapesDir(whole):
 			return fmt.Errorf("output path %q is not a clean relative path: it leads out of the input root", o.spelled)
-		case !a.Annexed && (o.path == "." || escapesDir(o.path)):
-			return fmt.Errorf("output path %q is not below the working directory; %s", o.spelled, NeedsRules9)
 		case a.OutputsAtRoot || whole == ".":
 			a.OutputsAtRoot, o.path = true, whole
 		}
 		a.Outputs = append(a.Outputs, o.path)
 	}
 	slices.Sort(a.Outputs)
-	switch a.Outputs = slices.Compact(a.Outputs); {
-	case len(a.Outputs) > maxForeignOutputs:
+	if a.Outputs = slices.Compact(a.Outputs); len(a.Outputs) > maxForeignOutputs {
 		return fmt.Errorf("the command declares %d outputs, but at most %d are allowed: declare their directory instead", len(a.Outputs), maxForeignOutputs)
-	case a.Annexed:
-		format := c.OutputDirectoryFormat
-		a.asked = &askedOutputs{outputs, format == repb.Command_DIRECTORY_ONLY || format == repb.Command_TREE_AND_DIRECTORY}
-	case len(a.Outputs) > maxPlainOutputs:
-		return fmt.Errorf("the command declares %d outputs, which is more than %d; %s", len(a.Outputs), maxPlainOutputs, NeedsRules9)
-	case proto.Size(c) > cas.MaxCommandBytes:
-		return fmt.Errorf("the command has more than %d bytes; %s", cas.MaxCommandBytes, NeedsRules9)
 	}
+	format := c.OutputDirectoryFormat
+	a.asked = &askedOutputs{outputs, format == repb.Command_DIRECTORY_ONLY || format == repb.Command_TREE_AND_DIRECTORY}
 	return nil
 }
 

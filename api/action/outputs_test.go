@@ -3,7 +3,6 @@ package action
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -16,8 +15,8 @@ import (
 
 //lint:file-ignore SA1019 clients of REAPI 2.0 use the old lists
 
-func declaring(c *repb.Command, annexed bool) (*Action, error) {
-	a := &Action{Argv: []string{"true"}, Root: build.PlatformHost, InputRoot: cas.Empty, TimeoutMillis: 1, WorkDir: c.WorkingDirectory, Annexed: annexed}
+func declaring(c *repb.Command) (*Action, error) {
+	a := &Action{Argv: []string{"true"}, Root: build.PlatformHost, InputRoot: cas.Empty, TimeoutMillis: 1, WorkDir: c.WorkingDirectory, Annexed: true}
 	if err := a.setOutputs(c); err != nil {
 		return nil, err
 	}
@@ -44,9 +43,9 @@ func made(paths ...string) *build.Manifest {
 	return m
 }
 
-func resultOf(t *testing.T, c *repb.Command, annexed bool, m *build.Manifest) (*repb.ActionResult, map[cas.Digest][]byte) {
+func resultOf(t *testing.T, c *repb.Command, m *build.Manifest) (*repb.ActionResult, map[cas.Digest][]byte) {
 	t.Helper()
-	a, err := declaring(c, annexed)
+	a, err := declaring(c)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +81,7 @@ func TestResultSpellsOutputsAsTheClientDid(t *testing.T) {
 		{"w/v", []string{"../x", "../v/o", "o", "../.."}, []string{"w/", "w/v/", "w/v/o", "w/x"}, true, `"../v/o" "../x" "o" "../.."=1`},
 	} {
 		command := &repb.Command{WorkingDirectory: c.dir, OutputPaths: c.asked}
-		r, blobs := resultOf(t, command, true, made(c.result...))
+		r, blobs := resultOf(t, command, made(c.result...))
 		var got []string
 		for _, f := range r.OutputFiles {
 			got = append(got, fmt.Sprintf("%q", f.Path))
@@ -91,7 +90,7 @@ func TestResultSpellsOutputsAsTheClientDid(t *testing.T) {
 			root := treeIn(t, blobs, d).Root
 			got = append(got, fmt.Sprintf("%q=%d", d.Path, len(root.Files)+len(root.Directories)))
 		}
-		if a, _ := declaring(command, true); strings.Join(got, " ") != c.want || a.OutputsAtRoot != c.atRoot {
+		if a, _ := declaring(command); strings.Join(got, " ") != c.want || a.OutputsAtRoot != c.atRoot {
 			t.Errorf("%q in %q: %s, at the root %v; want %s", c.asked, c.dir, got, a.OutputsAtRoot, c.want)
 		}
 	}
@@ -107,18 +106,13 @@ func numbered(n int) (paths []string) {
 func TestOutputsThatAreRefused(t *testing.T) {
 	for _, c := range []struct {
 		outputs []string
-		annexed bool
 		want    string
 	}{
-		{[]string{""}, false, "rules 9"},
-		{[]string{"../x"}, false, "rules 9"},
-		{numbered(maxPlainOutputs + 1), false, "rules 9"},
-		{slices.Repeat([]string{strings.Repeat("x", 1000)}, 5000), false, "rules 9"},
-		{[]string{"../../x"}, true, "out of the input root"},
-		{[]string{"/x"}, true, "absolute"},
-		{numbered(maxForeignOutputs + 1), true, "declare their directory"},
+		{[]string{"../../x"}, "out of the input root"},
+		{[]string{"/x"}, "absolute"},
+		{numbered(maxForeignOutputs + 1), "declare their directory"},
 	} {
-		if _, err := declaring(&repb.Command{WorkingDirectory: "w", OutputPaths: c.outputs}, c.annexed); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := declaring(&repb.Command{WorkingDirectory: "w", OutputPaths: c.outputs}); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%.20q: %v, want %q", c.outputs[0], err, c.want)
 		}
 	}
@@ -126,12 +120,12 @@ func TestOutputsThatAreRefused(t *testing.T) {
 
 func TestTheListsOfOldClients(t *testing.T) {
 	command := &repb.Command{OutputFiles: []string{"both", "f"}, OutputDirectories: []string{"both", "d"}}
-	r, _ := resultOf(t, command, true, made("both/", "d>x", "f>y"))
+	r, _ := resultOf(t, command, made("both/", "d>x", "f>y"))
 	if len(r.OutputDirectories) != 1 || len(r.OutputSymlinks) != 2 || len(r.OutputFileSymlinks) != 1 || r.OutputFileSymlinks[0].Path != "f" ||
 		len(r.OutputDirectorySymlinks) != 1 || r.OutputDirectorySymlinks[0].Path != "d" {
 		t.Errorf("got %v", r)
 	}
-	a, _ := declaring(command, true)
+	a, _ := declaring(command)
 	m := made("d")
 	if _, _, err := a.Result(m); !errors.Is(err, ErrOutputType) {
 		t.Errorf("a file in place of a directory: %v", err)
@@ -140,11 +134,11 @@ func TestTheListsOfOldClients(t *testing.T) {
 	if r, _, err := a.Result(m); err != nil || !proto.Equal(r, &repb.ActionResult{ExitCode: 1}) {
 		t.Errorf("the same of a failure: %v, %v", r, err)
 	}
-	if r, _ := resultOf(t, command, true, made("f/")); len(r.OutputDirectories) != 1 {
+	if r, _ := resultOf(t, command, made("f/")); len(r.OutputDirectories) != 1 {
 		t.Errorf("a directory in place of a file: %v", r)
 	}
 	command.OutputPaths = []string{"f"}
-	if r, _ := resultOf(t, command, true, made("d/", "f/")); len(r.OutputDirectories) != 1 || r.OutputDirectories[0].Path != "f" {
+	if r, _ := resultOf(t, command, made("d/", "f/")); len(r.OutputDirectories) != 1 || r.OutputDirectories[0].Path != "f" {
 		t.Errorf("output_paths does not replace the old lists: %v", r)
 	}
 }
@@ -153,7 +147,7 @@ func TestTreesAndTheirDirectories(t *testing.T) {
 	// The empty directory is a child of the root and of a deeper one.
 	m := made("d/", "d/a/", "d/b/", "d/b/c/", "d/b/c/e/", "d/b/c/f", "d/z/", "d/z/g")
 	command := &repb.Command{OutputPaths: []string{"d"}, OutputDirectoryFormat: repb.Command_DIRECTORY_ONLY}
-	r, blobs := resultOf(t, command, true, m)
+	r, blobs := resultOf(t, command, m)
 	d := r.OutputDirectories[0]
 	tree, passed := treeIn(t, blobs, d), map[string]bool{}
 	for _, dir := range append([]*repb.Directory{tree.Root}, tree.Children...) {
@@ -171,16 +165,6 @@ func TestTreesAndTheirDirectories(t *testing.T) {
 	if len(passed) != 5 || !d.IsTopologicallySorted || d.RootDirectoryDigest.GetHash() != cas.Of(encoded(t, tree.Root)).Hash {
 		t.Errorf("%d directories of %v", len(passed), d)
 	}
-	// Coordinators compare this with what the proxies of earlier releases offer.
-	r, blobs = resultOf(t, command, false, m)
-	d = r.OutputDirectories[0]
-	tree = treeIn(t, blobs, d)
-	byHash := func(a, b *repb.Directory) int {
-		return strings.Compare(cas.Of(encoded(t, a)).Hash, cas.Of(encoded(t, b)).Hash)
-	}
-	if !proto.Equal(d, &repb.OutputDirectory{Path: "d", TreeDigest: cas.Of(encoded(t, tree)).Proto()}) || len(blobs) != 1 || !slices.IsSortedFunc(tree.Children, byHash) {
-		t.Errorf("without an annex: %v", d)
-	}
 }
 
 // Each directory once read all outputs after it, which took minutes here.
@@ -190,7 +174,7 @@ func TestVeryManyOutputDirectories(t *testing.T) {
 	for i := range m.Outputs {
 		m.Outputs[i] = build.Output{Path: paths[i], Type: build.OutputDir}
 	}
-	if r, _ := resultOf(t, &repb.Command{OutputPaths: paths}, true, m); len(r.OutputDirectories) != len(paths) {
+	if r, _ := resultOf(t, &repb.Command{OutputPaths: paths}, m); len(r.OutputDirectories) != len(paths) {
 		t.Errorf("%d directories", len(r.OutputDirectories))
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"gavel/cas"
-	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
 
@@ -44,7 +43,7 @@ func TestTestsAreKnownByTheirAction(t *testing.T) {
 func TestAnImageGivesVariablesAndMakesNoTest(t *testing.T) {
 	command, _ := proto.Marshal(&repb.Command{Arguments: []string{"cc"}, EnvironmentVariables: []*repb.Command_EnvironmentVariable{{Name: "LANG", Value: "own"}}})
 	raw, _ := proto.Marshal(&repb.Action{InputRootDigest: cas.Empty.Proto()})
-	a, err := ForeignAt(raw, command, build.NewestRules, func(*repb.Platform) (Place, error) {
+	a, err := Foreign(raw, command, func(*repb.Platform) (Place, error) {
 		env := []attest.EnvVar{{Name: "TEST_DIR", Value: "d"}, {Name: "RESULTS_FILE", Value: "f"}, {Name: "LANG", Value: "image"}}
 		return Place{Root: "sha256:" + cas.Empty.Hash, Env: env, TimeoutMillis: 1, MaxTimeoutMillis: 1}, nil
 	})

@@ -48,9 +48,6 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 	out := f.newConfirmed(info)
 	out.Early = out.Early || answers.GetDirect()
 	list, err := f.Given(ctx, &gavelv1.GivenRequest{WindowMillis: since.Milliseconds() + time.Since(begun).Milliseconds()})
-	if status.Code(err) == codes.Unimplemented {
-		return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the results that it hands out: upgrade its coordinators"))
-	}
 	if err != nil {
 		return nil, refusal.Plain(err)
 	}
@@ -88,8 +85,7 @@ func (f *Farm) ConfirmCount(ctx context.Context, since time.Duration, validators
 // not confirm. It first waits until the farm has built their actions again.
 func (f *Farm) refutedAnswers(ctx context.Context, since int64) (*gavelv1.FallenAnswers, error) {
 	found, err := gavelv1.NewDirectClient(f.CASConn()).Fallen(ctx, &gavelv1.FallenRequest{SinceMillis: since})
-	// Earlier releases give no direct answers, and a key without an account has received none.
-	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
+	if status.Code(err) == codes.PermissionDenied { // a key without an account has received no direct answers
 		return nil, nil
 	}
 	if err != nil {

@@ -8,9 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cas"
@@ -182,9 +179,7 @@ func (l *checkList) addAnswers(answers []*answer) int {
 func (f *Farm) awaitInvocationRecord(ctx context.Context, id string) (*gavelv1.InvocationRecord, error) {
 	for pauses := (retry.Backoff{First: 200 * time.Millisecond, Most: 2 * time.Second}); ; {
 		record, err := f.Invocation(ctx, id)
-		if status.Code(err) == codes.Unimplemented {
-			return nil, refusal.Because(errors.New("the farm runs an earlier release, which does not record the answers of an invocation: upgrade its coordinators, or omit --invocation"))
-		} else if err != nil {
+		if err != nil {
 			return nil, refusal.Plain(err)
 		}
 		open := map[string]bool{}

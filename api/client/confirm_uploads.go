@@ -7,6 +7,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/internal/bazel/gate"
 	"gavel/internal/proof/lineage"
@@ -66,7 +67,7 @@ func (l *checkList) addUploads(all []*gavelv1.UploadedResult) error {
 func (f *Farm) WithdrawnUploads(ctx context.Context, since time.Duration) ([]Fallen, error) {
 	list, err := f.Given(ctx, &gavelv1.GivenRequest{WindowMillis: since.Milliseconds(), Withdrawn: true})
 	if err != nil {
-		return nil, withoutTeams(err)
+		return nil, refusal.Plain(err)
 	}
 	withdrawn := []Fallen{}
 	for _, u := range list.Uploads {

@@ -2,10 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
@@ -24,9 +20,6 @@ func (f *Farm) WindowLink(ctx context.Context, logs bool) (*gavelv1.WindowLoginR
 		request.LogKey = key.Bytes()
 	}
 	answer, err := f.WindowLogin(ctx, request)
-	if status.Code(err) == codes.Unimplemented {
-		return nil, refusal.Because(errors.New("this coordinator serves no web pages: upgrade it to the newest gavel release"))
-	}
 	if err != nil {
 		return nil, refusal.Plain(err)
 	}

@@ -15,8 +15,8 @@ import (
 	"gavel/verify/tlog"
 )
 
-// TransparencyLog returns a reader of the farm's transparency log. It normally reads over this connection. If the coordinators run an earlier
-// release, or the key has no account, it reads from the farm's log URL instead; if the farm then has no such URL, the result is nil, nil.
+// TransparencyLog returns a reader of the farm's transparency log. It normally reads over this connection. If the key has no account,
+// it reads from the farm's log URL instead; if the farm then has no such URL, the result is nil, nil.
 // If the farm refuses the key and its log is not public, the error is the farm's refusal.
 func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 	log := published{f.Client}
@@ -24,7 +24,7 @@ func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 	switch status.Code(refused) {
 	case codes.OK:
 		return log, nil
-	case codes.Unimplemented, codes.PermissionDenied, codes.Unauthenticated:
+	case codes.PermissionDenied, codes.Unauthenticated:
 	default:
 		return nil, refusal.Plain(refused)
 	}
@@ -36,10 +36,8 @@ func (f *Farm) TransparencyLog(ctx context.Context) (tlog.Source, error) {
 		return nil, nil
 	}
 	public := tlog.HTTPSource(info.LogUrl, nil)
-	if status.Code(refused) != codes.Unimplemented {
-		if _, err := public.Read(ctx, firstEntries, 1); errors.Is(err, tlog.ErrPrivate) {
-			return nil, refusal.Plain(refused)
-		}
+	if _, err := public.Read(ctx, firstEntries, 1); errors.Is(err, tlog.ErrPrivate) {
+		return nil, refusal.Plain(refused)
 	}
 	return public, nil
 }

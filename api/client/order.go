@@ -100,7 +100,7 @@ type Order struct {
 	Cached     bool             // reuse this account's earlier verified result, if there is one
 
 	// ExpectTime is the command's expected run time. If it is 0, Place estimates the time from the account's earlier
-	// builds of the command. It is not part of the action, and is not sent to farms whose rules are older than version 9.
+	// builds of the command. It is not part of the action.
 	ExpectTime time.Duration
 
 	// These amounts are in micro-credits. nil selects the pool's default.

@@ -2,28 +2,22 @@ package client
 
 import (
 	"context"
-	"errors"
 
-	reapi "gavel/api/action"
 	"gavel/api/refusal"
 	"gavel/cas"
 	"gavel/internal/display"
 	"gavel/internal/project/upload"
 	"gavel/internal/protocol/trialfarm"
-	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
 
-// completeAction fills in the parts of an order's action that depend on the farm's rules and on the image.
-func (f *Farm) completeAction(ctx context.Context, o *Order, rules build.Rules) error {
+// completeAction fills in the parts of an order's action that depend on the order's other fields and on the image.
+func (f *Farm) completeAction(ctx context.Context, o *Order) error {
 	if o.Upload != nil {
-		if !rules.Has(build.RuleAnnex) {
-			return refusal.Because(errors.New("this farm cannot build a release, or any other prepared action: " + reapi.NeedsRules9))
-		}
 		return nil
 	}
-	o.Action.LaterInputs = !o.Whole && rules.Has(build.RuleLaterInputs)
-	if err := o.declareReports(rules); err != nil {
+	o.Action.LaterInputs = !o.Whole
+	if err := o.declareReports(); err != nil {
 		return err
 	}
 	return f.applyImageConfig(ctx, o)
@@ -32,11 +26,11 @@ func (f *Farm) completeAction(ctx context.Context, o *Order, rules build.Rules) 
 // uploadInputs uploads the files and packages of d.order, sets them as the action's inputs, and returns their size.
 // `own` is the order as the user gave it, before the image's environment variables were added.
 func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas.Uploader) (sizeBytes int64, _ error) {
-	o, rules := d.order, build.Rules(d.info.Rules)
+	o := d.order
 	if o.Upload != nil {
 		return o.Upload(ctx, store)
 	}
-	brought, err := f.fetchPackages(ctx, o, rules, display.Processor(d.info, o.Pool))
+	brought, err := f.fetchPackages(ctx, o, display.Processor(d.info, o.Pool))
 	if err != nil {
 		return 0, err
 	}
@@ -52,7 +46,7 @@ func (f *Farm) uploadInputs(ctx context.Context, d *draft, own *Order, store cas
 	if err != nil || brought == nil {
 		return totals.Bytes, err
 	}
-	size, err := f.uploadPackages(ctx, &o.Action, brought, own.Action.Env, store, rules)
+	size, err := f.uploadPackages(ctx, &o.Action, brought, own.Action.Env, store)
 	return totals.Bytes + size, err
 }
 

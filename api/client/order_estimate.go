@@ -57,6 +57,9 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	if d.info, err = f.Info(ctx); err != nil {
 		return nil, err
 	}
+	if why := buildterms.OldRulesRefusal(build.Rules(d.info.Rules)); why != "" {
+		return nil, refusal.Because(errors.New(why))
+	}
 	if err := o.checkSandboxSupport(d.info); err != nil {
 		return nil, err
 	}
@@ -65,7 +68,7 @@ func (f *Farm) draft(ctx context.Context, order *Order) (d *draft, err error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if err := f.completeAction(ctx, o, build.Rules(d.info.Rules)); err != nil {
+	if err := f.completeAction(ctx, o); err != nil {
 		return nil, err
 	}
 	if d.pool, err = buildterms.ChoosePool(d.info.Pools, o.Pool); err != nil {
@@ -89,7 +92,7 @@ func (f *Farm) estimate(ctx context.Context, d *draft) error {
 	if !d.estimate.Guess {
 		d.basis = basisGiven
 	}
-	if d.basis == basisGiven || !build.Rules(d.info.Rules).Has(build.RuleDeclaredSize) {
+	if d.basis == basisGiven {
 		return nil
 	}
 	key := buildsize.Key(a)

@@ -15,7 +15,6 @@ import (
 	"gavel/internal/deps/fetch"
 	"gavel/internal/display/words"
 	"gavel/internal/project/upload"
-	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/attest"
 )
@@ -32,7 +31,7 @@ type extraInputs struct {
 
 // fetchPackages downloads the packages in an order's lock files, and the files in its Fetch list. It returns nil if there is nothing to download.
 // processor is that of the workers, or "" if it is unknown.
-func (f *Farm) fetchPackages(ctx context.Context, o *Order, rules build.Rules, processor string) (*extraInputs, error) {
+func (f *Farm) fetchPackages(ctx context.Context, o *Order, processor string) (*extraInputs, error) {
 	locks, found, err := o.lockFiles(f.Tell)
 	toolchain := ""
 	if !o.Whole && (found || len(locks) > 0) {
@@ -73,9 +72,6 @@ func (f *Farm) fetchPackages(ctx context.Context, o *Order, rules build.Rules, p
 		}
 	}
 	out.set, err = deps.Bring(ctx, web, o.Dir, locks, toolchain, observer)
-	if err == nil && !out.set.Empty() {
-		err = o.checkPackagesAttestable(rules)
-	}
 	if err != nil && found && !o.NeedPackages && ctx.Err() == nil && !errors.Is(err, fetch.ErrReplaced) {
 		// Continue without the packages, because the directory or the image may already contain them. With earlier
 		// releases, users had to supply packages in that way.
@@ -127,18 +123,9 @@ func (o *Order) lockFiles(say func(string, ...any)) (locks []string, found bool,
 	return locks, false, refusal.OfOption("lock", err)
 }
 
-// checkPackagesAttestable returns an error if the order names a source commit, but the farm's rules are too old to list packages in
-// an attestation. The attestation would then wrongly say that the commit's files are the only inputs.
-func (o *Order) checkPackagesAttestable(rules build.Rules) error {
-	if o.Action.Source == "" || rules.Has(build.RulePackagesListed) {
-		return nil
-	}
-	return refusal.Unsubmitted(fmt.Errorf("this farm uses version %d of the rules, but building a commit with packages needs version %d. Leave --source out, or ask the admin to run: gavel cluster rules newest", max(rules, build.RulesFirst), build.RulePackagesListed.Since()))
-}
-
 // uploadPackages uploads the packages and returns their total size. It gives the action a new input root with two subdirectories: the sources, which
 // are already uploaded, and the packages. `given` holds the user's environment variables, which override those that the packages need.
-func (f *Farm) uploadPackages(ctx context.Context, a *reapi.Action, b *extraInputs, given []attest.EnvVar, store cas.Uploader, rules build.Rules) (int64, error) {
+func (f *Farm) uploadPackages(ctx context.Context, a *reapi.Action, b *extraInputs, given []attest.EnvVar, store cas.Uploader) (int64, error) {
 	var root cas.Digest
 	var totals tree.Totals
 	var err error
@@ -169,10 +156,6 @@ func (f *Farm) uploadPackages(ctx context.Context, a *reapi.Action, b *extraInpu
 	}
 	a.InputRoot, a.WorkDir = cas.Of(raw), path.Join(attest.SourceDir, a.WorkDir)
 	b.set.Apply(a, given)
-	if !rules.Has(build.RulePackagesListed) {
-		f.Tell("this farm uses an older version of the rules, so attestations do not list the packages. The admin upgrades the rules with: gavel cluster rules newest")
-		return totals.Bytes, nil
-	}
 	a.DependencyRoot, a.Dependencies = root, slices.Clone(b.set.Packages)
 	for _, here := range b.files {
 		a.Dependencies = append(a.Dependencies, here.Package)

@@ -58,7 +58,7 @@ func TestRefusedOrdersNameTheirOption(t *testing.T) {
 		o := &c.order
 		o.Dir, o.Action.Argv, o.Action.TimeoutMillis = t.TempDir(), []string{"true"}, 1000
 		_, _, ofTerms := o.Terms(info, [32]byte{})
-		_, ofPackages := new(Farm).fetchPackages(t.Context(), o, build.NewestRules, "")
+		_, ofPackages := new(Farm).fetchPackages(t.Context(), o, "")
 		if err := cmp.Or(o.check(), ofTerms, ofPackages); optionOf(err) != c.want || !errors.As(err, new(*refusal.Error)) {
 			t.Errorf("%v names %q, want a refusal of %s", err, optionOf(err), c.want)
 		}

@@ -117,9 +117,6 @@ func (f *Farm) quotePrices(ctx context.Context, d *draft, market *build.Market, 
 
 // splitBySize returns the workers whose machines are large enough for a draft, and the names of the other workers.
 func (d *draft) splitBySize(workers []*gavelv1.Worker) (large []*gavelv1.Worker, small map[string]bool) {
-	if !build.Rules(d.info.Rules).Has(build.RuleMachineSizes) {
-		return workers, nil
-	}
 	small = map[string]bool{}
 	for _, w := range workers {
 		room := build.Room{CPUMillis: w.CpuMillis, MemoryBytes: w.MemoryBytes}

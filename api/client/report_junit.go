@@ -1,12 +1,9 @@
 package client
 
 import (
-	"errors"
-
 	reapi "gavel/api/action"
 	"gavel/api/refusal"
 	"gavel/internal/protocol/junit"
-	"gavel/raftfsm/build"
 )
 
 // Tests summarises the JUnit reports of a build. They can fail the build's outcome, and never pass it.
@@ -44,21 +41,8 @@ func (o *Order) CheckReports() error {
 }
 
 // declareReports copies o.Reports into o.Action, and marks an action without outputs as a test. Call o.check first.
-func (o *Order) declareReports(rules build.Rules) error {
+func (o *Order) declareReports() error {
 	a := &o.Action
-	if !rules.Has(build.RuleAnnex) {
-		a.OnDisk = false
-		unsupported := refusal.Because(errors.New("this farm does not support --report, --warm or --verify=never: " + reapi.NeedsRules9))
-		switch {
-		case len(o.Reports) > 0:
-			return refusal.OfOption("report", unsupported)
-		case len(o.Warm) > 0:
-			return refusal.OfOption("warm", unsupported)
-		case o.Once:
-			return refusal.OfOption("verify", unsupported)
-		}
-		return nil
-	}
 	reports, err := cleanPaths("report", o.Reports)
 	if len(a.Outputs) == 0 {
 		a.Annexed, a.Test, a.Outputs = true, true, reports

@@ -129,7 +129,7 @@ func nextTerms(ended *gavelv1.Build, info *gavelv1.InfoResponse) (*build.Terms, 
 			return nil, nil, buildterms.TooLowError{Err: err}
 		}
 		caps.Mark(t, rules)
-		buildterms.CoverRisk(t, info, caps)
+		buildterms.CoverRisk(t, caps)
 	} else if t.Budget > rules.LeastBudget(buildsize.Params(info), t) && t.Budget != t.RiskBudget() {
 		t.Budget -= cost
 	}

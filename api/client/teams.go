@@ -2,12 +2,8 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
@@ -29,20 +25,11 @@ type Team struct {
 	SharedLogs bool `json:"shared_logs"`
 }
 
-// withoutTeams turns a gRPC Unimplemented error into the message that the farm's release is too old for teams. It
-// passes other errors through refusal.Plain.
-func withoutTeams(err error) error {
-	if status.Code(err) == codes.Unimplemented {
-		return refusal.Because(errors.New("the farm runs an earlier release, which supports neither teams nor uploads: upgrade its coordinators"))
-	}
-	return refusal.Plain(err)
-}
-
 // Teams returns this account's team and its members. For the admin, it returns all teams.
 func (f *Farm) Teams(ctx context.Context) ([]Team, error) {
 	answer, err := gavelv1.NewAnswersClient(f.CASConn()).Teams(ctx, &gavelv1.TeamsRequest{})
 	if err != nil {
-		return nil, withoutTeams(err)
+		return nil, refusal.Plain(err)
 	}
 	all := []Team{}
 	for _, t := range answer.Teams {

@@ -11,12 +11,10 @@ import (
 // measure contains the total sizes of one distinct directory. They are computed once, from the measures of its
 // children. So checking a tree that repeats subtrees takes time only in proportion to its distinct directories.
 type measure struct {
-	done    bool
-	totals  Totals
-	height  int // depth of the directories below it
-	path    int // length of the longest path below it
-	climbs  int // how far a link below it leads above this directory
-	climber string
+	done   bool
+	totals Totals
+	height int // depth of the directories below it
+	path   int // length of the longest path below it
 }
 
 type checker struct {
@@ -40,9 +38,6 @@ func (t *Tree) check(l Limits) error {
 		return fmt.Errorf("%w: the tree has more than %d bytes when expanded", cas.ErrTooLarge, l.Bytes)
 	}
 	t.Totals = m.totals
-	if m.climbs > 0 {
-		t.outward = m.climber
-	}
 	return nil
 }
 
@@ -98,9 +93,6 @@ func (m *measure) add(name Component, below *measure) {
 	m.totals.Bytes = addCapped(m.totals.Bytes, below.totals.Bytes)
 	m.height = max(m.height, below.height+1)
 	m.path = max(m.path, len(name.name)+1+below.path)
-	if below.climbs-1 > m.climbs {
-		m.climbs, m.climber = below.climbs-1, name.name+"/"+below.climber
-	}
 }
 
 func (c *checker) files(d *Directory, m *measure) error {
@@ -116,12 +108,8 @@ func (c *checker) files(d *Directory, m *measure) error {
 
 func (c *checker) symlinks(d *Directory, m *measure) error {
 	for _, s := range d.Symlinks {
-		ups, err := climb(s.Target)
-		if err != nil {
+		if _, err := climb(s.Target); err != nil {
 			return fmt.Errorf("symlink %q: %w", s.Name, err)
-		}
-		if ups > m.climbs {
-			m.climbs, m.climber = ups, s.Name.name
 		}
 		m.path = max(m.path, len(s.Name.name))
 	}

@@ -18,8 +18,6 @@ type Directory struct {
 	Files       []FileNode
 	Directories []DirectoryNode
 	Symlinks    []SymlinkNode
-
-	properties bool // it was decoded from node properties that Encode does not write
 }
 
 // FileNode is a file in a Directory.
@@ -59,7 +57,7 @@ func (b *Budget) parse(raw []byte) (_ *Directory, err error) {
 	if len(m.ProtoReflect().GetUnknown()) > 0 {
 		return nil, errors.New("directory has fields that this farm does not support")
 	}
-	d := &Directory{properties: m.NodeProperties != nil}
+	d := &Directory{}
 	for i, n := range m.Files {
 		if err := d.addFile(i, n); err != nil {
 			return nil, err
@@ -91,7 +89,6 @@ func (d *Directory) addFile(i int, n *repb.FileNode) error {
 		return fmt.Errorf("file %q has fields that this farm does not support", name)
 	}
 	offset := offsetOf(n.NodeProperties)
-	d.properties = d.properties || n.NodeProperties != nil && (offset == 0 || !proto.Equal(n.NodeProperties, propertiesOf(offset)))
 	executable := n.IsExecutable || n.NodeProperties.GetUnixMode().GetValue()&0o100 != 0
 	digest, err := cas.FromProto(n.Digest)
 	if err != nil {
@@ -125,7 +122,6 @@ func (d *Directory) addSymlink(i int, n *repb.SymlinkNode) error {
 	if err != nil {
 		return fmt.Errorf("symlink %d of the directory: %w", i+1, err) // it has no name to be called by
 	}
-	d.properties = d.properties || n.NodeProperties != nil
 	if len(n.ProtoReflect().GetUnknown()) > 0 {
 		return fmt.Errorf("symlink %q has fields that this farm does not support", name)
 	}

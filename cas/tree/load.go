@@ -28,8 +28,6 @@ type Tree struct {
 	Totals Totals
 	dirs   map[cas.Digest]*Directory
 	order  []cas.Digest // keys of dirs, level by level from the root
-	// outward is the path of a link that is absolute or climbs above the root, or "".
-	outward string
 }
 
 // Load fetches all directories of the tree under root, and checks them and the limits l. It asks for

@@ -36,23 +36,3 @@ func CheckAlone(es []Entry, l Limits) error {
 	}
 	return nil
 }
-
-// Unusual describes a feature of the tree that old releases of Gavel refuse, such as an absolute symlink. Old means up
-// to git commit c4bcb39. It returns "" if the tree has no such feature.
-func (t *Tree) Unusual() string {
-	if t.outward != "" {
-		return fmt.Sprintf("the link %q, which is absolute or leads out of the tree", t.outward)
-	}
-	for _, at := range t.order {
-		d := t.dirs[at]
-		if d.properties {
-			return "node properties"
-		}
-		for _, s := range d.Symlinks {
-			if symlinks.Winds(s.Target) {
-				return fmt.Sprintf("the link %q to %q, with .. after a name", t.pathOf(at)+s.Name.name, s.Target)
-			}
-		}
-	}
-	return ""
-}

@@ -70,8 +70,7 @@ type Config struct {
 	// Hit, if set, records that the caller's Bazel invocation receives this result. It is called last, after all checks
 	// that could withhold the result.
 	Hit func(ctx context.Context, account, id build.ID, row int) error
-	// Platforms returns the current rules that resolve an account's platform properties. If Platforms is nil, the
-	// properties are resolved as in earlier releases.
+	// Platforms returns the current rules that resolve an account's platform properties.
 	Platforms func(account build.ID) platform.Farm
 	// Teammate returns an account's team membership, as raftfsm.State.Teammate does. If it is nil, no account has a team.
 	Teammate func(account build.ID, rule string) raftfsm.Teammate
@@ -140,10 +139,9 @@ type Query struct {
 	Blake3   cas.Digest // the client's own name of the action, if that is by BLAKE3
 	Instance string
 
-	origin      assurancepb.Origin
-	token       Token
-	anyInstance bool // the result is offered by a proxy of an earlier release, which passes no instance name on
-	claimed     bool // nobody has checked that Blake3 and Action are the same
+	origin  assurancepb.Origin
+	token   Token
+	claimed bool // nobody has checked that Blake3 and Action are the same
 }
 
 // maxInstanceBytes bounds an instance name.
@@ -203,8 +201,7 @@ func (c *Config) origin(ctx context.Context) (origin assurancepb.Origin, blake3 
 
 // TakesUploads reports whether the caller may upload results.
 //
-// A proxy of an earlier release may not. Uploaded results must never answer an Execute call. But such a proxy does not
-// say whether a look-up is for an Execute call or comes from its client.
+// A caller that does not name its origin may not, because uploaded results must never answer an Execute call.
 func (s *Server) TakesUploads(ctx context.Context) bool {
 	origin, _, token := s.config.origin(ctx)
 	return origin == assurancepb.Client && s.config.Note != nil && token.Limits&tokens.ReadOnly == 0
@@ -314,6 +311,5 @@ func (s *Server) UpdateActionResult(ctx context.Context, in *repb.UpdateActionRe
 	case q.origin == assurancepb.Client || q.Action == cas.Digest{}:
 		return nil, status.Error(codes.PermissionDenied, "the action cache takes only results that this farm delivered, and the farm stores those automatically")
 	}
-	q.anyInstance = q.origin == assurancepb.Unnamed && q.Instance == ""
 	return in.ActionResult, s.Keep(ctx, q, nil, in.ActionResult)
 }

@@ -18,6 +18,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/reapi/pipeline"
+	"gavel/internal/reapi/platform"
 	"gavel/internal/store/rows"
 	"gavel/internal/testkit/kvtest"
 	"gavel/raftfsm"
@@ -46,7 +47,8 @@ func newWorld(t *testing.T, verdict build.State) *world {
 	t.Helper()
 	w := &world{t: t, caller: owner, blobs: map[cas.Digest][]byte{}, readers: map[build.ID]bool{owner: true}, shared: map[build.ID]int{}}
 	w.server = New(Config{
-		Entries: OpenEntries(kvtest.Open(t), nil), Caller: func(context.Context) ([32]byte, error) { return w.caller, nil }, Known: func(a build.ID) bool { return a != stranger }, Blobs: w, Log: slog.New(slog.DiscardHandler),
+		Platforms: func(build.ID) platform.Farm { return platform.Farm{} },
+		Entries:   OpenEntries(kvtest.Open(t), nil), Caller: func(context.Context) ([32]byte, error) { return w.caller, nil }, Known: func(a build.ID) bool { return a != stranger }, Blobs: w, Log: slog.New(slog.DiscardHandler),
 		Build: func(context.Context, build.ID) (*build.Build, error) { return w.build, nil },
 		Order: func(context.Context) assurance.Order { return w.order },
 	})
@@ -56,7 +58,7 @@ func newWorld(t *testing.T, verdict build.State) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := pipeline.PrepareAsReleased(t.Context(), cas.InProcess{Store: w.View(owner)}, raw, rawCommand)
+	p, err := pipeline.Prepare(t.Context(), cas.InProcess{Store: w.View(owner)}, platform.Farm{}, raw, rawCommand)
 	if err != nil {
 		t.Fatal(err)
 	}

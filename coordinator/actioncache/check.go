@@ -55,15 +55,7 @@ func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, p *pi
 	if err != nil {
 		return nil, err
 	}
-	inputs := cas.InProcess{Store: s.config.Blobs.View(caller)}
-	if s.config.Platforms != nil {
-		if p, err = pipeline.Prepare(ctx, inputs, s.config.Platforms(caller), raw, command); err == nil {
-			if c, err := s.compare(ctx, caller, p, b, row, r); !errors.Is(err, errOtherAction) {
-				return c, err
-			}
-		}
-	}
-	if p, err = pipeline.PrepareAsReleased(ctx, inputs, raw, command); err != nil {
+	if p, err = pipeline.Prepare(ctx, cas.InProcess{Store: s.config.Blobs.View(caller)}, s.config.Platforms(caller), raw, command); err != nil {
 		return nil, err
 	}
 	return s.compare(ctx, caller, p, b, row, r)

@@ -23,7 +23,7 @@ func (w *team) builtWithLog(log string) {
 	}
 	raw, command, err := w.Encoded(w.t.Context(), owner, w.digest(w.action))
 	w.must(err)
-	w.farms, err = action.ForeignAt(raw, command, build.NewestRules, func(*repb.Platform) (action.Place, error) {
+	w.farms, err = action.Foreign(raw, command, func(*repb.Platform) (action.Place, error) {
 		return action.Place{Root: build.PlatformHost, TimeoutMillis: 1, MaxTimeoutMillis: 1, Logs: []string{"dir"}}, nil
 	})
 	w.must(err)

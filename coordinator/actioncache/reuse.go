@@ -139,7 +139,7 @@ func routeOf(at action.Place) route { return route{at.Root, at.Pool, at.Kind, at
 // resolved, because a client that only uses the cache may name any platform.
 func (c *Config) resolvePlatform(ctx context.Context, to reader, asked *repb.Platform) resolvedPlatform {
 	raw, err := proto.Marshal(asked)
-	if err != nil || len(raw) == 0 || c.Platforms == nil {
+	if err != nil || len(raw) == 0 {
 		return resolvedPlatform{}
 	}
 	at, err := c.Platforms(to.account).Place(ctx, asked)
@@ -152,7 +152,7 @@ func (c *Config) resolvePlatform(ctx context.Context, to reader, asked *repb.Pla
 // sameRoute returns nil if a result's platform properties still resolve as they did when the result was stored. They
 // may not, because an image's tag may have moved, or the admin may have changed the platform table.
 func (c *Config) sameRoute(ctx context.Context, to reader, k resolvedPlatform) error {
-	if k.route == (route{}) || c.Platforms == nil {
+	if k.route == (route{}) {
 		return nil
 	}
 	asked := &repb.Platform{}

@@ -114,7 +114,7 @@ func (s entries) store(ctx context.Context, who reader, q Query, c *checkedResul
 	}
 	var all []string
 	for _, n := range q.names() {
-		at := s.slots(who, n, q.Instance, q.anyInstance)
+		at := s.slots(who, n, q.Instance, false)
 		keys := []string{at.own, at.team, ""}
 		if verified {
 			keys[1] = at.teamVerified
@@ -139,9 +139,6 @@ func (s entries) store(ctx context.Context, who reader, q Query, c *checkedResul
 func (s *Server) outcomeOf(ctx context.Context, who reader, d cas.Digest, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*outcome, error) {
 	if b.Requester != who.account {
 		return nil, errors.New("the build belongs to another account")
-	}
-	if p == nil && s.config.Platforms == nil {
-		return nil, nil
 	}
 	if p == nil {
 		raw, command, err := s.config.Blobs.Encoded(ctx, who.account, d)

@@ -220,8 +220,6 @@ func TestEachInstanceHasItsResults(t *testing.T) {
 		w.wants(account, assurancepb.Client, "b", "")
 	}
 	w.wants(mate, assurancepb.Client, "a", "mine")
-	w.must(w.offer(owner, assurancepb.Unnamed, "", w.result)) // as a proxy of a release does
-	w.wants(mate, assurancepb.Client, "b", "right")
 
 	w = newTeam(t, build.Agreed, false)
 	raw, err := proto.Marshal(w.result)

@@ -183,7 +183,7 @@ func TestAVerifiedFailureWithdrawsASuccess(t *testing.T) {
 	w.makes(pipeline.Unkept, "right")
 	raw, command, err := w.Encoded(t.Context(), owner, w.digest(w.action))
 	w.must(err)
-	p, err := pipeline.PrepareAsReleased(t.Context(), cas.InProcess{Store: w.View(owner)}, raw, command)
+	p, err := pipeline.Prepare(t.Context(), cas.InProcess{Store: w.View(owner)}, platform.Farm{}, raw, command)
 	w.must(err)
 	w.must(w.server.Keep(t.Context(), Query{Caller: owner, Action: w.digest(w.action)}, p, w.result))
 	w.wants(mate, assurancepb.Client, "", "")
@@ -248,7 +248,7 @@ func TestUploadsByBLAKE3(t *testing.T) {
 
 func TestAResultCountsWhileItsPlatformMeansTheSame(t *testing.T) {
 	w := newTeam(t, build.Agreed, false)
-	w.server.config.Platforms = func(build.ID) platform.Farm { return platform.Farm{Rules: build.NewestRules} }
+	w.server.config.Platforms = func(build.ID) platform.Farm { return platform.Farm{} }
 	at, err := w.server.config.Platforms(owner).Place(t.Context(), nil)
 	w.must(err)
 	for root, want := range map[string]string{at.Root: "right", "the image that the tag had": ""} {
@@ -263,7 +263,7 @@ func TestAResultCountsWhileItsPlatformMeansTheSame(t *testing.T) {
 func TestAnUploadCountsWhileItsTagStays(t *testing.T) {
 	w, root := newTeam(t, build.Agreed, true), "sha256:old"
 	w.server.config.Platforms = func(build.ID) platform.Farm {
-		return platform.Farm{Rules: build.NewestRules, Images: func(context.Context, string) (platform.Image, error) { return platform.Image{Root: root}, nil }}
+		return platform.Farm{Images: func(context.Context, string) (platform.Image, error) { return platform.Image{Root: root}, nil }}
 	}
 	w.action = w.put(&repb.Action{Platform: &repb.Platform{Properties: []*repb.Platform_Property{{Name: "container-image", Value: "docker://tools:1"}}}})
 	w.must(w.offer(owner, assurancepb.Client, "", w.made("mine")))

@@ -44,16 +44,12 @@ func (d *Direct) Fallen(ctx context.Context, in *gavelv1.FallenRequest) (*gavelv
 	return out, nil
 }
 
-// askPeer asks another coordinator for its direct answers whose confirmation has failed. It returns nil for a
-// coordinator of an earlier release, which has given no direct answers.
+// askPeer asks another coordinator for its direct answers whose confirmation has failed.
 func askPeer(ctx context.Context, conn grpc.ClientConnInterface, in *gavelv1.FallenRequest) (out *gavelv1.FallenAnswers, err error) {
 	err = members.Patiently(ctx, func() (err error) {
 		out, err = gavelv1.NewDirectClient(conn).FallenHere(ctx, in)
 		return err
 	})
-	if status.Code(err) == codes.Unimplemented {
-		return nil, nil
-	}
 	return out, err
 }
 

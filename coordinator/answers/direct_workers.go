@@ -14,7 +14,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/service"
-	"gavel/internal/protocol/oldrules"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -150,7 +150,7 @@ func (d *Direct) find(pool string, account build.ID, root string, need build.Nee
 	defer d.mu.Unlock()
 	d.farm.FSM.Read(func(st *raftfsm.State) {
 		p, known := st.Pool(pool)
-		if closed, _ := st.PoolStanding(pool); closed || oldrules.Refusal(st.Rules()) != "" { // the answer could not be verified
+		if closed, _ := st.PoolStanding(pool); closed || buildterms.OldRulesRefusal(st.Rules()) != "" { // the answer could not be verified
 			return
 		}
 		profile, _ := st.Profile(pool)
@@ -163,7 +163,7 @@ func (d *Direct) find(pool string, account build.ID, root string, need build.Nee
 			if !known || !registered || h.busy || h.ctx.Err() != nil || d.book.Distrusts(h.worker) || st.KeyRevoked(h.worker) || st.Suspended(h.worker) {
 				continue
 			}
-			if st.Rules().Has(build.RuleMachineSizes) && !st.Sandbox(w.ID).Room.Holds(need) {
+			if !st.Sandbox(w.ID).Room.Holds(need) {
 				continue
 			}
 			// A worker that has not fetched the image yet declines, because that takes long.

@@ -307,11 +307,8 @@ func (s *Server) listLocal(account build.ID, from time.Time, withdrawn bool) (*l
 
 // missingRecordError returns the error to report when a coordinator did not send its record of served results.
 func missingRecordError(name string, err error) error {
-	switch status.Code(err) {
-	case codes.FailedPrecondition:
+	if status.Code(err) == codes.FailedPrecondition {
 		return err
-	case codes.Unimplemented:
-		return status.Errorf(codes.FailedPrecondition, "%s runs an earlier release and does not record served results: upgrade it", name)
 	}
 	return status.Errorf(codes.FailedPrecondition, "%s did not report the results that it served: check that it is running, and try again (%s)", name, status.Convert(err).Message())
 }

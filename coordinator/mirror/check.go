@@ -8,9 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/majority"
 	"gavel/coordinator/members"
@@ -36,14 +33,8 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 	q := &gavelv1.MirrorCheckRequest{}
 	m.peer(of.ID, func(p *peerState) { q.Missed, p.missed = p.missed, false })
 	a, err := client(of).Check(ctx, q)
-	trouble, mirrors := a.GetTrouble(), err == nil
-	switch {
-	case m.shares(err):
-		err = nil
-	case status.Code(err) == codes.Unimplemented:
-		err = fmt.Errorf("%s runs an earlier release that does not mirror its store; upgrade that coordinator", of.Name)
-		trouble = err.Error()
-	case err == nil && a.Place != m.config.Place:
+	trouble, answered := a.GetTrouble(), err == nil
+	if err == nil && a.Place != m.config.Place {
 		err = fmt.Errorf("%s stores blobs in %s, but this coordinator stores them in %s; give all coordinators the same --store", of.Name, a.Place, m.config.Place)
 		trouble = err.Error()
 	}
@@ -52,7 +43,7 @@ func (m *Mirror) check(ctx context.Context, of members.Peer) (any, error) {
 			m.compareSoon() // the peer may have items that the last comparison could not see
 		}
 		p.answers, p.away, p.trouble = err == nil, err != nil, trouble
-		p.mirrors = p.mirrors || mirrors
+		p.hasAnswered = p.hasAnswered || answered
 		p.missed = p.missed || q.Missed && err != nil
 	})
 	return nil, err
@@ -120,4 +111,16 @@ func (m *Mirror) Outage() error {
 		return nil
 	}
 	return why
+}
+
+// NeverAnswered names the other members that have not answered a check since this node started.
+func (m *Mirror) NeverAnswered() (names []string) {
+	for _, of := range m.config.Members.Others() {
+		m.peer(of.ID, func(p *peerState) {
+			if !p.hasAnswered {
+				names = append(names, of.Name)
+			}
+		})
+	}
+	return names
 }

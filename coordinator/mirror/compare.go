@@ -56,8 +56,8 @@ func (s *Store) copyFrom(ctx context.Context, with members.Peer, copies extent, 
 	pages, err := client(with).List(ctx, &gavelv1.MirrorListRequest{Shelf: s.name})
 	for err == nil {
 		var page *gavelv1.MirrorStamps
-		// A coordinator of an earlier release may not have this store. There is then nothing to copy.
-		if page, err = pages.Recv(); err == io.EOF || status.Code(err) == codes.FailedPrecondition || s.mirror.shares(err) {
+		// The peer may not have this store. There is then nothing to copy.
+		if page, err = pages.Recv(); err == io.EOF || status.Code(err) == codes.FailedPrecondition {
 			return nil
 		}
 		if err == nil {

@@ -91,19 +91,18 @@ type Mirror struct {
 
 	mu       sync.Mutex // guards the fields below
 	stores   []*Store
-	earlier  map[string]Earlier // the shared directory's stores; set by Share
 	peers    map[build.ID]*peerState
 	reading  map[string]chan struct{} // large items that are being copied here; a channel is closed when its copy ends
 	compared <-chan struct{}          // the value of Members.Changed when the last complete comparison began
 }
 
 type peerState struct {
-	answers bool   // the peer answered the last check
-	away    bool   // the peer did not answer the last check; both flags are false before the first check
-	mirrors bool   // the peer has answered at least one check
-	trouble string // the problem that the peer last reported
-	late    int    // the number of background writes to the peer
-	missed  bool   // the peer missed a write, and has not been told yet
+	answers     bool   // the peer answered the last check
+	away        bool   // the peer did not answer the last check; both flags are false before the first check
+	hasAnswered bool   // it has answered a check since this node started
+	trouble     string // the problem that the peer last reported
+	late        int    // the number of background writes to the peer
+	missed      bool   // the peer missed a write, and has not been told yet
 }
 
 // New returns a Mirror that mirrors nothing yet. Add each Store (a type of item, such as blobs or logs) before calling

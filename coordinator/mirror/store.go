@@ -57,9 +57,6 @@ func (s *Store) send(ctx context.Context, batch *gavelv1.MirrorItems, here func(
 	if err := here(); err != nil {
 		return s.wrapLocalError(err)
 	}
-	if err := s.syncShared(ctx, keys...); err != nil {
-		return err
-	}
 	of, err := wait(ctx)
 	if err == nil {
 		s.confirmed.add(of.Changed, keys...)
@@ -72,9 +69,6 @@ func (s *Store) offer(ctx context.Context, batch *gavelv1.MirrorItems) (majority
 	m := s.mirror
 	r := majority.Ask(m.life, m.roster(), func(ctx context.Context, p members.Peer) (any, error) {
 		_, err := client(p).Take(ctx, batch)
-		if m.shares(err) {
-			return nil, nil // Store.syncShared writes the batch to the shared directory
-		}
 		if err != nil {
 			m.peer(p.ID, func(p *peerState) { p.missed = true })
 		}
@@ -94,9 +88,6 @@ type survey struct {
 
 // survey asks a majority for the versions of items. If thorough is set and an item seems absent, it waits briefly for the other peers too.
 func (s *Store) survey(ctx context.Context, keys []string, thorough bool) (*survey, error) {
-	if err := s.syncShared(ctx, keys...); err != nil {
-		return nil, err
-	}
 	here, err := s.versions(keys) // check locally first, so that a malformed key cannot fail a call that other callers share
 	if err != nil {
 		return nil, err
@@ -124,9 +115,6 @@ func (s *Store) have(ctx context.Context, keys []string) *majority.Round[[]uint6
 	ctx, of := s.mirror.lookupRoster(ctx)
 	return majority.Ask(ctx, of, func(ctx context.Context, p members.Peer) ([]uint64, error) {
 		a, err := client(p).Have(ctx, &gavelv1.MirrorKeys{Shelf: s.name, Keys: keys})
-		if s.mirror.shares(err) {
-			return make([]uint64, len(keys)), nil // Store.syncShared has already copied the shared directory's items
-		}
 		if err == nil && len(a.Versions) != len(keys) {
 			err = fmt.Errorf("the peer returned %d versions for %d keys", len(a.Versions), len(keys))
 		}

@@ -13,7 +13,6 @@ import (
 	"gavel/internal/display/words"
 	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/buildterms"
-	"gavel/internal/protocol/oldrules"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -74,7 +73,7 @@ func Of(st *raftfsm.State, pool *build.Pool) *gavelv1.PoolAbility {
 		}
 	}
 	a.Domains, a.Suspended = uint32(p.Domains), uint32(p.Suspended)
-	if why := oldrules.Refusal(st.Rules()); why != "" {
+	if why := buildterms.OldRulesRefusal(st.Rules()); why != "" {
 		a.Why, a.Needs = why, nil
 		return a
 	}

@@ -12,6 +12,7 @@ import (
 	"gavel/cas"
 	"gavel/coordinator/answers"
 	"gavel/internal/reapi/pipeline"
+	"gavel/internal/reapi/platform"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -23,7 +24,7 @@ const worker key = "w1"
 func (r *rig) prepared(name string) *pipeline.Prepared {
 	must(r.bazel(here, owner).upload(name))
 	store, blobs := newStore(r.Farm, requester.id()), fakefarm.Job{Name: name}.Blobs()
-	p := must(pipeline.PrepareAsReleased(r.Context(), store, blobs[0], blobs[1]))
+	p := must(pipeline.Prepare(r.Context(), store, platform.Farm{}, blobs[0], blobs[1]))
 	check(r.T, store.PutAll(r.Context(), p.Blobs))
 	return p
 }

@@ -11,7 +11,7 @@ import (
 func (d *Service) platforms(account build.ID) platform.Farm {
 	f := platform.Farm{Images: newStore(d.Farm, account).knownImage}
 	d.Farm.FSM.Read(func(st *raftfsm.State) {
-		f.Rules, f.Settings = st.Rules(), st.Platforms()
+		f.Settings = st.Platforms()
 		for _, p := range st.Pools() {
 			f.Pools = append(f.Pools, p.Name)
 		}

@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/members"
@@ -27,7 +25,7 @@ type peer struct {
 	name, id string // id is its id in Raft
 	votes    bool
 	silent   error                  // why it gave no answer; nil if it did
-	pulse    *gavelv1.PulseResponse // nil if it is silent, or of an earlier release
+	pulse    *gavelv1.PulseResponse // nil if it is silent
 	offset   time.Duration          // by how much its clock is ahead of this node's
 	timed    bool                   // offset is known
 	differs  bool                   // its state hash was another at the last entry that both knew
@@ -101,9 +99,6 @@ func pulseOf(ctx context.Context, of members.Peer, index uint64) peer {
 	var trailer metadata.MD
 	began := time.Now()
 	p.pulse, p.silent = gavelv1.NewVitalsClient(of.Conn).Pulse(ctx, &gavelv1.PulseRequest{Index: index}, grpc.Trailer(&trailer))
-	if status.Code(p.silent) == codes.Unimplemented {
-		p.silent = nil
-	}
 	p.damaged, p.term = slices.Contains(trailer.Get(damagedKey), "true"), strings.Join(trailer.Get(termKey), ",")
 	if told := trailer.Get(timeKey); len(told) == 1 {
 		if millis, err := strconv.ParseInt(told[0], 10, 64); err == nil {

@@ -3,7 +3,7 @@ package service
 import (
 	"context"
 
-	"gavel/internal/protocol/oldrules"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -24,7 +24,7 @@ func (s *Server) checkRules(ctx context.Context) (build.Outcome, error) {
 }
 
 func (s *Server) rulesRefusal() (why string) {
-	s.FSM.Read(func(st *raftfsm.State) { why = oldrules.Refusal(st.Rules()) })
+	s.FSM.Read(func(st *raftfsm.State) { why = buildterms.OldRulesRefusal(st.Rules()) })
 	return why
 }
 

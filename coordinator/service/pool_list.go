@@ -39,12 +39,11 @@ func (s *Server) Pools(ctx context.Context, r *gavelv1.PoolsRequest) (*gavelv1.P
 			return nil, err
 		}
 	}
-	older := !build.Rules(r.ReadsRules).Has(build.RuleRates)
 	s.FSM.Read(func(st *raftfsm.State) {
 		out.FarmMillis = s.Clock.Now(st)
 		for _, p := range st.Pools() {
-			if (r.Name == "" || r.Name == p.Name) && (p.Lane != build.LaneRate || !older) {
-				v := showMarket(st, p, older)
+			if r.Name == "" || r.Name == p.Name {
+				v := showMarket(st, p)
 				v.SlotsWanted, out.Pools = wanted[p.Name], append(out.Pools, v)
 			}
 		}
@@ -108,16 +107,11 @@ func (s *Server) abilities(only string, led bool) (all []*gavelv1.PoolAbility) {
 	return all
 }
 
-// showMarket returns a pool with its market. If older is true, it omits the fields that a client cannot decode if
-// its release predates rules version 9.
-func showMarket(st *raftfsm.State, p *build.Pool, older bool) *gavelv1.PoolView {
+// showMarket returns a pool with its market.
+func showMarket(st *raftfsm.State, p *build.Pool) *gavelv1.PoolView {
 	k, _ := st.Market(p.Name)
-	public, rules := k.Public(), *p
-	if older {
-		rules.Settings, rules.Lease.Deposit = build.Settings{}, false
-		public.Resale, public.Candle.Rent = build.Resale{}, 0
-	}
-	v := &gavelv1.PoolView{Pool: showPool(st, p), Rules: wire.Encode(&rules), Market: wire.Encode(public), Names: map[string]string{}}
+	public := k.Public()
+	v := &gavelv1.PoolView{Pool: showPool(st, p), Rules: wire.Encode(p), Market: wire.Encode(public), Names: map[string]string{}}
 	v.Pool.Closed, _ = st.PoolStanding(p.Name)
 	showProfile(st, p, v.Pool)
 	v.IsDefault = poolsInOrder(st)[0].Name == p.Name

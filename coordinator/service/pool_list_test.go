@@ -1,7 +1,6 @@
 package service
 
 import (
-	"reflect"
 	"strings"
 	"testing"
 
@@ -14,33 +13,6 @@ import (
 	"gavel/raftfsm/escrow"
 	"gavel/raftfsm/wire"
 )
-
-// A release before rules 9 fails on the whole answer if it cannot decode one pool.
-func TestOlderClientGetsPoolsThatItCanDecode(t *testing.T) {
-	f := newFarm(t)
-	plain := build.Pool{Name: "chance", Lane: build.LaneSpot, Domain: build.DomainOperator, Shares: "spot"}
-	chance := plain
-	chance.Settings.Chance = 2
-	rate := build.Pool{Name: "rate", Lane: build.LaneRate, Domain: build.DomainOperator, Shares: "spot", Rate: build.DefaultRateRules()}
-	for _, p := range []build.Pool{chance, rate} {
-		f.must(f.command(keyOf("admin"), build.TypePool, &build.MakePool{Pool: p}))
-	}
-	for reads, want := range map[build.Rules][]build.Pool{0: {plain}, build.NewestRules: {chance, rate}} {
-		answer, err := f.server.Pools(As(t.Context(), keyOf("requester").id()), &gavelv1.PoolsRequest{ReadsRules: uint32(reads)})
-		check(t, err)
-		var got []build.Pool
-		for _, v := range answer.Pools {
-			var p build.Pool
-			check(t, wire.Decode(v.Rules, &p))
-			if p.Shares != "" {
-				got = append(got, p)
-			}
-		}
-		if !reflect.DeepEqual(got, want) {
-			t.Errorf("a client of rules %d gets %+v, want %+v", reads, got, want)
-		}
-	}
-}
 
 // newSizedMarket returns a farm whose pool "spot" has six workers with two processors, and then two workers with one.
 func newSizedMarket(t *testing.T) *farm {

@@ -31,7 +31,7 @@ import (
 	"gavel/internal/base/dataformat"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/founding"
-	"gavel/internal/protocol/oldrules"
+	"gavel/internal/protocol/buildterms"
 	"gavel/internal/store/oldstore"
 	"gavel/internal/testkit/compat"
 	"gavel/internal/testkit/farmtest"
@@ -282,7 +282,7 @@ func (b *bazelFarm) cached(action *repb.Digest) (r *repb.ActionResult) {
 func (b *bazelFarm) refusesUnderOldRules(action *repb.Digest) {
 	var report cluster.RulesReport
 	b.f.Ask(&report, "cluster", "rules", "--key", farmdir.Dir(b.f.Dir).Key(farmdir.KeyRequester)) // farm.json still has the paths of the release
-	if oldrules.Refusal(build.Rules(report.Rules)) == "" {
+	if buildterms.OldRulesRefusal(build.Rules(report.Rules)) == "" {
 		return
 	}
 	s, err := repb.NewExecutionClient(b.conn).Execute(b.t.Context(), &repb.ExecuteRequest{ActionDigest: action, SkipCacheLookup: true})

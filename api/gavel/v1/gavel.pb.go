@@ -1017,8 +1017,8 @@ func (x *Size) GetRows() uint32 {
 type PoolsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: all
-	// The newest rules whose records the caller can decode. Below 9 the answer has no rate pools,
-	// settings, deposits or offers for resale.
+	// The newest rules whose records the caller can decode. Only a coordinator of release ef2a0a81 reads it:
+	// below 9 its answer has no rate pools, settings, deposits or offers for resale.
 	ReadsRules    uint32     `protobuf:"varint,2,opt,name=reads_rules,json=readsRules,proto3" json:"reads_rules,omitempty"`
 	SlotsWanted   bool       `protobuf:"varint,240,opt,name=slots_wanted,json=slotsWanted,proto3" json:"slots_wanted,omitempty"` // also count these, for which all coordinators are asked
 	Departure     *Departure `protobuf:"bytes,880,opt,name=departure,proto3" json:"departure,omitempty"`                         // also say what this would do to the pools; nothing is changed

@@ -24,7 +24,7 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/internal/base/webproxy"
 	"gavel/internal/display"
-	"gavel/internal/protocol/oldrules"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 )
 
@@ -239,7 +239,7 @@ func askCluster(ctx context.Context, f *client.Farm) (*ClusterReport, error) {
 	if r.keysHeld {
 		r.Faults = append(r.Faults, display.KeysHeld)
 	}
-	if why := oldrules.Refusal(build.Rules(r.Rules)); why != "" {
+	if why := buildterms.OldRulesRefusal(build.Rules(r.Rules)); why != "" {
 		r.Faults = append(r.Faults, why)
 	}
 	return r, nil

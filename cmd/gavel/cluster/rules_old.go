@@ -15,7 +15,7 @@ import (
 	"gavel/cmd/gavel/market"
 	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
-	"gavel/internal/protocol/oldrules"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 )
 
@@ -33,7 +33,7 @@ func LeaveOldRules(ctx context.Context, dir farmdir.Dir, say func(format string,
 	said := ""
 	for pause := (retry.Backoff{First: 250 * time.Millisecond, Most: 5 * time.Second}); ; {
 		if info, err := admin.Info(ctx); err == nil && info.Ready {
-			refusal := oldrules.Refusal(build.Rules(info.Rules))
+			refusal := buildterms.OldRulesRefusal(build.Rules(info.Rules))
 			if refusal == "" {
 				return false
 			}

@@ -22,7 +22,6 @@ import (
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
 	"gavel/internal/ociimage"
-	"gavel/internal/protocol/lineageclient"
 )
 
 // recallFlags are the flags of gavel recall.
@@ -185,7 +184,7 @@ func (f *recallFlags) recallAs(ctx context.Context, at *logins.Place, key string
 	for _, in := range requests {
 		answer, err := farm.Recall(ctx, in)
 		if err != nil {
-			return cli.Refused(refusal.Plain(lineageclient.Explained(err)))
+			return cli.Refused(refusal.Plain(err))
 		}
 		found.add(answer)
 	}

@@ -28,7 +28,7 @@ import (
 	"gavel/internal/farmdir/founding"
 	"gavel/internal/node/diskbudget"
 	"gavel/internal/node/supervisor"
-	"gavel/internal/protocol/oldrules"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/verify/keys"
@@ -334,7 +334,7 @@ func (f *upFarm) readPool(ctx context.Context, farm gavelv1.FarmClient) bool {
 
 // renewRules runs cluster.LeaveOldRules while the farm runs, and waits for it for at most workersTimeout. The caller must call stop.
 func (f *upFarm) renewRules(ctx context.Context) (stop func()) {
-	if oldrules.Refusal(f.rules) == "" {
+	if buildterms.OldRulesRefusal(f.rules) == "" {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)

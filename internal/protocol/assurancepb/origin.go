@@ -15,7 +15,7 @@ import (
 type Origin uint8
 
 const (
-	// Unnamed is the origin of a call that states none, such as a call from a proxy of an earlier release.
+	// Unnamed is the origin of a call that states none.
 	Unnamed Origin = iota
 	// Client is the origin of calls that the proxy forwards for one of its clients.
 	Client

@@ -96,14 +96,12 @@ func (r *Request) InPool(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e build
 	if rules.Lane.Auctions() {
 		e = r.guessForBidders(e)
 	}
-	if build.Rules(info.Rules).Has(build.RuleDeclaredSize) {
-		if err := buildsize.Declare(t, rules, buildsize.Of(&r.Action, nil), e, caps); err != nil {
-			return nil, refusal.Because(TooLowError{Err: err})
-		}
+	if err := buildsize.Declare(t, rules, buildsize.Of(&r.Action, nil), e, caps); err != nil {
+		return nil, refusal.Because(TooLowError{Err: err})
 	}
 	if rules.Lane == build.LaneRate {
 		caps.Mark(t, rules)
-		CoverRisk(t, info, caps)
+		CoverRisk(t, caps)
 	}
 	if house || rules.Lane == build.LaneRate {
 		return t, r.setValueOfSpeed(t, pool)
@@ -117,7 +115,7 @@ func (r *Request) InPool(info *gavelv1.InfoResponse, pool *gavelv1.Pool, e build
 	if r.Budget != nil {
 		t.Budget = *r.Budget
 	}
-	CoverRisk(t, info, caps)
+	CoverRisk(t, caps)
 	return t, r.setValueOfSpeed(t, pool)
 }
 
@@ -175,10 +173,9 @@ func (r *Request) batchPrice(pool string, rules *build.BatchRules) (escrow.Credi
 }
 
 // CoverRisk raises the budget in t to the amount that the order's ValueAtRisk calls for, unless the user has set a
-// budget. It applies only if the farm's rules include build.RuleFinesFollowPay. Under that rule, a smaller budget would
-// mean a smaller fine for a worker that forges the result.
-func CoverRisk(t *build.Terms, info *gavelv1.InfoResponse, caps buildsize.Caps) {
-	if caps.Budget == nil && build.Rules(info.Rules).Has(build.RuleFinesFollowPay) {
+// budget. A smaller budget would mean a smaller fine for a worker that forges the result.
+func CoverRisk(t *build.Terms, caps buildsize.Caps) {
+	if caps.Budget == nil {
 		t.Budget = max(t.Budget, t.RiskBudget())
 	}
 }

@@ -51,17 +51,14 @@ func TestDefaultBudgetCoversTheValueAtRisk(t *testing.T) {
 	}
 }
 
-// Before rules 10 the larger budget buys nothing, and an account that could pay for the build would be refused.
-func TestOnlyRules10RaiseTheBudget(t *testing.T) {
+func TestTheBudgetCoversTheRiskInEachLaneWithPrices(t *testing.T) {
 	rate := &build.Pool{Name: "rate", Lane: build.LaneRate, Domain: build.DomainOperator, Rate: build.DefaultRateRules()}
 	for _, pool := range []*gavelv1.Pool{{Name: "spot", Lane: "spot"}, {Name: "rate", Lane: "rate", Rules: wire.Encode(rate)}} {
-		for rules, want := range map[build.Rules]bool{build.RulesTolerant - 1: false, build.RulesTolerant: true} {
-			o := Request{Validators: 2, ValueAtRisk: new(1_000 * escrow.One)}
-			o.Action.TimeoutMillis = 1_000
-			terms, _, err := o.Terms(&gavelv1.InfoResponse{Rules: uint32(rules), Pools: []*gavelv1.Pool{pool}}, [32]byte{})
-			if err != nil || (terms.Budget == terms.RiskBudget()) != want {
-				t.Errorf("pool %s, rules %d: the terms are %+v: %v", pool.Name, rules, terms, err)
-			}
+		o := Request{Validators: 2, ValueAtRisk: new(1_000 * escrow.One)}
+		o.Action.TimeoutMillis = 1_000
+		terms, _, err := o.Terms(&gavelv1.InfoResponse{Rules: uint32(build.NewestRules), Pools: []*gavelv1.Pool{pool}}, [32]byte{})
+		if err != nil || terms.Budget != terms.RiskBudget() {
+			t.Errorf("pool %s: the terms are %+v: %v", pool.Name, terms, err)
 		}
 	}
 }

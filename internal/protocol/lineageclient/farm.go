@@ -5,7 +5,6 @@ package lineageclient
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -61,7 +60,7 @@ func (f *Farm) Producers(ctx context.Context, files []lineage.Sum, beside ...lin
 	return awaitProducers(ctx, f, files, ask, func(p lineage.Producer) lineage.Sum { return p.File })
 }
 
-// Makers is like Producers, for files at certain paths. A farm of an earlier release may add steps that made a file at another path.
+// Makers is like Producers, for files at certain paths.
 func (f *Farm) Makers(ctx context.Context, outputs []lineage.Output) ([]lineage.Producer, error) {
 	ask := func(outputs []lineage.Output) *gavelv1.ProducersRequest {
 		in := &gavelv1.ProducersRequest{}
@@ -125,7 +124,7 @@ func awaitProducers[T comparable](ctx context.Context, f *Farm, wanted []T, ask 
 func (f *Farm) producers(ctx context.Context, in *gavelv1.ProducersRequest) (out []lineage.Producer, _ error) {
 	answer, err := f.Client.Producers(ctx, in)
 	if err != nil {
-		return nil, Explained(err)
+		return nil, err
 	}
 	for _, name := range answer.Silent {
 		f.tellOnce(Silent(name))
@@ -162,7 +161,7 @@ func (f *Farm) Evidence(ctx context.Context, of []lineage.Producer) (*lineage.Pr
 		if status.Code(err) == codes.FailedPrecondition {
 			return nil, expired{err}
 		} else if err != nil {
-			return nil, Explained(err)
+			return nil, err
 		}
 		proof.Genesis, proof.Status = answer.Genesis, answer.Status
 		for _, blob := range answer.Blobs {
@@ -251,15 +250,4 @@ func (f *Farm) tellOnce(sentence string) {
 // hits.
 func Silent(coordinator string) string {
 	return fmt.Sprintf("Coordinator %q does not answer, so its direct answers and cache hits are not known", coordinator)
-}
-
-var errEarlier = errors.New("this farm runs an earlier release, which cannot find builds by their files: upgrade its coordinators")
-
-// Explained replaces the gRPC error Unimplemented, from a farm of an earlier release, with an error that explains it.
-// It returns other errors unchanged.
-func Explained(err error) error {
-	if status.Code(err) == codes.Unimplemented {
-		return errEarlier
-	}
-	return err
 }

@@ -33,7 +33,7 @@ func FetchProvenance(ctx context.Context, c ProvenanceClient, file lineage.Sum, 
 	if status.Code(err) == codes.FailedPrecondition {
 		return nil, fmt.Errorf("%w: %s", ErrRefused, status.Convert(err).Message())
 	}
-	return out.GetBundle(), Explained(err)
+	return out.GetBundle(), err
 }
 
 // FetchRelease fetches the signed bundle of a release. steps are the release's jobs. It returns nil if the coordinator is
@@ -45,7 +45,7 @@ func FetchRelease(ctx context.Context, c ProvenanceClient, steps []lineage.Step)
 	}
 	out, err := c.Provenance().Steps(ctx, in)
 	if err != nil || !out.Release || len(out.Statements) != 1 {
-		return nil, Explained(err)
+		return nil, err
 	}
 	return out.Statements[0].Bundle, nil
 }
@@ -66,7 +66,7 @@ func FetchStatements(ctx context.Context, c ProvenanceClient, steps []lineage.St
 		}
 		answer, err := c.Provenance().Steps(ctx, in)
 		if err != nil {
-			return nil, Explained(err)
+			return nil, err
 		}
 		if n := len(answer.Statements); n == 0 || n > len(in.Steps) {
 			return nil, fmt.Errorf("the farm returned %d statements, want 1 to %d", n, len(in.Steps))

@@ -23,5 +23,5 @@ func OptionsOf(id build.ID) gather.Options { return gather.Options{Build: id, Pr
 
 // showsNoSteps reports whether a walk failed only because the farm has no steps that the caller may read.
 func showsNoSteps(err error) bool {
-	return errors.Is(err, gather.ErrUnknown) || errors.Is(err, gather.ErrForeign) || errors.Is(err, errEarlier)
+	return errors.Is(err, gather.ErrUnknown) || errors.Is(err, gather.ErrForeign)
 }

@@ -9,9 +9,7 @@ import (
 	bspb "google.golang.org/genproto/googleapis/bytestream"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
-	"gavel/cas/server"
 	"gavel/internal/protocol/assurancepb"
 )
 
@@ -58,9 +56,6 @@ func (p *Proxy) Register(to *grpc.Server) {
 // GetCapabilities implements repb.CapabilitiesServer. It returns the farm's capabilities, with remote execution enabled.
 func (p *Proxy) GetCapabilities(ctx context.Context, q *repb.GetCapabilitiesRequest) (*repb.ServerCapabilities, error) {
 	out, err := p.offers.GetCapabilities(assurancepb.WithMetadata(assurancepb.AsClient(ctx), assurancepb.MetadataOf(ctx)), q)
-	if status.Code(err) == codes.Unimplemented { // an older farm lacks this call, so report the capabilities that every release has
-		return server.Capabilities(true), nil
-	}
 	if err == nil && out.ExecutionCapabilities != nil {
 		out.ExecutionCapabilities.ExecEnabled = true
 	}

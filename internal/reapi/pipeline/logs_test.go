@@ -22,7 +22,7 @@ func prepareWithLogs(t *testing.T, f *fakefarm.Farm, dir, patterns string, outpu
 	named, command := addMessage(t, f, &repb.Command{Arguments: []string{"make"}, WorkingDirectory: dir, OutputPaths: outputs})
 	asked := &repb.Platform{Properties: []*repb.Platform_Property{{Name: platform.LogsProperty, Value: patterns}}}
 	_, raw := addMessage(t, f, &repb.Action{CommandDigest: named, InputRootDigest: cas.Empty.Proto(), Platform: asked})
-	return pipeline.Prepare(t.Context(), f.Store, platform.Farm{Rules: build.NewestRules}, raw, command)
+	return pipeline.Prepare(t.Context(), f.Store, platform.Farm{}, raw, command)
 }
 
 func TestAClientGetsItsLogBesideTheResult(t *testing.T) {

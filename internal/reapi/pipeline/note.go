@@ -31,7 +31,7 @@ func (n Note) begin(ctx context.Context, m *repb.RequestMetadata, a *gavelv1.Inv
 	ended := make(chan error, 1)
 	go func() { ended <- n(assurancepb.WithMetadata(ctx, m), m.ToolInvocationId, a) }()
 	return func() error {
-		if err := <-ended; err != nil && status.Code(err) != codes.Unimplemented { // Unimplemented: an older farm, which keeps no record
+		if err := <-ended; err != nil {
 			return status.Errorf(codes.Unavailable, "the result cannot be recorded for gavel confirm: %s", status.Convert(err).Message())
 		}
 		return nil

@@ -43,7 +43,7 @@ type Prepared struct {
 func Prepare(ctx context.Context, from cas.Fetcher, on platform.Farm, raw, command []byte) (*Prepared, error) {
 	var asked *repb.Platform
 	var at action.Place
-	a, err := action.ForeignAt(raw, command, on.Rules, func(p *repb.Platform) (_ action.Place, err error) {
+	a, err := action.Foreign(raw, command, func(p *repb.Platform) (_ action.Place, err error) {
 		asked = p
 		at, err = on.Place(ctx, p)
 		return at, err
@@ -58,23 +58,11 @@ func Prepare(ctx context.Context, from cas.Fetcher, on platform.Farm, raw, comma
 	return p, err
 }
 
-// PrepareAsReleased is like Prepare, but translates the action as releases up to commit c4bcb39 did.
-func PrepareAsReleased(ctx context.Context, from cas.Fetcher, raw, command []byte) (*Prepared, error) {
-	a, err := action.Foreign(raw, command)
-	if err != nil {
-		return nil, err
-	}
-	return withInputs(ctx, from, a, raw)
-}
-
 // withInputs loads a translated action's input tree, and adds the outputs' parent directories. raw is the client's encoded action.
 func withInputs(ctx context.Context, from cas.Fetcher, a *action.Action, raw []byte) (*Prepared, error) {
 	inputs, err := tree.Load(ctx, from, a.InputRoot, tree.Limits{})
 	if err != nil {
 		return nil, fmt.Errorf("reading the inputs: %w", err)
-	}
-	if what := inputs.Unusual(); what != "" && !a.Annexed {
-		return nil, fmt.Errorf("%w: the inputs have %s; %s", action.ErrMalformed, what, action.NeedsRules9)
 	}
 	if i := slices.IndexFunc(a.Reports, lineage.WrittenByBazel); i >= 0 { // a check would take such an input for Bazel's own
 		return nil, fmt.Errorf("%w: the output %q cannot be a log, because Bazel writes files of such names itself: give %s a narrower pattern", action.ErrMalformed, a.Reports[i], platform.LogsProperty)

@@ -1,23 +1,19 @@
 package pipeline_test
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/protobuf/proto"
 
-	"gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/tree"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
 	"gavel/internal/testkit/fakefarm"
-	"gavel/raftfsm/build"
 )
 
 // addMessage stores a message, and returns its digest and its bytes.
@@ -30,7 +26,7 @@ func addMessage(t *testing.T, f *fakefarm.Farm, m proto.Message) (*repb.Digest, 
 	return cas.Of(raw).Proto(), raw
 }
 
-func TestActionsThatNeedRules9(t *testing.T) {
+func TestPrepareTakesUnusualOutputsAndInputs(t *testing.T) {
 	marked := &repb.NodeProperties{Properties: []*repb.NodeProperty{{Name: "bazel_tool_input"}}}
 	for name, c := range map[string]struct {
 		dir, output string
@@ -48,10 +44,7 @@ func TestActionsThatNeedRules9(t *testing.T) {
 		root, _ := addMessage(t, f, c.root)
 		named, command := addMessage(t, f, &repb.Command{Arguments: []string{"cc"}, WorkingDirectory: c.dir, OutputPaths: []string{c.output}})
 		_, raw := addMessage(t, f, &repb.Action{CommandDigest: named, InputRootDigest: root})
-		if _, err := pipeline.Prepare(t.Context(), f.Store, platform.Farm{Rules: build.RulesGuarded}, raw, command); !errors.Is(err, action.ErrMalformed) || !strings.Contains(err.Error(), "rules 9") {
-			t.Errorf("%s under rules 8: %v", name, err)
-		}
-		p, err := pipeline.Prepare(t.Context(), f.Store, platform.Farm{Rules: build.RulesGuarded + 1}, raw, command)
+		p, err := pipeline.Prepare(t.Context(), f.Store, platform.Farm{}, raw, command)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

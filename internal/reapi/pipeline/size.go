@@ -109,7 +109,7 @@ func othersRan(b *gavelv1.Build) (sum int64) {
 func (o *Order) declare(info *gavelv1.InfoResponse, t *build.Terms, from string, a Action) error {
 	pool, caps := buildsize.Rules(poolNamed(info, t.Pool)), o.Caps
 	switch own := poolNamed(info, from); {
-	case pool.Lane == 0 || !build.Rules(info.Rules).Has(build.RuleDeclaredSize):
+	case pool.Lane == 0:
 		return nil
 	case own.GetLane() != build.LaneRate.String(): // the order is for a flat-price pool, so its price and budget are the caps
 		caps = buildsize.Caps{Price: new(t.Reserve), Budget: new(t.Budget)}

@@ -14,7 +14,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
 	"gavel/internal/display"
-	"gavel/internal/protocol/oldrules"
+	"gavel/internal/protocol/buildterms"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
 )
@@ -101,7 +101,7 @@ func (f *farm) submit(ctx context.Context, a Action) (*build.Terms, build.ID, er
 
 // awaitRules waits until the farm's rules let it take new builds. It returns false if the pipeline stops first.
 func (f *farm) awaitRules() bool {
-	for info := f.lastInfo(); oldrules.Refusal(build.Rules(info.GetRules())) != ""; info, _ = f.info(f.tasks.ctx) { // without an answer it asks again
+	for info := f.lastInfo(); buildterms.OldRulesRefusal(build.Rules(info.GetRules())) != ""; info, _ = f.info(f.tasks.ctx) { // without an answer it asks again
 		if !retry.Pause(f.tasks.ctx, time.Second) {
 			return false
 		}
@@ -137,10 +137,9 @@ func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
 	if a.Place.Routed() {
 		err = f.route(info, t, a.Place)
 	}
-	rules := build.Rules(info.Rules)
 	if a.verified {
 		t.SamplePPM = draw.PPM
-	} else if f.TestsOnce && a.isTest() && rules.Has(build.RuleTestsOnce) {
+	} else if f.TestsOnce && a.isTest() {
 		t.SamplePPM = 0
 	}
 	if err == nil {
@@ -157,10 +156,8 @@ func (f *farm) terms(ctx context.Context, a Action) (*build.Terms, error) {
 		}
 		t.InputBytes += image.Bytes
 	}
-	if rules.Has(build.RuleDirectBuilder) {
-		t.Builder = a.builder
-	}
-	t.Provisional = rules.Has(build.RuleIdleRebuilds) && (a.provisional || a.builder != build.ID{})
+	t.Builder = a.builder
+	t.Provisional = a.provisional || a.builder != build.ID{}
 	return t, nil
 }
 

@@ -48,7 +48,7 @@ func refuse(why, properties string) []build.PlatformRow {
 	return rows(build.PlatformRow{Means: build.MeansRefuse, Why: why}, properties)
 }
 
-// usualArchitecture is the architecture whose platform properties are ignored before build.RuleArchitectures.
+// usualArchitecture is left out of an action, so that the action keeps the digest of its stored results.
 const usualArchitecture = "linux/amd64"
 
 // defaults holds the built-in entries of the platform table, which says what each platform property of an action means

@@ -6,7 +6,6 @@ package platform
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -27,7 +26,6 @@ const maxProperties = 1000
 
 // Farm is a snapshot of the settings with which a farm interprets platform properties.
 type Farm struct {
-	Rules    build.Rules
 	Images   Images
 	Settings build.Platforms
 	Pools    []string // the names of all pools
@@ -37,7 +35,7 @@ type Farm struct {
 
 // Of returns a Farm with the settings from a farm's InfoResponse.
 func Of(info *gavelv1.InfoResponse, images Images) Farm {
-	f := Farm{Rules: build.Rules(info.Rules), Images: images}
+	f := Farm{Images: images}
 	f.Settings, f.unread = SettingsOf(info)
 	for _, p := range info.Pools {
 		f.Pools = append(f.Pools, p.Name)
@@ -102,7 +100,7 @@ func (r *propertyParser) read(properties []*repb.Platform_Property) error {
 		}
 	}
 	// The route is part of the silo, so that no result of other machines answers the action.
-	// The usual architecture is left out, so that proxies of earlier releases make the same action.
+	// The usual architecture is left out: see usualArchitecture.
 	if r.architecture != "" && r.architecture != usualArchitecture {
 		r.silos = append(r.silos, r.architecture)
 	}
@@ -173,15 +171,10 @@ func (r *propertyParser) takeKind(to string) error {
 			return err
 		}
 	}
-	switch {
-	case architecture == "":
-		return nil
-	case r.Rules.Has(build.RuleArchitectures):
-		return route(&r.architecture, architecture, "architecture")
-	case architecture == usualArchitecture:
+	if architecture == "" {
 		return nil
 	}
-	return errors.New("this farm's rules know only x86-64. Leave it out, or the farm's admin runs: gavel cluster rules newest")
+	return route(&r.architecture, architecture, "architecture")
 }
 
 // route stores in *set the name of the pool or the machine kind that a platform property asks for. The argument `to` is
@@ -209,11 +202,7 @@ func (f *Farm) adminAdvice(args ...string) string {
 	for i := range args {
 		args[i] = fmt.Sprintf("%.*s", build.MaxPlatformText, args[i])
 	}
-	command := "gavel platform " + shellquote.Join(args...)
-	if !f.Rules.Has(build.RulePlatforms) {
-		command = "gavel cluster rules newest, and then " + command
-	}
-	return "the farm's admin runs: " + command
+	return "the farm's admin runs: gavel platform " + shellquote.Join(args...)
 }
 
 // findRow returns the row of the platform table that applies to a property, or nil. The row with the most specific name

@@ -71,9 +71,9 @@ func TestHintsChangeNothing(t *testing.T) {
 		recycle-runner=true dockerPrivileged=False dockerReuse=True dockerRunAsRoot=false dockerNetwork=off label:action_default=1 LABEL:x=y
 		persistentWorkerKey=ab12 workload-isolation-type=firecracker OSFamily=Linux osfamily= gpu_count=0
 		Pool=default Pool= container-image= container-image=none root=host cache-silo-key= memory= max-cores=0 platform=linux-remote-execution`) {
-		for _, f := range []Farm{usual, Of(&gavelv1.InfoResponse{Rules: uint32(build.RulesGuarded)}, nil)} {
+		for _, f := range []Farm{usual, Of(&gavelv1.InfoResponse{}, nil)} {
 			if got := placed(t, f, hint); !reflect.DeepEqual(got, want) {
-				t.Errorf("%s under rules %d: %+v", hint, f.Rules, got)
+				t.Errorf("%s: %+v", hint, got)
 			}
 		}
 	}
@@ -82,7 +82,6 @@ func TestHintsChangeNothing(t *testing.T) {
 // Arch=amd64 was ignored, and its actions also ran on arm64 workers.
 func TestArchitectureChoosesTheWorkers(t *testing.T) {
 	f := farmWith(build.PlatformLimits{}, own("Pool=gpu", build.MeansKind, "big"))
-	older := Farm{Rules: build.RulesFair}
 	for properties, want := range map[string]string{
 		"ISA=x86-64 cpu_arch=x86_64 Arch=amd64": "linux/amd64", "arch=AARCH64 ISA=arm-a64": "linux/arm64", "Arch=arm64 Pool=gpu": "linux/arm64/big",
 	} {
@@ -90,10 +89,6 @@ func TestArchitectureChoosesTheWorkers(t *testing.T) {
 			t.Errorf("%s: %+v", properties, at)
 		}
 	}
-	if at := placed(t, older, "Arch=amd64"); at.Routed() || at.Silo != "" {
-		t.Errorf("under older rules: %+v", at)
-	}
-	refused(t, older, "Arch=arm64", "gavel cluster rules newest")
 }
 
 func TestLimits(t *testing.T) {
@@ -148,7 +143,6 @@ func TestRefusals(t *testing.T) {
 	} {
 		refused(t, usual, properties, says)
 	}
-	refused(t, Farm{Rules: build.RulesGuarded}, "colour=red", "gavel cluster rules newest")
 	refused(t, Of(&gavelv1.InfoResponse{Platforms: []byte{1}}, nil), "", "cannot read")
 }
 

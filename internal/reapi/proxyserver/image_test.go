@@ -1,10 +1,8 @@
 package proxyserver
 
 import (
-	"bytes"
 	"context"
 	"reflect"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -57,26 +55,6 @@ func TestAProxyWaitsForAPullAndRemembersItsImage(t *testing.T) {
 		time.Sleep(platform.ImagesRemembered)
 		if _, err := r.parts.Store.Image(r.Context(), "docker://tools:1"); status.Code(err) != codes.FailedPrecondition {
 			r.Errorf("after a while: %v", err)
-		}
-	})
-}
-
-func TestImagesOfAnEarlierRelease(t *testing.T) {
-	onFarm(t, true, func(r *rig) {
-		if err := r.farm.Store.Put(r.Context(), cas.Of(toolsConfig), bytes.NewReader(toolsConfig)); err != nil {
-			r.Fatal(err)
-		}
-		engines := "sha256:" + strings.Repeat("e", 64)
-		for name, want := range map[string]platform.Image{
-			"tools": tools, "docker://library/tools:latest": tools, tools.Root: tools, "docker://any@" + tools.Root: tools, engines: {Root: engines},
-		} {
-			if got, err := r.parts.Store.Image(r.Context(), name); err != nil || !reflect.DeepEqual(got, want) {
-				r.Errorf("%s: %+v, %v", name, got, err)
-			}
-		}
-		_, err := r.parts.Store.Image(r.Context(), "docker://registry.example/tools:2")
-		if status.Code(err) != codes.FailedPrecondition || !strings.Contains(err.Error(), "gavel image add") || strings.Contains(err.Error(), "allow") {
-			r.Errorf("an unknown image: %v", err)
 		}
 	})
 }

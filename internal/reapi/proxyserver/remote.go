@@ -7,12 +7,9 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"slices"
 
 	repb "github.com/bazelbuild/remote-apis/build/bazel/remote/execution/v2"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
@@ -120,18 +117,10 @@ func (c account) Withhold(ctx context.Context, of build.ID) error {
 func (account) Close(*pipeline.Given, pipeline.Outcome) error { return nil }
 func (account) Unconfirmed() []*pipeline.Given                { return nil }
 
-// recent lists the account's newest builds. A farm of an earlier release can only list the builds of all accounts, so
-// recent then filters that list.
+// recent lists the account's newest builds.
 func (c account) recent(ctx context.Context) ([]*gavelv1.Build, error) {
 	list, err := gavelv1.NewBuildsClient(c.farm.CASConn()).Recent(ctx, &gavelv1.RecentRequest{})
-	if status.Code(err) != codes.Unimplemented {
-		return list.GetBuilds(), err
-	}
-	own, err := c.farm.Account(ctx)
-	if err == nil {
-		list, err = c.farm.Farm().ListBuilds(ctx, &gavelv1.ListBuildsRequest{Limit: pipeline.MaxRecent})
-	}
-	return slices.DeleteFunc(list.GetBuilds(), func(b *gavelv1.Build) bool { return !bytes.Equal(b.Requester, own[:]) || len(b.Order) > 0 }), err
+	return list.GetBuilds(), err
 }
 
 func (c account) demand(ctx context.Context, r *gavelv1.DemandReport) error {

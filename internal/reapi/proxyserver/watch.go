@@ -53,9 +53,6 @@ func (f *farm) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.B
 			switch code := status.Code(err); {
 			case err == nil:
 				return
-			case code == codes.Unimplemented: // an earlier release
-				f.Client.WatchBuild(ctx, id)(yield)
-				return
 			case code != codes.Unavailable && code != codes.Aborted || !retry.Pause(ctx, reopenPause):
 				yield(nil, err)
 				return

@@ -68,13 +68,11 @@ func copySwept(ctx context.Context, path string, d cas.Digest, to *disk.Store) e
 }
 
 func movePacks(ctx context.Context, from *source, to Target) error {
-	packs := oldblobs.OpenPacks(filepath.Join(from.dir, oldblobs.PacksDir))
-	defer packs.Close() // they were only read
 	walk, err := from.walks.Begin(oldblobs.PacksDir)
 	if err != nil {
 		return err
 	}
-	return packs.CopyTo(ctx, to.writer(kv.Blobs), walk)
+	return oldblobs.CopyPacks(ctx, filepath.Join(from.dir, oldblobs.PacksDir), to.writer(kv.Blobs), walk)
 }
 
 func (to Target) writer(t kv.Table) *oldblobs.Writer {

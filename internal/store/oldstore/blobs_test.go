@@ -12,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,7 +22,6 @@ import (
 	"gavel/cas/disk"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/oldstore/oldblobs"
-	"gavel/internal/store/oldstore/oldcatalog"
 	"gavel/internal/store/smallblobs"
 	"gavel/internal/testkit/powercut"
 )
@@ -84,13 +84,7 @@ func newOldBlobs(t testing.TB) *oldBlobs {
 
 	packed, twice, later := o.blob(100), o.blob(200), time.Now().Add(time.Hour)
 	o.write(oldblobs.PacksDir+"/0000000000000001.pack", append(packed.Data, twice.Data...))
-	catalog := oldcatalog.New(filepath.Join(o.dir, oldblobs.PacksDir, "catalog"))
-	sure(t, errors.Join(catalog.Commit(func() []oldcatalog.Change {
-		return []oldcatalog.Change{
-			{Key: oldcatalog.KeyOf(packed.Digest), Entry: oldcatalog.Entry{Nanos: later.UnixNano(), Pack: 1}},
-			{Key: oldcatalog.KeyOf(twice.Digest), Entry: oldcatalog.Entry{Nanos: later.UnixNano(), Pack: 1, Offset: 100}},
-		}
-	}), catalog.Close()))
+	o.write(oldblobs.PacksDir+"/catalog", append(catalogRecord(packed.Digest, later.UnixNano(), 1, 0), catalogRecord(twice.Digest, later.UnixNano(), 1, 100)...))
 	o.write(blobPath("blobs", twice.Digest), twice.Data)
 	want[packed.Digest], want[twice.Digest] = later, later
 	return o
@@ -235,4 +229,24 @@ func TestAMoveThatIsStoppedAgainAndAgainComesToItsEnd(t *testing.T) {
 		}
 	}
 	o.check("after the last start", to)
+}
+
+func catalogRecord(d cas.Digest, nanos int64, pack uint64, offset uint32) []byte {
+	le, sum := binary.LittleEndian, d.Sum()
+	raw := le.AppendUint32(le.AppendUint64(le.AppendUint64(le.AppendUint64(sum[:], uint64(d.Size)), uint64(nanos)), pack), offset)
+	return le.AppendUint32(raw, crc32.Checksum(raw, castagnoli))
+}
+
+func TestACatalogKeepsTheLastIntactRecordOfEachBlob(t *testing.T) {
+	moved, removed := cas.Of([]byte("moved")), cas.Of([]byte("removed"))
+	intact := slices.Concat(catalogRecord(moved, 1, 2, 3), catalogRecord(removed, 1, 2, 8), catalogRecord(moved, 4, 5, 6), catalogRecord(removed, 0, 0, 0))
+	want := []oldblobs.Entry{{Digest: moved, Used: time.Unix(0, 4), Pack: 5, Offset: 6}}
+	for at := range 64 {
+		damaged := catalogRecord(moved, 7, 8, 9)
+		cut := slices.Clone(damaged[:at])
+		damaged[at] ^= 1
+		if got := oldblobs.ParseCatalog(slices.Concat(intact[:128], damaged, intact[128:], damaged, cut)); !slices.Equal(got, want) {
+			t.Fatalf("with byte %d damaged the catalog has %v", at, got)
+		}
+	}
 }

@@ -16,7 +16,6 @@ import (
 	"gavel/cas/disk"
 	"gavel/internal/store/kv"
 	"gavel/internal/store/oldstore/oldblobs"
-	"gavel/internal/store/oldstore/oldjournal"
 	"gavel/internal/store/oldstore/oldrows"
 	"gavel/internal/store/oldstore/resume"
 )
@@ -68,7 +67,7 @@ func oldDirs() (dirs []string) {
 	for _, p := range parts {
 		dirs = append(dirs, p.dirs...)
 	}
-	return append(dirs, oldjournal.Dir)
+	return append(dirs, journalDir)
 }
 
 // Present reports whether a directory has files of an old store. It also returns true if it cannot tell.

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"gavel/internal/store/oldstore/oldjournal"
 	"gavel/internal/store/oldstore/resume"
 )
 
@@ -34,7 +33,7 @@ type oldFile struct {
 // segment is deleted only after its files have been written.
 func openSource(dir string, walks *resume.Walks) (*source, error) {
 	s := &source{dir: dir, walks: walks, journal: map[string]oldFile{}}
-	segments, err := oldjournal.Segments(dir)
+	segments, err := journalSegments(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +46,7 @@ func openSource(dir string, walks *resume.Walks) (*source, error) {
 		if ignoreAbsent(err) != nil {
 			return nil, err
 		}
-		for _, r := range oldjournal.Parse(raw) {
+		for _, r := range parseSegment(raw) {
 			s.journal[r.Path] = oldFile{r.Path, int64(len(r.Content)), info.ModTime(), func() ([]byte, error) { return r.Content, nil }}
 		}
 	}

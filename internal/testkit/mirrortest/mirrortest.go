@@ -12,10 +12,8 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/test/bufconn"
 
 	"gavel/cas/health"
@@ -33,10 +31,9 @@ type Node struct {
 	Vanished, Stopped atomic.Bool
 	Calls             atomic.Int64 // that it has got
 
-	unmirrored atomic.Bool
-	member     members.Member
-	set        *members.Set
-	listener   *bufconn.Listener
+	member   members.Member
+	set      *members.Set
+	listener *bufconn.Listener
 }
 
 // New returns n members whose mirrors have no stores and do not run.
@@ -74,9 +71,6 @@ func (n *Node) caller(ctx context.Context) (id build.ID, err error) {
 		<-ctx.Done()
 		return id, ctx.Err()
 	}
-	if n.unmirrored.Load() {
-		return id, status.Error(codes.Unimplemented, "unknown service")
-	}
 	if n.Stopped.Load() {
 		return id, errors.New("it is stopped")
 	}
@@ -105,12 +99,5 @@ func Stand(t *testing.T, nodes []*Node, standings ...members.Standing) {
 func Without(nodes []*Node, gone int) {
 	for i, n := range nodes {
 		n.Vanished.Store(i == gone)
-	}
-}
-
-// Unmirrored has nodes answer as coordinators of a release that share a directory.
-func Unmirrored(nodes ...*Node) {
-	for _, n := range nodes {
-		n.unmirrored.Store(true)
 	}
 }

@@ -42,19 +42,19 @@ func readGrantList(f file) (found []rows.Row, _ error) {
 		return nil, nil
 	}
 	raw, err := os.ReadFile(f.path)
-	for d, made := range ParseGrantList(raw) {
+	for d, made := range parseGrantList(raw) {
 		found = append(found, rows.Row{Key: rows.GrantKey(account, d), Time: made})
 	}
 	return found, err
 }
 
-// ParseGrantList parses an old store's list of the blobs that one account may read. It returns each blob with the time
+// parseGrantList parses an old store's list of the blobs that one account may read. It returns each blob with the time
 // at which that permission (grant) was given.
 //
 // A record has 64 bytes: the blob's SHA-256, its size, the time in nanoseconds, 12 zeros, and the CRC-32C of these.
 // Numbers are little-endian. The last record of a blob counts, and the time 0 removes the grant. A damaged or
 // incomplete record is skipped, because its write was never confirmed.
-func ParseGrantList(raw []byte) map[cas.Digest]time.Time {
+func parseGrantList(raw []byte) map[cas.Digest]time.Time {
 	const recordBytes, checkedBytes = 64, 60
 	le, castagnoli := binary.LittleEndian, crc32.MakeTable(crc32.Castagnoli)
 	made := map[cas.Digest]time.Time{}

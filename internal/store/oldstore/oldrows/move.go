@@ -23,8 +23,8 @@ import (
 // batchRows and batchBytes limit the rows that are migrated in one batch.
 const batchRows, batchBytes = 4096, 4 << 20
 
-// Part describes one category of small files in an old store, and the table into which they are migrated.
-type Part struct {
+// part describes one category of small files in an old store, and the table into which they are migrated.
+type part struct {
 	dir   string // in a store
 	table kv.Table
 	read  func(f file) ([]rows.Row, error) // returns nothing for a file of another kind
@@ -42,27 +42,27 @@ type file struct {
 
 // The parts of a store.
 var (
-	Grants     = &Part{"accounts", kv.Grants, readGrant, nil}
-	GrantLists = &Part{"packs/grants", kv.Grants, readGrantList, nil}
-	Names      = &Part{"names", kv.Names, readName, nil}
-	Actions    = &Part{"actions", kv.Actions, readAction, actionVersion}
+	grants     = &part{"accounts", kv.Grants, readGrant, nil}
+	grantLists = &part{"packs/grants", kv.Grants, readGrantList, nil}
+	names      = &part{"names", kv.Names, readName, nil}
+	actions    = &part{"actions", kv.Actions, readAction, actionVersion}
 
-	assets = &Part{"assets", kv.Assets, readKeyed(rows.AssetKeys), assetVersion}
-	hits   = &Part{"jobs", kv.JobHits, readKeyed(rows.HitKeys), func(r rows.Row) uint64 { return uint64(len(r.Content)) }}
+	assets = &part{"assets", kv.Assets, readKeyed(rows.AssetKeys), assetVersion}
+	hits   = &part{"jobs", kv.JobHits, readKeyed(rows.HitKeys), func(r rows.Row) uint64 { return uint64(len(r.Content)) }}
 
-	parts = []*Part{Grants, GrantLists, Names, Actions, assets, hits}
+	parts = []*part{grants, grantLists, names, actions, assets, hits}
 )
 
 // Dirs returns the directories of a store that Move reads, with slashes. For the action cache it lists only the
 // subdirectories. The cache's own directory must stay, because an earlier release looks there for the format mark.
 func Dirs() (dirs []string) {
 	for _, p := range parts {
-		if p != Actions {
+		if p != actions {
 			dirs = append(dirs, p.dir)
 		}
 	}
 	for shard := range 256 {
-		dirs = append(dirs, fmt.Sprintf("%s/%02x", Actions.dir, shard))
+		dirs = append(dirs, fmt.Sprintf("%s/%02x", actions.dir, shard))
 	}
 	return dirs
 }
@@ -83,15 +83,15 @@ func Move(ctx context.Context, store string, db *kv.DB, walks *resume.Walks) err
 //
 // name is the file's path in the store, with slashes. The grant is safely on disk only after the next call of Move.
 func File(db *kv.DB, name string, at time.Time) error {
-	below, err := filepath.Rel(Grants.dir, name)
+	below, err := filepath.Rel(grants.dir, name)
 	if err != nil {
 		return nil
 	}
 	found, _ := readGrant(file{name: filepath.ToSlash(below), time: at})
-	return Grants.merge(db, found)
+	return grants.merge(db, found)
 }
 
-func (p *Part) move(ctx context.Context, dir string, db *kv.DB, walks *resume.Walks) error {
+func (p *part) move(ctx context.Context, dir string, db *kv.DB, walks *resume.Walks) error {
 	var batch []rows.Row
 	size := 0
 	flush := func() error {
@@ -140,7 +140,7 @@ func (p *Part) move(ctx context.Context, dir string, db *kv.DB, walks *resume.Wa
 
 // merge stores a batch of rows in p's table. If a row exists already, it keeps the content with the higher version, and
 // the later of the two times.
-func (p *Part) merge(db *kv.DB, batch []rows.Row) error {
+func (p *part) merge(db *kv.DB, batch []rows.Row) error {
 	keys := make([][]byte, len(batch))
 	for i, r := range batch {
 		keys[i] = r.Key

@@ -95,7 +95,7 @@ func FuzzContents(f *testing.F) {
 	f.Add(listed(cas.Of([]byte("a")), 1))
 	f.Add([]byte(strings.Repeat("\xff", 80)))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		for d := range ParseGrantList(raw) {
+		for d := range parseGrantList(raw) {
 			check(t, d.Validate())
 		}
 		assetVersion(rows.Row{Content: raw})

@@ -16,7 +16,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/base/xz"
 	"gavel/internal/store/kv"
-	"gavel/internal/store/oldstore/oldcatalog"
+	"gavel/internal/store/oldstore/oldblobs"
 	"gavel/internal/store/rows"
 	"gavel/internal/testkit/kvtest"
 )
@@ -75,12 +75,11 @@ func TestReleasedFarmsComeOver(t *testing.T) {
 				size, _ := strconv.ParseInt(parts[2][65:], 10, 64)
 				has(kv.Grants, rows.GrantKey([32]byte(unhex(parts[1])), cas.Digest{Hash: parts[2][:64], Size: size}), nil, info.ModTime().UnixMilli())
 			case "packs":
-				list := oldcatalog.New(file)
-				check(t, list.Follow())
-				for _, g := range list.All() {
-					has(kv.Grants, rows.GrantKey([32]byte(unhex(parts[2])), g.Digest()), nil, g.Time().UnixMilli())
+				list, err := os.ReadFile(file)
+				check(t, err)
+				for _, g := range oldblobs.ParseCatalog(list) {
+					has(kv.Grants, rows.GrantKey([32]byte(unhex(parts[2])), g.Digest), nil, g.Used.UnixMilli())
 				}
-				check(t, list.Close())
 			case "actions":
 				content, err := os.ReadFile(file)
 				check(t, err)

@@ -1,6 +1,4 @@
-// Package oldjournal reads the write-ahead journal with which earlier data formats made small files durable. After a
-// power cut, such a file may exist only in the journal. The package never writes a journal.
-package oldjournal
+package oldstore
 
 import (
 	"encoding/binary"
@@ -12,8 +10,11 @@ import (
 	"strings"
 )
 
-// Dir is the directory of the segments, below that of the store.
-const Dir = "journal"
+// This file reads the write-ahead journal with which earlier data formats made small files durable. After a
+// power cut, such a file may exist only in the journal.
+
+// journalDir is the directory of the segments, below that of the store.
+const journalDir = "journal"
 
 // A segment has one record after the other, and then zeros. A record is:
 //
@@ -31,36 +32,36 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Record is a file in a segment.
-type Record struct {
+// journalFile is a file in a segment.
+type journalFile struct {
 	Path    string // relative to the store's directory, and below it
 	Content []byte
 }
 
-// Segments returns the paths of a store's segments.
-func Segments(store string) (paths []string, err error) {
-	found, err := os.ReadDir(filepath.Join(store, Dir))
+// journalSegments returns the paths of a store's segments.
+func journalSegments(store string) (paths []string, err error) {
+	found, err := os.ReadDir(filepath.Join(store, journalDir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	for _, e := range found {
 		if strings.HasSuffix(e.Name(), suffix) {
-			paths = append(paths, filepath.Join(store, Dir, e.Name()))
+			paths = append(paths, filepath.Join(store, journalDir, e.Name()))
 		}
 	}
 	return paths, err
 }
 
-// Parse returns the records of a segment, up to the first incomplete or damaged one. Only a journal's last write can be
+// parseSegment returns the records of a segment, up to the first incomplete or damaged one. Only a journal's last write can be
 // truncated, and that write was never acknowledged.
-func Parse(raw []byte) (records []Record) {
+func parseSegment(raw []byte) (records []journalFile) {
 	for len(raw) >= headBytes {
 		pathEnd := headBytes + int64(binary.LittleEndian.Uint16(raw[4:]))
 		end := pathEnd + int64(binary.LittleEndian.Uint32(raw[6:]))
 		if end > int64(len(raw)) || crc32.Checksum(raw[4:end], castagnoli) != binary.LittleEndian.Uint32(raw) {
 			break
 		}
-		r := Record{string(raw[headBytes:pathEnd]), raw[pathEnd:end]}
+		r := journalFile{string(raw[headBytes:pathEnd]), raw[pathEnd:end]}
 		if !filepath.IsLocal(r.Path) {
 			break
 		}

@@ -12,9 +12,7 @@ import (
 	"gavel/internal/store/oldstore"
 )
 
-// This part of the package manages the old store directory that several coordinators shared, while those coordinators
-// are upgraded one by one. It writes only formats that every release can read. It syncs nothing, because each item is
-// also durable in a new store.
+// This file migrates what is left of the old store directory that several coordinators shared.
 
 // These are the directories of a store whose file format is the same in the old and the new layout.
 const logs, images = "logs", "images"

@@ -1,4 +1,4 @@
-package oldjournal
+package oldstore
 
 import (
 	"bytes"
@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func appendRecord(to []byte, r Record) []byte {
+func appendRecord(to []byte, r journalFile) []byte {
 	rest := binary.LittleEndian.AppendUint16(nil, uint16(len(r.Path)))
 	rest = binary.LittleEndian.AppendUint32(rest, uint32(len(r.Content)))
 	rest = append(append(rest, r.Path...), r.Content...)
@@ -21,10 +21,10 @@ func appendRecord(to []byte, r Record) []byte {
 var stored, _ = hex.DecodeString("1ad789cc030004000000612f627465787426f2c81d050000000000656d707479")
 
 func TestWholeRecordsAreRead(t *testing.T) {
-	want := []Record{{"a/b", []byte("text")}, {"empty", nil}}
+	want := []journalFile{{"a/b", []byte("text")}, {"empty", nil}}
 	for cut, whole := range map[int]int{16: 0, 17: 1, len(stored) - 1: 1, len(stored): 2} {
-		got := Parse(slices.Concat(stored[:cut], make([]byte, 20)))
-		if !slices.EqualFunc(got, want[:whole], func(a, b Record) bool { return a.Path == b.Path && bytes.Equal(a.Content, b.Content) }) {
+		got := parseSegment(slices.Concat(stored[:cut], make([]byte, 20)))
+		if !slices.EqualFunc(got, want[:whole], func(a, b journalFile) bool { return a.Path == b.Path && bytes.Equal(a.Content, b.Content) }) {
 			t.Errorf("%d bytes are read as %q", cut, got)
 		}
 	}
@@ -35,10 +35,10 @@ func FuzzRecords(f *testing.F) {
 	for cut := range len(stored) + 1 {
 		f.Add(stored[:cut])
 	}
-	f.Add(appendRecord(nil, Record{Path: "../outside"}))
+	f.Add(appendRecord(nil, journalFile{Path: "../outside"}))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		var again []byte
-		for _, r := range Parse(raw) {
+		for _, r := range parseSegment(raw) {
 			again = appendRecord(again, r)
 			if !filepath.IsLocal(r.Path) {
 				t.Errorf("it names %q", r.Path)
