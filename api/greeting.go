@@ -146,7 +146,7 @@ func (c *Client) checkGenesis(info *gavelv1.InfoResponse) error {
 	case cluster != expected || len(keys) == 0:
 		return fmt.Errorf("%w: its genesis belongs to cluster %x, but this client expects cluster %x", ErrStranger, cluster[:4], expected[:4])
 	case len(info.Signature) == 0:
-		return fmt.Errorf("%w: it sent no signature to prove its identity. If the farm's coordinators run an earlier release, upgrade them", ErrStranger)
+		return fmt.Errorf("%w: it sent no signature to prove its identity", ErrStranger)
 	}
 	c.trustGenesisKeys(keys)
 	return nil

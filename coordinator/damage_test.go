@@ -86,7 +86,7 @@ func TestIfAllAreDamagedNoneChangesAnything(t *testing.T) {
 	for i, config := range c.configs {
 		table := flip(i)
 		all.Go(func() {
-			if err := Run(ctx, config); err == nil || !strings.Contains(err.Error(), table) || !strings.Contains(err.Error(), "gavel restore") || !exists(table) {
+			if err := Run(ctx, config, Surroundings{}); err == nil || !strings.Contains(err.Error(), table) || !strings.Contains(err.Error(), "gavel restore") || !exists(table) {
 				t.Errorf("node %d ends with %v", i, err)
 			}
 		})
@@ -99,7 +99,7 @@ func TestALoneNodeSaysToDeleteItsDamagedAnswers(t *testing.T) {
 	c := newCluster(t, 1).configs[0]
 	check(t, os.MkdirAll(c.Dir, 0o700))
 	check(t, os.WriteFile(c.answersFile(), bytes.Repeat([]byte("rot"), 9000), 0o600))
-	if err := Run(t.Context(), c); err == nil || !strings.Contains(err.Error(), c.answersFile()) || !strings.Contains(err.Error(), "delete that file") || !exists(c.answersFile()) {
+	if err := Run(t.Context(), c, Surroundings{}); err == nil || !strings.Contains(err.Error(), c.answersFile()) || !strings.Contains(err.Error(), "delete that file") || !exists(c.answersFile()) {
 		t.Errorf("the node ends with %v", err)
 	}
 }

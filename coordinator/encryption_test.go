@@ -58,7 +58,7 @@ func TestBazelGetsTheOperatorsCertificate(t *testing.T) {
 		return certificate, key
 	}
 	config.TLSCertificate, config.TLSKey = filepath.Join(dir, "first.crt"), filepath.Join(dir, "first.key")
-	if err := RunIn(t.Context(), *config, c.in); err == nil || !strings.Contains(err.Error(), "first.crt") {
+	if err := Run(t.Context(), *config, c.in); err == nil || !strings.Contains(err.Error(), "first.crt") {
 		t.Fatalf("a start without the files: %v", err)
 	}
 	issue("first")

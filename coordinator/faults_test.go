@@ -33,7 +33,7 @@ func sickCluster(t *testing.T, first Surroundings) (c *cluster, open func(name s
 		var running sync.WaitGroup
 		in := first
 		running.Go(func() {
-			if err := RunIn(ctx, c.configs[i], in); err != nil {
+			if err := Run(ctx, c.configs[i], in); err != nil {
 				t.Errorf("node %d ended with %v", i, err)
 			}
 		})
@@ -148,7 +148,7 @@ func TestANodeAloneNeverDiscardsItsState(t *testing.T) {
 	c.stops[0]()
 	config := c.configs[0]
 	check(t, os.WriteFile(config.wrongStateMarker(), nil, 0o600))
-	if err := Run(t.Context(), config); err == nil || !strings.Contains(err.Error(), "no other coordinator") || exists(filepath.Join(config.Dir, "damaged")) {
+	if err := Run(t.Context(), config, Surroundings{}); err == nil || !strings.Contains(err.Error(), "no other coordinator") || exists(filepath.Join(config.Dir, "damaged")) {
 		t.Errorf("it ends with %v", err)
 	}
 }

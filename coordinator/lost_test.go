@@ -21,7 +21,7 @@ func TestCoordinatorWithoutItsDirectory(t *testing.T) {
 	c.stops[1]()
 	check(t, os.RemoveAll(c.configs[1].Dir))
 	ended := make(chan error, 1)
-	go func() { ended <- Run(t.Context(), c.configs[1]) }()
+	go func() { ended <- Run(t.Context(), c.configs[1], Surroundings{}) }()
 	select {
 	case err := <-ended:
 		if !errors.Is(err, consensus.ErrForgotten) || !strings.Contains(err.Error(), "docs/guides/operating/TROUBLE.md") {

@@ -149,7 +149,7 @@ func (m *membership) isAdmin(key []byte) (is bool) {
 }
 
 // introduceTo exchanges rosters with one peer. It returns nil if the answer is
-// unusable, for example because the peer runs an earlier release.
+// unusable.
 func (m *membership) introduceTo(ctx context.Context, p members.Peer) *gavelv1.IntroduceResponse {
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()

@@ -52,10 +52,8 @@ import (
 
 // Run starts a node and runs until ctx ends or the admin removes the node. Run then closes everything
 // and returns nil. If the node cannot start or continue, Run returns the reason.
-func Run(ctx context.Context, c Config) error { return RunIn(ctx, c, Surroundings{}) }
-
-// RunIn is like Run, but uses the network and disk given by `in`.
-func RunIn(ctx context.Context, c Config, in Surroundings) error {
+// `in` replaces the network and the disk; its zero value stands for this machine.
+func Run(ctx context.Context, c Config, in Surroundings) error {
 	if err := c.validate(); err != nil {
 		return fmt.Errorf("starting coordinator: %w", err)
 	}

@@ -110,7 +110,7 @@ func (c *cluster) own(dir string) {
 func (c *cluster) start(i int) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- RunIn(ctx, c.configs[i], c.in) }()
+	go func() { ended <- Run(ctx, c.configs[i], c.in) }()
 	stopped := false
 	c.stops[i] = func() {
 		if stopped {
@@ -357,17 +357,17 @@ func TestStartRefusesAForeignKey(t *testing.T) {
 	c := newCluster(t, 2)
 	config := c.configs[0]
 	config.Key = c.configs[1].Key
-	if err := Run(t.Context(), config); err == nil || !strings.Contains(err.Error(), "signing key") {
+	if err := Run(t.Context(), config, Surroundings{}); err == nil || !strings.Contains(err.Error(), "signing key") {
 		t.Errorf("another's signing key: %v", err)
 	}
 	config = c.configs[0]
 	config.SealKey = c.configs[1].SealKey
-	if err := Run(t.Context(), config); err == nil || !strings.Contains(err.Error(), "sealing key") {
+	if err := Run(t.Context(), config, Surroundings{}); err == nil || !strings.Contains(err.Error(), "sealing key") {
 		t.Errorf("another's sealing key: %v", err)
 	}
 	config = c.configs[0]
 	config.Peers = config.Peers[:1]
-	if err := Run(t.Context(), config); err == nil || !strings.Contains(err.Error(), "peers") {
+	if err := Run(t.Context(), config, Surroundings{}); err == nil || !strings.Contains(err.Error(), "peers") {
 		t.Errorf("a peer too few: %v", err)
 	}
 }

@@ -17,12 +17,12 @@ type Surroundings struct {
 	Runner sandbox.Runner
 	// Synced is called after each write to the state database. A write is one transaction, which syncs twice.
 	Synced func()
-	// Replace may swap parts of the worker before it sends its first command to the farm, like the callback that RunWith
+	// Replace may swap parts of the worker before it sends its first command to the farm, like the callback that Run
 	// takes.
 	Replace func(*Parts) error
 }
 
-// Parts are the parts of a worker that a caller of RunWith may read or replace.
+// Parts are the parts of a worker that a caller of Run may read or replace.
 type Parts struct {
 	// Farm accepts the worker's commands and reports its duties.
 	Farm Farm

@@ -39,18 +39,8 @@ import (
 // builds within the grace time, and then Run returns. While no coordinator answers, Run waits. It
 // returns an error if the configuration, the machine or the farm makes work impossible, or if
 // another process starts with the worker's key.
-func Run(ctx context.Context, c Config) error {
-	return RunWith(ctx, c, nil)
-}
-
-// RunWith is Run with some parts replaced by the caller. It calls replace before the worker
-// sends its first command to the farm. If replace fails, RunWith returns the error.
-func RunWith(ctx context.Context, c Config, replace func(*Parts) error) error {
-	return RunIn(ctx, c, Surroundings{Replace: replace})
-}
-
-// RunIn is like Run, but uses the network and the sandbox given by `in`.
-func RunIn(ctx context.Context, c Config, in Surroundings) (err error) {
+// `in` replaces the network, the sandbox or other parts; its zero value replaces nothing.
+func Run(ctx context.Context, c Config, in Surroundings) (err error) {
 	c = c.withDefaults()
 	if err := c.validate(); err != nil {
 		return fmt.Errorf("checking the worker's configuration: %w", err)

@@ -29,7 +29,7 @@ func TestTheWeakSandboxServesNoFarmThatWasNotFoundedForIt(t *testing.T) {
 func TestRunRefusesWhatItDoesNotObey(t *testing.T) {
 	c := newBench(t, nil).config
 	c.Endpoints, c.Misbehave = []string{"127.0.0.1:1"}, "lazy"
-	if err := Run(t.Context(), c); err == nil || !strings.Contains(err.Error(), `"misbehave" is set`) {
+	if err := Run(t.Context(), c, Surroundings{}); err == nil || !strings.Contains(err.Error(), `"misbehave" is set`) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -41,7 +41,7 @@ func TestRunRefusesANewerDataFormat(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(c.Dir, dataformat.Name), fmt.Appendln(nil, dataformat.Current+1), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := Run(t.Context(), c); !errors.Is(err, dataformat.ErrRefused) {
+	if err := Run(t.Context(), c, Surroundings{}); !errors.Is(err, dataformat.ErrRefused) {
 		t.Errorf("got %v", err)
 	}
 	if entries, err := os.ReadDir(c.Dir); err != nil || len(entries) != 1 {

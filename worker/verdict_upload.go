@@ -85,8 +85,8 @@ func (d *deliverer) Upload(ctx context.Context, u upload) error {
 	return nil
 }
 
-// deliver first sends the result with its small blobs in one call (sendInline), and then uploads any outputs that did not fit. If that call fails, as
-// it always does with an older coordinator, deliver uploads everything separately.
+// deliver first sends the result with its small blobs in one call (sendInline), and then uploads any outputs that did not fit. If that call fails,
+// deliver uploads everything separately.
 func (d *deliverer) deliver(ctx context.Context, u upload, p localResult) error {
 	stored, err := d.sendInline(ctx, u, p)
 	switch {

@@ -26,11 +26,9 @@ const maxTreeEntries = 10 * build.MaxOutputs
 var ErrOutputType = errors.New("an output does not have its declared type")
 
 // Result converts a manifest to a REAPI ActionResult. It also returns the Tree and Directory messages that
-// the ActionResult refers to. Outputs that were not made are absent, as REAPI requires. For an action without
-// an annex, the ActionResult is the same as in releases up to c4bcb39, because proxies and coordinators of
-// those releases compare it with the one that they compute.
+// the ActionResult refers to. Outputs that were not made are absent, as REAPI requires.
 func (a *Action) Result(m *build.Manifest) (*repb.ActionResult, map[cas.Digest][]byte, error) {
-	r := &resultBuilder{ActionResult: &repb.ActionResult{ExitCode: exitCode(m)}, manifest: m, asked: a.asked, sorted: a.Annexed, blobs: map[cas.Digest][]byte{}}
+	r := &resultBuilder{ActionResult: &repb.ActionResult{ExitCode: exitCode(m)}, manifest: m, asked: a.asked, blobs: map[cas.Digest][]byte{}}
 	if r.asked == nil {
 		r.asked = &askedOutputs{}
 		for _, p := range a.Outputs {
@@ -50,7 +48,6 @@ type resultBuilder struct {
 	*repb.ActionResult
 	manifest *build.Manifest
 	asked    *askedOutputs
-	sorted   bool // Trees list parents before their children, instead of in order of digests
 	blobs    map[cas.Digest][]byte
 	entries  int // number of entries in all Trees
 }
@@ -108,11 +105,9 @@ func (r *resultBuilder) addDirectory(out askedOutput) error {
 	if err != nil {
 		return err
 	}
-	children := slices.SortedFunc(maps.Keys(encoded), func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) })
-	if r.sorted {
-		if children, err = parentsFirst(root, encoded); err != nil {
-			return err
-		}
+	children, err := parentsFirst(root, encoded)
+	if err != nil {
+		return err
 	}
 	// In an encoded Tree, field 1 is the root and field 2 is repeated for each other directory.
 	raw := protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), encoded[root])
@@ -123,7 +118,7 @@ func (r *resultBuilder) addDirectory(out askedOutput) error {
 	}
 	d := cas.Of(raw)
 	r.blobs[d] = raw
-	o := &repb.OutputDirectory{Path: out.spelled, TreeDigest: d.Proto(), IsTopologicallySorted: r.sorted}
+	o := &repb.OutputDirectory{Path: out.spelled, TreeDigest: d.Proto(), IsTopologicallySorted: true}
 	if r.asked.directories {
 		o.RootDirectoryDigest = root.Proto()
 		delete(encoded, cas.Empty) // every store has the empty blob

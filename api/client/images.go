@@ -135,7 +135,7 @@ func (f *Farm) FindImage(ctx context.Context, ref string) (*gavelv1.Image, error
 		return nil, errors.New("the farm's answer is invalid: it must list exactly one image")
 	}
 	found := r.Images[0]
-	if found.OtherOwner != "" { // a coordinator of an earlier release does not refuse the name itself
+	if found.OtherOwner != "" { // a coordinator of release ef2a0a81 does not refuse the name itself
 		return nil, refusal.Because(errors.New(ociimage.OtherOwnerRefusal(ref, found.OtherOwner, found.Digest)))
 	}
 	return found, nil

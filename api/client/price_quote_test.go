@@ -22,17 +22,15 @@ func TestAQuoteCountsOnlySellersThatAreLargeEnough(t *testing.T) {
 		sale.Opened = append(sale.Opened, &gavelv1.Bid{Worker: name, Price: int64(price)})
 	}
 	for _, c := range []struct {
-		rules build.Rules
-		size  build.Size
-		want  escrow.Credits
+		size build.Size
+		want escrow.Credits
 	}{
-		{build.NewestRules, build.Size{CPUMillis: 1000}, 8_000},
-		{build.NewestRules, build.Size{CPUMillis: 2000}, 12_000},
-		{build.NewestRules, build.Size{MemoryBytes: 6 << 30}, 12_000},
-		{build.RulesFair, build.Size{MemoryBytes: 6 << 30}, 8_000}, // these rules ignore a machine's size
+		{build.Size{CPUMillis: 1000}, 8_000},
+		{build.Size{CPUMillis: 2000}, 12_000},
+		{build.Size{MemoryBytes: 6 << 30}, 12_000},
 	} {
 		d := &draft{
-			info:  &gavelv1.InfoResponse{Rules: uint32(c.rules)},
+			info:  new(gavelv1.InfoResponse),
 			rules: &build.Pool{Lane: build.LaneRate, Rate: build.DefaultRateRules()},
 			terms: &build.Terms{Size: c.size, TimeoutMillis: 600_000, Reserve: escrow.One},
 		}

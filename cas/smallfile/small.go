@@ -5,7 +5,6 @@ package smallfile
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 
@@ -36,34 +35,6 @@ func Create(path string, mode uint32, content []byte, finish func(fd int) error)
 		err = &fs.PathError{Op: "close", Path: path, Err: closing}
 	}
 	return err
-}
-
-// Read fills b with the beginning of a file. It returns io.ErrUnexpectedEOF if the file is shorter than b. Before
-// reading, it calls see with the file's fstat result, and stops if see returns an error.
-func Read(path string, b []byte, see func(*unix.Stat_t) error) error {
-	fd, err := open(path, unix.O_RDONLY, 0)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(fd)
-	var about unix.Stat_t
-	if err := unix.Fstat(fd, &about); err != nil {
-		return &fs.PathError{Op: "fstat", Path: path, Err: err}
-	}
-	if err := see(&about); err != nil {
-		return err
-	}
-	for len(b) > 0 {
-		n, err := ignoringEINTR(func() (int, error) { return unix.Read(fd, b) })
-		if err != nil {
-			return &fs.PathError{Op: "read", Path: path, Err: err}
-		}
-		if n == 0 {
-			return io.ErrUnexpectedEOF
-		}
-		b = b[n:]
-	}
-	return nil
 }
 
 // Stat is lstat(2). A file that is not there costs no allocation but that of its name.

@@ -17,6 +17,7 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/internal/assurance"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
 	"gavel/internal/store/rows"
@@ -52,38 +53,45 @@ func newWorld(t *testing.T, verdict build.State) *world {
 		Build: func(context.Context, build.ID) (*build.Build, error) { return w.build, nil },
 		Order: func(context.Context) assurance.Order { return w.order },
 	})
-	command := w.put(&repb.Command{Arguments: []string{"make"}, OutputPaths: []string{"dir", "out"}})
-	w.action = w.put(&repb.Action{CommandDigest: command, InputRootDigest: w.put(&repb.Directory{})})
-	raw, rawCommand, err := w.Encoded(t.Context(), owner, w.digest(w.action))
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := pipeline.Prepare(t.Context(), cas.InProcess{Store: w.View(owner)}, platform.Farm{}, raw, rawCommand)
-	if err != nil {
-		t.Fatal(err)
-	}
 	m := &build.Manifest{Status: build.StatusExited, Outputs: []build.Output{
 		{Path: "dir", Type: build.OutputDir}, {Path: "dir/inner", Type: build.OutputFile, Digest: [32]byte{7}, Size: 1}, {Path: "out", Type: build.OutputFile, Digest: [32]byte{8}, Size: 1},
 	}}
 	w.build = &build.Build{
 		ID: build.ID{5}, Requester: owner, State: build.Settled, Verdict: verdict,
-		Terms: build.Terms{Pool: "default", Validators: 2, ActionDigest: p.Action.Digest.Sum()},
+		Terms: build.Terms{Pool: "default", Validators: 2},
 	}
-	w.farms = p.Action
+	w.declares("dir", "out")
 	w.delivers(m)
-	if w.result, _, err = p.Action.Result(m); err != nil {
+	var err error
+	if w.result, _, _, err = pipeline.ResultOf(w.farms, m, &saidRun); err != nil {
 		t.Fatal(err)
 	}
 	w.result.StdoutRaw, w.result.ExecutionMetadata = []byte("said"), &repb.ExecutedActionMetadata{Worker: pipeline.WorkerOf(w.build.ID)}
 	return w
 }
 
+// declares gives the world an action with these outputs.
+func (w *world) declares(outputs ...string) {
+	command := w.put(&repb.Command{Arguments: []string{"make"}, OutputPaths: outputs})
+	w.action = w.put(&repb.Action{CommandDigest: command, InputRootDigest: w.put(&repb.Directory{})})
+	p, err := pipeline.Prepare(w.t.Context(), cas.InProcess{Store: view{w}}, platform.Farm{}, w.blobs[w.digest(w.action)], w.blobs[w.digest(command)])
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.farms, w.build.Terms.ActionDigest = p.Action, p.Action.Digest.Sum()
+}
+
+// saidRun is the side output of each command.
+var saidRun = sideoutputs.Run{Stdout: sideoutputs.Stream{Plain: sideoutputs.BlobOf(cas.Of([]byte("said")))}}
+
 // delivers has the builder and its validators get a result, which the build delivers.
 func (w *world) delivers(m *build.Manifest) {
 	b := w.build
 	w.blobs[cas.Of(m.Bytes())], b.Attempts = m.Bytes(), nil
+	x := &sideoutputs.Annex{Runs: []sideoutputs.Run{saidRun, saidRun}} // enough for asShift
+	w.blobs[cas.Of(wire.Encode(x))], w.blobs[saidRun.Stdout.Plain.Digest()] = wire.Encode(x), []byte("said")
 	for seat := range byte(3) {
-		b.Attempts = append(b.Attempts, build.Attempt{Worker: build.ID{seat}, State: build.AttemptOpened, Stored: true, Opening: build.Opening{Summary: m.Summarise()}})
+		b.Attempts = append(b.Attempts, build.Attempt{Worker: build.ID{seat}, State: build.AttemptOpened, Stored: true, Opening: build.Opening{Summary: m.Summarise(), Annex: x.Name()}})
 	}
 	if b.Verdict == build.Unsampled {
 		b.Sampling, b.Attempts = build.SampledOut, b.Attempts[:1]

@@ -61,14 +61,13 @@ func (s *Server) check(ctx context.Context, caller build.ID, d cas.Digest, p *pi
 	return s.compare(ctx, caller, p, b, row, r)
 }
 
-// compare verifies that build b delivered exactly the result r for p, which is one translation of the action into the
-// farm's format.
+// compare verifies that build b delivered exactly the result r for p, which is the action in the farm's format.
 func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepared, b *build.Build, row int, r *repb.ActionResult) (*checkedResult, error) {
 	m, err := s.result(ctx, caller, b, p.Action, row)
 	if err != nil {
 		return nil, err
 	}
-	run, err := s.annexRun(ctx, caller, b, p.Action, row)
+	run, err := s.annexRun(ctx, caller, b, row)
 	if err != nil {
 		return nil, err
 	}
@@ -77,20 +76,14 @@ func (s *Server) compare(ctx context.Context, caller build.ID, p *pipeline.Prepa
 		return nil, err
 	}
 	got := proto.CloneOf(r)
-	got.StdoutRaw, got.ExecutionMetadata = nil, nil
-	if run != nil {
-		got.StderrRaw = nil
-	}
-	if !proto.Equal(got, want) || run != nil && !(matchesInline(r.StdoutRaw, run.Stdout) && matchesInline(r.StderrRaw, run.Stderr)) {
+	got.StdoutRaw, got.StderrRaw, got.ExecutionMetadata = nil, nil, nil
+	if !proto.Equal(got, want) || !matchesInline(r.StdoutRaw, run.Stdout) || !matchesInline(r.StderrRaw, run.Stderr) {
 		return nil, errors.New("the build that the result refers to delivered a different result")
 	}
 	got.StdoutRaw, got.StderrRaw, got.ExecutionMetadata = r.StdoutRaw, r.StderrRaw, trustedMetadata(r.ExecutionMetadata)
 	c := &checkedResult{Prepared: p, result: got, public: m.Status == build.StatusExited}
 	for _, d := range append(files, slices.SortedFunc(maps.Keys(trees), func(a, b cas.Digest) int { return strings.Compare(a.Hash, b.Hash) })...) {
 		c.blobs = append(c.blobs, blob{d.Sum(), uint64(d.Size)})
-	}
-	if run == nil {
-		return c, nil
 	}
 	for _, printed := range []sideoutputs.Blob{run.Stdout.Plain, run.Stderr.Plain} {
 		if printed.Size > 0 {

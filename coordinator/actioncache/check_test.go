@@ -27,7 +27,7 @@ func (w without) Missing(_ context.Context, ds []cas.Digest) ([]cas.Digest, erro
 // An uploader may give any digest for an encrypted stream. A hit must not make the blob with that digest readable.
 func TestAStreamIsKeptOnlyIfItsAccountHasIt(t *testing.T) {
 	w, foreign := newWorld(t, build.Agreed), cas.Of([]byte("of another account"))
-	w.server.config.Blobs, w.farms.Annexed = without{view{w}, foreign}, true
+	w.server.config.Blobs = without{view{w}, foreign}
 	m := &build.Manifest{Status: build.StatusExited}
 	for d, kept := range map[cas.Digest]bool{cas.Of([]byte("its own")): true, foreign: false} {
 		x := &sideoutputs.Annex{Runs: []sideoutputs.Run{{Stdout: sideoutputs.Stream{Plain: sideoutputs.BlobOf(d), Sealed: sideoutputs.BlobOf(cas.Of([]byte("noise")))}}}}

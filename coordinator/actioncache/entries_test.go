@@ -21,6 +21,7 @@ import (
 // Results and uploads go with their outputs. A withdrawal stays, or its false upload could be made again.
 func TestEntriesGoWithTheirOutputs(t *testing.T) {
 	w := newTeam(t, build.Agreed, true)
+	w.declares("out") // only a result with all its outputs is public
 	w.must(w.offer(mate, assurancepb.Client, "", w.made("poison")))
 	w.built()
 	w.must(w.offer(mate, assurancepb.Client, "other", w.made("unjudged")))

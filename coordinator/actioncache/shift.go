@@ -94,18 +94,14 @@ func (s *Server) readShift(ctx context.Context, caller build.ID, b *build.Build,
 	for _, r := range rows {
 		of.actions = append(of.actions, r.Digest.Sum())
 	}
-	if of.results, err = action.Split(m, len(rows), read); err == nil && a.Annexed {
+	if of.results, err = action.Split(m, len(rows), read); err == nil {
 		of.runs, err = s.runs(ctx, caller, b, len(rows))
 	}
 	return of, err
 }
 
-// annexRun returns one action's record from a build's annex, which holds side outputs such as standard output. It
-// returns nil if the action has no annex.
-func (s *Server) annexRun(ctx context.Context, caller build.ID, b *build.Build, a *action.Action, row int) (*sideoutputs.Run, error) {
-	if !a.Annexed {
-		return nil, nil
-	}
+// annexRun returns one action's record from a build's annex, which holds side outputs such as standard output.
+func (s *Server) annexRun(ctx context.Context, caller build.ID, b *build.Build, row int) (*sideoutputs.Run, error) {
 	if of := s.shifts.get(b.ID); of != nil && row >= 0 && row < len(of.runs) {
 		return &of.runs[row], nil
 	}

@@ -156,7 +156,7 @@ func (s *Server) outcomeOf(ctx context.Context, who reader, d cas.Digest, p *pip
 	if err != nil || m.Status == build.StatusTimeout || m.Status == build.StatusOOM { // the uploader had other limits
 		return nil, err
 	}
-	run, err := s.annexRun(ctx, who.account, b, p.Action, row)
+	run, err := s.annexRun(ctx, who.account, b, row)
 	if err != nil {
 		return nil, err
 	}

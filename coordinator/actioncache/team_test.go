@@ -16,6 +16,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assurancepb"
+	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -143,7 +144,7 @@ func TestATeamSharesResultsWithTheirOutput(t *testing.T) {
 	for _, verdict := range []build.State{build.Agreed, build.Unsampled, build.NonDeterministic} {
 		w := newTeam(t, verdict, false)
 		w.built()
-		if r := w.wants(mate, assurancepb.Client, "", "right"); string(r.GetStdoutRaw()) != "said" || w.shared[mate] != 1 {
+		if r := w.wants(mate, assurancepb.Client, "", "right"); string(r.GetStdoutRaw()) != "said" || w.shared[mate] != 2 { // the file and the standard output
 			t.Errorf("%v: a colleague without the inputs gets %v and %d blobs", verdict, r, w.shared[mate])
 		}
 		w.wants(other, assurancepb.Client, "", "")
@@ -165,17 +166,20 @@ func TestAHitSharesTheDirectoriesOfItsTrees(t *testing.T) {
 			{Path: "dir", Type: build.OutputDir}, {Path: "dir/sub", Type: build.OutputDir}, {Path: "dir/sub/f", Type: build.OutputFile, Digest: file.Sum(), Size: 1},
 		}}
 		w.delivers(m)
-		r, trees, err := w.farms.Result(m)
+		r, trees, _, err := pipeline.ResultOf(w.farms, m, &saidRun)
 		w.must(err)
 		maps.Copy(w.blobs, trees)
 		r.ExecutionMetadata = w.result.ExecutionMetadata
+		if origin == assurancepb.Client {
+			r.StderrDigest = nil // Bazel names no empty stream
+		}
 		w.must(w.offer(owner, origin, "", r))
 		_, err = w.server.GetActionResult(w.from(mate, assurancepb.Client), &repb.GetActionResultRequest{ActionDigest: w.action})
 		w.must(err)
 		var tree repb.Tree
 		w.must(proto.Unmarshal(w.blobs[w.digest(r.OutputDirectories[0].TreeDigest)], &tree))
-		if w.blobs[w.digest(tree.Root.Directories[0].Digest)] == nil || w.shared[mate] != 4 {
-			t.Errorf("origin %d: the colleague was given %d blobs, want a file, a Tree and two directories of the store", origin, w.shared[mate])
+		if w.blobs[w.digest(tree.Root.Directories[0].Digest)] == nil || w.shared[mate] != 5 {
+			t.Errorf("origin %d: the colleague was given %d blobs, want a file, the standard output, a Tree and two directories of the store", origin, w.shared[mate])
 		}
 	}
 }
@@ -243,6 +247,7 @@ func TestInliningStaysWithinAMessage(t *testing.T) {
 func TestACustomerGetsOnlyResultsOfPoolsWithPrices(t *testing.T) {
 	for priced, want := range map[bool]string{true: "right", false: ""} {
 		w := newTeam(t, build.Agreed, true)
+		w.declares("out") // only a result with all its outputs is public
 		w.server.config.Priced = func(string) bool { return priced }
 		w.members[mate] = raftfsm.Teammate{Name: "ben", Team: "web", Uploads: true, Customer: true}
 		w.members[other], w.readers[other] = raftfsm.Teammate{Name: "eve", Customer: true}, true

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/blake3names"
@@ -285,7 +284,15 @@ func TestABuildOnOtherMachinesIsNotKept(t *testing.T) {
 		w := newTeam(t, build.Agreed, true)
 		w.must(w.offer(mate, assurancepb.Client, "", w.made("poison")))
 		w.build.Terms.Kind = "gpu"
-		p := &pipeline.Prepared{Action: w.farms, Place: action.Place{Pool: at[0], Kind: at[1]}}
+		w.server.config.Platforms = func(build.ID) platform.Farm {
+			rows := []build.PlatformRow{{Name: "a", Value: "1", Means: build.MeansPool, To: "default"}, {Name: "b", Value: "1", Means: build.MeansKind, To: "gpu"}}
+			return platform.Farm{Pools: []string{"default"}, Settings: build.Platforms{Rows: rows}}
+		}
+		asked := &repb.Platform{Properties: []*repb.Platform_Property{{Name: "a", Value: "1"}, {Name: "b", Value: "1"}}}
+		place, err := w.server.config.Platforms(owner).Place(t.Context(), asked)
+		w.must(err)
+		place.Pool, place.Kind = at[0], at[1]
+		p := &pipeline.Prepared{Action: w.farms, Platform: asked, Place: place}
 		for _, r := range []*repb.ActionResult{w.result, {ExitCode: pipeline.Unkept, ExecutionMetadata: w.result.ExecutionMetadata}} {
 			_ = w.server.Keep(t.Context(), Query{Caller: owner, Action: w.digest(w.action)}, p, r) // the look-up shows it
 		}

@@ -69,7 +69,7 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 	}
 	g := &pipeline.Given{
 		Client: client, Action: a.Digest, Manifest: new(build.Manifest), Worker: w.worker, WorkerName: w.name, Signature: said.Signature,
-		Log: said.Log, Took: time.Duration(min(max(0, said.RunMicros), answerTimeout.Microseconds())) * time.Microsecond,
+		Took: time.Duration(min(max(0, said.RunMicros), answerTimeout.Microseconds())) * time.Microsecond,
 	}
 	var cluster build.ID
 	q.workers.farm.FSM.Read(func(st *raftfsm.State) { cluster = st.Cluster() })
@@ -82,7 +82,7 @@ func (q asker) Ask(ctx context.Context, a *action.Action, client cas.Digest) (_ 
 	}
 	err = w.readAnswer(said, cluster, a, g.Manifest)
 	var beside *sideoutputs.Annex
-	if err == nil && a.Annexed {
+	if err == nil {
 		beside, g.Run, err = readRun(said.Annex, a, g.Manifest)
 	}
 	if err == nil {

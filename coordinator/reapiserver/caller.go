@@ -12,7 +12,6 @@ import (
 	"gavel/coordinator/answers"
 	"gavel/internal/assurance"
 	"gavel/internal/protocol/assurancepb"
-	"gavel/internal/reapi/frontend"
 	"gavel/internal/reapi/pipeline"
 	"gavel/raftfsm/build"
 )
@@ -105,7 +104,7 @@ func (c notedCache) GetActionResult(ctx context.Context, q *repb.GetActionResult
 	r, err := c.Server.GetActionResult(ctx, q)
 	if err == nil {
 		if s, err := c.service.session(ctx); err == nil {
-			frontend.NoteHit(ctx, s.Notes, q, r)
+			s.Notes.Cached(ctx, q, r)
 		}
 	} else if status.Code(err) == codes.NotFound {
 		c.service.arbiter.afterMiss(ctx)

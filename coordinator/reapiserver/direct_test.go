@@ -11,11 +11,13 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/coordinator/answers"
+	"gavel/internal/protocol/sideoutputs"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/reapi/platform"
 	"gavel/internal/testkit/fakefarm"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
+	"gavel/raftfsm/wire"
 )
 
 const worker key = "w1"
@@ -38,7 +40,7 @@ func TestWhichDirectAnswersAreTaken(t *testing.T) {
 	r.fsm.Read(func(st *raftfsm.State) { cluster = st.Cluster() })
 	signed := func(by key, m *build.Manifest, files ...[]byte) *gavelv1.DirectAnswer {
 		signature := must(by.Sign(api.DirectAnswerBytes(cluster, worker.id(), p.Action.Digest.Sum(), cas.Of(m.Bytes()).Sum())))
-		return &gavelv1.DirectAnswer{Manifest: m.Bytes(), Signature: signature, Files: files}
+		return &gavelv1.DirectAnswer{Manifest: m.Bytes(), Signature: signature, Files: files, Annex: wire.Encode(&sideoutputs.Annex{Runs: []sideoutputs.Run{{TookMillis: 1}}})}
 	}
 	if _, err := asker.Ask(t.Context(), p.Action, cas.Empty); err == nil || asker.Idle(p.Action.Root) {
 		t.Fatal("a worker is idle before one has offered itself")

@@ -30,17 +30,14 @@ type Decides struct {
 	Says string `json:"says"`
 }
 
-// DecidesOf describes how the pool p resolves differing results, given its size and the version of the rules.
-func DecidesOf(p *gavelv1.Pool, rules build.Rules) Decides {
+// DecidesOf describes how the pool p resolves differing results, given its size.
+func DecidesOf(p *gavelv1.Pool) Decides {
 	n, private := int(p.Domains-p.Suspended), p.Lane == build.LaneHouse.String()
 	d := Decides{Pool: p.Name, Independent: n}
 	const none = "too few to verify a build"
 	switch {
 	case n >= panel:
 		d.By, d.Says = "panel", "a panel decides if results differ, and can find a worker guilty"
-		if private && !rules.Has(build.RuleSuspension) {
-			d.Says += fmt.Sprintf(". Under rules %d a guilty worker goes on working: switch with gavel cluster rules newest", rules)
-		}
 	case !private && n == panel-1:
 		d.By, d.Says = "panel", fmt.Sprintf("a panel decides only builds with --validators 1. The usual %d validators need %d", UsualValidators, panel)
 	case !private:
@@ -49,8 +46,6 @@ func DecidesOf(p *gavelv1.Pool, rules build.Rules) Decides {
 		d.By, d.Says = "nothing", none+". A comparison needs 2, a majority 3"
 	case p.Domains == 2:
 		d.By, d.Says = "comparison", "a build with --validators 1 shows that results differ, but not which is right: the builder's is delivered as not reproducible. A majority needs 3"
-	case !rules.Has(build.RuleMajorityDecides):
-		d.By, d.Says = "comparison", fmt.Sprintf("a build shows that results differ, but under rules %d only a panel decides which is right, and that needs %d. A majority decides after gavel cluster rules newest", rules, panel)
 	default:
 		d.By, d.Says = "majority", fmt.Sprintf("a majority outvotes one wrong worker. Two that agree on a wrong result can win, and finding a worker guilty takes a panel, which needs %d", panel)
 	}

@@ -13,7 +13,6 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/protocol/sideoutputs"
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 )
@@ -100,9 +99,6 @@ func outputOf(e tree.Entry) build.Output {
 	}
 	return o
 }
-
-// Entries lists a manifest's outputs as a tree.
-func Entries(m *build.Manifest) []tree.Entry { return sideoutputs.Entries(m.Outputs) }
 
 // listOutputs lists the declared outputs in dir, which only the sandbox has written to.
 // Directories that only lead to an output are not listed.

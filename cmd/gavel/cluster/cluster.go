@@ -261,7 +261,7 @@ func (r *ClusterReport) addPools(info *gavelv1.InfoResponse, abilities []*gavelv
 		r.keysHeld = r.keysHeld || a.Why == display.KeysHeld
 		counted := &gavelv1.Pool{Name: p.Name, Lane: p.Lane, Domain: p.Domain, Domains: a.Domains, Suspended: a.Suspended}
 		r.Pools = append(r.Pools, display.AbilityOf(a))
-		r.Decides = append(r.Decides, display.DecidesOf(counted, build.Rules(r.Rules)))
+		r.Decides = append(r.Decides, display.DecidesOf(counted))
 	}
 }
 

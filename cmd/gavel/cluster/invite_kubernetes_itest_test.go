@@ -43,7 +43,7 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 	config, err := coordinator.LoadConfig(machine.ConfigFile())
 	check(err)
 	running.Go(func() {
-		if err := coordinator.Run(ctx, config); err != nil {
+		if err := coordinator.Run(ctx, config, coordinator.Surroundings{}); err != nil {
 			t.Error(err)
 		}
 	})

@@ -37,7 +37,7 @@ func TestEveryCoordinatorGivesTheAnswersThatInitWasAskedFor(t *testing.T) {
 			check(t, err)
 			config := configOf(first)
 			founder.Go(func() {
-				if err := coordinator.Run(ctx, config); err != nil {
+				if err := coordinator.Run(ctx, config, coordinator.Surroundings{}); err != nil {
 					t.Error(err)
 				}
 			})

@@ -38,7 +38,7 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 		c, err := coordinator.LoadConfig(filepath.Join(dir, "coordinator.json"))
 		check(t, err)
 		ended := make(chan error, 1)
-		nodes.Go(func() { ended <- errors.Join(coordinator.Run(ctx, c), ctx.Err()) })
+		nodes.Go(func() { ended <- errors.Join(coordinator.Run(ctx, c, coordinator.Surroundings{}), ctx.Err()) })
 		return ended
 	}
 	until := func(dir string, pending func(*clusterView) string) {

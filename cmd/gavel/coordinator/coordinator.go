@@ -116,7 +116,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 			}
 			return supervisor.RunNode(ctx, ctx, tethered, cli.ReadVersion().Version, func(ctx context.Context, h daemon.Host) error {
 				cfg.Host = h
-				return coordinator.RunIn(ctx, cfg, coordinator.Surroundings{OpenBucket: s3.Open})
+				return coordinator.Run(ctx, cfg, coordinator.Surroundings{OpenBucket: s3.Open})
 			})
 		}),
 	}

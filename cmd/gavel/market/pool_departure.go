@@ -8,7 +8,6 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/refusal"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/display"
 	"gavel/raftfsm/build"
 )
 
@@ -37,17 +36,5 @@ func WarnOfDeparture(ctx context.Context, f *client.Farm, term *cli.Terminal, na
 func forecast(ctx context.Context, f *client.Farm, d build.Departure) (losses []string, err error) {
 	asked := &gavelv1.Departure{Worker: d.Worker[:], Unstaked: int64(d.Unstaked)}
 	answer, err := f.Farm().Pools(ctx, &gavelv1.PoolsRequest{ReadsRules: uint32(build.NewestRules), Departure: asked})
-	if err != nil || answer.Forecast != nil || d.Unstaked > 0 { // the estimate knows no stakes
-		return answer.GetForecast().GetWarnings(), err
-	}
-	all, err := f.Farm().Workers(ctx, &gavelv1.WorkersRequest{})
-	if err != nil {
-		return nil, err
-	}
-	for _, view := range answer.Pools {
-		if loss := display.EstimateLoss(view.GetPool(), all.Workers, asked.Worker); loss != "" {
-			losses = append(losses, loss)
-		}
-	}
-	return losses, nil
+	return answer.GetForecast().GetWarnings(), err
 }

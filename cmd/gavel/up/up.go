@@ -260,7 +260,7 @@ func up(ctx context.Context, c *cobra.Command, dir farmdir.Dir, want *founding.S
 	say("the workers of gavel up share this machine, so they are no independent check of it")
 	say("this is a trial farm, and its attestations say SIMULATED. gavel up --machines N makes a real one")
 	if !farm.held {
-		say("%s", display.DecidesOf(farm.pool, farm.rules).Says)
+		say("%s", display.DecidesOf(farm.pool).Says)
 	}
 	if s := farm.settings; s.Private && !s.ServesKeyless() {
 		say("Bazel needs gavel bazel, gavel proxy or a token, also on this machine: see --keyless in gavel up --help")

@@ -221,7 +221,7 @@ func (n *newcomers) describeWorker(v *invitation.Invitation) string {
 }
 
 func (n *newcomers) sayReady(c *census, enough bool) {
-	n.term.Say("%s", display.DecidesOf(c.pool, c.rules).Says)
+	n.term.Say("%s", display.DecidesOf(c.pool).Says)
 	if config, err := coordinator.LoadConfig(coordinatorConfig(n.dir)); err == nil {
 		n.term.Say("watch the farm at %s (gavel login --web logs you in)", cmp.Or(config.LogURL, "http://"+config.LogListen))
 	}

@@ -57,9 +57,6 @@ func PeriodRange(first, last uint8) string {
 // FarmSeconds formats a farm time in seconds, such as "1.5 s".
 func FarmSeconds(millis int64) string { return fmt.Sprintf("%.1f s", float64(millis)/1000) }
 
-// FarmNow returns a phrase that states the current farm time, so that readers can compare other times with it.
-func FarmNow(millis int64) string { return "it is " + FarmSeconds(millis) + " of farm time" }
-
 // Lasting formats a duration without trailing zero units, such as "2h" for 2h0m0s. A very long duration is given in
 // days.
 func Lasting(d time.Duration) string {

@@ -12,7 +12,6 @@ func TestNumbersReadAsPeopleSayThem(t *testing.T) {
 		Count(uint64(2), "bid"):           "2 bids",
 		PeriodRange(4, 4):                 "period 4",
 		PeriodRange(1, 4):                 "periods 1 to 4",
-		FarmNow(212_449):                  "it is 212.4 s of farm time",
 		Lasting(time.Hour):                "1h",
 		Lasting(90 * time.Minute):         "1h30m",
 		Lasting(10 * time.Second):         "10s",

@@ -159,11 +159,9 @@ func (n *Notes) Flush() {
 	}
 }
 
-// Cached records that the action cache returned r. The invocation is taken from the request metadata in ctx.
-func (n *Notes) Cached(ctx context.Context, r *repb.ActionResult) { NoteHit(ctx, n, nil, r) }
-
-// NoteHit is like Notes.Cached, but also records the action's digest, which it takes from the request q.
-func NoteHit(ctx context.Context, n *Notes, q *repb.GetActionResultRequest, r *repb.ActionResult) {
+// Cached records that the action cache returned r for the request q. The invocation is taken from the request metadata
+// in ctx.
+func (n *Notes) Cached(ctx context.Context, q *repb.GetActionResultRequest, r *repb.ActionResult) {
 	m := assurancepb.MetadataOf(ctx)
 	note := noteOf(gavelv1.InvocationNote_KIND_CACHED, m, r)
 	if d, blake3, err := ActionOf(q.GetActionDigest(), q.GetDigestFunction()); err == nil {

@@ -77,7 +77,7 @@ func (p *Proxy) GetActionResult(ctx context.Context, q *repb.GetActionResultRequ
 	}
 	r, err := p.results.GetActionResult(assurancepb.WithOrder(call, session.Pipeline.Order()), q)
 	if err == nil {
-		NoteHit(ctx, session.Notes, q, r)
+		session.Notes.Cached(ctx, q, r)
 	}
 	return r, err
 }

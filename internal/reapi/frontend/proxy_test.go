@@ -97,11 +97,10 @@ func TestTheProxyAsksTheCacheUnderItsOrder(t *testing.T) {
 
 func TestTheProxyOffersExecution(t *testing.T) {
 	onFarm(t, func(r *rig) {
-		for name, farm := range map[string]*grpc.ClientConn{"this release": r.coordinator(func(*grpc.Server) {}), "an earlier one": serve(r.T, func(*grpc.Server) {})} {
-			offers, err := repb.NewCapabilitiesClient(serve(r.T, NewProxy(farm, r.server).Register)).GetCapabilities(r.Context(), &repb.GetCapabilitiesRequest{})
-			if !offers.GetExecutionCapabilities().GetExecEnabled() {
-				r.Errorf("%s: %v, %v", name, offers, err)
-			}
+		farm := r.coordinator(func(*grpc.Server) {})
+		offers, err := repb.NewCapabilitiesClient(serve(r.T, NewProxy(farm, r.server).Register)).GetCapabilities(r.Context(), &repb.GetCapabilitiesRequest{})
+		if !offers.GetExecutionCapabilities().GetExecEnabled() {
+			r.Errorf("%v, %v", offers, err)
 		}
 	})
 }

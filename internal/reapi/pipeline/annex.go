@@ -27,7 +27,7 @@ const MaxInlineBytes = 1 << 20
 type Opener func(context.Context) ([]byte, error)
 
 // ResultOf converts a command's result to a REAPI ActionResult. It also returns the Tree messages that the result refers to, and
-// the digests of all output files. `run` holds the side outputs, and is nil if the farm's rules have none.
+// the digests of all output files. `run` holds the side outputs, and is nil if they are unknown.
 func ResultOf(a *action.Action, m *build.Manifest, run *sideoutputs.Run) (r *repb.ActionResult, trees map[cas.Digest][]byte, files []cas.Digest, err error) {
 	if run != nil && len(run.Files) > 0 {
 		m = withSideOutputs(m, run.Files)

@@ -12,7 +12,6 @@ import (
 	"gavel/cas"
 	"gavel/internal/reapi/pipeline"
 	"gavel/internal/testkit/fakefarm"
-	"gavel/raftfsm/build"
 )
 
 func (r *rig) stores(text string) bool {
@@ -85,24 +84,19 @@ func TestAPricedPoolKeepsStreamsEncrypted(t *testing.T) {
 
 // An output that was not made may be one that the client does not need. One that the farm refuses fails the action.
 func TestMissingOutputs(t *testing.T) {
-	for _, rules := range []build.Rules{build.RulesGuarded, build.NewestRules} {
-		for _, j := range []job{
-			{Name: "a", Lacks: "gavel: the output \"out/a\" was not made\n"},
-			{Name: "a", Lacks: "gavel: \"out/a\" is a symlink out of the build\n", Refused: true},
-		} {
-			onFarm(t, func(s *settings, _ *pipeline.Order) { s.Rules = rules }, func(r *rig) {
-				c := r.run(j)
-				if c.err != nil || (c.Result.ExitCode == 1) != j.Refused || len(c.Result.OutputFiles) > 0 {
-					r.Fatalf("rules %d, after %q: %v, %v", rules, j.Lacks, c.Result, c.err)
-				}
-				if rules == build.RulesGuarded {
-					return
-				}
-				if (status.Code(c.Fault()) == codes.FailedPrecondition) != j.Refused || string(c.Result.StdoutRaw) != string(fakefarm.Printed("a")) {
-					r.Errorf("after %q: %v, and the command printed %q", j.Lacks, c.Fault(), c.Result.StdoutRaw)
-				}
-			})
-		}
+	for _, j := range []job{
+		{Name: "a", Lacks: "gavel: the output \"out/a\" was not made\n"},
+		{Name: "a", Lacks: "gavel: \"out/a\" is a symlink out of the build\n", Refused: true},
+	} {
+		onFarm(t, nil, func(r *rig) {
+			c := r.run(j)
+			if c.err != nil || (c.Result.ExitCode == 1) != j.Refused || len(c.Result.OutputFiles) > 0 {
+				r.Fatalf("after %q: %v, %v", j.Lacks, c.Result, c.err)
+			}
+			if (status.Code(c.Fault()) == codes.FailedPrecondition) != j.Refused || string(c.Result.StdoutRaw) != string(fakefarm.Printed("a")) {
+				r.Errorf("after %q: %v, and the command printed %q", j.Lacks, c.Fault(), c.Result.StdoutRaw)
+			}
+		})
 	}
 }
 

@@ -285,6 +285,6 @@ func (all *claimer) send(due []*claim) {
 		retry.Wake(c.heard)
 	}
 	for id := range hurried {
-		all.tasks.run(func() { all.farm.insist(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
+		all.tasks.run(func() { all.farm.insist(build.TypeHurry, &build.Hurry{Build: id}) })
 	}
 }

@@ -42,7 +42,7 @@ func (b *batcher) reportDemand(tell Demand) {
 			told = len(slots) > 0 // when the queue becomes empty, send one empty report to cancel the previous report
 			ctx, cancel := context.WithTimeout(b.tasks.ctx, tellTimeout)
 			if err := tell(ctx, &gavelv1.DemandReport{Source: source, Slots: slots}); err != nil {
-				b.log.Debug("the queued actions could not be reported to the farm", "why", err) // farms on earlier releases do not support demand reports
+				b.log.Debug("the queued actions could not be reported to the farm", "why", err)
 			}
 			cancel()
 		}

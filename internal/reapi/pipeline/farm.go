@@ -32,8 +32,7 @@ const (
 	// earlyTimeout is how long to wait for the early result once the builder has committed. If none comes, the client must wait for
 	// the verdict. The farm is then told to start the validators at once, instead of waiting for idle workers.
 	earlyTimeout = 2 * time.Second
-	// callsAtOnce limits concurrent submissions, and also concurrent log reads. A coordinator allows 64 concurrent
-	// calls per account. Earlier releases also allow only 64 streams.
+	// callsAtOnce limits concurrent submissions. A coordinator allows 64 concurrent calls per account.
 	callsAtOnce = 32
 	// tellTimeout is the timeout for background calls to the farm, for which no client waits.
 	tellTimeout = 10 * time.Second
@@ -66,7 +65,7 @@ func newFarm(c Config, store *blobs, t *tasks) *farm {
 	return &farm{
 		own:       own,
 		liveOrder: &liveOrder{Order: c.Order, to: c.Farm, tasks: t}, store: store, record: c.Record, log: c.Log, workers: c.Workers,
-		logs:   &logs{farm: c.Farm, key: c.Order.LogKey, streams: semaphore.NewWeighted(callsAtOnce), log: c.Log},
+		logs:   &logs{farm: c.Farm, key: c.Order.LogKey},
 		budget: &budget{limit: c.Order.Total, changed: make(chan struct{})}, calls: semaphore.NewWeighted(callsAtOnce),
 	}
 }
@@ -118,16 +117,16 @@ func (f *farm) build(ctx context.Context, a Action, again int) (Answer, error) {
 	var early Answer
 	b, err := f.await(ctx, a, id)
 	if err == nil && isEarly(b) {
-		if early, err = f.read(ctx, a, b, Answer{}); err != nil || early.cut || failed(early.Manifest) { // such a result must wait for its verdict
+		if early, err = f.read(ctx, a, b, Answer{}); err != nil || failed(early.Manifest) { // such a result must wait for its verdict
 			a.provisional = false
-			f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
+			f.sendOnce(build.TypeHurry, &build.Hurry{Build: id})
 			b, err = f.await(ctx, a, id)
 		}
 	}
 	if err != nil {
 		f.own.Remove(id)
 		if errors.Is(context.Cause(ctx), ErrCancelled) {
-			f.sendOnce(0, build.TypeCancel, &build.Cancel{Build: id})
+			f.sendOnce(build.TypeCancel, &build.Cancel{Build: id})
 		}
 		return Answer{}, err
 	}
@@ -158,7 +157,7 @@ func ended(b *gavelv1.Build) bool   { return settled(b) || b.State == build.Pric
 // await watches a build until it ends. If a.provisional is set, await returns as soon as the build has an early result.
 func (f *farm) await(ctx context.Context, a Action, id build.ID) (*gavelv1.Build, error) {
 	started, committed := false, false
-	hurry := time.AfterFunc(math.MaxInt64, func() { f.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id}) })
+	hurry := time.AfterFunc(math.MaxInt64, func() { f.sendOnce(build.TypeHurry, &build.Hurry{Build: id}) })
 	defer hurry.Stop()
 	return f.watch(ctx, id, func(b *gavelv1.Build) bool {
 		if b.CommittedMillis > 0 && !committed && (a.provisional || a.earlier != build.ID{}) { // the validators of a resumed build may also be waiting for idle workers
@@ -240,10 +239,10 @@ func deliverable(b *gavelv1.Build, o assurance.Order) error {
 	return status.Errorf(code, "build %x ended %s: %s%s", b.Id, b.Verdict, display.GaveUpReason(b), hint)
 }
 
-// read returns the result of a build. `early` is the answer that was read before the verdict, if any. Its manifest, side
-// outputs and log are reused where they still apply.
+// read returns the result of a build. `early` is the answer that was read before the verdict, if any. Its manifest and side
+// outputs are reused where they still apply.
 func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answer) (answer Answer, err error) {
-	answer = Answer{Assurance: assurancepb.Of(b), Build: b, Row: -1, Manifest: early.Manifest, log: early.log, runs: early.runs}
+	answer = Answer{Assurance: assurancepb.Of(b), Build: b, Row: -1, Manifest: early.Manifest, runs: early.runs}
 	sum, size := b.Manifest, b.ManifestBytes
 	if isEarly(b) {
 		sum, size = b.EarlyManifest, b.EarlyManifestBytes
@@ -251,8 +250,7 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 	if len(sum) != len(build.ID{}) {
 		return Answer{}, status.Errorf(codes.Internal, "build %x was delivered without a manifest", b.Id)
 	}
-	known := bytes.Equal(sum, early.Build.GetEarlyManifest())
-	if !known {
+	if !bytes.Equal(sum, early.Build.GetEarlyManifest()) {
 		answer.Manifest = new(build.Manifest)
 		raw, err := f.store.reader(ctx)(cas.OfSum(build.ID(sum), int64(size)))
 		if err == nil {
@@ -262,29 +260,17 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 			return Answer{}, fmt.Errorf("reading the manifest: %w", err)
 		}
 	}
-	switch {
-	case a.Action.Annexed:
-		if early.runs == nil || !bytes.Equal(b.Annex, early.Build.Annex) {
-			if answer.runs, err = f.readAnnex(ctx, a.Action, b); err != nil {
-				return Answer{}, err
-			}
+	if early.runs == nil || !bytes.Equal(b.Annex, early.Build.Annex) {
+		if answer.runs, err = f.readAnnex(ctx, a.Action, b); err != nil {
+			return Answer{}, err
 		}
-		answer.run = &answer.runs[0]
-	case known:
-	case a.Action.Rows() > 0:
-		answer.log, answer.cut = f.logs.read(ctx, build.ID(b.Id), true, maxShiftLogBytes)
-	default:
-		answer.log, answer.cut = f.logs.read(ctx, build.ID(b.Id), answer.Manifest.Status != build.StatusExited, maxLogBytes)
 	}
+	answer.run = &answer.runs[0]
 	return answer, nil
 }
 
-// sendOnce sends a command to the farm without retries, and reports whether a retry may succeed. It sends
-// nothing unless the farm's rules include `rule`.
-func (f *farm) sendOnce(rule build.Rule, kind build.Type, payload wire.Record) (again bool) {
-	if !build.Rules(f.lastInfo().Rules).Has(rule) {
-		return false
-	}
+// sendOnce sends a command to the farm without retries, and reports whether a retry may succeed.
+func (f *farm) sendOnce(kind build.Type, payload wire.Record) (again bool) {
 	ctx, stop := context.WithTimeout(f.tasks.ctx, tellTimeout)
 	defer stop()
 	_, err := f.to.Do(ctx, kind, payload)
@@ -295,14 +281,14 @@ func (f *farm) sendOnce(rule build.Rule, kind build.Type, payload wire.Record) (
 }
 
 // insist is like sendOnce, but retries in the background after a temporary failure. The command must be idempotent.
-func (f *farm) insist(rule build.Rule, kind build.Type, payload wire.Record) {
-	if !f.sendOnce(rule, kind, payload) {
+func (f *farm) insist(kind build.Type, payload wire.Record) {
+	if !f.sendOnce(kind, payload) {
 		return
 	}
 	f.tasks.run(func() {
 		ctx, stop := context.WithTimeout(f.tasks.ctx, insistFor)
 		defer stop()
-		for pauses := (retry.Backoff{First: time.Second, Most: time.Minute}); pauses.Pause(ctx) && f.sendOnce(rule, kind, payload); {
+		for pauses := (retry.Backoff{First: time.Second, Most: time.Minute}); pauses.Pause(ctx) && f.sendOnce(kind, payload); {
 		}
 	})
 }

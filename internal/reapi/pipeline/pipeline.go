@@ -102,12 +102,10 @@ type Answer struct {
 	// streams that the store does not hold as plaintext.
 	Sealed map[cas.Digest]Opener
 
-	run     *sideoutputs.Run  // the side outputs; nil if the farm's rules have none, and Answer.log is used instead
+	run     *sideoutputs.Run  // the side outputs; nil for an answer that an earlier process gave
 	runs    []sideoutputs.Run // the side outputs of each row of a shift
-	log     []byte
-	cut     bool   // part of the log did not arrive
-	direct  *Given // set instead of Build for a direct answer
-	earlier bool   // another process submitted the build
+	direct  *Given            // set instead of Build for a direct answer
+	earlier bool              // another process submitted the build
 
 	early *gavelv1.InvocationAnswer // a provisional answer's entry in the invocation's record, which Noted returns; otherwise nil
 }

@@ -52,7 +52,6 @@ type Given struct {
 	Worker     build.ID
 	WorkerName string
 	Signature  []byte
-	Log        []byte           // not saved in the Record
 	Took       time.Duration    // not saved in the Record
 	Run        *sideoutputs.Run // the side outputs, or nil; not saved in the Record, but their blobs are in the store
 }
@@ -115,7 +114,7 @@ func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
 	}
 	a.provisional = a.provisional && p.open.Load() < maxOpen
 	if g := p.ask(ctx, a); g != nil {
-		if answer := (Answer{Manifest: g.Manifest, Row: -1, log: g.Log, run: g.Run, direct: g}); p.mayGive(ctx, a, g, &answer) {
+		if answer := (Answer{Manifest: g.Manifest, Row: -1, run: g.Run, direct: g}); p.mayGive(ctx, a, g, &answer) {
 			return p.give(a, g, answer), nil
 		}
 	}
@@ -125,7 +124,7 @@ func (p *provisional) Execute(ctx context.Context, a Action) (Answer, error) {
 		if g := (&Given{Manifest: answer.Manifest, Build: id}); p.mayGive(ctx, a, g, &answer) {
 			return p.give(a, g, answer), nil
 		}
-		p.farm.sendOnce(build.RuleIdleRebuilds, build.TypeHurry, &build.Hurry{Build: id})
+		p.farm.sendOnce(build.TypeHurry, &build.Hurry{Build: id})
 		answer, err = wait(ctx, p.tasks, answer.Final)
 	}
 	if err == nil {
@@ -219,7 +218,7 @@ func (p *provisional) confirm(a Action, g *Given, early *gavelv1.InvocationAnswe
 		p.log.Error("a provisional answer was refuted", "action", a.Name, "instead", against.source())
 		p.refute(g, final)
 		if g.Worker != (build.ID{}) && against.Row >= 0 {
-			p.farm.insist(build.RuleDirectBuilder, build.TypeRefuteAnswer, &build.RefuteAnswer{
+			p.farm.insist(build.TypeRefuteAnswer, &build.RefuteAnswer{
 				Build: build.ID(against.Build.Id), Row: uint32(against.Row), Worker: g.Worker, Action: g.Action.Sum(),
 				Signed: cas.Of(g.Manifest.Bytes()).Sum(), Delivered: cas.Of(against.Manifest.Bytes()).Sum(), Signature: g.Signature,
 			})

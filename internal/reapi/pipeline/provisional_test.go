@@ -114,25 +114,23 @@ func TestAnExpiredOrderGetsNoDirectAnswer(t *testing.T) {
 }
 
 func TestFailuresWaitForTheirVerdict(t *testing.T) {
-	for rules, hurries := range map[build.Rules]int{build.NewestRules: 1, build.RulesGuarded: 0} {
-		onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = rules }, func(r *rig) {
-			_, answers := r.learnDirect()
-			c := r.run(job{Name: "a", Exit: 1})
-			r.right(c)
-			if c.Result.ExitCode != 1 || c.Assurance.Verdict != assurance.Reproduced || len(r.farm.Answers()) > answers {
-				r.Errorf("rules %d: the answer is %+v", rules, c.Answer)
-			}
-			if got := fakefarm.Told[*build.Hurry](r.farm); len(got) != hurries {
-				r.Errorf("rules %d: %d builds are hurried, want %d", rules, len(got), hurries)
-			}
-		})
-	}
+	onFarm(t, early, func(r *rig) {
+		_, answers := r.learnDirect()
+		c := r.run(job{Name: "a", Exit: 1})
+		r.right(c)
+		if c.Result.ExitCode != 1 || c.Assurance.Verdict != assurance.Reproduced || len(r.farm.Answers()) > answers {
+			r.Errorf("the answer is %+v", c.Answer)
+		}
+		if got := fakefarm.Told[*build.Hurry](r.farm); len(got) != 1 {
+			r.Errorf("%d builds are hurried, want 1", len(got))
+		}
+	})
 }
 
 // An action that waited for the verdict about its builder's failure did not end with its context. Its build went on,
 // and a server could not stop.
 func TestCancellingAFailureThatWaits(t *testing.T) {
-	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = build.RulesGuarded }, func(r *rig) {
+	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Unhurried = true }, func(r *rig) {
 		c := r.beginAll([]job{{Name: "a", Exit: 1}})[0]
 		c.cancel(pipeline.ErrCancelled)
 		c.wait()
@@ -144,7 +142,7 @@ func TestCancellingAFailureThatWaits(t *testing.T) {
 }
 
 func TestCancellingAFailedRowThatWaits(t *testing.T) {
-	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = build.RulesGuarded }, func(r *rig) {
+	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Unhurried = true }, func(r *rig) {
 		r.learn()
 		calls := r.beginAll(append(jobs("a", rows, short), job{Name: "fails", Exit: 1}))
 		r.right(calls[:rows]...)
@@ -153,21 +151,6 @@ func TestCancellingAFailedRowThatWaits(t *testing.T) {
 			r.Errorf("it ends after %v with %v", c.took, c.err)
 		}
 		r.ended(calls[0].job, true)
-	})
-}
-
-// Each row of a shift whose log had not come with the builder's result was built again alone.
-func TestALateLogCostsNoSecondBuild(t *testing.T) {
-	onFarm(t, func(s *settings, o *pipeline.Order) { early(s, o); s.Rules = build.RulesGuarded }, func(r *rig) {
-		before := r.learn()
-		r.farm.Set(func(s *settings) { s.LateLogs = true })
-		for _, c := range r.beginAll(mixed()) {
-			r.right(c)
-			if c.Final != nil {
-				r.Errorf("%s is answered after %v with %+v", c.job.Name, c.took, c.Assurance)
-			}
-		}
-		r.built(before, 1, rows)
 	})
 }
 

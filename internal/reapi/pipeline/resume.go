@@ -213,13 +213,6 @@ func (r *resume) read(ctx context.Context, b *gavelv1.Build) (*earlierBuild, err
 	if e.whole = wire.Decode(b.Terms, e.terms) == nil; !e.whole {
 		e.terms = &build.Terms{Pool: b.Pool}
 	}
-	if e.terms.Pool == "" { // release 0b7fcf57 does not report a build's pool
-		view, err := r.farm.watch(ctx, e.id, func(*gavelv1.Build) bool { return true })
-		if err != nil {
-			return nil, err
-		}
-		e.terms.Pool = view.Pool
-	}
 	of, actions, err := r.actionsOf(ctx, b)
 	if err != nil {
 		return nil, err

@@ -54,7 +54,7 @@ func (b *batcher) recallRunTimes(store RunTimes) {
 	defer cancel()
 	list, err := store.Recall(ctx)
 	if err != nil {
-		b.log.Debug("the run times of earlier actions are not known", "why", err) // farms on earlier releases keep none
+		b.log.Debug("the run times of earlier actions are not known", "why", err)
 		return
 	}
 	earlier := make(map[batch.TimesID]batch.Times, len(list))

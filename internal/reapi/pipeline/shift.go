@@ -14,7 +14,7 @@ const shiftMillis = 3 * action.RowMillis
 
 // groupOf returns a key that is equal for actions that may be batched into one build.
 func groupOf(a Action, limits build.Size) string {
-	return fmt.Sprintf("%q %q %s %t %t %x %t %t %v", a.Place.Pool, a.Place.Kind, a.Action.Root, a.Action.Annexed, a.Action.Test, a.builder, a.provisional, a.verified, limits)
+	return fmt.Sprintf("%q %q %s %t %x %t %t %v", a.Place.Pool, a.Place.Kind, a.Action.Root, a.Action.Test, a.builder, a.provisional, a.verified, limits)
 }
 
 func (a Action) isTest() bool { return a.tests || a.Action.Test }

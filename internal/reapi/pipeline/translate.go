@@ -188,9 +188,7 @@ func (t *translate) compose(ctx context.Context, a Action, answer Answer) (Answe
 	answer.Result, answer.Of = r, a.Prepared
 	var streams []cas.Digest
 	var compared *Compared
-	if answer.run == nil {
-		err = answer.addLog()
-	} else {
+	if answer.run != nil {
 		compared = ComparedOf(a.Action, answer.Manifest, answer.Build.GetStreamsCompared(), answer.Row)
 		answer.RemarksDigest, answer.Sealed = answer.run.Remarks.Plain.Digest(), map[cas.Digest]Opener{}
 		streams, err = t.addStreams(ctx, a, &answer)

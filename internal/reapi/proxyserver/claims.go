@@ -15,8 +15,7 @@ import (
 )
 
 // Ask implements pipeline.Claims. It looks up an action in the cache, and sends the claim (the announcement that this
-// request wants to build the action) in the same call. So the claim costs no round trip. A farm of an earlier release
-// ignores the claim.
+// request wants to build the action) in the same call. So the claim costs no round trip.
 func (c account) Ask(ctx context.Context, a pipeline.Action, o assurance.Order, claim *gavelv1.Claim) (*repb.ActionResult, *gavelv1.ClaimState, error) {
 	raw, err := proto.Marshal(claim)
 	if err != nil {

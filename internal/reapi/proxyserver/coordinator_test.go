@@ -56,11 +56,9 @@ type coordinator struct {
 	server   *grpc.Server
 	listener *bufconn.Listener
 
-	account          atomic.Pointer[build.ID] // of all builds in ListBuilds
-	poolless         atomic.Bool              // Recent is that of release 0b7fcf57
-	streams, watches atomic.Int64             // calls of Watch so far, and their watches now
-	calls            chan string              // unless full, it gets the method of each call
-	breaks           chan error               // ends a call of Watch
+	streams, watches atomic.Int64 // calls of Watch so far, and their watches now
+	calls            chan string  // unless full, it gets the method of each call
+	breaks           chan error   // ends a call of Watch
 }
 
 // everybody may read and write all blobs.
@@ -70,7 +68,7 @@ func (everybody) MayRead(context.Context, [32]byte, cas.Digest) (bool, error) { 
 func (everybody) MayWrite(context.Context, [32]byte, cas.Digest) error        { return nil }
 func (everybody) Grant(context.Context, [32]byte, []cas.Digest) error         { return nil }
 
-func newCoordinator(t *testing.T, earlierRelease bool) *coordinator {
+func newCoordinator(t *testing.T) *coordinator {
 	pings := grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Second})
 	c := &coordinator{farm: fakefarm.New(t), calls: make(chan string, 100), listener: bufconn.Listen(1 << 16), breaks: make(chan error)}
 	c.server = grpc.NewServer(grpc.WaitForHandlers(true), pings, grpc.InTapHandle(func(ctx context.Context, call *tap.Info) (context.Context, error) {
@@ -80,7 +78,6 @@ func newCoordinator(t *testing.T, earlierRelease bool) *coordinator {
 		}
 		return ctx, nil
 	}))
-	c.account.Store(new(build.AccountID(key.PublicPKIX())))
 	blobs := server.New(server.Config{
 		Instance: server.Instance{Store: c.farm.Store, Access: everybody{}}, Log: slog.New(slog.DiscardHandler),
 		Instances:   map[string]server.Instance{api.ImagesInstance: {Store: c.farm.Store, Access: everybody{}}},
@@ -89,11 +86,9 @@ func newCoordinator(t *testing.T, earlierRelease bool) *coordinator {
 	blobs.Register(c.server)
 	gavelv1.RegisterFarmServer(c.server, c)
 	repb.RegisterActionCacheServer(c.server, c)
-	if !earlierRelease {
-		gavelv1.RegisterBuildsServer(c.server, c)
-		gavelv1.RegisterAnswersServer(c.server, c)
-		gavelv1.RegisterRegistriesServer(c.server, &registries{})
-	}
+	gavelv1.RegisterBuildsServer(c.server, c)
+	gavelv1.RegisterAnswersServer(c.server, c)
+	gavelv1.RegisterRegistriesServer(c.server, &registries{})
 	go c.server.Serve(c.listener)
 	t.Cleanup(func() { c.server.Stop(); blobs.Close() })
 	return c
@@ -216,20 +211,7 @@ func (c *coordinator) attached(q *gavelv1.WatchRequest, b *gavelv1.Build) (blobs
 
 func (c *coordinator) Recent(ctx context.Context, _ *gavelv1.RecentRequest) (*gavelv1.ListBuildsResponse, error) {
 	list, err := c.farm.Recent(ctx)
-	for _, b := range list {
-		if c.poolless.Load() {
-			b.Pool, b.Terms = "", nil
-		}
-	}
 	return &gavelv1.ListBuildsResponse{Builds: list}, err
-}
-
-func (c *coordinator) ListBuilds(ctx context.Context, _ *gavelv1.ListBuildsRequest) (*gavelv1.ListBuildsResponse, error) {
-	list, err := c.Recent(ctx, nil)
-	for _, b := range list.Builds {
-		b.Requester, b.Terms = c.account.Load()[:], nil
-	}
-	return list, err
 }
 
 func (c *coordinator) Record(ctx context.Context, q *gavelv1.RecordRequest) (*gavelv1.RecordResponse, error) {

@@ -46,7 +46,7 @@ func (i images) resolve(ctx context.Context, name string) (platform.Image, error
 		if r.Pulling { // the coordinator has waited
 			continue
 		}
-		if r.OtherOwner != "" { // a coordinator of an earlier release does not refuse the name itself
+		if r.OtherOwner != "" { // a coordinator of release ef2a0a81 does not refuse the name itself
 			return platform.Image{}, status.Error(codes.FailedPrecondition, ociimage.OtherOwnerRefusal(name, r.OtherOwner, r.Digest))
 		}
 		img := platform.Image{Root: r.Digest, Bytes: r.Bytes}

@@ -21,14 +21,6 @@ var (
 	tools       = platform.Image{Root: "sha256:" + cas.Of(toolsConfig).Hash, Env: []attest.EnvVar{{Name: "CC", Value: "cc -D=1"}}, Bytes: 1234}
 )
 
-// Images is that of an earlier release, which finds exact names.
-func (c *coordinator) Images(_ context.Context, q *gavelv1.ImagesRequest) (*gavelv1.ImagesResponse, error) {
-	if q.Image != "tools" && q.Image != tools.Root {
-		return nil, status.Error(codes.NotFound, "there is no such image")
-	}
-	return &gavelv1.ImagesResponse{Images: []*gavelv1.Image{{Digest: tools.Root, ConfigBytes: uint64(len(toolsConfig)), Bytes: tools.Bytes}}}, nil
-}
-
 // registries pulls an image for two calls.
 type registries struct {
 	gavelv1.UnimplementedRegistriesServer
@@ -46,7 +38,7 @@ func (r *registries) Resolve(context.Context, *gavelv1.ResolveImageRequest) (*ga
 }
 
 func TestAProxyWaitsForAPullAndRemembersItsImage(t *testing.T) {
-	onFarm(t, false, func(r *rig) {
+	onFarm(t, func(r *rig) {
 		for range 1000 { // the rig's clock stands still
 			if got, err := r.parts.Store.Image(r.Context(), "docker://tools:1"); err != nil || !reflect.DeepEqual(got, tools) {
 				r.Fatalf("%+v, %v", got, err)

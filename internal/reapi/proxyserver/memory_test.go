@@ -59,7 +59,7 @@ func TestAProxyFetchesNothingThatHasPassedThroughIt(t *testing.T) {
 	// The process has one zstd encoder. Its channel must not be made in one test's time.
 	_, err := io.Copy(io.Discard, compression.Pack(strings.NewReader("no hole")))
 	check(t, err)
-	onFarm(t, false, func(r *rig) {
+	onFarm(t, func(r *rig) {
 		r.farm.Set(func(s *fakefarm.Settings) { s.Verify = time.Second / 2 }) // a longer build renews its claim
 		ctx, conn := r.Context(), r.bazel()
 		store, err := client.New([]grpc.ClientConnInterface{conn}, client.Options{})

@@ -38,9 +38,9 @@ type rig struct {
 	parts  pipeline.Config
 }
 
-func onFarm(t *testing.T, earlierRelease bool, test func(*rig)) {
+func onFarm(t *testing.T, test func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t, coordinator: newCoordinator(t, earlierRelease)}
+		r := &rig{T: t, coordinator: newCoordinator(t)}
 		r.farm.Set(func(s *fakefarm.Settings) { s.Slots = 100 })
 		r.start()
 		test(r)
@@ -110,7 +110,7 @@ func (r *rig) right(all []execution) {
 }
 
 func TestOneStreamWatchesAllBuilds(t *testing.T) {
-	onFarm(t, false, func(r *rig) {
+	onFarm(t, func(r *rig) {
 		r.right(r.begin(70))
 		if r.streams.Load() != 1 {
 			r.Errorf("%d streams were opened", r.streams.Load())
@@ -122,7 +122,7 @@ func TestOneStreamWatchesAllBuilds(t *testing.T) {
 }
 
 func TestWatchesGoOnAfterTheirStreamHasBroken(t *testing.T) {
-	onFarm(t, false, func(r *rig) {
+	onFarm(t, func(r *rig) {
 		all := r.begin(5)
 		r.breaks <- status.Error(codes.Unavailable, "the coordinator stops")
 		r.right(all)
@@ -133,7 +133,7 @@ func TestWatchesGoOnAfterTheirStreamHasBroken(t *testing.T) {
 }
 
 func TestAWatchEndsWithItsReaderOrItsError(t *testing.T) {
-	onFarm(t, false, func(r *rig) {
+	onFarm(t, func(r *rig) {
 		r.begin(1)
 		for range r.parts.Farm.WatchBuild(r.Context(), r.farm.Builds()[0].ID) {
 			break
@@ -152,7 +152,7 @@ func TestAWatchEndsWithItsReaderOrItsError(t *testing.T) {
 }
 
 func TestAWatchEndsWhenTheFarmHasGone(t *testing.T) {
-	onFarm(t, false, func(r *rig) {
+	onFarm(t, func(r *rig) {
 		e := r.begin(1)[0]
 		r.server.Stop()
 		select {
@@ -167,29 +167,16 @@ func TestAWatchEndsWhenTheFarmHasGone(t *testing.T) {
 }
 
 func TestARestartedProxyPaysNothingTwice(t *testing.T) {
-	for _, release := range []string{"this", "0b7fcf57", "without the service Builds"} {
-		onFarm(t, release == "without the service Builds", func(r *rig) {
-			r.poolless.Store(release == "0b7fcf57")
-			r.begin(3)
-			r.proxy.Close()
-			r.start()
-			r.right(r.begin(3))
-		})
-	}
-}
-
-func TestAnotherAccountsBuildsAreNotResumed(t *testing.T) {
-	onFarm(t, true, func(r *rig) {
-		r.begin(1)
-		r.account.Store(&build.ID{'x'})
-		if list, err := r.parts.Recent(r.Context()); len(list) > 0 || err != nil {
-			r.Errorf("%v, %v", list, err)
-		}
+	onFarm(t, func(r *rig) {
+		r.begin(3)
+		r.proxy.Close()
+		r.start()
+		r.right(r.begin(3))
 	})
 }
 
 func TestTheFarmRecordsEarlyAndWithheldResults(t *testing.T) {
-	onFarm(t, false, func(r *rig) {
+	onFarm(t, func(r *rig) {
 		r.farm.Upload(fakefarm.Job{Name: "0", Forged: 1})
 		r.farm.Set(func(s *fakefarm.Settings) { s.Rules = build.RulesGuarded })
 		<-r.begin(1)[0].response

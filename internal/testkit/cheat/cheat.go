@@ -49,7 +49,7 @@ func Of(c worker.Config) string {
 func Run(ctx context.Context, c worker.Config) error {
 	kind := Of(c)
 	if kind == "" {
-		return worker.Run(ctx, c)
+		return worker.Run(ctx, c, worker.Surroundings{})
 	}
 	if !slices.Contains(Kinds, kind) {
 		return fmt.Errorf(`%w: "misbehave" is %q, want one of %s`, ErrRefused, kind, strings.Join(Kinds, ", "))
@@ -59,7 +59,7 @@ func Run(ctx context.Context, c worker.Config) error {
 	if kind == Forge {
 		lowball(&c)
 	}
-	return worker.RunWith(ctx, c, func(p *worker.Parts) error { return replace(p, kind) })
+	return worker.Run(ctx, c, worker.Surroundings{Replace: func(p *worker.Parts) error { return replace(p, kind) }})
 }
 
 // replace makes the parts of an honest worker dishonest.

@@ -137,7 +137,7 @@ func (r record) Close(g *pipeline.Given, o pipeline.Outcome) error {
 func (r record) Unconfirmed() (out []*pipeline.Given) {
 	for _, a := range r.Answers() {
 		if a.Outcome == nil && !a.Withheld {
-			a.Build, a.Log, a.Took, a.Run = build.ID{}, nil, 0, nil // a coordinator does not store these
+			a.Build, a.Took, a.Run = build.ID{}, 0, nil // a coordinator does not store these
 			out = append(out, &a.Given)
 		}
 	}
@@ -161,15 +161,13 @@ func (d direct) Ask(ctx context.Context, a *action.Action, _ cas.Digest) (*pipel
 	if _, _, err := d.readAction(a.Digest); err != nil {
 		return nil, err
 	}
-	g := &pipeline.Given{Worker: DirectWorker, WorkerName: "direct", Signature: []byte("signed"), Log: Printed(a.Argv[1])}
+	g := &pipeline.Given{Worker: DirectWorker, WorkerName: "direct", Signature: []byte("signed")}
 	d.change(func() {
 		j := d.jobs[a.Argv[1]]
 		g.Manifest, _ = d.runJob(j)
 		g.Took = j.Takes
-		if a.Annexed {
-			run := d.left(j, j.Takes, nil, build.ID{})
-			g.Run = &run
-		}
+		run := d.left(j, j.Takes, nil, build.ID{})
+		g.Run = &run
 	})
 	if !retry.Pause(ctx, g.Took) || g.Manifest.ExitCode != 0 {
 		return nil, errors.New("the command did not succeed")

@@ -49,7 +49,7 @@ func (f *Farm) run(ctx context.Context, b *Build) {
 	var w work
 	if s.Ends == 0 && f.execute(ctx, b, &w) {
 		validators, stop := context.WithTimeout(ctx, s.Verify)
-		f.await(validators, func() bool { return b.hurried })
+		f.await(validators, func() bool { return b.hurried && !s.Unhurried })
 		stop()
 		if ctx.Err() == nil {
 			verdict = w.verdict

@@ -52,9 +52,9 @@ type Settings struct {
 	Sandbox   time.Duration // the part of each job's time that its builder's opening leaves out
 
 	Away       bool  // no coordinator answers
+	Unhurried  bool  // the validators take their time even after a Hurry
 	Refuse     error // unless nil, the answer to submissions
 	NoReceipts bool  // submissions are taken, and their outcome is unknown
-	LateLogs   bool  // a log comes only with the verdict
 	NoRecord   bool  // the record cannot be written
 }
 
@@ -297,9 +297,6 @@ func (f *Farm) WatchBuild(ctx context.Context, id [32]byte) iter.Seq2[*gavelv1.B
 // ReadLog implements pipeline.Farm. A log is one chunk.
 func (f *Farm) ReadLog(ctx context.Context, id [32]byte, _ bool) iter.Seq2[*gavelv1.LogChunk, error] {
 	return follow(ctx, f, id, func(b *Build) (*gavelv1.LogChunk, bool) {
-		if f.set.LateLogs && !b.settled() {
-			return nil, false
-		}
 		return b.log, b.log != nil || b.settled()
 	})
 }

@@ -130,7 +130,7 @@ func (s *sites) employ(w *worker) {
 	}
 	in := genuine.Surroundings{Dial: s.farm.net.dialer(w.host), Runner: s.runner, Synced: func() { s.farm.meter.add(workerSyncs) }}
 	s.running.Go(func() {
-		if err := genuine.RunIn(s.ctx, c, in); err != nil {
+		if err := genuine.Run(s.ctx, c, in); err != nil {
 			s.farm.history.find("%s ended by itself: %v", w.name, err)
 		}
 	})

@@ -279,7 +279,7 @@ func (n *node) start() {
 	}
 	go func() {
 		defer close(ended)
-		if err := coordinator.RunIn(ctx, c, surroundings); err != nil && ctx.Err() == nil && !n.crashed.Load() {
+		if err := coordinator.Run(ctx, c, surroundings); err != nil && ctx.Err() == nil && !n.crashed.Load() {
 			n.farm.history.find("%s ended by itself: %v", n.name, err)
 		}
 	}()

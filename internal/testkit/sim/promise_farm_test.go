@@ -206,7 +206,7 @@ func (m *machine) boot(tools string) {
 	m.halt = func() { cancel(); <-ended }
 	w.running.Go(func() {
 		defer close(ended)
-		if err := genuine.RunIn(ctx, c, genuine.Surroundings{Dial: w.farm.net.dialer(m.host), Runner: m, Replace: inform}); err != nil {
+		if err := genuine.Run(ctx, c, genuine.Surroundings{Dial: w.farm.net.dialer(m.host), Runner: m, Replace: inform}); err != nil {
 			w.find("%s ended by itself: %v", m.name, err)
 		}
 	})

@@ -137,7 +137,7 @@ func (p *patient) boot() {
 	p.halt = func() { cancel(); <-ended }
 	c.running.Go(func() {
 		defer close(ended)
-		if err := genuine.RunIn(ctx, config, genuine.Surroundings{Dial: c.farm.net.dialer(p.host), Runner: p}); err != nil {
+		if err := genuine.Run(ctx, config, genuine.Surroundings{Dial: c.farm.net.dialer(p.host), Runner: p}); err != nil {
 			c.find("%s ended by itself: %v", p.name, err)
 		}
 	})

@@ -271,7 +271,7 @@ func (f *unequalFarm) boot(s *seller) {
 		return nil
 	}
 	f.running.Go(func() {
-		if err := genuine.RunIn(f.ctx, c, genuine.Surroundings{Dial: f.farm.net.dialer(s.host), Runner: s, Replace: resize}); err != nil {
+		if err := genuine.Run(f.ctx, c, genuine.Surroundings{Dial: f.farm.net.dialer(s.host), Runner: s, Replace: resize}); err != nil {
 			f.find("%s ended by itself: %v", s.name, err)
 		}
 	})
