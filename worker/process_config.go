@@ -179,8 +179,6 @@ func ReadConfig(path string) (Config, error) {
 	return c, nil
 }
 
-func parseConfig(data []byte) (Config, error) { return parseConfigIn("", data) }
-
 // parseConfigIn parses the content of a configuration file that is in dir.
 func parseConfigIn(dir string, data []byte) (Config, error) {
 	var c Config

@@ -237,3 +237,5 @@ func TestPromisedConfig(t *testing.T) {
 		}
 	}
 }
+
+func parseConfig(data []byte) (Config, error) { return parseConfigIn("", data) }

@@ -54,9 +54,6 @@ func Create(path string) (*Dir, error) {
 	return Open(path)
 }
 
-// Path returns the directory's path, as it was opened.
-func (d *Dir) Path() string { return d.path }
-
 // Close closes the directory. Blobs that are open stay readable.
 func (d *Dir) Close() error { return d.root.Close() }
 

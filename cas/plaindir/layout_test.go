@@ -47,13 +47,13 @@ func TestBlobsComeBackWhole(t *testing.T) {
 	if err := errors.Join(err, r.Close()); err != nil || string(raw) != "main.c" {
 		t.Errorf("%q, %v", raw, err)
 	}
-	if raw, err := os.ReadFile(filepath.Join(d.Path(), "blobs/sha256", g.Hash)); err != nil || string(raw) != "main.c" {
+	if raw, err := os.ReadFile(filepath.Join(d.path, "blobs/sha256", g.Hash)); err != nil || string(raw) != "main.c" {
 		t.Errorf("the file that anybody can read: %q, %v", raw, err)
 	}
 	if err := d.Put(t.Context(), g, bytes.NewReader([]byte("main.d"))); !errors.Is(err, cas.ErrDigestMismatch) {
 		t.Errorf("a lie was stored: %v", err)
 	}
-	left, err := filepath.Glob(filepath.Join(d.Path(), "blobs/sha256/.*"))
+	left, err := filepath.Glob(filepath.Join(d.path, "blobs/sha256/.*"))
 	if err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}
@@ -81,7 +81,7 @@ func TestBlobsComeBackWhole(t *testing.T) {
 func TestFifosAreNoBlobs(t *testing.T) {
 	d := create(t)
 	g := cas.Of([]byte("x"))
-	if err := syscall.Mkfifo(filepath.Join(d.Path(), "blobs/sha256", g.Hash), 0o644); err != nil {
+	if err := syscall.Mkfifo(filepath.Join(d.path, "blobs/sha256", g.Hash), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := d.Open(t.Context(), g); err == nil {
@@ -102,7 +102,7 @@ func TestCheckAgainstOracle(t *testing.T) {
 			content := append([]byte{byte(i)}, rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(rt, "content")...)
 			g := put(t, d, string(content))
 			all = append(all, g)
-			file := filepath.Join(d.Path(), "blobs/sha256", g.Hash)
+			file := filepath.Join(d.path, "blobs/sha256", g.Hash)
 			changed := slices.Clone(content)
 			switch rapid.IntRange(0, 4).Draw(rt, "fate") {
 			case 1:

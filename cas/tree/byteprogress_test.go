@@ -72,7 +72,7 @@ func TestOneLargeFileShowsThatItMoves(t *testing.T) {
 		t.Errorf("reading it showed no progress: %+v", now)
 	}
 	h := &halting{InProcess: cas.InProcess{Store: store}, now: &now}
-	if err := UploadFiles(t.Context(), h, dir, entries, o); err != nil {
+	if err := upload(t.Context(), h, dir, entries, nil, o); err != nil {
 		t.Fatal(err)
 	}
 	if len(h.seen) != 1 || h.seen[0] < size/2 || h.seen[0] >= size || now.MovedBlobBytes != size || now.MovedBlobs != 1 {

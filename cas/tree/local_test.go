@@ -211,7 +211,7 @@ func TestUploadNoticesChanges(t *testing.T) {
 		}
 		es = es[:2] // d and d/file; the twin would do as well
 		store := newStore(t)
-		err = UploadFiles(t.Context(), store, dir, es, Options{})
+		_, _, err = UploadScanned(t.Context(), store, dir, es, Options{})
 		if !errors.Is(err, ErrChanged) || !strings.Contains(err.Error(), "d/file") {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -37,15 +37,6 @@ func UploadScanned(ctx context.Context, to cas.Uploader, dir string, entries []E
 	return root, total(entries), nil
 }
 
-// UploadFiles stores the files in es, which Scan(dir) returned. It sends only blobs that the store
-// does not have, and ignores entries that are not files.
-func UploadFiles(ctx context.Context, to cas.Uploader, dir string, es []Entry, o Options) error {
-	if err := CheckCollected(es, o.Limits); err != nil {
-		return err
-	}
-	return upload(ctx, to, dir, es, nil, o)
-}
-
 func total(es []Entry) Totals {
 	t := Totals{Entries: int64(len(es))}
 	for _, e := range es {

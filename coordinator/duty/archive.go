@@ -114,22 +114,6 @@ func (a *Archive) get(tx *bbolt.Tx, id ID) (*build.Build, error) {
 	return b, nil
 }
 
-// Newest returns at most limit archived builds, the last submitted first.
-func (a *Archive) Newest(limit int) (out []*build.Build, err error) {
-	err = a.db.View(func(tx *bbolt.Tx) error {
-		c := tx.Bucket(bucketOrder).Cursor()
-		for k, v := c.Last(); k != nil && len(out) < limit; k, v = c.Prev() {
-			b, err := a.get(tx, ID(v))
-			if err != nil {
-				return err
-			}
-			out = append(out, b)
-		}
-		return nil
-	})
-	return out, err
-}
-
 // Records returns encoded builds in the order of submission, starting at the sequence number `from`. It stops once
 // their total size reaches enoughBytes.
 func (a *Archive) Records(from uint64, enoughBytes int) (out [][]byte, err error) {

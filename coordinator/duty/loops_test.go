@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -269,18 +270,19 @@ func TestArchive(t *testing.T) {
 	}
 	defer a.Close()
 	var got []uint64
-	list, err := a.Newest(10)
+	list, err := a.Records(0, math.MaxInt)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, b := range list {
+	for _, raw := range list {
+		var b build.Build
+		if err := wire.Decode(raw, &b); err != nil {
+			t.Fatal(err)
+		}
 		got = append(got, b.Sequence)
 	}
-	if fmt.Sprint(got) != "[300 20 1]" {
-		t.Errorf("newest first: %v", got)
-	}
-	if list, _ = a.Newest(1); len(list) != 1 || list[0].Sequence != 300 {
-		t.Errorf("the newest: %v", list)
+	if fmt.Sprint(got) != "[1 20 300]" {
+		t.Errorf("in the order of submission: %v", got)
 	}
 	if b, err := a.Get(newer.ID); err != nil || b.Reason != "newer" {
 		t.Errorf("a newer version: %v, %v", b, err)
@@ -312,7 +314,7 @@ func TestArchiveCatchesUp(t *testing.T) {
 		source.changed = make(chan struct{})
 		defer run(d)()
 		pass(archivePause / 2) // a pause after each batch once capped the archive at 512 builds a second
-		if list, err := a.Newest(2 * n); err != nil || len(list) != n {
+		if list, err := a.Records(0, math.MaxInt); err != nil || len(list) != n {
 			t.Fatalf("%d archived, %v", len(list), err)
 		}
 		pass(10 * archivePause)

@@ -88,13 +88,10 @@ func (s *Server) keepNotes(ctx context.Context, account, coordinator build.ID, i
 	return nil
 }
 
-// Invocation is one run of Bazel.
-type Invocation = bazelruns.Run
-
 // TeamInvocations returns the runs with the given id that the caller or its team has reported, newest first. If
 // id is empty, it returns all runs of the caller and the team. It does not load each run's action lists. An
 // isolated CI job sees only its own runs.
-func (s *Server) TeamInvocations(ctx context.Context, id string) ([]*Invocation, error) {
+func (s *Server) TeamInvocations(ctx context.Context, id string) ([]*bazelruns.Run, error) {
 	caller, err := s.Caller(ctx)
 	if err != nil || caller == (build.ID{}) {
 		return nil, err
@@ -102,28 +99,9 @@ func (s *Server) TeamInvocations(ctx context.Context, id string) ([]*Invocation,
 	runs, err := s.Bazel.List(ctx, id)
 	s.FSM.Read(func(st *raftfsm.State) {
 		reader := st.Teammate(caller, "")
-		runs = slices.DeleteFunc(runs, func(r *Invocation) bool {
+		runs = slices.DeleteFunc(runs, func(r *bazelruns.Run) bool {
 			return r.Account != caller && !isTeammateOf(st, reader, r.Account, r.Rule)
 		})
 	})
 	return runs, err
-}
-
-// maxInvocations limits the number of runs that Invocations returns.
-const maxInvocations = 50
-
-// Invocations returns the caller's newest Bazel runs, including their action lists.
-func (s *Server) Invocations(ctx context.Context) (own []Invocation, _ error) {
-	caller, err := s.Caller(ctx)
-	if err != nil {
-		return nil, err
-	}
-	runs, err := s.Bazel.List(ctx, "")
-	for _, r := range runs {
-		if err == nil && r.Account == caller && len(own) < maxInvocations {
-			err = s.Bazel.Load(ctx, r)
-			own = append(own, *r)
-		}
-	}
-	return own, err
 }

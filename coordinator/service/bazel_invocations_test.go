@@ -31,8 +31,8 @@ func TestNotesAreTheirAccountsAlone(t *testing.T) {
 		_, err := own.Note(t.Context(), notes)
 		check(t, err)
 	}
-	got, err := f.server.Invocations(As(t.Context(), f.requester.id()))
-	if err != nil || len(got) != 1 || got[0].Built != 3 || proto.Size(got[0].Actions[0]) > 200 {
+	got, err := f.server.TeamInvocations(As(t.Context(), f.requester.id()), "")
+	if err != nil || len(got) != 1 || f.server.Bazel.Load(t.Context(), got[0]) != nil || got[0].Built != 3 || proto.Size(got[0].Actions[0]) > 200 {
 		t.Errorf("the requester sees %v, %v", got, err)
 	}
 	if got, _ := f.server.TeamInvocations(As(t.Context(), f.workers[0].id()), ""); len(got) > 0 {
@@ -68,7 +68,7 @@ func TestBranchesAreStoredOnlyUnderTheirRule(t *testing.T) {
 		f, notes := newFarmUnder(t, rules), builtNotes(1, "run", 1)
 		notes.Notes = append(notes.Notes, &gavelv1.InvocationNote{Kind: gavelv1.InvocationNote_KIND_BRANCH, Invocation: "run", Detail: "main"})
 		check(t, f.server.TakeNotes(t.Context(), f.requester.id(), notes))
-		if got, err := f.server.Invocations(As(t.Context(), f.requester.id())); err != nil || len(got) != 1 || got[0].Branch != want {
+		if got, err := f.server.TeamInvocations(As(t.Context(), f.requester.id()), ""); err != nil || len(got) != 1 || got[0].Branch != want {
 			t.Errorf("rules %d: %v, %v; want the branch %q", rules, got, err, want)
 		}
 	}

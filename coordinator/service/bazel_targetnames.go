@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
+	"gavel/coordinator/bazelruns"
 	"gavel/internal/display"
 	"gavel/raftfsm/build"
 )
@@ -64,7 +65,7 @@ func (s *Server) NamesOf(ctx context.Context, builds []*gavelv1.Build) (names []
 	if err != nil {
 		return nil, err
 	}
-	loaded, read := map[*Invocation]map[string][]*gavelv1.InvocationNote{}, 0
+	loaded, read := map[*bazelruns.Run]map[string][]*gavelv1.InvocationNote{}, 0
 	for _, b := range builds {
 		for _, r := range s.runsNear(b, runs) {
 			if loaded[r] == nil && read < maxNamingNotes {
@@ -84,22 +85,22 @@ func (s *Server) NamesOf(ctx context.Context, builds []*gavelv1.Build) (names []
 }
 
 // runsNear returns the invocations that may have asked for a build, the nearest in time first.
-func (s *Server) runsNear(b *gavelv1.Build, runs []*Invocation) (near []*Invocation) {
+func (s *Server) runsNear(b *gavelv1.Build, runs []*bazelruns.Run) (near []*bazelruns.Run) {
 	began := s.now()
 	if b.Verdict != "" && b.BeganWallMillis > 0 {
 		began = time.UnixMilli(b.BeganWallMillis)
 	}
-	distance := func(r *Invocation) time.Duration { return max(0, r.First.Sub(began), began.Sub(r.Last)) }
+	distance := func(r *bazelruns.Run) time.Duration { return max(0, r.First.Sub(began), began.Sub(r.Last)) }
 	for _, r := range runs {
 		if r.Account == build.ID(b.Requester) && r.Cached+r.Built+r.Failed > 0 && (b.Verdict != "" || distance(r) < liveWithin) {
 			near = append(near, r)
 		}
 	}
-	slices.SortStableFunc(near, func(x, y *Invocation) int { return cmp.Compare(distance(x), distance(y)) })
+	slices.SortStableFunc(near, func(x, y *bazelruns.Run) int { return cmp.Compare(distance(x), distance(y)) })
 	return near[:min(len(near), maxNamingRuns)]
 }
 
-func namesByBuild(r *Invocation) map[string][]*gavelv1.InvocationNote {
+func namesByBuild(r *bazelruns.Run) map[string][]*gavelv1.InvocationNote {
 	names := map[string][]*gavelv1.InvocationNote{}
 	for _, n := range r.Actions {
 		id := string(n.Build)

@@ -16,14 +16,6 @@ import (
 // expiryPage is how many names are listed at once.
 const expiryPage = 1024
 
-// Expire removes the logs that were last written more than Retain before now, and returns the number removed.
-func (l *Logs) Expire(ctx context.Context, now time.Time) (logs int, err error) {
-	if l.Retain == 0 {
-		return 0, nil
-	}
-	return l.RemoveBefore(ctx, now.Add(-l.Retain))
-}
-
 // RemoveBefore removes the logs that were last written before a time, and returns the number removed.
 func (l *Logs) RemoveBefore(ctx context.Context, before time.Time) (logs int, err error) {
 	dir, err := os.Open(l.dir)

@@ -22,11 +22,7 @@ func TestLogsExpire(t *testing.T) {
 		return path
 	}
 	old, first, second := write(1, 1, 3*time.Hour), write(2, 1, 3*time.Hour), write(2, 2, time.Hour)
-	if n, err := l.Expire(t.Context(), now); n != 0 || err != nil {
-		t.Errorf("%d logs have expired that stay for ever (%v)", n, err)
-	}
-	l.Retain = 2 * time.Hour
-	if n, err := l.Expire(t.Context(), now); n != 2 || err != nil {
+	if n, err := l.RemoveBefore(t.Context(), now.Add(-2*time.Hour)); n != 2 || err != nil {
 		t.Errorf("%d logs have expired (%v), want 2", n, err)
 	}
 	for path, stays := range map[string]bool{filepath.Dir(old): false, first: false, second: true} {
@@ -47,7 +43,7 @@ func TestAFlatStoreHasOneFileForALogAndKeepsOldOnes(t *testing.T) {
 		check(t, w.append(offset, []byte("chunk")))
 	}
 	write(1, 0)
-	l.Flat, l.Retain = true, time.Hour
+	l.Flat = true
 	write(1, 1)
 	write(2, 0)
 	sizes := map[string]uint64{}
@@ -56,7 +52,7 @@ func TestAFlatStoreHasOneFileForALogAndKeepsOldOnes(t *testing.T) {
 		t.Errorf("the logs are %v, and the new one is %s", sizes, l.path(build.ID{2}, build.ID{2}))
 	}
 	for hours, want := range []int{0, 2} {
-		if got, err := l.Expire(t.Context(), time.Now().Add(time.Duration(2*hours)*time.Hour)); got != want || err != nil {
+		if got, err := l.RemoveBefore(t.Context(), time.Now().Add(time.Duration(2*hours-1)*time.Hour)); got != want || err != nil {
 			t.Errorf("after %d hours %d logs go (%v), want %d", 2*hours, got, err, want)
 		}
 	}

@@ -27,8 +27,6 @@ import (
 // its worker is told that the farm has it; see buildlog_journal.go. A power cut may lose the log of a command that is
 // still running.
 type Logs struct {
-	// Retain is how long a log stays after its last write; 0 is forever. Set it before Mirror.
-	Retain time.Duration
 	// Flat stores each new log in the file BUILD.ASSIGNMENT, so a build needs no directory of its own.
 	// Releases up to c4bcb39 do not find these files.
 	Flat bool

@@ -25,7 +25,7 @@ import (
 )
 
 // Mirror adds the logs to the mirror m. Call it before the logs are used.
-func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", l.Mirrored(), l.Retain) }
+func (l *Logs) Mirror(m *mirror.Mirror) { l.copies = m.Add("logs", l.Mirrored(), 0) }
 
 // Mirrored returns the interface through which a mirror reads and writes the logs.
 func (l *Logs) Mirrored() mirror.Local { return localLogs{l} }

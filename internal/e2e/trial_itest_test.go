@@ -19,7 +19,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/api/client"
-	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/protocol/trialfarm"
 	"gavel/internal/testkit/farmtest"
 )
@@ -54,15 +53,6 @@ func TestAFarmWithoutNamespacesServesOnlyItsOwner(t *testing.T) {
 		if err := capabilitiesAs(t, 4711, address); status.Code(err) != codes.PermissionDenied {
 			t.Errorf("another user at %s: %v", address, err)
 		}
-	}
-
-	conn, err := grpc.NewClient(f.File().Endpoints[0], grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if _, err := gavelv1.NewFarmClient(conn).Info(t.Context(), &gavelv1.InfoRequest{}); status.Code(err) != codes.PermissionDenied {
-		t.Errorf("a client of an earlier release: %v", err)
 	}
 
 	project := t.TempDir()
