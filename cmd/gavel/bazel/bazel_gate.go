@@ -77,7 +77,7 @@ func (r *gatedRun) startPage() (ended, wait func()) {
 		return func() {}, func() {}
 	}
 	var link string
-	page := startPage(r.bazel.EventsFile(), r.proxy.address, func(invocation string) {
+	page := bazelcall.StartPage(r.bazel.EventsFile(), r.proxy.address, func(invocation string) {
 		if r.proxy.pages != "" {
 			link = r.proxy.pages + "/bazel/" + invocation
 			r.term.Say("the page of this run: %s", link)

@@ -17,10 +17,8 @@
 //	flaky.go             gavel flaky
 //	platform.go          gavel platform: what Bazel's platform properties select
 //	proxy.go             gavel proxy
-//	proxy_stop.go        when a proxy stops, and how it drains
 //	proxy_users.go       which local user has called a proxy
 //	terms.go             the flags for the pool, speed and budget of a proxy or a token
 //	push.go              gavel push
-//	runpage*.go          the web page of a run
 //	team*.go             gavel team
 package bazel

@@ -177,14 +177,14 @@ func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client
 		return answer.GetShared()
 	}
 	defer notes.Flush()
-	var running executions
-	g := grpc.NewServer(slices.Concat(tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard(), []grpc.ServerOption{grpc.ChainStreamInterceptor(running.count)})...)
+	var running proxyserver.Executions
+	g := grpc.NewServer(slices.Concat(tellUsersApart(localuser.Of, f.onlyMe), frontend.Guard(), []grpc.ServerOption{grpc.ChainStreamInterceptor(running.Count)})...)
 	valid, end := context.WithCancelCause(ctx) // ends with the order
 	defer end(nil)
 	var until time.Time
 	if !f.renews {
 		until = time.Now().Add(f.Lasts)
-		go func() { end(awaitTime(valid, until)) }()
+		go func() { end(proxyserver.AwaitTime(valid, until)) }()
 	}
 	var token *tokenclient.Holder
 	if order.Early { // the coordinators run its pipeline, so that its answers get their verdicts without this process
@@ -206,17 +206,19 @@ func (f *proxyFlags) serve(ctx context.Context, term *cli.Terminal, farm *client
 		defer s.Close()
 		frontend.NewProxy(farm.BlobConn(), s).Register(g)
 	}
-	go func() { end(awaitRefusal(valid, farm.Farm(), token)) }()
+	go func() { end(proxyserver.AwaitRefusal(valid, farm.Farm(), token)) }()
 	defer context.AfterFunc(ctx, g.Stop)()
 	// Bazel can download nothing with a key or a token that the farm refuses.
-	defer context.AfterFunc(valid, func() { running.drain(ctx, g, token == nil && !errors.Is(context.Cause(valid), errKeyRefused)) })()
+	defer context.AfterFunc(valid, func() {
+		running.Drain(ctx, g, token == nil && !errors.Is(context.Cause(valid), proxyserver.ErrKeyRefused))
+	})()
 	ready(pages, until)
 	if err := g.Serve(listener); err != nil && valid.Err() == nil {
 		return fmt.Errorf("serving Bazel: %w", err)
 	}
 	switch why := context.Cause(valid); {
 	case ctx.Err() != nil:
-	case errors.Is(why, errTimeOver):
+	case errors.Is(why, proxyserver.ErrTimeOver):
 		term.Say("the proxy ends, because %v. Without --for it runs until you stop it", why)
 	default:
 		return cli.Refused(fmt.Errorf("the proxy ends, because %w", why))

@@ -8,7 +8,6 @@
 //	init.go                gavel cluster init
 //	faults.go              the faults and warnings that a cluster's status shows
 //	invite.go              gavel cluster invite
-//	invite_kubernetes.go   the workers' invitation of the Helm chart, and its renewal
 //	join.go                gavel cluster join
 //	prepare.go             gavel cluster prepare
 //	prepare_kubernetes.go  the same in a pod of the Helm chart

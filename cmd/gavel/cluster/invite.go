@@ -13,6 +13,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/display/words"
+	"gavel/internal/kube"
 	"gavel/raftfsm/escrow"
 )
 
@@ -87,7 +88,7 @@ after a third of its life. It never replaces one that was revoked.`,
 			return err
 		}
 		if release != "" {
-			return renewInKubernetes(ctx, call.Term, release, call.Farm, o)
+			return kube.RenewInvitation(ctx, release, call.Farm, o, call.Term.Say)
 		}
 		f, err := call.Connect(ctx)
 		if err != nil {

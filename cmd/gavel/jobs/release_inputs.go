@@ -1,23 +1,18 @@
 package jobs
 
 import (
-	"archive/tar"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"gavel/api/refusal"
 	"gavel/internal/base/durable"
 	"gavel/internal/ociimage"
-	"gavel/internal/release/recipe"
 	"gavel/internal/release/verifying"
 	"gavel/sandbox"
 )
@@ -54,40 +49,10 @@ func (r *run) writeInputs(ctx context.Context, folder string) (written []string,
 		}
 	}
 	err = durable.File{Temp: ".incoming-*", Mode: durable.Ordinary}.Stream(filepath.Join(folder, verifying.InputsArchive), func(to io.Writer) error {
-		return writeArchive(to, os.DirFS(staged))
+		return verifying.WriteInputsArchive(to, os.DirFS(staged))
 	})
 	if err != nil {
 		return nil, err
 	}
 	return []string{verifying.InputsArchive}, nil
-}
-
-// writeArchive writes files as a tar whose bytes depend only on their names and contents.
-func writeArchive(to io.Writer, files fs.FS) error {
-	out, count := tar.NewWriter(to), 0
-	err := fs.WalkDir(files, ".", func(name string, e fs.DirEntry, err error) error { // in lexical order
-		if err != nil || e.IsDir() {
-			return err
-		}
-		if count++; count > recipe.MaxInputs {
-			return fmt.Errorf("the inputs are more than %d files, which is the limit for %s: leave --with-inputs out", recipe.MaxInputs, verifying.InputsArchive)
-		}
-		in, err := files.Open(name)
-		if err != nil {
-			return err
-		}
-		defer in.Close()
-		info, err := in.Stat()
-		if err == nil {
-			err = out.WriteHeader(&tar.Header{Typeflag: tar.TypeReg, Name: name, Size: info.Size(), Mode: 0o644, ModTime: time.Unix(0, 0), Format: tar.FormatPAX})
-		}
-		if err == nil {
-			_, err = io.Copy(out, in)
-		}
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return out.Close()
 }

@@ -20,5 +20,5 @@
 //	demo_audit.go       the audit of its log
 //	demo_screen.go      its output in a terminal
 //	demo_summary.go     its summary as text and JSON, and the check of its own claims
-//	down*.go            gavel down
+//	down.go             gavel down
 package up

@@ -19,6 +19,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/retry"
 	"gavel/internal/farmdir"
+	"gavel/internal/node/supervisor"
 )
 
 // This part of the package has gavel down, which stops a farm of gavel up. It never takes a process id from a file,
@@ -73,7 +74,7 @@ func down(ctx context.Context, term *cli.Terminal, dir farmdir.Dir) error {
 	if _, err := os.Stat(nodesLock); errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return refusal.NoFarm(fmt.Errorf("%s holds no farm that gavel up made: nothing was stopped", dir))
 	}
-	up, err := holder(lock)
+	up, err := supervisor.Holder(lock)
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("the farm in %s belongs to another user: run gavel down as that user", dir)
 	} else if err != nil {
@@ -87,14 +88,14 @@ func down(ctx context.Context, term *cli.Terminal, dir farmdir.Dir) error {
 	}
 	// If gavel up was killed, its nodes may still be stopping.
 	for deadline := time.Now().Add(maxWait); ; {
-		nodes, err := locked(nodesLock)
+		nodes, err := supervisor.Locked(nodesLock)
 		switch {
 		case err != nil:
 			return fmt.Errorf("waiting for the farm's nodes: %w", err)
 		case up == nil && !nodes:
 			term.Say("The farm in %s is not running.", dir)
 			return nil
-		case !nodes && ended(up):
+		case !nodes && supervisor.Ended(up):
 			term.Say("Stopped the farm in %s.", dir)
 			return nil
 		case time.Now().After(deadline):

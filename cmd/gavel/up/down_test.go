@@ -18,6 +18,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/farmdir"
+	"gavel/internal/node/supervisor"
 )
 
 // playVariable names the directory whose locks this program holds, as gavel up does.
@@ -96,7 +97,7 @@ func TestDownStopsOnlyItsFarmAndWaits(t *testing.T) {
 	if code, said := call(t, "--farm", dir); code != client.ExitDone || !strings.Contains(said, "is not running") {
 		t.Errorf("the second time: exit status %d: %s", code, said)
 	}
-	if ended(other.Process) {
+	if supervisor.Ended(other.Process) {
 		t.Error("another farm was stopped")
 	}
 }
@@ -109,7 +110,7 @@ func TestDownFollowsNoLinkToAnotherLock(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if code, said := call(t, "--dir", dir); code != client.ExitFailed || ended(other.Process) {
+	if code, said := call(t, "--dir", dir); code != client.ExitFailed || supervisor.Ended(other.Process) {
 		t.Errorf("exit status %d: %s", code, said)
 	}
 }

@@ -1,6 +1,7 @@
 // Package bazelcall runs the bazel program in the PATH for gavel bazel. It runs the build, reads the build's events,
-// queries what the build has made, and repeats parts of it. It does not check the results. It adds no flag that changes
-// Bazel's configuration, so that Bazel keeps its analysis cache, and it puts no secret of an rc file on a command line.
+// sends them to its web page, queries what the build has made, and repeats parts of it. It does not check the results.
+// It adds no flag that changes Bazel's configuration, so that Bazel keeps its analysis cache, and it puts no secret of
+// an rc file on a command line.
 package bazelcall
 
 import (

@@ -1,4 +1,4 @@
-package bazel
+package bazelcall
 
 import (
 	"bufio"
@@ -13,8 +13,8 @@ import (
 	"gavel/internal/bazel/buildevents"
 )
 
-// fileSet begins an event that only lists files. Such events are most of a large file, and no page shows them.
-var fileSet = []byte(`{"id":{"namedSet":`)
+// fileSetEvent begins an event that only lists files. Such events are most of a large file, and no page shows them.
+var fileSetEvent = []byte(`{"id":{"namedSet":`)
 
 // follower remembers how much of the file is published.
 type follower struct {
@@ -53,7 +53,7 @@ func (f *follower) read(ctx context.Context, file *os.File) {
 }
 
 func (f *follower) publish(ctx context.Context, line []byte) {
-	if bytes.HasPrefix(line, fileSet) {
+	if bytes.HasPrefix(line, fileSetEvent) {
 		return
 	}
 	event, invocation, err := buildevents.FromJSON(line)

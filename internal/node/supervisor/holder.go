@@ -1,6 +1,6 @@
 //go:build linux
 
-package up
+package supervisor
 
 import (
 	"bytes"
@@ -13,8 +13,8 @@ import (
 	"syscall"
 )
 
-// holder returns the process that has locked a file with flock, or nil if the file is not locked.
-func holder(path string) (*os.Process, error) {
+// Holder returns the process that has locked a file with flock, or nil if the file is not locked.
+func Holder(path string) (*os.Process, error) {
 	file, err := os.Lstat(path)
 	if err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func holder(path string) (*os.Process, error) {
 		}
 		_ = p.Release() // it never fails on Linux
 	}
-	if held, err := locked(path); err != nil || !held {
+	if held, err := Locked(path); err != nil || !held {
 		return nil, err
 	}
 	return nil, errors.New("the farm's gavel up process runs in another container, on another machine or as another user. Stop it there")
@@ -68,8 +68,8 @@ func holds(pid int, file os.FileInfo) bool {
 	return false
 }
 
-// locked reports whether any process has an exclusive lock on a file.
-func locked(path string) (bool, error) {
+// Locked reports whether any process has an exclusive lock on a file.
+func Locked(path string) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return false, err
@@ -82,8 +82,8 @@ func locked(path string) (bool, error) {
 	return false, err
 }
 
-// ended reports whether a process has ended, also if its parent has not waited for it yet.
-func ended(p *os.Process) bool {
+// Ended reports whether a process has ended, also if its parent has not waited for it yet.
+func Ended(p *os.Process) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
 	if err != nil || p.Signal(syscall.Signal(0)) != nil {
 		return true

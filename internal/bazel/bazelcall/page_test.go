@@ -1,4 +1,4 @@
-package bazel
+package bazelcall
 
 import (
 	"context"
@@ -67,7 +67,7 @@ func newRig(t *testing.T, open chan struct{}) *rig {
 	}
 	go r.server.Serve(listener)
 	t.Cleanup(r.server.Stop)
-	r.PagePublisher = startPage(filepath.Join(t.TempDir(), "events.json"), listener.Addr().String(), func(id string) { r.started <- id })
+	r.PagePublisher = StartPage(filepath.Join(t.TempDir(), "events.json"), listener.Addr().String(), func(id string) { r.started <- id })
 	return r
 }
 

@@ -1,11 +1,10 @@
 //go:build itest
 
-package cluster
+package kube_test
 
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"sync"
 	"testing"
@@ -14,10 +13,10 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
-	"gavel/cmd/gavel/cli"
 	"gavel/coordinator"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/founding"
+	"gavel/internal/kube"
 	"gavel/internal/kube/kubetest"
 	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/escrow"
@@ -53,17 +52,13 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 
 	api := kubetest.Start(t)
 	check(api.Release.SaveKeys(ctx, machine.Dir))
-	r := renewer{
-		release:   api.Release,
-		addresses: []string{config.Addresses().API},
-		wanted:    client.Invite{Role: escrow.Worker, Operator: "cluster", Life: 90 * time.Hour, Reuse: &client.Reuse{AtOnce: 6}},
-		term:      &cli.Terminal{Out: io.Discard, Err: t.Output()},
-	}
+	wanted := client.Invite{Role: escrow.Worker, Operator: "cluster", Life: 90 * time.Hour, Reuse: &client.Reuse{AtOnce: 6}}
+	round := kube.RenewalRound(api.Release, config.Addresses().API, wanted, t.Logf)
 	held := func() *invitation.Invitation {
 		t.Helper()
 		secret, err := api.Release.Invitations(ctx)
 		check(err)
-		v, err := invitationIn(secret, workerEntry)
+		v, err := invitation.Parse(invitation.StripCommand(string(secret.Data[kube.WorkerEntry])), escrow.Worker)
 		check(err)
 		return v
 	}
@@ -82,8 +77,8 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 	check(err)
 	secret, err := api.Release.Invitations(ctx)
 	check(err)
-	check(api.Release.Change(ctx, secret, map[string][]byte{workerEntry: []byte(handmade.Command())}))
-	check(r.round(ctx))
+	check(api.Release.Change(ctx, secret, map[string][]byte{kube.WorkerEntry: []byte(handmade.Command())}))
+	check(round(ctx))
 	renewed, valid := held(), listed(admin)
 	if renewed.ID() == handmade.ID() || renewed.Operator != "acme" || renewed.Stake != handmade.Stake || renewed.Sponsor != handmade.Sponsor {
 		t.Errorf("the renewed invitation is for %s, with a stake of %s", renewed.Operator, renewed.Stake)
@@ -91,24 +86,24 @@ func TestRenewalKeepsTheTermsAndNeverUndoesARevocation(t *testing.T) {
 	if len(valid) != 1 || valid[0].AtOnce != 20 || valid[0].WaitMillis != 60_000 || valid[0].Payee != founding.RequesterName {
 		t.Fatalf("after the renewal the farm lists %v, want one invitation with the former terms", valid)
 	}
-	check(r.round(ctx))
+	check(round(ctx))
 	if held().ID() != renewed.ID() {
 		t.Error("a new invitation was replaced")
 	}
 
 	check(admin.RevokeInvitation(ctx, renewed))
-	r.wanted.Reuse.AtOnce = 30 // a renewal is due
-	if err := r.round(ctx); !strings.Contains(fmt.Sprint(err), "is not renewed") || held().ID() != renewed.ID() || len(listed(admin)) > 0 {
+	wanted.Reuse.AtOnce = 30 // a renewal is due
+	if err := round(ctx); !strings.Contains(fmt.Sprint(err), "is not renewed") || held().ID() != renewed.ID() || len(listed(admin)) > 0 {
 		t.Errorf("after a revocation the farm lists %v, and the renewal says: %v", listed(admin), err)
 	}
 
 	api.Delete("secrets/gavel-invitations")
 	api.RefusesChanges.Store(true)
-	if r.round(ctx) == nil {
+	if round(ctx) == nil {
 		t.Error("a round succeeds although the Secret cannot be written")
 	}
 	api.RefusesChanges.Store(false)
-	check(r.round(ctx))
+	check(round(ctx))
 	if valid := listed(admin); len(valid) != 1 || valid[0].AtOnce != 30 || held().Operator != "cluster" {
 		t.Errorf("without the Secret the farm lists %v", valid)
 	}

@@ -1,4 +1,4 @@
-package bazel
+package proxyserver
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
-	"gavel/internal/reapi/tokenclient"
 )
 
 const (
@@ -31,20 +30,20 @@ const (
 
 // Reasons why a proxy may build no more and stops.
 var (
-	errTimeOver   = errors.New("the time of --for has passed")
-	errKeyRefused = errors.New("the farm refuses its key")
+	ErrTimeOver   = errors.New("the time of --for has passed")
+	ErrKeyRefused = errors.New("the farm refuses its key")
 	errJobEnded   = errors.New("its CI job has ended")
 )
 
-// awaitTime blocks until the wall clock passes until, and then returns errTimeOver. It returns the context's error if
+// AwaitTime blocks until the wall clock passes until, and then returns errTimeOver. It returns the context's error if
 // ctx ends first.
-func awaitTime(ctx context.Context, until time.Time) error {
+func AwaitTime(ctx context.Context, until time.Time) error {
 	for time.Now().Before(until.Round(0)) {
 		if !retry.Pause(ctx, lookEvery) {
 			return ctx.Err()
 		}
 	}
-	return errTimeOver
+	return ErrTimeOver
 }
 
 // keyWatch asks the farm whether a key may still submit builds.
@@ -63,7 +62,7 @@ func (w *keyWatch) check(ctx context.Context) error {
 			return nil
 		}
 		if self, err = w.farm.Self(ctx, &gavelv1.SelfRequest{}); status.Code(err) == codes.Unauthenticated {
-			return fmt.Errorf("%w: %s", errKeyRefused, status.Convert(err).Message())
+			return fmt.Errorf("%w: %s", ErrKeyRefused, status.Convert(err).Message())
 		}
 	}
 	switch {
@@ -72,15 +71,15 @@ func (w *keyWatch) check(ctx context.Context) error {
 	case self.JobEnded:
 		return errJobEnded
 	case w.hadAccount && !self.Known: // as some time after the end of a CI job
-		return fmt.Errorf("%w: the key has no account any more", errKeyRefused)
+		return fmt.Errorf("%w: the key has no account any more", ErrKeyRefused)
 	}
 	w.hadAccount = self.Known
 	return nil
 }
 
-// awaitRefusal blocks until the farm permanently refuses the key or the token, and returns the reason. Meanwhile it
+// AwaitRefusal blocks until the farm permanently refuses the key or the token, and returns the reason. Meanwhile it
 // renews the token, if there is one.
-func awaitRefusal(ctx context.Context, farm gavelv1.FarmClient, token *tokenclient.Holder) error {
+func AwaitRefusal(ctx context.Context, farm gavelv1.FarmClient, token *tokenclient.Holder) error {
 	for key := (keyWatch{farm: farm}); ; {
 		revoked := token != nil && errors.Is(token.Keep(ctx), tokenclient.ErrRevoked)
 		if err := key.check(ctx); err != nil { // the better reason, because a token ends with its key
@@ -95,10 +94,11 @@ func awaitRefusal(ctx context.Context, farm gavelv1.FarmClient, token *tokenclie
 	}
 }
 
-// executions counts the open gRPC calls that wait for an action's result.
-type executions struct{ open atomic.Int64 }
+// Executions counts the open gRPC calls that wait for an action's result.
+type Executions struct{ open atomic.Int64 }
 
-func (e *executions) count(server any, s grpc.ServerStream, call *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+// Count is the gRPC interceptor that counts these calls.
+func (e *Executions) Count(server any, s grpc.ServerStream, call *grpc.StreamServerInfo, next grpc.StreamHandler) error {
 	if strings.HasPrefix(call.FullMethod, "/"+repb.Execution_ServiceDesc.ServiceName+"/") {
 		e.open.Add(1)
 		defer e.open.Add(-1)
@@ -106,9 +106,9 @@ func (e *executions) count(server any, s grpc.ServerStream, call *grpc.StreamSer
 	return next(server, s)
 }
 
-// drain stops the gRPC server of a proxy that may build no more. If deliver is true, it first waits until Bazel has the
+// Drain stops the gRPC server of a proxy that may build no more. If deliver is true, it first waits until Bazel has the
 // results of the actions that are already paid for.
-func (e *executions) drain(ctx context.Context, g *grpc.Server, deliver bool) {
+func (e *Executions) Drain(ctx context.Context, g *grpc.Server, deliver bool) {
 	for deliver && e.open.Load() > 0 && retry.Pause(ctx, lookEvery) {
 	}
 	retry.Pause(ctx, lingerFor)

@@ -1,4 +1,4 @@
-package bazel
+package bazelcall
 
 import (
 	"context"
@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// This part of the package gives a run of gavel bazel its web page. It follows the file of events that Bazel writes,
-// and sends the events to gavel's proxy, as Bazel does with --bes_backend. So that flag stays free for the user's own
-// service. It never fails a build and never makes Bazel wait: after an error the page only lacks the remaining events.
+// This file gives a run of gavel bazel its web page. It follows the file of events that Bazel writes, and sends the
+// events to gavel's proxy, as Bazel does with --bes_backend. So that flag stays free for the user's own service. It
+// never fails a build and never makes Bazel wait: after an error the page only lacks the remaining events.
 
 const (
 	// readPause is the time between two reads of the file. Bazel flushes it four times a second.
@@ -29,10 +29,10 @@ type PagePublisher struct {
 	cancel context.CancelFunc
 }
 
-// startPage begins to follow a file of --build_event_json_file, which need not exist yet. proxy is the address of the Build
+// StartPage begins to follow a file of --build_event_json_file, which need not exist yet. proxy is the address of the Build
 // Event Service on this machine. Another goroutine calls started with the id of each invocation, until Close returns.
 // Call End and then Close.
-func startPage(file, proxy string, started func(invocation string)) *PagePublisher {
+func StartPage(file, proxy string, started func(invocation string)) *PagePublisher {
 	ctx, cancel := context.WithCancel(context.Background()) // after Ctrl-C, the page still says that the run was cancelled
 	p := &PagePublisher{file: file, last: make(chan *os.File, 1), done: make(chan struct{}), cancel: cancel}
 	go func() {

@@ -1,4 +1,4 @@
-package bazel
+package bazelcall
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package cluster
+package kube
 
 import (
 	"context"
@@ -13,10 +13,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/api/invitation"
 	"gavel/api/refusal"
-	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/recoveryids"
 	"gavel/internal/base/retry"
-	"gavel/internal/kube"
 	"gavel/internal/logins"
 	"gavel/raftfsm/escrow"
 )
@@ -36,26 +34,28 @@ const (
 // renewer keeps a reusable invitation for workers in a Secret of the Helm chart. It renews only an invitation that the
 // farm lists as valid, so it never undoes a revocation.
 type renewer struct {
-	release   *kube.Release
+	release   *Release
 	addresses []string
 	wanted    client.Invite
-	term      *cli.Terminal
+	say       func(format string, args ...any)
 	// unwritten is an invitation that the farm has, but the Secret does not. The farm takes only so many, so each try to
 	// write must not make another.
 	unwritten *invitation.Invitation
 }
 
-func renewInKubernetes(ctx context.Context, term *cli.Terminal, release, farm string, wanted client.Invite) error {
+// RenewInvitation keeps a valid invitation for workers in the Secret of a release of the chart, until ctx ends. It
+// passes each change of its state to say.
+func RenewInvitation(ctx context.Context, release, farm string, wanted client.Invite, say func(format string, args ...any)) error {
 	at, err := logins.Locate(farm)
 	if err != nil {
 		return err
 	}
 	if len(at.Addresses) == 0 {
-		return cli.Usage("--kubernetes needs the farm's address in --farm")
+		return refusal.Malformed("--kubernetes needs the farm's address in --farm")
 	}
-	r := renewer{addresses: at.Addresses, wanted: wanted, term: term}
-	if r.release, err = kube.Open(release, kube.AccountDir); err != nil {
-		return cli.Refused(err)
+	r := renewer{addresses: at.Addresses, wanted: wanted, say: say}
+	if r.release, err = Open(release, AccountDir); err != nil {
+		return refusal.Because(err)
 	}
 	for said := ""; ; {
 		pause, state := renewerIdlePause, "the workers' invitation is valid"
@@ -63,7 +63,7 @@ func renewInKubernetes(ctx context.Context, term *cli.Terminal, release, farm st
 			pause, state = renewerWaitPause, "waiting: "+err.Error()
 		}
 		if state != said && ctx.Err() == nil {
-			term.Say("%s", state)
+			say("%s", state)
 			said = state
 		}
 		if !retry.Pause(ctx, pause) {
@@ -101,7 +101,7 @@ func (r *renewer) round(ctx context.Context) error {
 		return err
 	}
 	r.unwritten = nil
-	r.term.Say("the Secret %s has a new invitation for workers", secret.Name)
+	r.say("the Secret %s has a new invitation for workers", secret.Name)
 	return r.revokeReplaced(ctx, admin, secret)
 }
 
@@ -118,7 +118,7 @@ func logIn(at *logins.Place, key string) error {
 }
 
 // nextEntries makes the invitation that is due, and returns the Secret's entries for it. It returns nil if none is due.
-func (r *renewer) nextEntries(ctx context.Context, admin *client.Farm, secret *kube.Secret) (map[string][]byte, error) {
+func (r *renewer) nextEntries(ctx context.Context, admin *client.Farm, secret *Secret) (map[string][]byte, error) {
 	held, err := invitationIn(secret, workerEntry)
 	if err != nil {
 		return nil, err
@@ -184,7 +184,7 @@ func (r *renewer) inviteEntries(ctx context.Context, admin *client.Farm, order *
 	return map[string][]byte{workerEntry: []byte(r.unwritten.Command() + "\n"), replacedEntry: replaced}, nil
 }
 
-func (r *renewer) revokeReplaced(ctx context.Context, admin *client.Farm, secret *kube.Secret) error {
+func (r *renewer) revokeReplaced(ctx context.Context, admin *client.Farm, secret *Secret) error {
 	replaced, err := invitationIn(secret, replacedEntry)
 	if replaced == nil {
 		return err
@@ -198,7 +198,7 @@ func (r *renewer) revokeReplaced(ctx context.Context, admin *client.Farm, secret
 }
 
 // invitationIn returns nil if the Secret has no such entry.
-func invitationIn(secret *kube.Secret, entry string) (*invitation.Invitation, error) {
+func invitationIn(secret *Secret, entry string) (*invitation.Invitation, error) {
 	text := string(secret.Data[entry])
 	if strings.TrimSpace(text) == "" {
 		return nil, nil
