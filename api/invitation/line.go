@@ -43,6 +43,7 @@ func ParseLine(line string) (coordinator, worker *Invitation, err error) {
 	return coordinator, worker, nil
 }
 
+// ParseAnyRole is like Parse, for an invitation of a worker or a coordinator.
 func ParseAnyRole(text string) (*Invitation, error) {
 	v, err := Parse(text, escrow.Worker)
 	if err != nil && !errors.Is(err, ErrMistyped) {

@@ -31,8 +31,8 @@ type CILog struct {
 	lastText time.Time // when a build's text was last written
 }
 
-// NewCILog returns a Log that calls write with whole lines of text.
-func NewCILog(write func(text string)) *CILog { return &CILog{write: write, service: ciServiceHere()} }
+// newCILog returns a Log that calls write with whole lines of text.
+func newCILog(write func(text string)) *CILog { return &CILog{write: write, service: ciServiceHere()} }
 
 // Between ends the open block and calls write, so that a CI service never folds gavel's own lines into a block.
 func (l *CILog) Between(write func()) {

@@ -95,7 +95,7 @@ func inService(t *testing.T, variable, value string) {
 // recorded returns a log, and a function that returns what the log has written since the last call.
 func recorded() (l *CILog, news func() string) {
 	var out strings.Builder
-	l = NewCILog(func(text string) { out.WriteString(text) })
+	l = newCILog(func(text string) { out.WriteString(text) })
 	return l, func() string {
 		l.mu.Lock()
 		defer l.mu.Unlock()

@@ -51,7 +51,7 @@ func IsTerminal(w io.Writer) bool {
 // terminal.
 func (t *Terminal) Blocks() *CILog {
 	t.makeBlocks.Do(func() {
-		t.blocks = NewCILog(func(text string) { t.write(t.Err, text) })
+		t.blocks = newCILog(func(text string) { t.write(t.Err, text) })
 	})
 	return t.blocks
 }

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
@@ -193,9 +192,3 @@ func (s *proveSettings) writeStatement(ctx context.Context, t *cli.Terminal) err
 	t.Say("wrote %s, the statement of step %s. It includes the step's command and environment, unless they are withheld", s.to, provenance.Name(got.Step))
 	return nil
 }
-
-// IsProof reports whether a path is a regular file that begins as a proof does.
-func IsProof(path string) bool { return isProof(path) }
-
-// ProofsFlag returns the value of the flag --proof, which may be repeated.
-func ProofsFlag(paths *[]string) pflag.Value { return proofsFlag{paths} }

@@ -185,7 +185,7 @@ Exit status, with the verdict of --json:
 			if s.proof != "" {
 				return cli.Usage("--proof takes the place of BUNDLE: gavel verify FILE --proof PROOF")
 			}
-			if isProof(args[0]) {
+			if IsProof(args[0]) {
 				return misplaced(args[0])
 			}
 			if s.request.Bundle, err = proving.WholePath(args[0]); err != nil {
@@ -203,7 +203,7 @@ Exit status, with the verdict of --json:
 		}),
 	}
 	f := c.Flags()
-	f.Var(proofsFlag{&s.proofs}, "proof", "check FILE offline, with this `PROOF`; gavel prove or gavel release wrote it; with --release, repeat it for more farms")
+	f.Var(ProofsFlag{&s.proofs}, "proof", "check FILE offline, with this `PROOF`; gavel prove or gavel release wrote it; with --release, repeat it for more farms")
 	f.StringVar(&s.release, "release", "", "pass only a file that the recipe of this `TAG`'s commit made; the clone is --source, or the working directory")
 	f.BoolVar(&s.online, "online", false, "for a release: fail if the farm's log gives no recent list of withdrawals and revoked keys; --online=false asks no log")
 	f.BoolVarP(&s.verbose, "verbose", "v", false, "list every check and what is not proven; for FILE alone, also all steps and inputs")
@@ -232,7 +232,7 @@ Exit status, with the verdict of --json:
 func (s *verifySettings) verifyBundle(ctx context.Context, t *cli.Terminal, file string) error {
 	s.request.File = file
 	b, err := s.check(ctx, file)
-	if err != nil && isProof(file) && !strings.HasSuffix(s.request.Bundle, dossier.BundleSuffix) {
+	if err != nil && IsProof(file) && !strings.HasSuffix(s.request.Bundle, dossier.BundleSuffix) {
 		return misplaced(file)
 	} else if err != nil {
 		return err

@@ -69,7 +69,7 @@ func (s *verifySettings) ask(ctx context.Context, t *cli.Terminal, r check.Reque
 	switch unknown := err != nil || g.Proof == nil; {
 	case unknown && strings.HasSuffix(r.File, dossier.BundleSuffix):
 		return nil, cli.Usage("FILE is missing: gavel verify BUNDLE FILE")
-	case unknown && isProof(r.File):
+	case unknown && IsProof(r.File):
 		return nil, misplaced(r.File)
 	case err != nil && cli.StatusOf(err) == client.ExitNoFarm && holdsNoFarm(q.Farm):
 		return nil, cli.Refused(err) // the releases gave status 2 for one argument
@@ -88,8 +88,8 @@ func holdsNoFarm(flag string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// isProof reports whether a path is a regular file that begins as a proof does.
-func isProof(path string) bool {
+// IsProof reports whether a path is a regular file that begins as a proof does.
+func IsProof(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return false
 	}

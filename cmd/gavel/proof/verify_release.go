@@ -20,25 +20,25 @@ import (
 	"gavel/verify/dossier"
 )
 
-// proofsFlag is the value of the flag --proof, which may be repeated.
-type proofsFlag struct{ paths *[]string }
+// ProofsFlag is the value of the flag --proof, which may be repeated.
+type ProofsFlag struct{ Paths *[]string }
 
-func (proofsFlag) Repeatable()      {}
-func (f proofsFlag) Type() string   { return "string" }
-func (f proofsFlag) String() string { return strings.Join(*f.paths, ", ") }
+func (ProofsFlag) Repeatable()      {}
+func (f ProofsFlag) Type() string   { return "string" }
+func (f ProofsFlag) String() string { return strings.Join(*f.Paths, ", ") }
 
-func (f proofsFlag) Set(path string) error {
-	if len(*f.paths) > 0 && (path == "" || (*f.paths)[0] == "") { // cli.Action refuses a single empty one
+func (f ProofsFlag) Set(path string) error {
+	if len(*f.Paths) > 0 && (path == "" || (*f.Paths)[0] == "") { // cli.Action refuses a single empty one
 		return errors.New("a path is empty")
 	}
-	*f.paths = append(*f.paths, path)
+	*f.Paths = append(*f.Paths, path)
 	return nil
 }
 
 // isDownload reports whether a file should be verified as part of a downloaded release. That is the case if a release's
 // proof lies beside it, and no flag or configured farm selects another check.
 func (s *verifySettings) isDownload(c *cobra.Command, file string) bool {
-	if slices.ContainsFunc(append(notForReleases, "proof", "farm"), c.Flags().Changed) || proving.NamesBuild(file) || isProof(file) {
+	if slices.ContainsFunc(append(notForReleases, "proof", "farm"), c.Flags().Changed) || proving.NamesBuild(file) || IsProof(file) {
 		return false
 	}
 	_, unnamed := logins.Locate("")

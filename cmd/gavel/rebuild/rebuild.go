@@ -291,7 +291,7 @@ Exit status:
 	flags.BoolVar(&f.published, "published", false, "compare files or folders that have no proof with what the tag builds")
 	flags.StringVar(&f.jobFile, "file", "", "with --published: build the jobs of this `FILE`, and not those of the commit")
 	flags.StringVar(&f.release.Source, "source", "", "with --release or --published: the `CLONE` that has the tag (default: the working directory)")
-	flags.Var(proof.ProofsFlag(&f.release.Proofs), "proof", "with --release: its `PROOF` (default: release.proof beside FILE, or above it)")
+	flags.Var(proof.ProofsFlag{Paths: &f.release.Proofs}, "proof", "with --release: its `PROOF` (default: release.proof beside FILE, or above it)")
 	flags.BoolVar(&f.allowChanged, "allow-changed", false, "build even if inputs have changed; the result says so")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON; progress goes to standard error")
 	return c

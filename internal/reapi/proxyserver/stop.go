@@ -15,6 +15,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/base/retry"
+	"gavel/internal/reapi/tokenclient"
 )
 
 const (
