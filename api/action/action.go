@@ -172,7 +172,11 @@ func (a *Action) Encode() (action, command []byte, err error) {
 	return action, command, nil
 }
 
+// plainDigest converts a digest. An action has no input root before its upload, and a caller may encode it to check it.
 func plainDigest(d cas.Digest) lineage.Digest {
+	if d == (cas.Digest{}) {
+		return lineage.Digest{}
+	}
 	return lineage.Digest{SHA256: d.Sum(), SizeBytes: d.Size}
 }
 
