@@ -8,7 +8,7 @@ ACTIONLINT  = $(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shel
 INIT        = sandbox/native/embed/init.bin sandbox/container/embed/init.bin
 CHECKER     = verify/page/parts/made
 # What starts goroutines or guards against them, with all of raftfsm and verify. Whole farms are left to make long.
-CONCURRENT       = api cas coordinator $(filter-out internal/e2e internal/lab internal/repocheck internal/tools,$(wildcard internal/*)) sandbox worker
+CONCURRENT  = api cas coordinator $(filter-out internal/e2e internal/lab internal/repocheck internal/tools,$(wildcard internal/*)) sandbox worker
 RACED      ?= ./raftfsm/... ./verify/... $$(sh .ci/packages '\bgo (func|[a-z][A-Za-z]*[.(])|\.Go\(|\bsync\.' $(CONCURRENT))
 # What is another thing with these tags.
 TAGGED      = $$(sh .ci/packages '^//go:build .*(itest|gavel_init)' api cas cmd coordinator internal raftfsm sandbox verify worker)
@@ -41,8 +41,10 @@ SHORT = $(if $(WHOLE),,-short)
 # make test leaves out the tests that call longtest.Slow, and these packages. QUICK= runs all, as CI does.
 # The first three are no part of the product. A first build needs none of the next three, and most of the others' time is linking.
 LEFT_OUT = testkit/|tools/|repocheck|lab|store/oldstore|coordinator/[a-z]+|cmd/gavel/
+# It runs these all the same, and those that WAITING names.
+KEPT_IN  = ./internal/testkit/promtext $(addprefix ./coordinator/,citokens duty images members mirror service storage)
 QUICK ?= 1
-REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/($(LEFT_OUT)))") ./internal/testkit/promtext
+REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/($(LEFT_OUT)))") $(KEPT_IN)
 
 # A release's version, such as 1.2.3; without it gavel says 0.9-dev.
 VERSION ?=
