@@ -26,7 +26,7 @@ func ReadBulk(ctx context.Context, from Opener, ds []Digest) map[Digest][]byte {
 	return ForwardBulk(ctx, from, small)
 }
 
-// ForwardBulk calls ReadMany on `to` if it is a Reader and there are at least two digests. Otherwise it returns nil. The
+// ForwardBulk calls ReadMany on `to` if it is a BulkReader and there are at least two digests. Otherwise it returns nil. The
 // digests must meet the conditions of ReadMany.
 func ForwardBulk(ctx context.Context, to Opener, ds []Digest) map[Digest][]byte {
 	r, ok := to.(BulkReader)

@@ -23,7 +23,7 @@ import (
 type catchUp struct {
 	reached atomic.Bool
 	raft    atomic.Pointer[consensus.Node] // set when await begins
-	fenced  func() error                   // see vitals.Monitor.Fenced; set before the node serves
+	fenced  func() error                   // see selfcheck.Monitor.Fenced; set before the node serves
 }
 
 // await waits until this node has applied all entries that were committed

@@ -59,7 +59,7 @@ func (n *node) serveWeb() error {
 	return nil
 }
 
-// openWindow adds the farm's web pages (package window) to the web server.
+// openWindow adds the farm's web pages (package webui) to the web server.
 func (n *node) openWindow() {
 	room := n.stores.budget.Config()
 	builds := buildindex.New(buildindex.Config{

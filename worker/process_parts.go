@@ -17,8 +17,8 @@ type Surroundings struct {
 	Runner sandbox.Runner
 	// Synced is called after each write to the state database. A write is one transaction, which syncs twice.
 	Synced func()
-	// Replace may swap parts of the worker before it sends its first command to the farm, like the callback that Run
-	// takes.
+	// Replace may swap parts of the worker before it sends its first command to the farm. If it fails, Run returns the
+	// error.
 	Replace func(*Parts) error
 }
 

@@ -99,7 +99,7 @@
 //	ci        ci_rules.go                 the admin's rules that let CI jobs use the farm
 //	          ci_job.go                   a CI job logs in with its OpenID token
 //
-// Package upload decides which files become inputs, and package deps fetches the packages of lock files. Package access
-// resolves the names of farms and keys, and package farmdir describes a farm's directory. Package project detects how a
+// Package upload decides which files become inputs, and package deps fetches the packages of lock files. Package logins
+// resolves the names of farms and keys, and package farmdir describes a farm's directory. Package detect finds out how a
 // directory is built, and package release checks a release.
 package client

@@ -83,7 +83,7 @@ func check(b cas.Content) error {
 	return nil
 }
 
-// ReadMany implements bulk.Reader for the small blobs that are stored in the database engine.
+// ReadMany implements cas.BulkReader for the small blobs that are stored in the database engine.
 func (s *Store) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
 	if s.rows == nil || cas.IsRoutine(ctx) {
 		return nil

@@ -96,7 +96,7 @@ func (s *Store) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return &download{r, ctx, release, s.watch}, nil
 }
 
-// ReadMany implements bulk.Reader for a service that sends many blobs in one answer.
+// ReadMany implements cas.BulkReader for a service that sends many blobs in one answer.
 func (s *Store) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
 	many, ok := s.service.(cas.Fetcher)
 	if !ok {

@@ -53,7 +53,7 @@ type Blobs interface {
 type Config struct {
 	Entries *Entries // from OpenEntries
 	Caller  func(context.Context) ([32]byte, error)
-	// AccountOf returns the account of a caller. A caller may be one of several users of an account (see scope.Users), and
+	// AccountOf returns the account of a caller. A caller may be one of several users of an account (see visibility.Users), and
 	// each user's results are kept separate. If AccountOf is nil, every caller is an account.
 	AccountOf func(caller build.ID) build.ID
 	Known     func(account build.ID) bool // whether the farm has this account

@@ -6,7 +6,7 @@ import (
 	"gavel/internal/proof/lineage"
 )
 
-// A team's members may read each other's steps, but a proof follows only one account's steps. This file finds those steps for package walk.
+// A team's members may read each other's steps, but a proof follows only one account's steps. This file finds those steps for package gather.
 
 // distance ranks a producer by its relation to the caller, and lower is better. It returns 0 if p.mine is set, 1 if
 // only p.beside is set, and otherwise 2.

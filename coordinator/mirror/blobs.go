@@ -67,7 +67,7 @@ func (b *Blobs) Open(ctx context.Context, d cas.Digest) (io.ReadCloser, error) {
 	return r, b.mirrored.wrapLocalError(err)
 }
 
-// ReadMany implements bulk.Reader. It reads only this machine's copies, and asks no peer.
+// ReadMany implements cas.BulkReader. It reads only this machine's copies, and asks no peer.
 func (b *Blobs) ReadMany(ctx context.Context, ds []cas.Digest) map[cas.Digest][]byte {
 	found := b.here.ReadMany(ctx, ds)
 	b.mirrored.used(slices.Collect(maps.Keys(found))...)

@@ -50,7 +50,7 @@ const (
 	epochPause = 200 * time.Millisecond
 	// epochEvery is the longest delay before an epoch is published when the farm state has stopped changing.
 	epochEvery = time.Second
-	// packPause is how often the node looks for a complete range of the transparency log (history.RangeLeaves leaves) whose
+	// packPause is how often the node looks for a complete range of the transparency log (logarchive.RangeLeaves leaves) whose
 	// files it can pack into one compressed bundle.
 	//
 	// tidyEvery is how often the last, incomplete range is packed too. That rewrites the range's whole bundle. tidyEvery is

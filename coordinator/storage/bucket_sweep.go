@@ -37,7 +37,7 @@ func (l *listing) has(sum []byte) bool {
 // ListNext makes the next sweep list the bucket, however recent the last listing is.
 func (s *BucketStore) ListNext() { s.relist.Store(true) }
 
-// Sweep implements retention.Store. Only the leader removes blobs, and only those that the prefix's mark allows. Every
+// Sweep implements Sweepable. Only the leader removes blobs, and only those that the prefix's mark allows. Every
 // coordinator drops its cached rows of blobs that are gone. Sweep records no use in the bucket.
 func (s *BucketStore) Sweep(ctx context.Context, before time.Time, keep func(hash string) bool) (blobs int, bytes int64, err error) {
 	l, trust := &listing{began: time.Now()}, s.trustPeriod()

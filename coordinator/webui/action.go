@@ -19,7 +19,7 @@ import (
 	"gavel/raftfsm/build"
 )
 
-// blobs reads the farm's store with the permissions of the user who views a page. It implements stored.Reader.
+// blobs reads the farm's store with the permissions of the user who views a page. It implements storedaction.Reader.
 type blobs struct{ view cas.Store }
 
 func (w *Window) blobsOf(v *visit) blobs {

@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/escrow"
 )
 
-// fullSentence capitalises a line from package poolwords, and adds a full stop. The line must not begin with a name.
+// fullSentence capitalises a line from package display, and adds a full stop. The line must not begin with a name.
 func fullSentence(line string) string { return strings.ToUpper(line[:1]) + line[1:] + "." }
 
 // Next returns a sentence that says when the pool's next epoch, lease auction or ticket draw takes place. It returns ""

@@ -66,7 +66,7 @@ func TestOutcomeAndTrustAreSeparate(t *testing.T) {
 	}
 }
 
-// blobs implements stored.Reader.
+// blobs implements storedaction.Reader.
 type blobs map[cas.Digest][]byte
 
 func (s blobs) Read(_ context.Context, d cas.Digest) ([]byte, error) {

@@ -18,7 +18,7 @@ import (
 //	gavel/p, method (*T) Close() error
 //
 // Type parameters are $0, $1 and so on, and a type is named by where it is declared. A type of an
-// internal package has only its package's name, as in internal:annex.Run. No other module can import
+// internal package has only its package's name, as in internal:sideoutputs.Run. No other module can import
 // that package, so it may move.
 
 // goAPI lists what a package exports. With every set it also lists what follows from

@@ -95,7 +95,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 				*p.key = cmp.Or(p.value, *p.key)
 			}
 			if c.Flags().Changed("public-address") {
-				cfg.PublicAddress = public // RunIn checks it
+				cfg.PublicAddress = public // coordinator.Run checks it
 			}
 			if c.Flags().Changed("public-log") {
 				cfg.PublicLog = publicLog
@@ -139,7 +139,7 @@ can move it away. At 16 MiB the coordinator renames the file to NAME.1 by itself
 // configuration.
 func checkPrivate(c *coordinator.Config, file string) error {
 	kind := engine.Native
-	if g, err := coordinator.LoadGenesis(c.Genesis); err == nil && trialfarm.Founded(g) { // RunIn reports an error
+	if g, err := coordinator.LoadGenesis(c.Genesis); err == nil && trialfarm.Founded(g) { // coordinator.Run reports an error
 		kind = trialfarm.Sandbox
 	}
 	return engine.ViewOf(kind).Check([]string{c.Dir, c.StoreDir(), c.Farm}, file, c.Key, c.ClusterKey, c.NextClusterKey, c.SealKey, c.LocalKey, c.LocalLogKey, c.TLSKey)

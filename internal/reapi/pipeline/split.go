@@ -15,8 +15,8 @@ import (
 // is the number of actions, or 0 for an action that was built alone.
 //
 // An action is retried alone if it hit a limit, or if its result had fewer checks than required. If a limit ended the
-// whole shift, the build's side outputs say which action hit the limit. If
-// no action can be blamed, all are retried in smaller shifts.
+// whole shift, the build's side outputs say which action hit the limit. If no action can be blamed, all are retried in
+// smaller shifts.
 func split(ctx context.Context, store *blobs, whole Answer, rows int) []outcome {
 	if rows == 0 {
 		return []outcome{{answer: whole, seen: batch.Estimate{Adds: whole.Took(), Takes: whole.Took()}}}

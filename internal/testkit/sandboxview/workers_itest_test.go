@@ -23,7 +23,7 @@ const repository = "../../.."
 // view maps the names of facts to their values.
 type view map[string]string
 
-// spec has the fields of sandbox.Spec and inputs.Options in which a run differs from the usual one.
+// spec has the fields of sandbox.Spec and inputcache.Options in which a run differs from the usual one.
 type spec map[string]any
 
 // worker says how the driver is started.

@@ -6,7 +6,7 @@
 // mended, and every build must end.
 //
 // Beside the requesters, clients of the Remote Execution API send many short actions at once to a
-// real execution.Server, which has the farm build them in shifts. Each client must be told what
+// real frontend.Server, which has the farm build them in shifts. Each client must be told what
 // honest workers make of its action, and the same when it asks again at the end.
 //
 // The files promise_*_test.go run real workers, some of which lie, and hold every checker to the truth.
