@@ -35,7 +35,7 @@ clean:
 demo: ready ## a farm on this machine, three builds, a cheat, a lost leader, and the proof of a file
 	bin/demo/gavel demo
 
-# The farm runs first and alone, with no compiler beside it. internal/testkit/needs lists the tests that this machine cannot run.
+# The farm runs first and alone, with no compiler beside it. internal/testkit/machineneeds lists the tests that this machine cannot run.
 test: export GAVEL_TEST_SKIPPED = $(CURDIR)/bin/skipped
 test: ready ## a farm that catches a forger and proves a file, and the packages' own tests but the slow ones; needs neither root nor Docker
 	@bin/demo/gavel doctor || test $$? = 1 # without a full sandbox, the tests that need one are left out and counted
@@ -86,7 +86,7 @@ sim: ## farms in simulated time with failing networks, disks and machines; FARMS
 
 probe: $(INIT) ## escapes and exhaustion against every runner of this machine; PROBE=-v prints each; CI makes one in twenty
 	@sh .ci/need-itest probe
-	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd
+	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/sandboxescape/cmd
 	bin/probe $(PROBE)
 
 race: ## raftfsm, verify and the packages with concurrency, under the race detector; QUICK= adds the slow tests (needs a C compiler)

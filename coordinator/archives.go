@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/duty"
+	"gavel/coordinator/farmtasks"
 	"gavel/coordinator/members"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
@@ -58,7 +58,7 @@ func (n *node) archiveCopier() func(context.Context) error {
 
 // copyArchive copies a peer's builds, starting at the given sequence number. It
 // returns the number at which the next call should continue.
-func copyArchive(ctx context.Context, peer gavelv1.MembershipClient, from uint64, to *duty.Archive) (uint64, error) {
+func copyArchive(ctx context.Context, peer gavelv1.MembershipClient, from uint64, to *farmtasks.Archive) (uint64, error) {
 	for {
 		bounded, cancel := context.WithTimeout(ctx, archivePageTimeout)
 		page, err := peer.ReadArchive(bounded, &gavelv1.ReadArchiveRequest{From: from})

@@ -21,7 +21,7 @@ import (
 
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/revokedstreams"
 	"gavel/internal/base/retry"
 	"gavel/internal/base/shortid"
@@ -176,7 +176,7 @@ func (w *backupWriter) addRecords(ctx context.Context) error {
 
 // addState adds the farm state and the transparency log, both as of the same entry.
 func (w *backupWriter) addState(context.Context) (err error) {
-	var frozen *publish.Frozen
+	var frozen *logpublisher.Frozen
 	entry, hash, state := w.fsm.SnapshotWith(func(s *raftfsm.State) {
 		w.head.Taken, w.head.Builds = time.Now().UTC().Truncate(time.Second), s.Submitted()
 		frozen, err = w.evidence.Freeze(s)

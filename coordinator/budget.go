@@ -21,8 +21,8 @@ import (
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/durable"
 	"gavel/internal/base/retry"
-	"gavel/internal/base/typed"
-	"gavel/internal/base/uptime"
+	"gavel/internal/base/uptimehistory"
+	"gavel/internal/base/userinput"
 	"gavel/internal/node/diskbudget"
 	"gavel/internal/store/kv"
 )
@@ -42,7 +42,7 @@ const (
 func (c *Config) storeSize() (diskbudget.Size, error) {
 	size, err := diskbudget.ParseSize(c.StoreSize)
 	if err != nil {
-		return size, typed.At("store_size", "is invalid: %v", err)
+		return size, userinput.At("store_size", "is invalid: %v", err)
 	}
 	return size, nil
 }
@@ -315,7 +315,7 @@ func (k *upToDateTime) refresh(ctx context.Context) time.Time {
 	retry.PauseOr(ctx, indexWait, k.moved)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if uptime.Ahead(k.at.Round(0)) { // the clock has gone back since
+	if uptimehistory.Ahead(k.at.Round(0)) { // the clock has gone back since
 		return time.Time{}
 	}
 	return k.at

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"gavel/coordinator/duty"
+	"gavel/coordinator/farmtasks"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 )
@@ -27,7 +27,7 @@ func (n *node) addCandidateCopy(what string, copy func(context.Context) error) {
 // data and then reports that the node is ready. If the node is already a member, announce reports the
 // node's addresses when they differ from those in the farm state, but only once the membership has changed
 // or begun to change.
-func (m *membership) announce(ctx context.Context, duties *duty.Duties) {
+func (m *membership) announce(ctx context.Context, duties *farmtasks.Duties) {
 	n, at := m.node, m.configured[m.self]
 	trouble := n.warner("cannot tell the farm yet that this node is ready")
 	for wait := membersPause; retry.PauseOr(ctx, wait, n.links.Changed()); {
@@ -70,7 +70,7 @@ func (m *membership) copyAll(ctx context.Context) error {
 }
 
 // startLoops starts the membership loops. Raft must already be running.
-func (m *membership) startLoops(duties *duty.Duties) {
+func (m *membership) startLoops(duties *farmtasks.Duties) {
 	m.node.startLoop(m.follow)
 	m.node.startLoop(m.reconfigure)
 	m.node.startLoop(m.introduce)

@@ -16,7 +16,7 @@ import (
 	"gavel/cas/remote"
 	"gavel/coordinator/consensus"
 	"gavel/internal/base/durable"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/node/daemon"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -176,7 +176,7 @@ func LoadConfig(path string) (Config, error) {
 	if err != nil {
 		return c, fmt.Errorf("reading configuration: %w", err)
 	}
-	lines, err := typed.JSON(raw, &c, typed.Options{})
+	lines, err := userinput.JSON(raw, &c, userinput.Options{})
 	if err != nil {
 		return c, fmt.Errorf("reading configuration %s: %w", path, err)
 	}
@@ -225,12 +225,12 @@ func (c *Config) validate() error {
 		{"name", c.Name}, {"dir", c.Dir}, {"genesis", c.Genesis}, {"key", c.Key}, {"cluster_key", c.ClusterKey}, {"seal_key", c.SealKey}, {"store", c.Store},
 	} {
 		if f.value == "" {
-			return typed.At(f.key, "is missing")
+			return userinput.At(f.key, "is missing")
 		}
 	}
 	for i, w := range c.Witnesses {
 		if u, err := url.Parse(w.URL); w.Name == "" || w.Key == "" || err != nil || u.Host == "" {
-			return typed.At(fmt.Sprintf("witnesses[%d]", i), `is witness %q: want a "name", the file of a "key", and a "url" such as https://witness.example`, w.Name)
+			return userinput.At(fmt.Sprintf("witnesses[%d]", i), `is witness %q: want a "name", the file of a "key", and a "url" such as https://witness.example`, w.Name)
 		}
 	}
 	if _, _, err := c.historyStore(); err != nil {
@@ -240,14 +240,14 @@ func (c *Config) validate() error {
 		return err
 	}
 	if c.TLSCertificate != "" && c.TLSKey == "" {
-		return typed.At("tls_certificate", `needs the file of its key in "tls_key"`)
+		return userinput.At("tls_certificate", `needs the file of its key in "tls_key"`)
 	}
 	if c.TLSKey != "" && c.TLSCertificate == "" {
-		return typed.At("tls_key", `needs the file of its certificate in "tls_certificate"`)
+		return userinput.At("tls_key", `needs the file of its certificate in "tls_certificate"`)
 	}
 	if remote.Is(c.Store) {
 		if _, err := remote.Parse(c.Store); err != nil {
-			return typed.At("store", "is invalid: %v", err)
+			return userinput.At("store", "is invalid: %v", err)
 		}
 	}
 	if _, err := c.retentionKeys(); err != nil {
@@ -260,13 +260,13 @@ func (c *Config) validate() error {
 	for i, p := range c.Peers {
 		for _, f := range []struct{ key, value string }{{"address", p.Address}, {"raft_address", p.RaftAddress}} {
 			if _, _, err := net.SplitHostPort(f.value); err != nil {
-				return typed.At(fmt.Sprintf("peers[%d].%s", i, f.key), "is %q, want HOST:PORT, such as 10.0.0.1:7300", f.value)
+				return userinput.At(fmt.Sprintf("peers[%d].%s", i, f.key), "is %q, want HOST:PORT, such as 10.0.0.1:7300", f.value)
 			}
 		}
 		self = self || p.Name == c.Name
 	}
 	if !self {
-		return typed.At("name", "is %q, which is not among the names in \"peers\"", c.Name)
+		return userinput.At("name", "is %q, which is not among the names in \"peers\"", c.Name)
 	}
 	return errors.Join(c.log().Validate(), c.watch().Validate())
 }

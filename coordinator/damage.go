@@ -11,7 +11,7 @@ import (
 
 	"gavel/coordinator/boltcheck"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/selfcheck"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/durable"
@@ -122,7 +122,7 @@ func (n *node) checkFiles(ctx context.Context) error {
 			return err
 		}
 	}
-	logged := exists(filepath.Join(publish.LogDir(c.Dir), "sealed"))
+	logged := exists(filepath.Join(logpublisher.LogDir(c.Dir), "sealed"))
 	if err := n.setAsideDamaged(ctx, boltcheck.File(c.archiveFile(), logged), c.archiveFile()); err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/workerlosses"
 	"gavel/internal/proof/monthstate"
 	"gavel/raftfsm"
@@ -32,17 +32,17 @@ func (n *node) openEvidence(ctx context.Context, g *raftfsm.Genesis, signer *key
 	if err != nil {
 		return err
 	}
-	config := publish.Config{
+	config := logpublisher.Config{
 		Witnesses: witnesses,
 		Genesis:   g, Self: signer.ID, Dir: n.config.Dir, Cluster: n.clusterKeys, Signer: signer, State: n.fsm, Blobs: files.access, Peers: links, Log: n.log,
 	}
 	if config.Bucket, config.MoveAfter, err = n.openHistoryStore(); err != nil {
 		return err
 	}
-	n.evidence, err = publish.Open(config)
+	n.evidence, err = logpublisher.Open(config)
 	if errors.Is(err, tlog.ErrDamaged) {
 		if err = n.setAsideDamaged(ctx, err, n.config.evidenceFiles()...); err == nil {
-			n.evidence, err = publish.Open(config)
+			n.evidence, err = logpublisher.Open(config)
 		}
 	} else if err != nil {
 		err = fmt.Errorf("%w (the cluster's key is %s)", err, n.config.ClusterKey)

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"gavel/coordinator/duty"
+	"gavel/coordinator/farmtasks"
 	"gavel/coordinator/members"
 	"gavel/coordinator/storage"
 	"gavel/internal/base/retry"
@@ -59,7 +59,7 @@ func (n *node) everyMember() []members.Member {
 // learnRetention proposes this node's retention settings if the farm does not have them yet, and updates
 // stores.retained. Under rules older than build.RuleRetention it asks the peers instead, but only if ask is true. The
 // node must have caught up since its start.
-func (n *node) learnRetention(ctx context.Context, duties *duty.Duties, ask bool) error {
+func (n *node) learnRetention(ctx context.Context, duties *farmtasks.Duties, ask bool) error {
 	var agreed build.Retention
 	var ruled bool
 	read := func(s *raftfsm.State) { agreed, ruled = s.Retention(), s.Rules().Has(build.RuleRetention) }
@@ -96,7 +96,7 @@ func (n *node) learnRetention(ctx context.Context, duties *duty.Duties, ask bool
 
 // startRetentionLoop starts the loop that keeps stores.retained up to date and logs each change. It also sets
 // n.currentRetention.
-func (n *node) startRetentionLoop(duties *duty.Duties) {
+func (n *node) startRetentionLoop(duties *farmtasks.Duties) {
 	n.currentRetention = func(ctx context.Context) error {
 		if !n.catchUp.reached.Load() {
 			return errBehind

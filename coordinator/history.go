@@ -7,7 +7,7 @@ import (
 
 	"gavel/cas/remote"
 	"gavel/coordinator/storage"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/proof/logarchive"
 )
 
@@ -15,18 +15,18 @@ import (
 // a bundle moves to the bucket. An age of 0 means never.
 func (c *Config) historyStore() (*remote.Address, time.Duration, error) {
 	if c.HistoryStore == "" && c.HistoryAfter != "" {
-		return nil, 0, typed.At("history_after", `needs a bucket in "history_store"`)
+		return nil, 0, userinput.At("history_after", `needs a bucket in "history_store"`)
 	}
 	if c.HistoryStore == "" {
 		return nil, 0, nil
 	}
 	at, err := remote.Parse(c.HistoryStore)
 	if err != nil || at.Scheme != "s3" { // the error omits the value, which may contain a password
-		return nil, 0, typed.At("history_store", "is invalid: want s3://BUCKET[/PREFIX]?endpoint=https://HOST[&region=REGION], without credentials")
+		return nil, 0, userinput.At("history_store", "is invalid: want s3://BUCKET[/PREFIX]?endpoint=https://HOST[&region=REGION], without credentials")
 	}
 	after, err := storage.ParseRetention(c.HistoryAfter)
 	if err != nil {
-		return nil, 0, typed.At("history_after", "is %q, want forever, days such as 30d, or hours such as 36h, at least %v", c.HistoryAfter, storage.MinRetention)
+		return nil, 0, userinput.At("history_after", "is %q, want forever, days such as 30d, or hours such as 36h, at least %v", c.HistoryAfter, storage.MinRetention)
 	}
 	return &at, after, nil
 }

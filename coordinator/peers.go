@@ -18,8 +18,8 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/grpctuning"
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/members"
-	"gavel/coordinator/publish"
 	"gavel/coordinator/service"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
@@ -132,7 +132,7 @@ func (p *peers) Vouch(ctx context.Context, to build.ID, kind build.Type, buildID
 	return answer.Signature, nil
 }
 
-// Cosign implements publish.Peers.
+// Cosign implements logpublisher.Peers.
 func (p *peers) Cosign(ctx context.Context, at build.ID, checkpoint []byte) ([]byte, error) {
 	node, err := p.node(func(peer members.Peer) bool { return peer.ID == at })
 	if err != nil {
@@ -145,7 +145,7 @@ func (p *peers) Cosign(ctx context.Context, at build.ID, checkpoint []byte) ([]b
 	return answer.Line, nil
 }
 
-// ReadLog implements publish.Peers.
+// ReadLog implements logpublisher.Peers.
 func (p *peers) ReadLog(ctx context.Context, at build.ID, path string, limit int64) ([]byte, error) {
 	node, err := p.node(func(peer members.Peer) bool { return peer.ID == at })
 	if err != nil {
@@ -175,8 +175,8 @@ func (p *peers) ReadLog(ctx context.Context, at build.ID, path string, limit int
 	}
 }
 
-// LoggedBuilds implements publish.Peers.
-func (p *peers) LoggedBuilds(ctx context.Context, at build.ID, from, to uint64) ([]publish.LoggedBuild, error) {
+// LoggedBuilds implements logpublisher.Peers.
+func (p *peers) LoggedBuilds(ctx context.Context, at build.ID, from, to uint64) ([]logpublisher.LoggedBuild, error) {
 	node, err := p.node(func(peer members.Peer) bool { return peer.ID == at })
 	if err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func (p *peers) LoggedBuilds(ctx context.Context, at build.ID, from, to uint64) 
 	if err != nil {
 		return nil, err
 	}
-	out := make([]publish.LoggedBuild, len(answer.Builds))
+	out := make([]logpublisher.LoggedBuild, len(answer.Builds))
 	for i, b := range answer.Builds {
 		if len(b.Build) != 32 {
 			return nil, errors.New("the peer's answer is malformed: a build id is not 32 bytes long")

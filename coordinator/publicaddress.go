@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"gavel/api/farmtls"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // publicAddress is where a load balancer serves all coordinators. It is the zero value if the farm has none.
@@ -30,7 +30,7 @@ func (c *Config) public() (publicAddress, error) {
 	address, pages, hasPages := strings.Cut(c.PublicAddress, ",")
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || !isPublicHost(host) || !isPort(port) {
-		return publicAddress{}, typed.At("public_address", "is %q, want HOST:PORT or HOST:PORT,URL, such as farm.example:7300,https://farm.example:7501", c.PublicAddress)
+		return publicAddress{}, userinput.At("public_address", "is %q, want HOST:PORT or HOST:PORT,URL, such as farm.example:7300,https://farm.example:7501", c.PublicAddress)
 	}
 	p := publicAddress{api: address, hosts: []string{host}}
 	if !hasPages {
@@ -41,7 +41,7 @@ func (c *Config) public() (publicAddress, error) {
 	}
 	u, err := parsePages(pages)
 	if err != nil {
-		return publicAddress{}, typed.At("public_address", "has %q for the pages: %v", pages, err)
+		return publicAddress{}, userinput.At("public_address", "has %q for the pages: %v", pages, err)
 	}
 	p.pages = u.Scheme + "://" + u.Host
 	if u.Hostname() != host {

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/members"
-	"gavel/coordinator/publish"
 	"gavel/coordinator/selfcheck"
 	"gavel/internal/base/durable"
 	"gavel/internal/store/kv"
@@ -95,7 +95,7 @@ func (c *Config) setAside(paths ...string) error {
 // The index is first, because it is derived from the others. The outbox is next, because a log that is ahead of a new,
 // empty outbox does no harm. The journal goes before its log, or it would be replayed into an empty log.
 func (c *Config) evidenceFiles() []string {
-	return []string{c.lineageFile(), c.outboxFile(), tlog.JournalPath(publish.LogDir(c.Dir)), publish.LogDir(c.Dir)}
+	return []string{c.lineageFile(), c.outboxFile(), tlog.JournalPath(logpublisher.LogDir(c.Dir)), logpublisher.LogDir(c.Dir)}
 }
 
 func (c *Config) archiveFile() string { return filepath.Join(c.Dir, "archive.db") }

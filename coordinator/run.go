@@ -26,21 +26,21 @@ import (
 	"gavel/cas/server"
 	"gavel/coordinator/answers"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/duty"
 	"gavel/coordinator/explainer"
 	"gavel/coordinator/farmclock"
+	"gavel/coordinator/farmtasks"
 	"gavel/coordinator/lineageindex"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
+	"gavel/coordinator/provenancesigner"
 	"gavel/coordinator/reapiserver"
 	"gavel/coordinator/revokedstreams"
 	"gavel/coordinator/selfcheck"
 	"gavel/coordinator/service"
-	provenance "gavel/coordinator/signer"
 	"gavel/coordinator/storage"
 	"gavel/coordinator/webui"
 	"gavel/coordinator/workerlosses"
 	"gavel/internal/base/shortid"
-	"gavel/internal/base/uptime"
+	"gavel/internal/base/uptimehistory"
 	"gavel/internal/node/daemon"
 	"gavel/internal/node/localuser"
 	"gavel/internal/proof/monthstate"
@@ -104,15 +104,15 @@ type node struct {
 	service    *service.Server
 	answers    *answers.Server
 	lineage    *lineageindex.Server
-	provenance *provenance.Server
+	provenance *provenancesigner.Server
 	window     atomic.Pointer[webui.Window] // nil while the node starts
-	uptime     *uptime.Clock
+	uptime     *uptimehistory.Clock
 	links      *peers
 	stores     *stores
 	bucketUse  *storage.Use // nil unless the blobs are in S3
 	members    *membership
-	archive    *duty.Archive
-	evidence   *publish.Publisher
+	archive    *farmtasks.Archive
+	evidence   *logpublisher.Publisher
 	fsm        *raftfsm.FSM
 	clock      farmclock.Clock
 	health     *health.Server
@@ -338,7 +338,7 @@ func (n *node) openConsensus(g *raftfsm.Genesis, links *peers) (*consensus.Node,
 // openService starts the duties and the gRPC server.
 func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers, files *stores, raft *consensus.Node) error {
 	c := &n.config
-	archive, err := duty.OpenArchive(c.archiveFile())
+	archive, err := farmtasks.OpenArchive(c.archiveFile())
 	if err != nil {
 		return err
 	}
@@ -351,8 +351,8 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	if err != nil {
 		return fmt.Errorf("loading the sealing key: %w", err)
 	}
-	duties, err := duty.New(duty.Config{
-		Genesis: g, Self: signer.ID, Dir: c.Dir, SealKey: sealKey, Source: duty.NewSource(n.fsm, signer.ID),
+	duties, err := farmtasks.New(farmtasks.Config{
+		Genesis: g, Self: signer.ID, Dir: c.Dir, SealKey: sealKey, Source: farmtasks.NewSource(n.fsm, signer.ID),
 		Propose: raft, Peers: links, Sign: signer, Store: files.access, Archive: archive, Log: n.log, Combiner: n.fsm, Leader: raft,
 		Salts: files.access,
 	})
@@ -398,7 +398,7 @@ func (n *node) openService(g *raftfsm.Genesis, signer *keys.Signer, links *peers
 	n.repairStore()
 	n.copyRecords()
 	n.startLoop(n.expireLogs)
-	n.provenance = provenance.New(n.service, n.lineage.InProcess, n.clusterKeys)
+	n.provenance = provenancesigner.New(n.service, n.lineage.InProcess, n.clusterKeys)
 	n.openWindow()
 	n.serve(reapi, server.New(server.Config{
 		Instance: server.Instance{Store: files.served, Access: files.access.Access()}, AccountFrom: reapi.Caller, Log: n.log,

@@ -23,7 +23,7 @@ import (
 	"gavel/api/seal"
 	"gavel/coordinator/storage"
 	"gavel/internal/testkit/ports"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -317,7 +317,7 @@ func TestLoadConfigAsPeopleSaveIt(t *testing.T) {
   ]
 }
 `
-	typedtest.Hold(t, typedtest.JSONWays(good), load)
+	userinputtest.Hold(t, userinputtest.JSONWays(good), load)
 	for from, c := range map[string]struct{ to, says string }{
 		`"30d"`:         {`"soon"`, `line 4: "retain" is invalid: "soon"`},
 		`"h:1"`:         {`"h"`, `line 6: "peers[0].address" is "h", want HOST:PORT`},

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"gavel/cas/disk"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/internal/base/retry"
 	"gavel/internal/node/diskbudget"
 	"gavel/internal/node/monitoring"
@@ -100,7 +100,7 @@ func (n *node) watchBudget(r *monitoring.Registry) {
 
 // watchCheckpoint adds the metrics of the transparency log.
 func (n *node) watchCheckpoint(r *monitoring.Registry) {
-	file, began := filepath.Join(publish.LogDir(n.config.Dir), tlog.CheckpointPath), time.Now()
+	file, began := filepath.Join(logpublisher.LogDir(n.config.Dir), tlog.CheckpointPath), time.Now()
 	r.Gauge("gavel_checkpoint_age_seconds", "Time since this coordinator published a checkpoint of the log, or since its start if it has none.", nil, func(set monitoring.Set) {
 		since := began
 		if info, err := os.Stat(file); err == nil {

@@ -21,7 +21,7 @@ import (
 	"gavel/coordinator/service"
 	"gavel/coordinator/storage"
 	"gavel/internal/base/dataformat"
-	"gavel/internal/base/uptime"
+	"gavel/internal/base/uptimehistory"
 	"gavel/internal/node/diskbudget"
 	"gavel/internal/store/kv"
 )
@@ -30,7 +30,7 @@ import (
 type stores struct {
 	dir    string
 	keeper *storage.Keeper
-	uptime *uptime.Clock
+	uptime *uptimehistory.Clock
 	here   directory
 
 	// served is the store from which the farm's blobs are served. Its data, like that of the stores in the following
@@ -85,7 +85,7 @@ func (n *node) openStores(ctx context.Context, self [32]byte) (_ *stores, err er
 	if s.here, err = n.openDirectory(ctx, s.dir, s.recordUseInterval(), s.budget); err != nil {
 		return nil, err
 	}
-	n.uptime = uptime.Open(filepath.Join(n.config.Dir, uptime.File), n.log) // the engine's lock keeps a second process out
+	n.uptime = uptimehistory.Open(filepath.Join(n.config.Dir, uptimehistory.File), n.log) // the engine's lock keeps a second process out
 	s.uptime = n.uptime
 	if err := s.keeper.Load(s.here.db, n.config.retentionFile(), n.members.joined() && !n.members.chain.Names(self)); err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 
 	"gavel/api/farmtls"
 	"gavel/coordinator/buildindex"
-	"gavel/coordinator/signer"
+	"gavel/coordinator/provenancesigner"
 	"gavel/coordinator/webui"
 	"gavel/verify/tlog"
 )
@@ -34,7 +34,7 @@ func (n *node) serveWeb() error {
 		r.TLS = farmtls.TLSState(r.Context().Value(connectionKey{}).(net.Conn))
 		switch w := n.window.Load(); {
 		case w != nil:
-			w.ServeHTTP(out, r.WithContext(signer.With(r.Context(), n.provenance)))
+			w.ServeHTTP(out, r.WithContext(provenancesigner.With(r.Context(), n.provenance)))
 		case tlog.IsOpen(strings.TrimPrefix(r.URL.Path, "/")):
 			n.evidence.Files().ServeHTTP(out, r)
 		default: // only the farm's state says who may read the rest

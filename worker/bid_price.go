@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"time"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/protocol/buildsize"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -148,10 +148,10 @@ func (c *Config) validateRate() error {
 		return nil
 	}
 	if c.Rate != nil {
-		return typed.At("machine_cost", `and "rate" are both set; keep one`)
+		return userinput.At("machine_cost", `and "rate" are both set; keep one`)
 	}
 	if _, err := c.MachineCost.Rate(); err != nil {
-		return typed.At("machine_cost", "is wrong: %v", err)
+		return userinput.At("machine_cost", "is wrong: %v", err)
 	}
 	return nil
 }

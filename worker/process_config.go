@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/logins"
 	"gavel/internal/node/daemon"
 	"gavel/internal/node/diskbudget"
-	"gavel/internal/protocol/amount"
+	"gavel/internal/protocol/creditamount"
 	"gavel/internal/protocol/trialfarm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -185,7 +185,7 @@ func parseConfigIn(dir string, data []byte) (Config, error) {
 	if len(data) > maxConfigBytes {
 		return c, fmt.Errorf("the file is larger than %d bytes", maxConfigBytes)
 	}
-	lines, err := typed.JSON(data, &c, typed.Options{})
+	lines, err := userinput.JSON(data, &c, userinput.Options{})
 	if err != nil {
 		return c, err
 	}
@@ -197,7 +197,7 @@ func parseConfigIn(dir string, data []byte) (Config, error) {
 }
 
 func (c Config) withDefaults() Config {
-	c.Sandbox = typed.Word(c.Sandbox)
+	c.Sandbox = userinput.Word(c.Sandbox)
 	if c.Sandbox == "" {
 		c.Sandbox = SandboxNative
 	}
@@ -235,63 +235,63 @@ func (c Config) storeBytes() (int64, error) {
 
 func (c Config) validate() error {
 	if _, err := c.storeBytes(); err != nil {
-		return typed.At("store_size", "is invalid: %v", err)
+		return userinput.At("store_size", "is invalid: %v", err)
 	}
 	for _, f := range []struct{ key, value string }{
 		{"name", c.Name}, {"dir", c.Dir}, {"key_file", c.KeyFile}, {"pool", c.Pool}, {"operator", c.Operator}, {"machine", c.Machine},
 	} {
 		if f.value == "" {
-			return typed.At(f.key, "is missing")
+			return userinput.At(f.key, "is missing")
 		}
 	}
 	for _, f := range []struct{ key, value string }{{"name", c.Name}, {"pool", c.Pool}, {"operator", c.Operator}, {"machine", c.Machine}} {
 		if len(f.value) > build.MaxNameBytes || strings.ContainsRune(f.value, 0) {
-			return typed.At(f.key, "is not a name of at most %d bytes", build.MaxNameBytes)
+			return userinput.At(f.key, "is not a name of at most %d bytes", build.MaxNameBytes)
 		}
 	}
 	switch {
 	case len(c.Endpoints) == 0:
-		return typed.At("endpoints", "names no coordinator; write HOST:PORT of at least one")
+		return userinput.At("endpoints", "names no coordinator; write HOST:PORT of at least one")
 	case !slices.Contains(Sandboxes, c.Sandbox) && c.Sandbox != trialfarm.Sandbox:
-		return typed.At("sandbox", "is %q, want one of %s%s", c.Sandbox, strings.Join(Sandboxes, ", "), typed.Meant(c.Sandbox, Sandboxes))
+		return userinput.At("sandbox", "is %q, want one of %s%s", c.Sandbox, strings.Join(Sandboxes, ", "), userinput.Meant(c.Sandbox, Sandboxes))
 	case c.Runtime != "" && engine.ShowsTools(c.Sandbox):
-		return typed.At("runtime", "is %q, which needs the sandbox %q or %q", c.Runtime, SandboxDocker, SandboxOCI)
+		return userinput.At("runtime", "is %q, which needs the sandbox %q or %q", c.Runtime, SandboxDocker, SandboxOCI)
 	case c.KeepSpare != nil && *c.KeepSpare && c.Sandbox != SandboxDocker:
-		return typed.At("spare_container", "is true, which needs the sandbox %q", SandboxDocker)
+		return userinput.At("spare_container", "is true, which needs the sandbox %q", SandboxDocker)
 	case len(c.DockerImages) > 0 && c.Sandbox != SandboxDocker:
-		return typed.At("docker_images", "is set, which needs the sandbox %q", SandboxDocker)
+		return userinput.At("docker_images", "is set, which needs the sandbox %q", SandboxDocker)
 	case c.ImageBytes < 1<<20:
-		return typed.At("image_bytes", "is %d, which is too small for images; want at least 1 MiB, %d", c.ImageBytes, 1<<20)
+		return userinput.At("image_bytes", "is %d, which is too small for images; want at least 1 MiB, %d", c.ImageBytes, 1<<20)
 	case c.Price != nil && c.PricePerSecond != nil:
-		return typed.At("price_per_second", `and "price" are both set; keep one`)
+		return userinput.At("price_per_second", `and "price" are both set; keep one`)
 	case c.Slots < 1 || c.Slots > 1024:
-		return typed.At("slots", "is %d, want 1 to 1024", c.Slots)
+		return userinput.At("slots", "is %d, want 1 to 1024", c.Slots)
 	case *c.ExtraSeats < 0 || *c.ExtraSeats > maxExtraSlots:
-		return typed.At("extra_seats", "is %d, want 0 to %d", *c.ExtraSeats, maxExtraSlots)
+		return userinput.At("extra_seats", "is %d, want 0 to %d", *c.ExtraSeats, maxExtraSlots)
 	case *c.GraceSeconds < 0 || *c.GraceSeconds > maxGraceSeconds:
-		return typed.At("grace_seconds", "is %d, want 0 to %d", *c.GraceSeconds, maxGraceSeconds)
+		return userinput.At("grace_seconds", "is %d, want 0 to %d", *c.GraceSeconds, maxGraceSeconds)
 	case c.AskCapacity > build.MaxCapacity:
-		return typed.At("ask_capacity", "is %d; an ask may offer at most %d actions per epoch", c.AskCapacity, uint64(build.MaxCapacity))
+		return userinput.At("ask_capacity", "is %d; an ask may offer at most %d actions per epoch", c.AskCapacity, uint64(build.MaxCapacity))
 	case c.MemoryBytes < 0:
-		return typed.At("memory_bytes", "is %d, which is negative", c.MemoryBytes)
+		return userinput.At("memory_bytes", "is %d, which is negative", c.MemoryBytes)
 	case *c.WarmBytes < 0:
-		return typed.At("warm_bytes", "is %d, which is negative", *c.WarmBytes)
+		return userinput.At("warm_bytes", "is %d, which is negative", *c.WarmBytes)
 	case c.CacheBytes < 1<<20:
-		return typed.At("cache_bytes", "is %d, which is too small for a cache; want at least 1 MiB, %d", c.CacheBytes, 1<<20)
+		return userinput.At("cache_bytes", "is %d, which is too small for a cache; want at least 1 MiB, %d", c.CacheBytes, 1<<20)
 	}
 	if c.Cluster != "" {
 		if _, err := logins.ParseCluster(c.Cluster); err != nil {
-			return typed.At("cluster", "is wrong: %v", err)
+			return userinput.At("cluster", "is wrong: %v", err)
 		}
 	}
 	for _, id := range c.DockerImages {
 		if id == sandbox.HostRoot || !sandbox.ValidRoot(id) {
-			return typed.At("docker_images", "has %q, want an image's id: sha256: and 64 hexadecimal digits, as docker image ls --no-trunc prints it", id)
+			return userinput.At("docker_images", "has %q, want an image's id: sha256: and 64 hexadecimal digits, as docker image ls --no-trunc prints it", id)
 		}
 	}
 	for _, e := range c.Endpoints {
 		if !strings.Contains(e, ":") || strings.HasPrefix(e, "http://") || strings.HasPrefix(e, "https://") {
-			return typed.At("endpoints", "has %q, want HOST:PORT, such as 127.0.0.1:7300", e)
+			return userinput.At("endpoints", "has %q, want HOST:PORT, such as 127.0.0.1:7300", e)
 		}
 	}
 	for _, f := range []struct {
@@ -302,7 +302,7 @@ func (c Config) validate() error {
 		{"stake", &c.Stake}, {"max_stake", &c.MaxStake}, {"min_fee", &c.MinFee},
 	} {
 		if f.value != nil && *f.value < 0 {
-			return typed.At(f.key, "is %s credits, which is negative", escrow.Credits(*f.value))
+			return userinput.At(f.key, "is %s credits, which is negative", escrow.Credits(*f.value))
 		}
 	}
 	return errors.Join(c.validateRate(), c.log().Validate(), c.watch().Validate())
@@ -358,4 +358,4 @@ func exists(path string) bool {
 
 // Amount is an amount of credits, written as a decimal string such as "1.25". A
 // JSON number in plain digits is accepted too.
-type Amount = amount.Amount
+type Amount = creditamount.Amount

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -94,7 +94,7 @@ func TestConfigRefusals(t *testing.T) {
 // with the cause.
 func TestConfigAsPeopleSaveIt(t *testing.T) {
 	text := strings.ReplaceAll(strings.ReplaceAll(goodConfig, `,"`, ",\n  \""), `{"`, "{\n  \"") + "\n"
-	typedtest.Hold(t, typedtest.JSONWays(text), parseConfig)
+	userinputtest.Hold(t, userinputtest.JSONWays(text), parseConfig)
 }
 
 // An error names the line and the key, and says what belongs there.

@@ -21,7 +21,7 @@ import (
 	"gavel/cas/inputcache"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/nodedir"
-	"gavel/internal/base/uptime"
+	"gavel/internal/base/uptimehistory"
 	"gavel/internal/display"
 	"gavel/internal/node/daemon"
 	"gavel/internal/protocol/bidbatch"
@@ -146,7 +146,7 @@ func open(ctx context.Context, c Config, log *slog.Logger, progress *daemon.Prog
 		return nil, err
 	}
 	*closers, rs.synced = append(*closers, rs.Close), in.Synced
-	ran := uptime.Open(filepath.Join(c.Dir, uptime.File), log)
+	ran := uptimehistory.Open(filepath.Join(c.Dir, uptimehistory.File), log)
 	*closers = append(*closers, ran.Start())
 	if err := errors.Join(forgetPromises(rs, time.Now().Add(-ran.Doubt(bidAge))), newEstimator(rs).prune()); err != nil {
 		return nil, err

@@ -15,8 +15,8 @@ import (
 	"gavel/cas"
 	"gavel/internal/display"
 	"gavel/internal/protocol/resultdiff"
+	"gavel/verify/compareresults"
 	"gavel/verify/diff"
-	"gavel/verify/result"
 )
 
 // Flaky is an action that did not give the same result on every machine.
@@ -159,6 +159,6 @@ func (x *Flaky) recordDifferences(reports []*diff.Report, row int) {
 	case len(differ) > 0:
 		x.Outputs = differ
 	case row != wholeBuild && slices.ContainsFunc(reports, func(r *diff.Report) bool { return slices.ContainsFunc(r.Differences, ends) }):
-		x.Outputs, x.Causes = []string{string(result.ExitCode)}, []diff.Cause{diff.Unknown} // only the exit status differs; report it as for an action outside a shift
+		x.Outputs, x.Causes = []string{string(compareresults.ExitCode)}, []diff.Cause{diff.Unknown} // only the exit status differs; report it as for an action outside a shift
 	}
 }

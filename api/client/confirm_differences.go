@@ -9,7 +9,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/protocol/resultdiff"
-	"gavel/verify/result"
+	"gavel/verify/compareresults"
 )
 
 // maxDifferencesNamed limits the results whose runs one check compares. The report's text lists no more.
@@ -48,7 +48,7 @@ func (f *Farm) nameDifferences(ctx context.Context, c *Confirmed) {
 }
 
 // setDifferences sorts the declared outputs of an action by whether the runs of its build differ in them.
-func (x *Unconfirmed) setDifferences(a numberedAction, differences []result.Difference) {
+func (x *Unconfirmed) setDifferences(a numberedAction, differences []compareresults.Difference) {
 	prefix := ""
 	if a.number != wholeBuild {
 		prefix = action.RowOutputs(a.number) + "/"

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"gavel/api/action"
-	"gavel/verify/result"
+	"gavel/verify/compareresults"
 )
 
 func TestOnlyTheOutputsThatDifferAreNamed(t *testing.T) {
@@ -22,9 +22,9 @@ func TestOnlyTheOutputsThatDifferAreNamed(t *testing.T) {
 		{1, "outputs/0000/bin/lib.a", "[] []"},
 		{1, action.EndsFile + ",outputs/0001/bin/lib.a.log", "[] []"},
 	} {
-		var differences []result.Difference
+		var differences []compareresults.Difference
 		for name := range strings.SplitSeq(c.paths, ",") {
-			differences = append(differences, result.Difference{Path: name})
+			differences = append(differences, compareresults.Difference{Path: name})
 		}
 		var x Unconfirmed
 		x.setDifferences(numberedAction{a, c.row}, differences)

@@ -7,7 +7,7 @@ import (
 
 	reapi "gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/base/errorlines"
+	"gavel/internal/base/lastlogerrors"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -105,7 +105,7 @@ func TestAnErrorAboveTheEndIsReported(t *testing.T) {
 	const failure = "a.c:1:2: error: no x"
 	noise := strings.Repeat("compiling\n", 40)
 	for log, want := range map[string]bool{noise + failure + "\n" + noise: true, noise + failure: false, noise: false} {
-		if got := errorAboveEnd(errorlines.In([]byte(log))); slices.Contains(got, failure) != want || (got != nil) != want {
+		if got := errorAboveEnd(lastlogerrors.In([]byte(log))); slices.Contains(got, failure) != want || (got != nil) != want {
 			t.Errorf("%q gives %q", log, got)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas/client"
 	"gavel/internal/base/checkout"
-	"gavel/internal/base/errorlines"
+	"gavel/internal/base/lastlogerrors"
 	"gavel/internal/display/words"
 	"gavel/internal/project/submodules"
 	"gavel/raftfsm/build"
@@ -46,7 +46,7 @@ func (r *Report) explainLog(ctx context.Context, f *Farm, b *gavelv1.Build, stat
 // logExcerpt is a writer that keeps the end of a log, and the lines around its first error.
 type logExcerpt struct {
 	end    Tail
-	finder errorlines.Finder
+	finder lastlogerrors.Finder
 }
 
 func (e *logExcerpt) Write(p []byte) (int, error) { return io.MultiWriter(&e.end, &e.finder).Write(p) }
@@ -61,9 +61,9 @@ func (r *Report) showLog(log *logExcerpt, status string) {
 
 // errorAboveEnd returns the text of `lines`, an excerpt of a failed build's log, if their first error may be too far
 // from the log's end to appear in the last lines that the user sees. Otherwise it returns nil.
-func errorAboveEnd(lines []errorlines.Line) (text []string) {
+func errorAboveEnd(lines []lastlogerrors.Line) (text []string) {
 	const alwaysShown = 5 // this many last lines are always shown, even if many jobs fail
-	at, count := slices.IndexFunc(lines, errorlines.IsError), 0
+	at, count := slices.IndexFunc(lines, lastlogerrors.IsError), 0
 	for _, l := range lines {
 		text, count = append(text, l.Text), max(count, l.Number)
 	}

@@ -15,7 +15,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/internal/protocol/junit"
-	"gavel/internal/testkit/samples"
+	"gavel/internal/testkit/samplebuilds"
 	"gavel/raftfsm/build"
 )
 
@@ -154,7 +154,7 @@ func TestAShiftWhoseRowsCannotBeReadGivesAnError(t *testing.T) {
 	manifest, store := cas.Of(m.Bytes()), reportContents(files)
 	store[manifest], store[cas.Of(ends)] = m.Bytes(), ends
 	b := &gavelv1.Build{
-		Id: samples.ID(1), State: "settled", Verdict: "unsampled", Status: "exited", Delivered: true, Rows: 2,
+		Id: samplebuilds.ID(1), State: "settled", Verdict: "unsampled", Status: "exited", Delivered: true, Rows: 2,
 		ActionDigest: new(shift.Digest.Sum())[:], ActionBytes: uint64(shift.Digest.Size), Manifest: new(manifest.Sum())[:], ManifestBytes: uint64(manifest.Size),
 	}
 	r := NewReport(b)

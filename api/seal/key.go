@@ -14,7 +14,7 @@ import (
 	"os"
 
 	"gavel/internal/base/durable"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // kem is DHKEM(X25519, HKDF-SHA256).
@@ -75,17 +75,17 @@ func (k *PrivateKey) MarshalPEM() ([]byte, error) {
 
 // ParsePEM parses a key that MarshalPEM wrote, even if an editor has since changed the file's encoding or line ends.
 func ParsePEM(data []byte) (*PrivateKey, error) {
-	block, err := typed.PEM(data)
+	block, err := userinput.PEM(data)
 	if err != nil {
 		return nil, fmt.Errorf("%w; want a PEM block of type %s", err, pemType)
 	}
-	text, err := typed.Text(data)
+	text, err := userinput.Text(data)
 	if err != nil || block.Type != pemType || bytes.Count(text, []byte("-----")) != 4 || !bytes.HasSuffix(bytes.TrimSpace(text), []byte("-----")) {
 		return nil, errors.New("the file must contain exactly one PEM block of type PRIVATE KEY")
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, fmt.Errorf("parsing a PKCS #8 key: %w; restore the file from a backup: only this key can decrypt the data that was encrypted to it", typed.DamagedPEM(block, err))
+		return nil, fmt.Errorf("parsing a PKCS #8 key: %w; restore the file from a backup: only this key can decrypt the data that was encrypted to it", userinput.DamagedPEM(block, err))
 	}
 	key, ok := parsed.(*ecdh.PrivateKey)
 	if !ok || key.Curve() != ecdh.X25519() {

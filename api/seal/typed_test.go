@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 )
 
 // A key is the same key however its file was saved.
@@ -17,9 +17,9 @@ func TestKeyAsPeopleSaveIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	typedtest.Hold(t, append(typedtest.Ways(string(text)),
-		typedtest.Way{Name: "in capitals", Raw: bytes.ToUpper(text), Cause: "the file is damaged"},
-		typedtest.Way{Name: "cut off", Raw: text[:60], Cause: "cut off"},
+	userinputtest.Hold(t, append(userinputtest.Ways(string(text)),
+		userinputtest.Way{Name: "in capitals", Raw: bytes.ToUpper(text), Cause: "the file is damaged"},
+		userinputtest.Way{Name: "cut off", Raw: text[:60], Cause: "cut off"},
 	), func(raw []byte) (public [32]byte, err error) {
 		k, err := ParsePEM(raw)
 		if err != nil {

@@ -17,7 +17,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"gavel/coordinator/farmclock"
-	"gavel/internal/base/uptime"
+	"gavel/internal/base/uptimehistory"
 	"gavel/raftfsm/build"
 )
 
@@ -92,9 +92,9 @@ func hourOf(wallMillis int64) []byte {
 // Book is a coordinator's database of the cache hits that it served, and of the results that it served before their
 // verdict.
 type Book struct {
-	Synced func()           // unless nil, it is called after each flush that writes; set it before the first use
-	Uptime *uptime.Clock    // set it before the first use too
-	Clock  *farmclock.Clock // likewise
+	Synced func()               // unless nil, it is called after each flush that writes; set it before the first use
+	Uptime *uptimehistory.Clock // set it before the first use too
+	Clock  *farmclock.Clock     // likewise
 
 	invocations invocations
 

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/base/uptime"
+	"gavel/internal/base/uptimehistory"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 )
@@ -80,7 +80,7 @@ func (v *invocations) open(tx *bbolt.Tx, synced func()) error {
 	if _, failed := tx.CreateBucketIfNotExists(bucketParts); err != nil || failed != nil {
 		return errors.Join(err, failed)
 	}
-	if at := heads.Sequence(); at == 0 || uptime.Ahead(time.UnixMilli(int64(at))) {
+	if at := heads.Sequence(); at == 0 || uptimehistory.Ahead(time.UnixMilli(int64(at))) {
 		err = heads.SetSequence(uint64(time.Now().UnixMilli()))
 	}
 	for _, k := range keysWhere(heads, func(h head) bool { return h.writing }) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/service"
 	"gavel/internal/store/kv"
 	"gavel/raftfsm/build"
@@ -39,8 +39,8 @@ type Config struct {
 
 	// DB stores the index. If DB is nil, nothing is indexed, and the fields after it are not used.
 	DB     *kv.DB
-	Logged func(from, to uint64) ([]publish.LoggedBuild, error) // publish.Publisher.LoggedBuilds
-	Store  cas.Opener                                           // with the blobs of all accounts
+	Logged func(from, to uint64) ([]logpublisher.LoggedBuild, error) // logpublisher.Publisher.LoggedBuilds
+	Store  cas.Opener                                                // with the blobs of all accounts
 	// BudgetBytes is the size limit of this coordinator's whole store, or 0 if it has no limit.
 	BudgetBytes int64
 	// Full, if set, reports whether the disk or the store takes no writes. The index then waits.
@@ -152,7 +152,7 @@ func (x *Index) Current(ctx context.Context) bool {
 func (x *Index) follow(ctx context.Context) error {
 	s, err := x.loadState(ctx)
 	for err == nil {
-		var builds []publish.LoggedBuild
+		var builds []logpublisher.LoggedBuild
 		if builds, err = x.Logged(s.Next, math.MaxUint64); err != nil || len(builds) == 0 {
 			break
 		}
@@ -194,7 +194,7 @@ func (x *Index) loadState(ctx context.Context) (*state, error) {
 }
 
 // add indexes the next builds of the log in one batch.
-func (x *Index) add(ctx context.Context, s *state, builds []publish.LoggedBuild) error {
+func (x *Index) add(ctx context.Context, s *state, builds []logpublisher.LoggedBuild) error {
 	var b kv.Batch
 	counts := &counts{x, map[build.ID]*Worker{}, map[uint64]*Totals{}}
 	if err := x.makeRoom(ctx, s, &b); err != nil {
@@ -227,7 +227,7 @@ type counts struct {
 }
 
 // derive returns the index entry of a build, and adds the build to the totals of its workers and its hour.
-func (x *Index) derive(ctx context.Context, l publish.LoggedBuild, older uint64, c *counts) (*entry, error) {
+func (x *Index) derive(ctx context.Context, l logpublisher.LoggedBuild, older uint64, c *counts) (*entry, error) {
 	t, err := x.Farm.SettledBuild(l.Build)
 	if err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ import (
 	"gavel/api/action"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/internal/proof/lineage"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
@@ -90,9 +90,9 @@ func (f *fakeFarm) put(raw []byte) { f.blobs[cas.Of(raw)] = raw }
 
 func (f *fakeFarm) Logged() uint64 { return 2 * uint64(len(f.builds)) }
 
-func (f *fakeFarm) LoggedBuilds(from, to uint64) (out []publish.LoggedBuild, _ error) {
+func (f *fakeFarm) LoggedBuilds(from, to uint64) (out []logpublisher.LoggedBuild, _ error) {
 	for i := (from + 1) / 2; 2*i < to && len(out) < 7; i++ {
-		out = append(out, publish.LoggedBuild{Item: 2 * i, Build: f.builds[i].Build.ID})
+		out = append(out, logpublisher.LoggedBuild{Item: 2 * i, Build: f.builds[i].Build.ID})
 	}
 	return out, nil
 }

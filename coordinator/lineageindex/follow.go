@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"gavel/cas"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -21,11 +21,11 @@ import (
 	"gavel/verify/evidence"
 )
 
-// Log is a coordinator's transparency log. publish.Publisher implements it.
+// Log is a coordinator's transparency log. logpublisher.Publisher implements it.
 type Log interface {
 	// Logged returns the number of items in the log.
 	Logged() uint64
-	LoggedBuilds(from, to uint64) ([]publish.LoggedBuild, error)
+	LoggedBuilds(from, to uint64) ([]logpublisher.LoggedBuild, error)
 	SettledBuild(id build.ID) (*build.Transcript, error)
 	ReadFile(path string, limit int64) ([]byte, error)
 }

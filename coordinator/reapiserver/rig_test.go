@@ -28,9 +28,9 @@ import (
 	"gavel/coordinator/actioncache"
 	"gavel/coordinator/answers"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/duty"
+	"gavel/coordinator/farmtasks"
 	"gavel/coordinator/images"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/revokedstreams"
 	"gavel/coordinator/service"
 	"gavel/internal/node/localuser"
@@ -188,8 +188,8 @@ func (r *rig) Status() consensus.Status {
 // nothing is an empty archive and an empty log.
 type nothing struct{ service.Evidence }
 
-func (nothing) Get(build.ID) (*build.Build, error)       { return nil, duty.ErrNotArchived }
-func (nothing) Lookup(build.ID) (*publish.Logged, error) { return nil, nil }
+func (nothing) Get(build.ID) (*build.Build, error)            { return nil, farmtasks.ErrNotArchived }
+func (nothing) Lookup(build.ID) (*logpublisher.Logged, error) { return nil, nil }
 
 // origin is a connection in memory that looks like one by TCP. Its client first writes where it is and who it is.
 type origin struct {

@@ -17,7 +17,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/storage"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -63,7 +63,7 @@ func (f *farm) statements(id build.ID) (bundles []string) {
 
 // publisher is a coordinator that starts alone with an empty directory and has applied all
 // entries.
-func (f *farm) publisher() *publish.Publisher {
+func (f *farm) publisher() *logpublisher.Publisher {
 	f.t.Helper()
 	signerOf := func(name string) *keys.Signer {
 		s, err := signature.LoadED25519Signer(keyOf(name).key)
@@ -73,7 +73,7 @@ func (f *farm) publisher() *publish.Publisher {
 	g := f.genesis()
 	fsm, err := raftfsm.New(g)
 	check(f.t, err)
-	p, err := publish.Open(publish.Config{
+	p, err := logpublisher.Open(logpublisher.Config{
 		Genesis: g, Self: keyOf("coordinator").id(), Dir: f.t.TempDir(), Cluster: []*keys.Signer{signerOf("cluster")}, Signer: signerOf("coordinator"),
 		State: fsm, Blobs: f.server.Blobs, Log: slog.New(slog.DiscardHandler),
 	})
@@ -99,7 +99,7 @@ func (f *farm) publisher() *publish.Publisher {
 }
 
 // logged waits until a log has a build, and returns its checkpoint.
-func (f *farm) logged(p *publish.Publisher, id build.ID) tlog.Checkpoint {
+func (f *farm) logged(p *logpublisher.Publisher, id build.ID) tlog.Checkpoint {
 	f.t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(10 * time.Millisecond) {
 		l, err := p.Lookup(id)

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"gavel/internal/base/uptime"
+	"gavel/internal/base/uptimehistory"
 )
 
 // expiryPage is how many names are listed at once.
@@ -47,7 +47,7 @@ func (l *Logs) RemoveBefore(ctx context.Context, before time.Time) (logs int, er
 // expire removes the old logs inside, and then removes the directory if no log remains.
 func (l *Logs) expire(path string, before time.Time) (logs int, err error) {
 	info, err := os.Lstat(path)
-	if err == nil && !info.IsDir() && uptime.Ahead(info.ModTime()) { // a wrong clock has written it
+	if err == nil && !info.IsDir() && uptimehistory.Ahead(info.ModTime()) { // a wrong clock has written it
 		return 0, os.Chtimes(path, time.Time{}, time.Now())
 	}
 	if err != nil || !info.IsDir() && !info.ModTime().Before(before) {

@@ -11,7 +11,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/duty"
+	"gavel/coordinator/farmtasks"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
 	"gavel/raftfsm/build"
@@ -166,7 +166,7 @@ func (n *node) Archived(ctx context.Context, in *gavelv1.GetBuildRequest) (*gave
 		return nil, err
 	}
 	b, err := n.Archive.Get(id)
-	if errors.Is(err, duty.ErrNotArchived) {
+	if errors.Is(err, farmtasks.ErrNotArchived) {
 		return &gavelv1.ArchivedResponse{}, nil
 	}
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/internal/base/shortid"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -32,11 +32,11 @@ func (s *Server) Attestations(ctx context.Context, in *gavelv1.GetBuildRequest) 
 // Statements is like Attestations, but reads nothing from the log, so its cost
 // does not grow with the log.
 func (s *Server) Statements(ctx context.Context, id []byte) ([]*gavelv1.Attestation, error) {
-	out, err := s.attestations(ctx, id, func(build.ID) (*publish.Logged, error) { return nil, nil })
+	out, err := s.attestations(ctx, id, func(build.ID) (*logpublisher.Logged, error) { return nil, nil })
 	return out.GetAttestations(), err
 }
 
-func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.ID) (*publish.Logged, error)) (*gavelv1.AttestationsResponse, error) {
+func (s *Server) attestations(ctx context.Context, id []byte, lookup func(build.ID) (*logpublisher.Logged, error)) (*gavelv1.AttestationsResponse, error) {
 	caller, b, leave, err := s.admitForBuild(ctx, s.pending, id)
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func (s *Server) Attested(ctx context.Context, b *build.Build) (*gavelv1.Attesta
 	return s.attested(ctx, b, s.Evidence.Lookup)
 }
 
-func (s *Server) attested(ctx context.Context, b *build.Build, lookup func(build.ID) (*publish.Logged, error)) (*gavelv1.AttestationsResponse, error) {
+func (s *Server) attested(ctx context.Context, b *build.Build, lookup func(build.ID) (*logpublisher.Logged, error)) (*gavelv1.AttestationsResponse, error) {
 	out := &gavelv1.AttestationsResponse{}
 	if b.Verdict == 0 {
 		return out, nil
@@ -105,7 +105,7 @@ func (s *Server) attested(ctx context.Context, b *build.Build, lookup func(build
 }
 
 // showLogged adds the transparency log's data about a build.
-func (s *Server) showLogged(out *gavelv1.AttestationsResponse, logged *publish.Logged) error {
+func (s *Server) showLogged(out *gavelv1.AttestationsResponse, logged *logpublisher.Logged) error {
 	var g *raftfsm.Genesis
 	s.FSM.Read(func(st *raftfsm.State) { g = st.Genesis() })
 	out.Logged, out.Transcript, out.TrustedRoot, out.Genesis = true, logged.Transcript, string(logged.TrustedRoot), wire.Encode(g)

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/raftfsm/build"
 )
 
@@ -17,13 +17,13 @@ type logIndex interface {
 	Settled(before uint64, limit int) ([]*build.Transcript, uint64, error)
 	SettledBuild(id build.ID) (*build.Transcript, error)
 	SettledIDs(digits string, limit int) ([]build.ID, error)
-	Covered(id build.ID) (*publish.Place, error)
+	Covered(id build.ID) (*logpublisher.Place, error)
 }
 
-var _ logIndex = (*publish.Publisher)(nil)
+var _ logIndex = (*logpublisher.Publisher)(nil)
 
 // Settled returns up to `limit` builds from the transparency log, newest first. The argument `before` is a cursor: 0
-// for the first page, and otherwise the value `older` that the previous call returned. publish.Publisher.Settled has
+// for the first page, and otherwise the value `older` that the previous call returned. logpublisher.Publisher.Settled has
 // the details.
 func (s *Server) Settled(before uint64, limit int) (page []*build.Transcript, older uint64, err error) {
 	if index, ok := s.Evidence.(logIndex); ok {
@@ -49,7 +49,7 @@ func (s *Server) SettledIDs(digits string, limit int) (ids []build.ID, err error
 }
 
 // Covered returns where a build is in the log, or nil if no published checkpoint covers it.
-func (s *Server) Covered(id build.ID) (at *publish.Place, err error) {
+func (s *Server) Covered(id build.ID) (at *logpublisher.Place, err error) {
 	if index, ok := s.Evidence.(logIndex); ok {
 		at, err = index.Covered(id)
 	}

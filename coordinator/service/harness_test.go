@@ -29,9 +29,9 @@ import (
 	"gavel/cas/tree"
 	"gavel/cas/visibility"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/duty"
+	"gavel/coordinator/farmtasks"
 	"gavel/coordinator/images"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/revokedstreams"
 	"gavel/coordinator/storage"
 	"gavel/internal/testkit/kvtest"
@@ -92,8 +92,8 @@ type farm struct {
 	index   uint64
 	entries [][]byte
 	archive map[build.ID]*build.Build
-	log     *publish.Publisher // what requesters are shown of
-	down    error              // what Propose answers instead
+	log     *logpublisher.Publisher // what requesters are shown of
+	down    error                   // what Propose answers instead
 	tries   int
 }
 
@@ -178,7 +178,7 @@ type evidence struct {
 	f *farm
 }
 
-func (e evidence) Lookup(id build.ID) (*publish.Logged, error) {
+func (e evidence) Lookup(id build.ID) (*logpublisher.Logged, error) {
 	e.f.mu.Lock()
 	log := e.f.log
 	e.f.mu.Unlock()
@@ -325,7 +325,7 @@ func (f *farm) Get(id build.ID) (*build.Build, error) {
 	if b, ok := f.archive[id]; ok {
 		return b, nil
 	}
-	return nil, duty.ErrNotArchived
+	return nil, farmtasks.ErrNotArchived
 }
 
 // draw makes all beacon signatures that the state asks for.

@@ -20,11 +20,11 @@ import (
 	"gavel/coordinator/ciruns"
 	"gavel/coordinator/citokens"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/duty"
 	"gavel/coordinator/farmclock"
+	"gavel/coordinator/farmtasks"
 	"gavel/coordinator/images"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/members"
-	"gavel/coordinator/publish"
 	"gavel/coordinator/revokedstreams"
 	"gavel/coordinator/workerlosses"
 	"gavel/internal/base/shortid"
@@ -41,7 +41,7 @@ type Consensus interface {
 	Status() consensus.Status
 }
 
-// Duties answers the requests of other coordinators. duty.Duties implements it.
+// Duties answers the requests of other coordinators. farmtasks.Duties implements it.
 type Duties interface {
 	// TakePartial stores a peer's partial beacon signature.
 	TakePartial(from build.ID, demand raftfsm.Demand, p beacon.Partial) error
@@ -57,21 +57,21 @@ type Duties interface {
 
 // Archive stores settled builds that have left the farm state.
 type Archive interface {
-	// Get returns a build, or an error wrapping duty.ErrNotArchived.
+	// Get returns a build, or an error wrapping farmtasks.ErrNotArchived.
 	Get(id build.ID) (*build.Build, error)
 }
 
-// Evidence is this node's transparency log. publish.Publisher implements it.
+// Evidence is this node's transparency log. logpublisher.Publisher implements it.
 type Evidence interface {
 	// Lookup returns the log's data about a build, or nil if no published checkpoint covers
 	// the build.
-	Lookup(id build.ID) (*publish.Logged, error)
+	Lookup(id build.ID) (*logpublisher.Logged, error)
 	// Cosign signs a checkpoint that is consistent with this node's log.
 	Cosign(ctx context.Context, checkpoint []byte) (line []byte, err error)
 	// ReadFile reads a file of the log, or returns an error wrapping fs.ErrNotExist.
 	ReadFile(path string, limit int64) ([]byte, error)
 	// LoggedBuilds lists the builds in a range of log items.
-	LoggedBuilds(from, to uint64) ([]publish.LoggedBuild, error)
+	LoggedBuilds(from, to uint64) ([]logpublisher.LoggedBuild, error)
 }
 
 // Peer is another coordinator.
@@ -284,7 +284,7 @@ func (s *Server) FindHere(ctx context.Context, id build.ID) (found *build.Build,
 		return found, nil
 	}
 	found, err = s.Archive.Get(id)
-	if errors.Is(err, duty.ErrNotArchived) {
+	if errors.Is(err, farmtasks.ErrNotArchived) {
 		return s.findLogged(ctx, id), nil
 	}
 	if err != nil {

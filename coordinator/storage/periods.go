@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/node/diskbudget"
 	"gavel/raftfsm/build"
 )
@@ -35,7 +35,7 @@ func ParseKeys(retain, proofs, logs, lease string) (keys build.Periods, _ error)
 		}
 		d, err := parse(text)
 		if err != nil {
-			return keys, typed.At(names[i], "is invalid: %v", err)
+			return keys, userinput.At(names[i], "is invalid: %v", err)
 		}
 		keys[i] = cmp.Or(d.Milliseconds(), forever)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"gavel/internal/base/hostos"
 	"gavel/internal/base/retry"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // This part of the package removes blobs from the farm's store that have been unused for the configured time. Most are
@@ -100,7 +100,7 @@ func (s *Sweeper) Sweep(ctx context.Context) (blobs int, bytes int64, err error)
 	return blobs, bytes, err
 }
 
-// ParseRetention parses a retention period: "forever", which gives 0, or a duration in the syntax of typed.Duration, such as
+// ParseRetention parses a retention period: "forever", which gives 0, or a duration in the syntax of userinput.Duration, such as
 // "30d" or "36h". An empty text gives Default.
 func ParseRetention(text string) (time.Duration, error) {
 	switch strings.ToLower(strings.TrimSpace(text)) {
@@ -109,7 +109,7 @@ func ParseRetention(text string) (time.Duration, error) {
 	case "forever":
 		return 0, nil
 	}
-	d, err := typed.Duration(text)
+	d, err := userinput.Duration(text)
 	if err != nil || d < MinRetention {
 		return 0, fmt.Errorf("%q is not a valid retention period; want forever, days such as 30d, or hours such as 36h, at least %v", text, MinRetention)
 	}

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"gavel/internal/base/errorlines"
+	"gavel/internal/base/lastlogerrors"
 )
 
 var (
@@ -77,7 +77,7 @@ func bazelProblems(console, printed []byte, explained int, others bool) []proble
 		p.Advice = fmt.Sprintf("These are the first %d. The console has all.", maxSnippets)
 	}
 	for _, e := range all[:min(len(all), maxSnippets)] {
-		p.Snippet = append(p.Snippet, snippet(append([]errorlines.Line{{Text: string(e.head), Number: 1, Error: true}}, errorlines.In(e.body)...))...)
+		p.Snippet = append(p.Snippet, snippet(append([]lastlogerrors.Line{{Text: string(e.head), Number: 1, Error: true}}, lastlogerrors.In(e.body)...))...)
 	}
 	return []problem{p}
 }

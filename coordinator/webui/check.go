@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/signer"
+	"gavel/coordinator/provenancesigner"
 	"gavel/internal/proof/gather"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
@@ -75,7 +75,7 @@ func (w *Window) serveProof(out http.ResponseWriter, v *visit) error {
 // proofFor returns the proof for a file, using the first account of the user's login that may read the file's build
 // steps. It returns nil if no account may.
 func (w *Window) proofFor(v *visit, file lineage.Sum) (_ []byte, pending error) {
-	prover := signer.Of(v.Context())
+	prover := provenancesigner.Of(v.Context())
 	if prover == nil || v.Reader.Name == "" {
 		return nil, nil
 	}
@@ -118,7 +118,7 @@ func (w *Window) serveDossier(out http.ResponseWriter, v *visit) error {
 	for _, a := range got.Attestations {
 		files["by-"+a.Name+dossier.BundleSuffix] = []byte(a.Bundle)
 	}
-	if prover := signer.Of(v.Context()); prover != nil && v.Reader.Name != "" && len(got.Attestations) > 0 && len(got.Manifest) > 0 {
+	if prover := provenancesigner.Of(v.Context()); prover != nil && v.Reader.Name != "" && len(got.Attestations) > 0 && len(got.Manifest) > 0 {
 		graph, err := prover.Graph(v.Context(), id, got.Manifest)
 		if errors.Is(err, gather.ErrPending) {
 			return status.Errorf(codes.FailedPrecondition, "the verdict is pending: %v. Try again later", err)

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"gavel/coordinator/ciruns"
+	"gavel/coordinator/provenancesigner"
 	"gavel/coordinator/service"
-	"gavel/coordinator/signer"
 	"gavel/internal/assurance"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/testkit/audittest"
@@ -51,7 +51,7 @@ func TestALoginGetsTheProofOfItsSecondAccount(t *testing.T) {
 	x := &oneStep{farm: h.Farm, owner: second, proof: proof, step: lineage.Producer{
 		Step: lineage.Step{Build: id, Row: proof.Builds[0].Actions[0].Row}, File: sha256.Sum256([]byte("made")), Path: "out",
 	}}
-	ctx := signer.With(t.Context(), signer.New(h.Farm, func() lineage.Farm { return x }, nil))
+	ctx := provenancesigner.With(t.Context(), provenancesigner.New(h.Farm, func() lineage.Farm { return x }, nil))
 	both := login{key: first, second: &login{key: second}}
 	for _, c := range []struct {
 		login

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/duty"
+	"gavel/coordinator/farmtasks"
 	"gavel/internal/base/webstyle"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -92,7 +92,7 @@ func (h *history) archiveOldest(n int) {
 		h.must(err)
 		builds = append(builds, &t.Build)
 	}
-	h.must(h.Farm.Archive.(*duty.Archive).Put(builds))
+	h.must(h.Farm.Archive.(*farmtasks.Archive).Put(builds))
 }
 
 // BenchmarkPage compares every kind of page with 10⁵ settled builds and with 100. The state of the

@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"gavel/internal/base/errorlines"
+	"gavel/internal/base/lastlogerrors"
 )
 
 // excerpt is a writer that keeps as much of a text as one page shows: the lines from a given line number on, or else
@@ -24,8 +24,8 @@ type excerpt struct {
 	Total, Matches int
 	Next           int // the first line that had no room, or 0
 
-	errors errorlines.Finder // of a log
-	sought string            // Query, folded
+	errors lastlogerrors.Finder // of a log
+	sought string               // Query, folded
 	pen    pen
 	rest   []byte // the line that has not ended yet
 	bytes  int    // of Lines
@@ -56,7 +56,7 @@ func (e *excerpt) Write(p []byte) (int, error) {
 // Cause returns the lines of a finished log that show its error, with their context. It returns nil if the log is short
 // or shows no error.
 func (e *excerpt) Cause() [][]span {
-	if lines := e.errors.Lines(); e.Total > errorlines.MaxLines && slices.ContainsFunc(lines, errorlines.IsError) {
+	if lines := e.errors.Lines(); e.Total > lastlogerrors.MaxLines && slices.ContainsFunc(lines, lastlogerrors.IsError) {
 		return snippet(lines)
 	}
 	return nil

@@ -18,8 +18,8 @@ import (
 	"gavel/cas/disk"
 	"gavel/cas/visibility"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/duty"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/farmtasks"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/service"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/kvtest"
@@ -38,8 +38,8 @@ type history struct {
 	tb         testing.TB
 	cookie     string
 	requesters []*audittest.Party
-	log        *publish.Publisher
-	logged     []publish.LoggedBuild // the oldest first
+	log        *logpublisher.Publisher
+	logged     []logpublisher.LoggedBuild // the oldest first
 }
 
 func (h *history) must(err error) {
@@ -63,16 +63,16 @@ func newHistory(tb testing.TB, played, logged int) *history {
 func historyOf(tb testing.TB, world *audittest.World, logged int) *history {
 	h := &history{tb: tb, requesters: world.Requesters}
 	dir, quiet := tb.TempDir(), slog.New(slog.DiscardHandler)
-	h.writeLog(world, publish.LogDir(dir), logged)
+	h.writeLog(world, logpublisher.LogDir(dir), logged)
 	h.writeOutbox(filepath.Join(dir, "evidence.db"))
 	fsm, err := raftfsm.New(world.Genesis)
 	h.must(err)
 	h.must(fsm.Restore(bytes.NewReader(world.Snapshot())))
 	self := world.Coordinators[0]
-	log, err := publish.Open(publish.Config{Genesis: world.Genesis, Self: self.ID, Dir: dir, Cluster: []*keys.Signer{{Public: world.ClusterKey.PKIX}}, State: fsm, Log: quiet})
+	log, err := logpublisher.Open(logpublisher.Config{Genesis: world.Genesis, Self: self.ID, Dir: dir, Cluster: []*keys.Signer{{Public: world.ClusterKey.PKIX}}, State: fsm, Log: quiet})
 	h.must(err)
 	h.log = log
-	archive, err := duty.OpenArchive(filepath.Join(dir, "archive.db"))
+	archive, err := farmtasks.OpenArchive(filepath.Join(dir, "archive.db"))
 	h.must(err)
 	tb.Cleanup(func() { h.must(errors.Join(log.Close(), archive.Close())) })
 	store, err := disk.Open(filepath.Join(dir, "blobs"), disk.Options{Cache: true})
@@ -84,7 +84,7 @@ func historyOf(tb testing.TB, world *audittest.World, logged int) *history {
 		Name: self.Name, Signer: partyKey{self}, FSM: fsm, Consensus: idleRaft{}, Archive: archive, Evidence: log, Logs: logs, Log: quiet,
 		Blobs: service.NewBlobs(service.Store{Store: store, Kept: store}, accounts, nil, store, fsm),
 	})
-	h.Window = New(Config{Farm: farm, LogDir: publish.LogDir(dir), Log: slog.New(slog.NewTextHandler(tb.Output(), nil))})
+	h.Window = New(Config{Farm: farm, LogDir: logpublisher.LogDir(dir), Log: slog.New(slog.NewTextHandler(tb.Output(), nil))})
 	h.logIn(world.Requesters[0])
 	return h
 }
@@ -96,11 +96,11 @@ func (h *history) writeLog(world *audittest.World, dir string, builds int) {
 		if c := item.Certified; c != nil {
 			first, _ := slices.BinarySearch(served.Of, i)
 			end, _ := slices.BinarySearch(served.Of, i+1)
-			at := publish.Place{First: uint64(first), Transcript: c.Transcript, Summary: served.Files[evidence.SummaryPath(c.Build)] != nil}
+			at := logpublisher.Place{First: uint64(first), Transcript: c.Transcript, Summary: served.Files[evidence.SummaryPath(c.Build)] != nil}
 			for attempt := range end - first - 1 {
 				at.Attempts = append(at.Attempts, uint32(attempt))
 			}
-			h.logged = append(h.logged, publish.LoggedBuild{Build: c.Build, Place: at})
+			h.logged = append(h.logged, logpublisher.LoggedBuild{Build: c.Build, Place: at})
 		}
 	}
 	put := func(path string, content []byte) {
@@ -109,7 +109,7 @@ func (h *history) writeLog(world *audittest.World, dir string, builds int) {
 	}
 	tiles, err := tlog.OpenLog(dir)
 	h.must(err)
-	var copies []publish.LoggedBuild
+	var copies []logpublisher.LoggedBuild
 	for i := range builds - len(h.logged) {
 		b := h.logged[i%len(h.logged)]
 		id := wire.NewHasher("copy").U64(uint64(i)).Sum()
@@ -133,7 +133,7 @@ func (h *history) writeLog(world *audittest.World, dir string, builds int) {
 	h.must(tiles.Publish(note))
 }
 
-// writeOutbox writes the index of builds as package publish stores it.
+// writeOutbox writes the index of builds as package logpublisher stores it.
 func (h *history) writeOutbox(path string) {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
 	h.must(err)

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/coordinator/duty"
+	"gavel/coordinator/farmtasks"
 	"gavel/coordinator/service"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -92,7 +92,7 @@ func (h *history) namesWhoWasPassedOver(t *testing.T) {
 		b := &logged.Build
 		if i := slices.IndexFunc(b.Bids, func(bid build.Bid) bool { return bid.Revealed && !bid.Defaulted && bid.Worker != b.Builder().Worker }); i >= 0 {
 			b.Bids[i].Price, b.Bids[i].Skipped = 0, true
-			h.must(h.Farm.Archive.(*duty.Archive).Put([]*build.Build{b}))
+			h.must(h.Farm.Archive.(*farmtasks.Archive).Put([]*build.Build{b}))
 			want := loggedBuild{Transcript: logged}.Name(b.Bids[i].Worker) + " 0 passed over;"
 			if page := spoken(h.read(fmt.Sprintf("/build/%x", b.ID), http.StatusOK)); !strings.Contains(page, want) {
 				t.Errorf("the page does not say %q:\n%s", want, page)

@@ -9,7 +9,7 @@ import (
 
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/coordinator/bazelruns"
-	"gavel/internal/base/errorlines"
+	"gavel/internal/base/lastlogerrors"
 	"gavel/internal/display"
 	"gavel/internal/protocol/assurancepb"
 	"gavel/raftfsm/build"
@@ -94,7 +94,7 @@ func of(target string) func(*gavelv1.InvocationNote) bool {
 // actionProblem returns the problem card for a failed action. testEnd is the status that Bazel reported for the
 // action's test, or "".
 func actionProblem(n runNote, testEnd string, e actionOutput) problem {
-	p := problem{Headline: n.Title() + " failed", Action: &n, Snippet: snippet(errorlines.In(testPreamble.ReplaceAll(e.printed, nil)))}
+	p := problem{Headline: n.Title() + " failed", Action: &n, Snippet: snippet(lastlogerrors.In(testPreamble.ReplaceAll(e.printed, nil)))}
 	p.Cases, p.MoreCases = failedCases(e.testXML)
 	switch {
 	case n.Mnemonic == testMnemonic && testEnd == "timed out":
@@ -110,7 +110,7 @@ func actionProblem(n runNote, testEnd string, e actionOutput) problem {
 }
 
 // snippet converts lines of a log to coloured spans. The lines of the error are bold.
-func snippet(lines []errorlines.Line) (painted [][]span) {
+func snippet(lines []lastlogerrors.Line) (painted [][]span) {
 	for _, l := range lines {
 		if len(l.Text) > maxSnippetLineBytes {
 			l.Text = strings.ToValidUTF8(l.Text[:maxSnippetLineBytes], "") + "…"

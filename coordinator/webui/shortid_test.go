@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/raftfsm/build"
 )
 
 // twins is a log in which two ids begin with any digits.
-type twins struct{ *publish.Publisher }
+type twins struct{ *logpublisher.Publisher }
 
 func (twins) SettledIDs(string, int) ([]build.ID, error) { return []build.ID{{1}, {2}}, nil }
 

@@ -12,7 +12,7 @@ import (
 	"gavel/api/action"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
-	"gavel/internal/base/errorlines"
+	"gavel/internal/base/lastlogerrors"
 )
 
 // failedCase is a failed test case from a JUnit report.
@@ -72,15 +72,15 @@ func failedCases(report []byte) (cases []failedCase, more int) {
 			more++
 		default:
 			text := cmp.Or(strings.TrimSpace(faults[0].Text), faults[0].Message)
-			lines := errorlines.In([]byte(text))
-			if !slices.ContainsFunc(lines, errorlines.IsError) { // a message begins with its point
+			lines := lastlogerrors.In([]byte(text))
+			if !slices.ContainsFunc(lines, lastlogerrors.IsError) { // a message begins with its point
 				lines = nil
 				for i, line := range strings.SplitN(text, "\n", maxCaseLines+2) {
-					lines = append(lines, errorlines.Line{Text: line, Number: i + 1})
+					lines = append(lines, lastlogerrors.Line{Text: line, Number: i + 1})
 				}
 			}
 			if len(lines) > maxCaseLines {
-				lines = append(lines[:maxCaseLines], errorlines.Line{Text: "…"})
+				lines = append(lines[:maxCaseLines], lastlogerrors.Line{Text: "…"})
 			}
 			cases = append(cases, failedCase{clip(strings.TrimPrefix(c.Class+"."+c.Name, ".")), snippet(lines)})
 		}

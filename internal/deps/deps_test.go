@@ -19,7 +19,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 func directory(t *testing.T, tree map[string]string) string {
@@ -86,9 +86,9 @@ func TestCheck(t *testing.T) {
 }
 
 // modules serves a Go module proxy, and has the go command's settings name it alone.
-func modules(t *testing.T, list ...registry.GoModule) (*registry.Go, *atomic.Int64) {
+func modules(t *testing.T, list ...packageregistry.GoModule) (*packageregistry.Go, *atomic.Int64) {
 	t.Helper()
-	proxy, err := registry.NewGo(list...)
+	proxy, err := packageregistry.NewGo(list...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func modules(t *testing.T, list ...registry.GoModule) (*registry.Go, *atomic.Int
 
 // What is brought can be uploaded, is uploaded once, and the same lock file gives the same tree.
 func TestBringAndUpload(t *testing.T) {
-	proxy, asked := modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0"}, registry.GoModule{Path: "example.org/b", Version: "v1.1.0"})
+	proxy, asked := modules(t, packageregistry.GoModule{Path: "example.org/a", Version: "v1.0.0"}, packageregistry.GoModule{Path: "example.org/b", Version: "v1.1.0"})
 	dir := directory(t, map[string]string{"go.mod": "module m\n", "go.sum": proxy.Sum})
 	store, err := disk.Open(t.TempDir(), disk.Options{})
 	if err != nil {
@@ -144,8 +144,8 @@ func TestBringAndUpload(t *testing.T) {
 
 // A package that was replaced on the registry is refused by name.
 func TestReplacedPackages(t *testing.T) {
-	before, _ := modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a"}})
-	modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a // other"}})
+	before, _ := modules(t, packageregistry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a"}})
+	modules(t, packageregistry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a // other"}})
 	dir := directory(t, map[string]string{"go.mod": "module m\n", "go.sum": before.Sum})
 	_, err := Bring(t.Context(), fetch.New(t.TempDir()), dir, []string{"go.sum"}, "", Observer{})
 	var refused *refusal.Error
@@ -195,7 +195,7 @@ func TestParseFile(t *testing.T) {
 
 // A damaged file in the cache is removed, whatever it is, so that the next call works.
 func TestDamagedCache(t *testing.T) {
-	proxy, _ := modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0"})
+	proxy, _ := modules(t, packageregistry.GoModule{Path: "example.org/a", Version: "v1.0.0"})
 	dir := directory(t, map[string]string{"go.mod": "module m\n", "go.sum": proxy.Sum})
 	cache := t.TempDir()
 	bring := func() error {

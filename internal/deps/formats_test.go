@@ -18,8 +18,8 @@ import (
 	"gavel/api/action"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/deps/locktext"
-	"gavel/internal/testkit/registry"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/packageregistry"
+	"gavel/internal/testkit/userinputtest"
 	"gavel/verify/attest"
 )
 
@@ -29,7 +29,7 @@ type format struct{ name, text, place string }
 // formats serves a stand-in package, and lets no setting name another registry.
 func formats(t testing.TB) []format {
 	const wheel, content = "pad-1.0-py3-none-any.whl", "the package"
-	hash, integrity := fmt.Sprintf("%x", sha256.Sum256([]byte(content))), registry.NPMIntegrity([]byte(content))
+	hash, integrity := fmt.Sprintf("%x", sha256.Sum256([]byte(content))), packageregistry.NPMIntegrity([]byte(content))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/simple/pad/" {
 			fmt.Fprintf(w, `<a href="/%s#sha256=%s">`, wheel, hash)
@@ -108,7 +108,7 @@ func TestFormats(t *testing.T) {
 			if (len(a.Argv) > 1) != (rewritten || strings.HasSuffix(f.name, ".wrap")) || !slices.Equal(a.OwnCommand(), []string{"make"}) {
 				t.Errorf("the command is %q", a.Argv)
 			}
-			typedtest.Hold(t, typedtest.Ways(f.text), func(raw []byte) ([]attest.Dependency, error) {
+			userinputtest.Hold(t, userinputtest.Ways(f.text), func(raw []byte) ([]attest.Dependency, error) {
 				s, err := bringText(t, f.name, string(raw))
 				if err != nil {
 					return nil, err

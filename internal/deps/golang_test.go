@@ -16,7 +16,7 @@ import (
 	"gavel/internal/base/hostos"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 	"gavel/verify/attest"
 )
 
@@ -48,7 +48,7 @@ func goIn(t *testing.T, s *Set, dir, toolchain string, args ...string) string {
 // The go command switches to a release that GOTOOLCHAIN names.
 func TestToolchain(t *testing.T) {
 	version := "v0.0.1-go1.99.1.linux-" + hostos.WorkerArch()
-	proxy, err := registry.NewGo(registry.GoModule{Path: "golang.org/toolchain", Version: version, Files: map[string]string{
+	proxy, err := packageregistry.NewGo(packageregistry.GoModule{Path: "golang.org/toolchain", Version: version, Files: map[string]string{
 		"bin/go": "#!/bin/sh\necho the stand-in\n", "bin/gofmt": "", "pkg/tool/compile": "", "lib/a": "",
 	}})
 	if err != nil {
@@ -77,7 +77,7 @@ func TestToolchain(t *testing.T) {
 
 // A workspace needs a module whose hash none of its files has. The project stays as it is.
 func TestWorkspaceWithoutSum(t *testing.T) {
-	modules(t, registry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a"}})
+	modules(t, packageregistry.GoModule{Path: "example.org/a", Version: "v1.0.0", Files: map[string]string{"a.go": "package a"}})
 	t.Setenv("GOSUMDB", "off")
 	t.Setenv("GOMODCACHE", moduleCache(t))
 	dir := directory(t, map[string]string{

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"gavel/internal/deps/fetch"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // pnpm since 10.34.2 refuses a file: URL under a key NAME@VERSION, so the build gets a registry in files.
@@ -26,7 +26,7 @@ func TestMirrorOfPnpm(t *testing.T) {
 	defer server.Close()
 	t.Setenv("npm_config_registry", server.URL)
 	t.Setenv("npm_config_userconfig", os.DevNull)
-	sum := registry.NPMIntegrity([]byte("the package"))
+	sum := packageregistry.NPMIntegrity([]byte("the package"))
 	const mirror = "file:///build/deps/npm/pnpm/"
 	fill := strings.NewReplacer("WEB", server.URL, "SRI", sum, "MIRROR", mirror, "HASHED", "npm/pnpm/"+fmt.Sprintf("%x", sha512.Sum512([]byte("the package")))[:40]+".tgz").Replace
 	lock := func(key, rest string) string {

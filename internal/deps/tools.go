@@ -14,7 +14,7 @@ import (
 
 	"gavel/internal/base/lockfile"
 	"gavel/internal/base/pipefail"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/deps/cargo"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/deps/golang"
@@ -73,7 +73,7 @@ func Known() string {
 	for _, t := range tools {
 		names = append(names, t.locks[len(t.locks)-1])
 	}
-	return typed.Choice(names)
+	return userinput.Choice(names)
 }
 
 // Find returns the lock files at the top of dir that belong to the tools that a command starts. For example, it finds

@@ -9,7 +9,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 )
 
 func TestMain(m *testing.M) { farmtest.Main(m) }
@@ -24,9 +24,9 @@ const (
 // Where namespaces are refused, the farm has the sandbox process.
 func TestAForgerIsCaughtAndTheOutputIsProved(t *testing.T) {
 	t.Parallel()
-	weak := !needs.HasNamespaces(t)
+	weak := !machineneeds.HasNamespaces(t)
 	if weak {
-		needs.Landlock(t)
+		machineneeds.Landlock(t)
 	}
 	f := farmtest.New(t, "--misbehave", "8=forge")
 	if kind := f.Kind("worker-8"); (kind == "process") != weak {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"gavel/api/client"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // modules is how many the measured project has.
@@ -76,18 +76,18 @@ func (f *benchFarm) again(ctx context.Context, b *testing.B, dir string, run int
 
 // thousandModules writes a project with that many modules, which a proxy of this process has.
 func thousandModules(b *testing.B) string {
-	var list []registry.GoModule
+	var list []packageregistry.GoModule
 	var imports, uses, requires strings.Builder
 	for i := range modules {
 		path := fmt.Sprintf("example.org/m%d", i)
-		list = append(list, registry.GoModule{Path: path, Version: "v1.0.0", Files: map[string]string{
+		list = append(list, packageregistry.GoModule{Path: path, Version: "v1.0.0", Files: map[string]string{
 			"m.go": fmt.Sprintf("package m%d\n\n// N is a number.\nvar N = %[1]d\n", i),
 		}})
 		fmt.Fprintf(&imports, "\t%q\n", path)
 		fmt.Fprintf(&uses, "\tsum += m%d.N\n", i)
 		fmt.Fprintf(&requires, "\t%s v1.0.0\n", path)
 	}
-	proxy, err := registry.NewGo(list...)
+	proxy, err := packageregistry.NewGo(list...)
 	if err != nil {
 		b.Fatal(err)
 	}

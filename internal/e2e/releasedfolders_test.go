@@ -11,7 +11,7 @@ import (
 	"gavel/internal/proof/headline"
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/verify/dossier"
 )
 
@@ -62,7 +62,7 @@ func TestReleasedFolders(t *testing.T) {
 			gavel(t, "verify", "own/other", "own", client.ExitFailed, "no released job of own made the file")
 			gavel(t, "verify", "own", "own", client.ExitFailed, `"other" is not part of the release`)
 			t.Run("rebuild", func(t *testing.T) {
-				needs.Namespaces(t)
+				machineneeds.Namespaces(t)
 				gavel(t, "rebuild", "own/hello", "own", client.ExitDone, "this machine built the same bytes")
 			})
 		})

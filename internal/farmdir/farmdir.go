@@ -15,7 +15,7 @@ import (
 
 	"gavel/api"
 	"gavel/api/refusal"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/verify/dossier"
 )
 
@@ -122,7 +122,7 @@ func (d Dir) Read() (*File, error) {
 		return nil, refusal.Because(fmt.Errorf("reading the farm's settings: %w", err))
 	}
 	f := new(File)
-	if _, err := typed.JSON(raw, f, typed.Options{MoreKeys: true}); err != nil {
+	if _, err := userinput.JSON(raw, f, userinput.Options{MoreKeys: true}); err != nil {
 		return nil, refusal.Because(fmt.Errorf("reading %s: %w. `gavel up --farm %s` writes this file again", d.File(), err, shellquote.Join(string(d))))
 	}
 	return f, nil

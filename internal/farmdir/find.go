@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"gavel/api/refusal"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // FarmVariable is the environment variable that names a farm, as --farm does.
@@ -27,7 +27,7 @@ func Named(flag string) string {
 }
 
 // Addresses parses a comma-separated list of HOST:PORT. It returns nil for any other text, which names a directory.
-func Addresses(text string) []string { return typed.Addresses(text) }
+func Addresses(text string) []string { return userinput.Addresses(text) }
 
 // NoneNamed returns the error for a user who has not named any farm.
 func NoneNamed() error {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Experiment describes a Monte Carlo simulation of one of the farm's auction rules. Values, or costs, are drawn anew in
@@ -138,7 +138,7 @@ func (e *Experiment) checkFit(m *market) error {
 	case e.Reserve != 0 && !m.reserve:
 		return refuse("the reserve price is %v, but %s does not support one; leave it at 0", e.Reserve, m.name)
 	case e.Units > 1 && !m.units:
-		return refuse("%d units were given, but %s allocates only one; use %s", e.Units, m.name, typed.Choice(unitRules(m.reverse)))
+		return refuse("%d units were given, but %s allocates only one; use %s", e.Units, m.name, userinput.Choice(unitRules(m.reverse)))
 	case e.Capacity > 1 && !m.capacity:
 		return refuse("the capacity is %d, but %s allows only one unit per bidder", e.Capacity, m.name)
 	case m.capacity && e.Sybils >= e.Capacity:

@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // ErrInput is matched by every refusal, with errors.Is: the caller's game or experiment is wrong.
@@ -143,7 +143,7 @@ func (m *member) check(g *Game) error {
 	case g.Units < 1 || g.Units > MaxBidders:
 		return refuse("%d units, want 1 to %d", g.Units, MaxBidders)
 	case g.Units > 1 && !m.units:
-		return refuse("%d units were given, but this mechanism allocates only one; use %s", g.Units, typed.Choice(unitRules(m.Reverse)))
+		return refuse("%d units were given, but this mechanism allocates only one; use %s", g.Units, userinput.Choice(unitRules(m.Reverse)))
 	case len(g.Weights) > 0 && m.Name != "gsp-slots":
 		return refuse("only gsp-slots has weights; leave them out")
 	}

@@ -13,7 +13,7 @@ import (
 	"gavel/api"
 	"gavel/api/seal"
 	"gavel/internal/base/hostos"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/verify/keys"
 )
@@ -107,7 +107,7 @@ func readLineFile(path string) (*Key, error) {
 	}
 	raw, err := farmdir.ReadFile(path, farmdir.MaxPublicKeyBytes)
 	if err == nil {
-		raw, err = typed.Text(raw)
+		raw, err = userinput.Text(raw)
 	}
 	text := strings.TrimSpace(string(raw))
 	if err != nil || !isLine(text) {

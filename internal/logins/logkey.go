@@ -8,7 +8,7 @@ import (
 	"io/fs"
 
 	"gavel/api/seal"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // LogKeySuffix is added to the path of an account's key to get the path of the key that
@@ -36,7 +36,7 @@ func LogKeyAt(path string) (*seal.PrivateKey, error) {
 
 // parsePrivate reads the private key of a file that keys.Load accepts.
 func parsePrivate(content []byte) (crypto.PrivateKey, error) {
-	block, err := typed.PEM(content)
+	block, err := userinput.PEM(content)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 
 	"gavel/api"
 	"gavel/internal/base/recoveryids"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 )
 
@@ -38,7 +38,7 @@ func (p *Place) resolveWorkerDir() error {
 		KeyFile   string   `json:"key_file"`
 	}
 	if err == nil {
-		_, err = typed.JSON(raw, &c, typed.Options{MoreKeys: true})
+		_, err = userinput.JSON(raw, &c, userinput.Options{MoreKeys: true})
 	}
 	if err == nil && (c.KeyFile == "" || len(c.Endpoints) == 0) {
 		err = errors.New(`"key_file" or "endpoints" is missing`)

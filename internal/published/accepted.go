@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Accepted is a reader's list of the members that she has read and trusts, each with its SHA-256. The nil list accepts nothing.
@@ -68,7 +68,7 @@ func ReadAccepted(name string) (Accepted, error) {
 }
 
 func parseAccepted(raw []byte) (Accepted, error) {
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
 		return nil, err
 	}

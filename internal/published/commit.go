@@ -16,12 +16,12 @@ import (
 
 	"gavel/internal/base/checkout"
 	"gavel/internal/base/machinefault"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 // entry is a file or a link of the commit.
 type entry struct {
-	source.Listed
+	gitsource.Listed
 	in *repository
 }
 
@@ -32,14 +32,14 @@ func (e *entry) isLink() bool { return e.Mode == modeLink }
 
 // repository is the clone, or one of its submodules.
 type repository struct {
-	*source.Repository
+	*gitsource.Repository
 	dir, commit string
 	at          string // its path in the outermost commit: empty, or with a slash at its end
 	tag         string // the release's name; empty for a submodule
-	listing     *source.Listing
+	listing     *gitsource.Listing
 }
 
-// commit has the files of a commit, and of the submodules that the clone has. Package source has checked each
+// commit has the files of a commit, and of the submodules that the clone has. Package gitsource has checked each
 // of its objects against the object's id. It implements ecosystem.Files.
 type commit struct {
 	ctx          context.Context // for the git commands that comparisons need
@@ -119,7 +119,7 @@ func (c *commit) close() {
 }
 
 func (c *commit) add(r *repository) (err error) {
-	if r.Repository, err = source.OpenRepository(c.ctx, r.dir, r.commit); err != nil {
+	if r.Repository, err = gitsource.OpenRepository(c.ctx, r.dir, r.commit); err != nil {
 		return err
 	}
 	c.repositories = append(c.repositories, r)

@@ -14,7 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/published/compare"
 )
 
@@ -81,7 +81,7 @@ func (others releaseFolder) whySkipped(f *compare.File) string {
 		return ""
 	}
 	signed := others.files[signatureSuffix.ReplaceAllString(slashed(f), "")]
-	text, _ := typed.Text(raw) // a binary file has no text, and so is neither of the first two
+	text, _ := userinput.Text(raw) // a binary file has no text, and so is neither of the first two
 	switch {
 	case path.Base(f.Name) == ".gitignore" && slices.Equal(linesOf(text), []string{"*"}):
 		return "it only makes git ignore the folder"

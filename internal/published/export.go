@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/checkout"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 const attributesName = ".gitattributes"
@@ -104,7 +104,7 @@ func (r *repository) copyObjects(dir string, paths []string) error {
 	return nil
 }
 
-func (r *repository) copyBlob(dir string, f source.Listed) error {
+func (r *repository) copyBlob(dir string, f gitsource.Listed) error {
 	from, to := io.Pipe()
 	written := make(chan error)
 	go func() {

@@ -18,8 +18,8 @@ import (
 	"gavel/cas/remote"
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
+	"gavel/coordinator/logpublisher"
 	"gavel/coordinator/members"
-	"gavel/coordinator/publish"
 	"gavel/internal/base/dataformat"
 	"gavel/raftfsm"
 	"gavel/raftfsm/beacon"
@@ -114,7 +114,7 @@ func (s *Survivor) replay() (err error) {
 		}
 		if !st.Rules().Has(build.RuleRecovery) {
 			err = fmt.Errorf("the farm is under rules %d, but a recovery needs rules %d", st.Rules(), build.RuleRecovery.Since())
-		} else if err = publish.StandsAlone(s.config.Dir, restored, last, st.Evidence()); err != nil {
+		} else if err = logpublisher.StandsAlone(s.config.Dir, restored, last, st.Evidence()); err != nil {
 			err = fmt.Errorf("%s cannot run the farm alone: %w. Use another coordinator, or restore a backup", s.config.Name, err)
 		}
 	})

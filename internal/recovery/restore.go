@@ -10,7 +10,7 @@ import (
 
 	"gavel/api/seal"
 	"gavel/coordinator"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/internal/node/backup"
 	"gavel/verify/keys"
 )
@@ -25,7 +25,7 @@ func Restore(ctx context.Context, dir string, h *backup.Head, c *coordinator.Con
 	if err := errors.Join(move(at(backup.Node), c.Dir), move(at(backup.Store), c.StoreDir())); err != nil {
 		return nil, err
 	}
-	if err := publish.RestoreLog(c.Dir, at(backup.Leaves), h); err != nil {
+	if err := logpublisher.RestoreLog(c.Dir, at(backup.Leaves), h); err != nil {
 		return nil, err
 	}
 	if err := makeKeys(c); err != nil {

@@ -25,9 +25,9 @@ var mayMatchErrorText = map[string]string{
 	"internal/project/jobfile/syntax.go explain": "go-toml has one type for errors of syntax and for repeated keys",
 	"internal/lab/cases/read.go decodeRefusal":   "encoding/json has no type for an unknown field",
 	"sandbox/oci/runtime.go explain":             "crun is another program, and prints only a sentence",
-	"internal/base/typed/pem.go DamagedPEM":      "crypto/x509 flattens the errors of encoding/asn1 and of curves",
-	"internal/base/typed/syntax.go Syntax":       "encoding/json has one type for all errors of syntax",
-	"internal/base/typed/syntax.go cause":        "encoding/json has one type for all errors of syntax",
+	"internal/base/userinput/pem.go DamagedPEM":  "crypto/x509 flattens the errors of encoding/asn1 and of curves",
+	"internal/base/userinput/syntax.go Syntax":   "encoding/json has one type for all errors of syntax",
+	"internal/base/userinput/syntax.go cause":    "encoding/json has one type for all errors of syntax",
 }
 
 // Better wording must not change behaviour. So code asks for an error's kind, and not for its words.

@@ -17,7 +17,7 @@ TAGS        = -tags itest,gavel_init,sid
 PACKAGES    = $$(($$(getconf _NPROCESSORS_ONLN || echo 2) + 2))
 # Go starts packages in their order. Those that wait most come first and apart from each other,
 # so that something else is compiled meanwhile.
-WAITING     = ./coordinator/consensus ./raftfsm/... ./coordinator ./verify/... ./coordinator/publish ./sandbox/... ./cas/... ./cmd/gavel/commands ./api/... ./worker/...
+WAITING     = ./coordinator/consensus ./raftfsm/... ./coordinator ./verify/... ./coordinator/logpublisher ./sandbox/... ./cas/... ./cmd/gavel/commands ./api/... ./worker/...
 
 # make demo and make test give Go only this tag, so they share all packages that do not import Pebble with a plain go test.
 # Without it a C compiler would compile a zstd for Pebble, which the store does not use. It is not in GOFLAGS, because the

@@ -97,8 +97,8 @@ kubernetes: build ## ELASTIC.md in a real cluster of four nodes (needs root and 
 	@sh $(SCRIPTS)/machines kubernetes
 
 cgroup2: build ## the units, a login session, AppArmor, limits and probes on Debian 13, under QEMU (needs root); a part of make long
-	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/probe/cmd
-	$(GO) build -o bin/probe-inside ./internal/testkit/probe/inside
+	$(GO) build -tags gavel_init -o bin/probe ./internal/testkit/sandboxescape/cmd
+	$(GO) build -o bin/probe-inside ./internal/testkit/sandboxescape/inside
 	@sh $(SCRIPTS)/cgroup2
 
 container: ## make demo and make test of the checked-out commit in an ordinary container, as root and as a user (needs root, Docker and debootstrap)

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/inputcopy"
-	"gavel/internal/base/volume"
+	"gavel/internal/base/sizedvolume"
 	"gavel/sandbox"
 )
 
@@ -104,12 +104,12 @@ func (s Scratch) mount(t Tree) error {
 
 // mountDisk mounts a file system on disk in place of the tmpfs.
 func (s Scratch) mountDisk(size int64, root int) error {
-	mount, err := volume.Scratch(context.Background(), s.place.Dir, size, root) // it takes milliseconds
+	mount, err := sizedvolume.Scratch(context.Background(), s.place.Dir, size, root) // it takes milliseconds
 	if err != nil {
 		return err
 	}
 	defer mount.Close()
-	if err := errors.Join(os.Chown(volume.Path(mount), 0, s.place.group), os.Chmod(volume.Path(mount), 0o710)); err != nil {
+	if err := errors.Join(os.Chown(sizedvolume.Path(mount), 0, s.place.group), os.Chmod(sizedvolume.Path(mount), 0o710)); err != nil {
 		return err
 	}
 	return unix.MoveMount(int(mount.Fd()), "", unix.AT_FDCWD, s.Dir, unix.MOVE_MOUNT_F_EMPTY_PATH)
@@ -117,8 +117,8 @@ func (s Scratch) mountDisk(size int64, root int) error {
 
 // Tmp returns the directory to bind as /tmp. ok is false unless the run is on disk.
 func (s Scratch) Tmp() (dir string, ok bool) {
-	_, err := os.Lstat(s.path(volume.Tmp))
-	return s.path(volume.Tmp), err == nil
+	_, err := os.Lstat(s.path(sizedvolume.Tmp))
+	return s.path(sizedvolume.Tmp), err == nil
 }
 
 func (s Scratch) layers(t Tree) error {

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/sandbox"
 	"gavel/sandbox/rootfs"
 )
@@ -142,7 +142,7 @@ func TestDirectoryIsOneImageWhereverItIs(t *testing.T) {
 
 func TestDirectoriesThatAreNoImages(t *testing.T) {
 	t.Run("a reserved name", func(t *testing.T) {
-		needs.WhiteoutNames(t)
+		machineneeds.WhiteoutNames(t)
 		refuses(t, "dir:"+tree{"etc/.wh.passwd": nil}.write(t, t.TempDir()), `"etc/.wh.passwd" has a reserved name`)
 	})
 	large := t.TempDir()

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/sandbox"
 	"gavel/sandbox/native/box"
 )
@@ -69,7 +69,7 @@ func processes(t *testing.T, argument string) []int {
 }
 
 func TestNothingSurvivesAKilledWorker(t *testing.T) {
-	needs.Namespaces(t)
+	machineneeds.Namespaces(t)
 	scratch := t.TempDir()
 	worker := exec.Command("/proc/self/exe")
 	worker.Env = append(os.Environ(), workerScratch+"="+scratch)

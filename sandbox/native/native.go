@@ -24,9 +24,9 @@ import (
 	"gavel/internal/base/hostos"
 	"gavel/internal/base/sandboxnote"
 	"gavel/sandbox"
+	"gavel/sandbox/cpupriority"
 	"gavel/sandbox/cpus"
 	"gavel/sandbox/native/box"
-	"gavel/sandbox/priority"
 	"gavel/sandbox/rootfs"
 )
 
@@ -70,7 +70,7 @@ type Runner struct {
 	ranged     bool // sandboxes have a range of the machine's users, from IDBase on
 	copies     bool // inputs are copied, because this kernel's tmpfs cannot be an overlay's upper layer
 	notes      []string
-	priorities priority.Groups
+	priorities cpupriority.Groups
 	rooms      caches.LRU[roomKey, *room]
 
 	mu      sync.Mutex // guards closed, spare and kept, and running.Add while closed is checked

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
@@ -44,7 +44,7 @@ func newRunner(t testing.TB) *Runner {
 
 func openRunner(t testing.TB, c Config) *Runner {
 	t.Helper()
-	needs.Namespaces(t)
+	machineneeds.Namespaces(t)
 	r, err := New(context.Background(), c)
 	if err != nil {
 		t.Fatalf("starting a runner: %v", err)
@@ -82,7 +82,7 @@ func TestContract(t *testing.T) {
 
 // contract runs the suite against a runner that was changed before its first command.
 func contract(t *testing.T, whole bool, change func(*Runner)) {
-	needs.Namespaces(t)
+	machineneeds.Namespaces(t)
 	var r *Runner
 	sandboxtest.Contract(t, sandboxtest.Config{
 		Whole: whole,

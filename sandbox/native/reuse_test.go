@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"gavel/internal/testkit/longtest"
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/sandbox"
 	"gavel/sandbox/timerslack"
 )
@@ -240,7 +240,7 @@ func TestLongCommandsDoNotFillTheBox(t *testing.T) {
 
 // Workers sleep less exactly than other programs, and what they start would do so, too.
 func TestCommandsHaveTheUsualTimerSlack(t *testing.T) {
-	needs.Namespaces(t)
+	machineneeds.Namespaces(t)
 	if os.Getuid() == 0 {
 		if err := timerslack.All(timerslack.Node); err != nil {
 			t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/base/volume"
+	"gavel/internal/base/sizedvolume"
 	"gavel/sandbox"
 	"gavel/sandbox/native/box"
 )
@@ -32,11 +32,11 @@ func (r *Runner) scratch(ctx context.Context, s sandbox.Spec, held int64) (*os.F
 	if s.Profile.OneUser {
 		root = owner
 	}
-	mount, err := volume.Scratch(ctx, r.dir, s.Limits.DiskBytes+held, root)
+	mount, err := sizedvolume.Scratch(ctx, r.dir, s.Limits.DiskBytes+held, root)
 	if err != nil {
 		return nil, err
 	}
-	if err := os.Chown(volume.Path(mount), owner, owner); err != nil {
+	if err := os.Chown(sizedvolume.Path(mount), owner, owner); err != nil {
 		return nil, errors.Join(fmt.Errorf("preparing a volume: %w", err), mount.Close())
 	}
 	return mount, nil
@@ -50,7 +50,7 @@ func mounted(mount *os.File, target string) box.Step {
 
 // onDisk returns the steps that put workRoot and /tmp on a scratch file system.
 func onDisk(scratch *os.File) []box.Step {
-	return []box.Step{mounted(scratch, workRoot), {Op: box.Bind, Source: workRoot + "/" + volume.Tmp, Target: "tmp", Flags: writable}}
+	return []box.Step{mounted(scratch, workRoot), {Op: box.Bind, Source: workRoot + "/" + sizedvolume.Tmp, Target: "tmp", Flags: writable}}
 }
 
 // warmSteps returns the steps that make the cache directories of a sandbox.Warm, which may be nil, and mount them if they

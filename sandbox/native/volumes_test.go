@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/base/volume"
+	"gavel/internal/base/sizedvolume"
 	"gavel/sandbox"
 )
 
@@ -18,7 +18,7 @@ func TestACopiedWarmCacheCountsAgainstNoLimit(t *testing.T) {
 	r := newRunner(t)
 	var kept *os.Root
 	fill := func(_ context.Context, tmp *os.File) (err error) {
-		if kept, err = os.OpenRoot(volume.Path(tmp)); err != nil {
+		if kept, err = os.OpenRoot(sizedvolume.Path(tmp)); err != nil {
 			return err
 		}
 		t.Cleanup(func() { kept.Close() })

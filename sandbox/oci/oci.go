@@ -14,8 +14,8 @@ import (
 
 	"gavel/sandbox"
 	"gavel/sandbox/container"
+	"gavel/sandbox/cpupriority"
 	"gavel/sandbox/native"
-	"gavel/sandbox/priority"
 	"gavel/sandbox/rootfs"
 	"gavel/sandbox/seccomp/profile"
 	"gavel/sandbox/selftest"
@@ -46,7 +46,7 @@ type Config struct {
 
 // Runner is a sandbox.ImageTaker that uses an OCI runtime.
 type Runner struct {
-	priorities priority.Groups
+	priorities cpupriority.Groups
 
 	config      Config
 	runtime     runtime

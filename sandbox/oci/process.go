@@ -14,9 +14,9 @@ import (
 	"gavel/sandbox"
 	"gavel/sandbox/container"
 	"gavel/sandbox/container/pid1"
+	"gavel/sandbox/cpupriority"
 	"gavel/sandbox/limithit"
 	"gavel/sandbox/oom"
-	"gavel/sandbox/priority"
 )
 
 // process represents one container from its start to its removal. All its methods run in Run's goroutine. The
@@ -96,7 +96,7 @@ func (p *process) lower() (raise func()) {
 	if p.yield != nil {
 		mounts, _ := findHierarchies() // without them the command runs as any other
 		dirs := mounts.groups(p.r.cgroup(p.run))
-		if i := slices.IndexFunc(dirs, priority.Controls); i >= 0 {
+		if i := slices.IndexFunc(dirs, cpupriority.Controls); i >= 0 {
 			return p.r.priorities.Lower(p.yield, dirs[i])
 		}
 	}

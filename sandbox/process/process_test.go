@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/internal/testkit/threadtest"
 	"gavel/sandbox"
@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 
 func newRunner(t testing.TB) *Runner {
 	t.Helper()
-	needs.Landlock(t)
+	machineneeds.Landlock(t)
 	r, err := New(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

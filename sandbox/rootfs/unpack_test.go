@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/internal/testkit/sandboxtest"
 	"gavel/sandbox"
 )
@@ -212,7 +212,7 @@ func TestRefused(t *testing.T) {
 }
 
 func TestAPathThatASymlinkMakesTooLongIsRefused(t *testing.T) {
-	needs.LongPaths(t)
+	machineneeds.LongPaths(t)
 	long := strings.Repeat(strings.Repeat("d", 200)+"/", 15)
 	_, err := unpacked(t, Options{}, []entry{dir(long), symlink("s", long), dir("s/" + long)})
 	if !errors.Is(err, sandbox.ErrRefused) || !strings.Contains(err.Error(), "path longer") {

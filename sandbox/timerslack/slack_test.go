@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 )
 
 // own is the slack of a program that is started here.
@@ -35,7 +35,7 @@ func TestProgramsHaveTheirOwnSlack(t *testing.T) {
 }
 
 func TestAllThreads(t *testing.T) {
-	needs.SysNice(t)
+	machineneeds.SysNice(t)
 	if err := All(Node); err != nil {
 		t.Fatal(err)
 	}

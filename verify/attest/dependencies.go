@@ -23,7 +23,7 @@ const (
 
 // gitTreeBesideRule names the rule that turns a commit and its dependencies into an input root of exactly two directories.
 // SourceDir holds the commit's tree, converted by GitTreeRule. DependenciesDir holds the dependencies, and the statement gives
-// that directory's digest. Package verify/source computes such an input root.
+// that directory's digest. Package verify/gitsource computes such an input root.
 const gitTreeBesideRule = "gavel:git-tree-beside-dependencies/v1"
 
 const (

@@ -12,7 +12,7 @@ import (
 // stored in Git's objects, converted to a REAPI Directory. Regular files keep their bytes and their
 // executable bit; Git attributes, filters and line-ending conversions are not applied. Symbolic links keep
 // their targets. Nothing is added or left out. A submodule becomes the tree of the submodule's commit.
-// Package verify/source computes the root. The constant is the rule's URI in the first statement format (FormFirst).
+// Package verify/gitsource computes the root. The constant is the rule's URI in the first statement format (FormFirst).
 const GitTreeRule = "https://gavel.dev/git-tree/v1"
 
 const (

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/machinefault"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/verify/tlog"
 )
 
@@ -55,7 +55,7 @@ func readSumsFile(dir string) ([]byte, error) {
 
 // readSums parses a checksum list in any common text encoding, and returns the digests by path.
 func readSums(raw []byte) (map[string][32]byte, error) {
-	list, err := typed.Sums(raw)
+	list, err := userinput.Sums(raw)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"gavel/raftfsm/build"
-	"gavel/verify/result"
+	"gavel/verify/compareresults"
 )
 
 // Opener reads a blob from a store by its SHA-256 and size. The reader must fail if the content
@@ -73,7 +73,7 @@ func Results(ctx context.Context, nameA, nameB string, a, b *build.Manifest, blo
 // Manifests compares two results without reading their files.
 func Manifests(nameA, nameB string, a, b *build.Manifest) *Report {
 	r := &Report{A: nameA, B: nameB}
-	for _, d := range result.Compare(a, b) {
+	for _, d := range compareresults.Compare(a, b) {
 		shown := &Difference{Name: d.Path, Kind: string(d.Why), SizeA: -1, SizeB: -1, Findings: []Finding{{Cause: Unknown, A: Quote(d.A), B: Quote(d.B)}}}
 		if d.Path == "" {
 			shown.Name, shown.Kind = string(d.Why), commandEnd

@@ -5,7 +5,7 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/headline"
-	"gavel/internal/proof/judge"
+	"gavel/internal/proof/stepdemands"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
 )
@@ -69,7 +69,7 @@ func (q *inquiry) computeAssurance() {
 		q.report.proven("%s", a.Draw.Describe())
 	}
 	q.report.missingPart = q.missingPart()
-	q.report.ruling = judge.Demands{Bar: q.bar}.Step(a, nil)
+	q.report.ruling = stepdemands.Demands{Bar: q.bar}.Step(a, nil)
 	if err := q.report.ruling.Unconfirmed; err != nil {
 		out.brief, out.Lacks = q.explainStrictFailure(err, row, a.Failed)
 		q.report.notProven("that the file is right: %s", out.Lacks)

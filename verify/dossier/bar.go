@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/requirement"
 )
@@ -21,7 +21,7 @@ func (r *Report) Confirmed() bool {
 func (r *Report) Headline() string {
 	switch {
 	case r.Verdict() == requirement.Unconfirmed:
-		return failure.ShortfallOf(r, r.Failures[0]).Refusal()
+		return checkfailure.ShortfallOf(r, r.Failures[0]).Refusal()
 	case !r.Verified() || r.Assurance == nil:
 		return headline.NotVerified
 	}
@@ -60,7 +60,7 @@ func (r *Report) Compared(proven string, caveats ...string) {
 }
 
 func (r *Report) fallShort(s headline.Shortfall, sentence string) {
-	r.Failures = failure.AddShortfall(r, r.Failures, s, sentence)
+	r.Failures = checkfailure.AddShortfall(r, r.Failures, s, sentence)
 }
 
 // holdToBar adds a failure for each demand of the user's bar that genuine evidence does not meet. Call it after Hold,
@@ -75,7 +75,7 @@ func (r *Report) holdToBar(t *Trust) {
 		return
 	}
 	if r.Assurance.brief == headline.FailedCommand && !r.bar.Lax {
-		r.failAs(failure.Disowned, "%s", r.Assurance.Lacks)
+		r.failAs(checkfailure.Disowned, "%s", r.Assurance.Lacks)
 		return
 	}
 	if !r.FarmNamed && r.Cluster != "" {

@@ -11,7 +11,7 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/requirement"
 	"gavel/internal/proof/statusfile"
 	"gavel/raftfsm"
@@ -225,7 +225,7 @@ func (q *inquiry) openBundle() error {
 		return fmt.Errorf("%w: %w", ErrUnusable, err)
 	case errors.Is(err, attest.ErrSignature) && len(q.trust.Key) == 0:
 		q.bundle = nil
-		q.report.failAs(failure.UnknownSigner, "the bundle is not signed by any of the %d keys listed in the genesis and the transcript, or its payload or signature were changed. If the farm has replaced a key, get a newer status list", len(candidates))
+		q.report.failAs(checkfailure.UnknownSigner, "the bundle is not signed by any of the %d keys listed in the genesis and the transcript, or its payload or signature were changed. If the farm has replaced a key, get a newer status list", len(candidates))
 		return nil
 	case err != nil:
 		q.bundle = nil
@@ -284,7 +284,7 @@ func (q *inquiry) openSummary() {
 		}
 		if q.bundle != nil && len(q.trust.Key) == 0 && !q.isClusterKey(q.bundle.PKIX) {
 			// The key was taken from the transcript, which anybody could have written.
-			q.report.failAs(failure.UnknownOwner, "the owner of the bundle's signing key %s is unknown: put the cluster's summary beside the bundle, or name the key with --key", keys.Fingerprint(keys.ID(q.bundle.PKIX)))
+			q.report.failAs(checkfailure.UnknownOwner, "the owner of the bundle's signing key %s is unknown: put the cluster's summary beside the bundle, or name the key with --key", keys.Fingerprint(keys.ID(q.bundle.PKIX)))
 		}
 		return
 	}

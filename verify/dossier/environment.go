@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/shortid"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/raftfsm"
 )
 
@@ -38,7 +38,7 @@ func (r *Request) ReadEnvironment() {
 // AddOwn adds the farm in a directory to r.Own. It reports whether the directory has a farm. An address names no farm
 // offline, even if a directory has its name.
 func (r *Request) AddOwn(dir string) bool {
-	if typed.Addresses(dir) != nil {
+	if userinput.Addresses(dir) != nil {
 		return false
 	}
 	raw, err := readPart(filepath.Join(dir, farmGenesis), raftfsm.MaxGenesisBytes)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/raftfsm/build"
 	"gavel/verify/evidence"
 )
@@ -44,7 +44,7 @@ func (c cut) explain(what string, signedUnix int64) error {
 			what, date(signedUnix), c.id, date(recoveredUnix))
 	}
 	return fmt.Errorf("%s %w %.6x of %s, which kept the log up to %s. The farm no longer vouches for it. Ask for a new proof, or for a new build if the farm has lost this one",
-		what, failure.ErrLost, c.id, date(recoveredUnix), date(keptUnix))
+		what, checkfailure.ErrLost, c.id, date(recoveredUnix), date(keptUnix))
 }
 
 // eventsBefore returns the events among the first leaves of f's log.
@@ -117,8 +117,8 @@ func (f *Farm) explainLoss(r *Report, checkWith func(*Farm) *Report) {
 			continue
 		}
 		if why := c.explain("the checkpoint of this build", then.Log.CosignedUnix); why != nil {
-			r.Failures = slices.DeleteFunc(r.Failures, func(text string) bool { return failure.KindOf(r, text) != failure.Disowned })
-			r.failAs(failure.KindOfError(why), "%v", why)
+			r.Failures = slices.DeleteFunc(r.Failures, func(text string) bool { return checkfailure.KindOf(r, text) != checkfailure.Disowned })
+			r.failAs(checkfailure.KindOfError(why), "%v", why)
 			return
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"gavel/internal/base/plural"
-	"gavel/internal/proof/failure"
-	"gavel/internal/proof/judge"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/requirement"
+	"gavel/internal/proof/stepdemands"
 	"gavel/verify/attest"
 	"gavel/verify/policy"
 )
@@ -56,14 +56,14 @@ type Report struct {
 	Violations   []policy.Violation `json:"violations,omitempty"`
 	evidence     policy.Evidence
 	bar          requirement.Bar
-	ruling       judge.Ruling // on the dossier's own build
-	stepsCounted bool         // true if Count covers the steps that made the build's inputs
-	compared     bool         // true if the build's inputs were compared with a commit
-	claimCaveats []string     // of that comparison, for the first line
-	trialAllowed bool         // true if the user accepts a trial farm of somebody else
-	missingPart  string       // says which part of the dossier is missing
-	named        bool         // true if the user said which farm or signer to trust, as a policy demands
-	//lint:ignore U1000 package failure reaches it through an interface
+	ruling       stepdemands.Ruling // on the dossier's own build
+	stepsCounted bool               // true if Count covers the steps that made the build's inputs
+	compared     bool               // true if the build's inputs were compared with a commit
+	claimCaveats []string           // of that comparison, for the first line
+	trialAllowed bool               // true if the user accepts a trial farm of somebody else
+	missingPart  string             // says which part of the dossier is missing
+	named        bool               // true if the user said which farm or signer to trust, as a policy demands
+	//lint:ignore U1000 package checkfailure reaches it through an interface
 	failureKinds
 
 	// Failures lists contradictions, broken rules, and then what the evidence lacks. If there is any, the file is not verified.
@@ -76,7 +76,7 @@ type Report struct {
 // failureKinds is an alias that keeps Report's embedded field private.
 //
 //lint:ignore U1000 as the field
-type failureKinds = failure.Kinds
+type failureKinds = checkfailure.Kinds
 
 // Dependency is a package among the inputs.
 type Dependency struct {
@@ -99,7 +99,7 @@ type Logged struct {
 type Verdict = requirement.Verdict
 
 // Verdict returns the result of the check.
-func (r *Report) Verdict() Verdict { return failure.VerdictOf(r, r.Failures) }
+func (r *Report) Verdict() Verdict { return checkfailure.VerdictOf(r, r.Failures) }
 
 // Verified reports whether the check found no failures, so that the file meets the request's bar.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
@@ -117,13 +117,13 @@ func (r *Report) MarshalJSON() ([]byte, error) {
 }
 
 // Fail adds a failure that was found outside the dossier.
-func (r *Report) Fail(format string, args ...any) { r.failAs(failure.Other, format, args...) }
+func (r *Report) Fail(format string, args ...any) { r.failAs(checkfailure.Other, format, args...) }
 
 // failAs adds a failure to the report, and marks the failure with its kind.
-func (r *Report) failAs(kind failure.Kind, format string, args ...any) {
+func (r *Report) failAs(kind checkfailure.Kind, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	r.Failures = failure.Add(r, r.Failures, text)
-	failure.Mark(r, text, kind)
+	r.Failures = checkfailure.Add(r, r.Failures, text)
+	checkfailure.Mark(r, text, kind)
 }
 
 func (r *Report) proven(format string, args ...any) {

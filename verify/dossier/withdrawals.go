@@ -7,7 +7,7 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/base/plural"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/evidence"
@@ -38,7 +38,7 @@ func (q *inquiry) refuseFailed(r *attest.Report) {
 		if r.Summary != nil {
 			why = ": " + r.Summary.Shortcoming()
 		}
-		q.report.failAs(failure.Disowned, "the summary is genuine and says FAILED: the farm delivered this file but does not vouch for it%s", why)
+		q.report.failAs(checkfailure.Disowned, "the summary is genuine and says FAILED: the farm delivered this file but does not vouch for it%s", why)
 	}
 }
 
@@ -65,7 +65,7 @@ func (q *inquiry) checkStatusList() {
 		case ok && stands(w.WallMillis):
 			q.withdrawal = fmt.Sprintf("was withdrawn on %s (leaf %d of the log), because challenge %s found another result: %s", date(w.WallMillis/1000), leaf, w.Challenge, w.Reason)
 			if !q.whole {
-				q.report.failAs(failure.Disowned, "the result %s", q.withdrawal)
+				q.report.failAs(checkfailure.Disowned, "the result %s", q.withdrawal)
 			}
 		case ok:
 			q.report.claimed("the result was withdrawn later, on %s (leaf %d of the log)", date(w.WallMillis/1000), leaf)

@@ -11,7 +11,7 @@ import (
 	"github.com/secure-systems-lab/go-securesystemslib/encrypted"
 	"github.com/sigstore/sigstore/pkg/cryptoutils"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // The types of PEM blocks in a private key's file. Old versions of cosign wrote the second
@@ -46,7 +46,7 @@ func CreateEncrypted(path string, algorithm Algorithm, passphrase []byte) (*Sign
 
 // Encrypted reports whether content is the file of an encrypted private key.
 func Encrypted(content []byte) bool {
-	block, err := typed.PEM(content)
+	block, err := userinput.PEM(content)
 	return err == nil && (block.Type == blockEncrypted || block.Type == blockEncryptedOnce)
 }
 
@@ -56,7 +56,7 @@ const anotherKey = "put back a copy of the file, or make another key with `gavel
 // parsePrivate reads a private key in PEM, asking for a passphrase if it is
 // encrypted.
 func parsePrivate(content []byte, passphrase func() ([]byte, error)) (*Signer, error) {
-	block, err := typed.PEM(content)
+	block, err := userinput.PEM(content)
 	if err != nil {
 		return nil, fmt.Errorf("%w; want a PEM block of type %s", err, blockPrivate)
 	}
@@ -71,7 +71,7 @@ func parsePrivate(content []byte, passphrase func() ([]byte, error)) (*Signer, e
 	case blockEC:
 		private, err = x509.ParseECPrivateKey(block.Bytes)
 	case blockEncrypted, blockEncryptedOnce:
-		if err := typed.DamagedPEM(block, nil); err != nil { // before anybody types a passphrase for nothing
+		if err := userinput.DamagedPEM(block, nil); err != nil { // before anybody types a passphrase for nothing
 			return nil, fmt.Errorf("%w; %s", err, anotherKey)
 		}
 		private, err = decrypt(block.Bytes, passphrase)
@@ -79,7 +79,7 @@ func parsePrivate(content []byte, passphrase func() ([]byte, error)) (*Signer, e
 		return nil, fmt.Errorf("its PEM block is %q; want %s or %s", block.Type, blockPrivate, blockEncrypted)
 	}
 	if err != nil && (block.Type == blockPrivate || block.Type == blockEC) {
-		return nil, fmt.Errorf("%w; %s", typed.DamagedPEM(block, err), anotherKey)
+		return nil, fmt.Errorf("%w; %s", userinput.DamagedPEM(block, err), anotherKey)
 	}
 	if err != nil {
 		return nil, err

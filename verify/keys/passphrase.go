@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"gavel/internal/base/hostos"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // These environment variables supply a passphrase, and are tried in this order: the passphrase itself, a file that
@@ -61,7 +61,7 @@ func withoutMark(pass []byte) []byte {
 		if mark != "\xef\xbb\xbf" {
 			whole = pass[:len(pass)&^1] // the line was cut in the middle of a two-byte line feed
 		}
-		if text, err := typed.Text(whole); err == nil {
+		if text, err := userinput.Text(whole); err == nil {
 			return bytes.TrimRight(text, "\n")
 		}
 	}

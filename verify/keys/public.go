@@ -15,7 +15,7 @@ import (
 
 	"github.com/sigstore/sigstore/pkg/cryptoutils"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/raftfsm/wire"
 )
 
@@ -44,13 +44,13 @@ func ParsePublic(text []byte) (crypto.PublicKey, error) {
 	if len(text) > maxKeyFileBytes {
 		return nil, fmt.Errorf("reading public key: the file has %d bytes, but the limit is %d", len(text), maxKeyFileBytes)
 	}
-	block, err := typed.PEM(text)
+	block, err := userinput.PEM(text)
 	if err != nil {
 		return nil, fmt.Errorf("reading public key: %w; want a PEM block of type PUBLIC KEY", err)
 	}
 	pub, err := cryptoutils.UnmarshalPEMToPublicKey(pem.EncodeToMemory(block))
 	if err != nil && block.Type == "PUBLIC KEY" {
-		err = typed.DamagedPEM(block, err)
+		err = userinput.DamagedPEM(block, err)
 		return nil, fmt.Errorf("reading public key: %w; copy the file again, or print the public key from the private key with `gavel keys show`", err)
 	}
 	if err != nil {

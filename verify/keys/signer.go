@@ -23,7 +23,7 @@ import (
 
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Algorithm is a kind of signing key.
@@ -166,7 +166,7 @@ func readPrivate(path string) ([]byte, error) {
 	if mode := info.Mode().Perm(); hostos.OpenToAll(mode) {
 		defer clear(content)
 		// If the file has no private key, the error is about that, not about its mode.
-		if block, err := typed.PEM(content); err != nil {
+		if block, err := userinput.PEM(content); err != nil {
 			return nil, fmt.Errorf("key file %s: %w; want a PEM block of type %s", path, err, blockPrivate)
 		} else if !strings.Contains(block.Type, "PRIVATE") {
 			return nil, fmt.Errorf("key file %s holds the PEM block %s; want a private key (PEM block %s)", path, block.Type, blockPrivate)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/longtest"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 )
 
 // A key can be read whatever an editor did to its file.
@@ -32,24 +32,24 @@ func TestKeysAsPeopleSaveThem(t *testing.T) {
 	}
 	indented := append([]byte("  "), bytes.ReplaceAll(public, []byte("\n"), []byte("\n  "))...)
 	dashes := strings.ReplaceAll(string(public), "-----", "—–-")
-	typedtest.Hold(t, append(typedtest.Ways(string(public)),
-		typedtest.Way{Name: "indented", Raw: indented},
-		typedtest.Way{Name: "with long dashes", Raw: []byte(dashes), Cause: "hyphens"},
-		typedtest.Way{Name: "cut off", Raw: public[:len(public)-40], Cause: "cut off"},
-		typedtest.Way{Name: "in capitals", Raw: bytes.ToUpper(public), Cause: "all letters of the key to upper case"},
-		typedtest.Way{Name: "in small letters", Raw: bytes.ToLower(public), Cause: "all letters of the key to lower case"},
-		typedtest.Way{Name: "with small letters around it", Raw: []byte(strings.Replace(string(public), "-----BEGIN PUBLIC KEY", "-----Begin Public Key", 1))},
-		typedtest.Way{Name: "without a line", Raw: append([]byte("-----BEGIN PUBLIC KEY-----\n"), public[27+64+1:]...), Cause: "the file is damaged"},
-		typedtest.Way{Name: "OpenSSH's", Raw: []byte("ssh-ed25519 AAAA me@here\n"), Cause: "OpenSSH"},
-		typedtest.Way{Name: "empty", Cause: "empty"},
+	userinputtest.Hold(t, append(userinputtest.Ways(string(public)),
+		userinputtest.Way{Name: "indented", Raw: indented},
+		userinputtest.Way{Name: "with long dashes", Raw: []byte(dashes), Cause: "hyphens"},
+		userinputtest.Way{Name: "cut off", Raw: public[:len(public)-40], Cause: "cut off"},
+		userinputtest.Way{Name: "in capitals", Raw: bytes.ToUpper(public), Cause: "all letters of the key to upper case"},
+		userinputtest.Way{Name: "in small letters", Raw: bytes.ToLower(public), Cause: "all letters of the key to lower case"},
+		userinputtest.Way{Name: "with small letters around it", Raw: []byte(strings.Replace(string(public), "-----BEGIN PUBLIC KEY", "-----Begin Public Key", 1))},
+		userinputtest.Way{Name: "without a line", Raw: append([]byte("-----BEGIN PUBLIC KEY-----\n"), public[27+64+1:]...), Cause: "the file is damaged"},
+		userinputtest.Way{Name: "OpenSSH's", Raw: []byte("ssh-ed25519 AAAA me@here\n"), Cause: "OpenSSH"},
+		userinputtest.Way{Name: "empty", Cause: "empty"},
 	), read)
 	private, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	typedtest.Hold(t, append(typedtest.Ways(string(private)),
-		typedtest.Way{Name: "in capitals", Raw: bytes.ToUpper(private), Cause: "the file is damaged: an editor or a mail program"},
-		typedtest.Way{Name: "without its first bytes", Raw: bytes.Replace(private, []byte("KEY-----\nMIGH"), []byte("KEY-----\nAIGH"), 1), Cause: "have changed or are missing; put back a copy"},
+	userinputtest.Hold(t, append(userinputtest.Ways(string(private)),
+		userinputtest.Way{Name: "in capitals", Raw: bytes.ToUpper(private), Cause: "the file is damaged: an editor or a mail program"},
+		userinputtest.Way{Name: "without its first bytes", Raw: bytes.Replace(private, []byte("KEY-----\nMIGH"), []byte("KEY-----\nAIGH"), 1), Cause: "have changed or are missing; put back a copy"},
 	), func(raw []byte) ([]byte, error) {
 		k, err := parsePrivate(raw, func() ([]byte, error) { return nil, errors.New("asked") })
 		if err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Package is a package that was among a build's inputs.
@@ -29,14 +29,14 @@ func parseAllowed(list []string) ([]Allowed, error) {
 	for i, text := range list {
 		fields := strings.Fields(text)
 		if len(fields) == 0 || len(fields) > 2 || !strings.HasPrefix(fields[0], "pkg:") || strings.Contains(strings.TrimSuffix(fields[0], "*"), "*") {
-			return nil, typed.At("dependencies", "has %q, want a package URL such as pkg:npm/left-pad@1.3.0, pkg:npm/left-pad or pkg:golang/golang.org/x/*, optionally followed by sha256:…", text)
+			return nil, userinput.At("dependencies", "has %q, want a package URL such as pkg:npm/left-pad@1.3.0, pkg:npm/left-pad or pkg:golang/golang.org/x/*, optionally followed by sha256:…", text)
 		}
 		out[i].URL = fields[0]
 		if len(fields) == 2 {
-			digest, ok := strings.CutPrefix(typed.Word(fields[1]), "sha256:")
+			digest, ok := strings.CutPrefix(userinput.Word(fields[1]), "sha256:")
 			sum, whole := shortid.Whole(digest)
 			if !ok || !whole {
-				return nil, typed.At("dependencies", "has %q for the digest of %s, want sha256: and 64 hex digits", fields[1], fields[0])
+				return nil, userinput.At("dependencies", "has %q for the digest of %s, want sha256: and 64 hex digits", fields[1], fields[0])
 			}
 			out[i].SHA256 = &sum
 		}

@@ -10,7 +10,7 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/base/shortid"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/raftfsm/build"
 )
 
@@ -133,7 +133,7 @@ func parse(raw []byte) (*Policy, error) {
 	}
 	var f policyFile
 	// Null values and keys in the wrong case are refused, because a rule could be silently ignored.
-	lines, err := typed.JSON(raw, &f, typed.Options{ExactCase: true, NoNull: true})
+	lines, err := userinput.JSON(raw, &f, userinput.Options{ExactCase: true, NoNull: true})
 	if err != nil {
 		return nil, err
 	}
@@ -154,9 +154,9 @@ func (f *policyFile) policy(given func(key string) bool) (p *Policy, err error) 
 		Verdicts: f.Verdicts, Simulated: f.Simulated, LogQuorum: f.LogQuorum, Witnesses: f.Witnesses, Transcript: f.Transcript, Expected: f.Expected, Cold: f.Cold,
 	}
 	// A value from a fixed set, such as a verdict, may be written in upper case.
-	p.DomainKind = typed.Word(p.DomainKind)
+	p.DomainKind = userinput.Word(p.DomainKind)
 	for i := range p.Verdicts {
-		p.Verdicts[i] = typed.Word(p.Verdicts[i])
+		p.Verdicts[i] = userinput.Word(p.Verdicts[i])
 	}
 	if given("builders") {
 		if p.Builders, err = keyIDs("builders", f.Builders); err != nil {
@@ -204,7 +204,7 @@ func keyIDs(name string, list []string) ([][32]byte, error) {
 			raw, err = base64.StdEncoding.DecodeString(b64)
 		}
 		if err != nil || len(raw) != len(out[i]) {
-			return nil, typed.At(name, "has %q, want a key's SHA-256 as gavel keys show prints it", text)
+			return nil, userinput.At(name, "has %q, want a key's SHA-256 as gavel keys show prints it", text)
 		}
 		out[i] = [32]byte(raw)
 	}
@@ -212,42 +212,42 @@ func keyIDs(name string, list []string) ([][32]byte, error) {
 }
 
 func parseAge(text string) (int64, error) {
-	d, err := typed.Duration(text)
-	if err != nil && !errors.Is(err, typed.ErrTooLong) {
-		return 0, typed.At("max_age", `is %q, want a time such as "30d" or "12h"`, text)
+	d, err := userinput.Duration(text)
+	if err != nil && !errors.Is(err, userinput.ErrTooLong) {
+		return 0, userinput.At("max_age", `is %q, want a time such as "30d" or "12h"`, text)
 	}
 	if millis := d.Milliseconds(); err == nil && millis > 0 && millis <= maxAgeMillis {
 		return millis, nil
 	}
-	return 0, typed.At("max_age", "is %q, want more than 0 and at most 100 years", text)
+	return 0, userinput.At("max_age", "is %q, want more than 0 and at most 100 years", text)
 }
 
 func (p *Policy) validate(given func(key string) bool) error {
 	for name, n := range map[string]int{"min_validators": p.MinValidators, "min_operators": p.MinOperators, "log_quorum": p.LogQuorum, "witnesses": p.Witnesses} {
 		if given(name) && (n < 1 || n > maxCount) {
-			return typed.At(name, "is %d, want 1 to %d; omit the key to turn the rule off", n, maxCount)
+			return userinput.At(name, "is %d, want 1 to %d; omit the key to turn the rule off", n, maxCount)
 		}
 	}
 	for name, n := range map[string]int{
 		"images": len(p.Images), "repositories": len(p.Repositories), "builders": len(p.Builders), "clusters": len(p.Clusters), "verdicts": len(p.Verdicts),
 	} {
 		if given(name) && (n == 0 || n > maxListed) {
-			return typed.At(name, "lists %d entries, want 1 to %d: an empty list would allow nothing. To allow everything, omit the key", n, maxListed)
+			return userinput.At(name, "lists %d entries, want 1 to %d: an empty list would allow nothing. To allow everything, omit the key", n, maxListed)
 		}
 	}
 	if given("domain_kind") && p.DomainKind != "operator" && p.DomainKind != "machine" {
-		return typed.At("domain_kind", "is %q, want operator or machine", p.DomainKind)
+		return userinput.At("domain_kind", "is %q, want operator or machine", p.DomainKind)
 	}
 	for _, v := range p.Verdicts {
 		if !slices.Contains(knownVerdicts, v) {
-			return typed.At("verdicts", "has %q, which is not a verdict that delivers a result; choose from %s%s", v, strings.Join(knownVerdicts, ", "), typed.Meant(v, knownVerdicts))
+			return userinput.At("verdicts", "has %q, which is not a verdict that delivers a result; choose from %s%s", v, strings.Join(knownVerdicts, ", "), userinput.Meant(v, knownVerdicts))
 		}
 	}
 	for i, image := range p.Images {
-		p.Images[i] = typed.Word(image) // the same spelling as Evidence.Platform
+		p.Images[i] = userinput.Word(image) // the same spelling as Evidence.Platform
 		digest, isDigest := strings.CutPrefix(p.Images[i], "sha256:")
 		if _, whole := shortid.Whole(digest); p.Images[i] != "host" && (!isDigest || !whole) {
-			return typed.At("images", "has %q, want host, or sha256: and 64 hex digits; names are refused, because a name can later point to another image", image)
+			return userinput.At("images", "has %q, want host, or sha256: and 64 hex digits; names are refused, because a name can later point to another image", image)
 		}
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/shortid"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Input is an entry of a policy's tool_inputs.
@@ -19,22 +19,22 @@ type Input struct {
 // parseInputs reads "PATTERN", "sha256:…" or "PATTERN sha256:…".
 func parseInputs(list []string) (out []Input, err error) {
 	if len(list) > maxListed {
-		return nil, typed.At("tool_inputs", "lists %d entries, want at most %d", len(list), maxListed)
+		return nil, userinput.At("tool_inputs", "lists %d entries, want at most %d", len(list), maxListed)
 	}
 	for _, text := range list {
 		in := Input{Pattern: strings.TrimSpace(text)}
 		last := strings.LastIndexByte(in.Pattern, ' ') + 1
-		if digest, ok := strings.CutPrefix(typed.Word(in.Pattern[last:]), "sha256:"); ok {
+		if digest, ok := strings.CutPrefix(userinput.Word(in.Pattern[last:]), "sha256:"); ok {
 			sum, whole := shortid.Whole(digest)
 			if !whole {
-				return nil, typed.At("tool_inputs", "has %q, want 64 hex digits after sha256:", text)
+				return nil, userinput.At("tool_inputs", "has %q, want 64 hex digits after sha256:", text)
 			}
 			if in.SHA256, in.Pattern = &sum, strings.TrimSpace(in.Pattern[:last]); in.Pattern == "" {
 				in.Pattern = "*"
 			}
 		}
 		if in.Pattern == "" {
-			return nil, typed.At("tool_inputs", "has an empty entry, want a pattern such as bazel-out/*.params, sha256:…, or both")
+			return nil, userinput.At("tool_inputs", "has an empty entry, want a pattern such as bazel-out/*.params, sha256:…, or both")
 		}
 		out = append(out, in)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 )
 
 const (
@@ -187,7 +187,7 @@ func TestPolicyAsPeopleSaveIt(t *testing.T) {
   "verdicts": ["agreed"]
 }
 `
-	typedtest.Hold(t, typedtest.JSONWays(good), Parse)
+	userinputtest.Hold(t, userinputtest.JSONWays(good), Parse)
 	for from, c := range map[string]struct{ to, says string }{
 		"min_validators": {"min_validater", `line 3: it has a key "min_validater", which is unknown to this version; did you mean min_validators?`},
 		"30d":            {"soon", `line 5: "max_age" is "soon"`},

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/shortid"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // ReleaseFarm is a farm that must have built a release, for the given account. A zero Account means the account that the commit names.
@@ -14,18 +14,18 @@ type ReleaseFarm struct{ Cluster, Account [32]byte }
 // parseReleaseFarms reads CLUSTER or CLUSTER/ACCOUNT.
 func parseReleaseFarms(list []string) (farms []ReleaseFarm, _ error) {
 	if len(list) == 0 || len(list) > maxListed {
-		return nil, typed.At("release_farms", "lists %d farms, want 1 to %d; omit the key to use the farm that the commit names", len(list), maxListed)
+		return nil, userinput.At("release_farms", "lists %d farms, want 1 to %d; omit the key to use the farm that the commit names", len(list), maxListed)
 	}
 	for _, text := range list {
 		var ids [2][32]byte
 		for i, part := range strings.SplitN(strings.TrimSpace(text), "/", len(ids)) {
 			var ok bool
 			if ids[i], ok = shortid.Whole(part); !ok {
-				return nil, typed.At("release_farms", "has %q, want CLUSTER or CLUSTER/ACCOUNT, each an id of 64 hex digits", text)
+				return nil, userinput.At("release_farms", "has %q, want CLUSTER or CLUSTER/ACCOUNT, each an id of 64 hex digits", text)
 			}
 		}
 		if slices.ContainsFunc(farms, func(f ReleaseFarm) bool { return f.Cluster == ids[0] }) {
-			return nil, typed.At("release_farms", "has the farm %x twice", ids[0])
+			return nil, userinput.At("release_farms", "has the farm %x twice", ids[0])
 		}
 		farms = append(farms, ReleaseFarm{ids[0], ids[1]})
 	}

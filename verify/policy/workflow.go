@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Workflow names the CI jobs that may release a file. It is for files that a tool such as Bazel builds. Their commands
@@ -24,11 +24,11 @@ func (f *policyFile) workflow() (*Workflow, error) {
 	const together = "release_repository, release_ref and release_workflow must be given together"
 	switch u, err := url.Parse(w.Repository); {
 	case err != nil || u.Scheme == "" || u.Host == "" || u.Path == "":
-		return nil, typed.At("release_repository", "is %q, want a URL such as https://github.com/acme/app; %s", f.ReleaseRepository, together)
+		return nil, userinput.At("release_repository", "is %q, want a URL such as https://github.com/acme/app; %s", f.ReleaseRepository, together)
 	case !strings.HasPrefix(w.Ref, "refs/tags/") || w.Ref == "refs/tags/":
-		return nil, typed.At("release_ref", "is %q, want a tag pattern such as refs/tags/v*; %s", w.Ref, together)
+		return nil, userinput.At("release_ref", "is %q, want a tag pattern such as refs/tags/v*; %s", w.Ref, together)
 	case !fs.ValidPath(w.Path) || w.Path == "." || strings.Contains(w.Path, "*"):
-		return nil, typed.At("release_workflow", "is %q, want a path such as .github/workflows/release.yml; %s", w.Path, together)
+		return nil, userinput.At("release_workflow", "is %q, want a path such as .github/workflows/release.yml; %s", w.Path, together)
 	}
 	return w, nil
 }

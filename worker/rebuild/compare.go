@@ -12,7 +12,7 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/attest"
-	"gavel/verify/result"
+	"gavel/verify/compareresults"
 )
 
 // Comparison compares a rebuilt result with the one in the statement.
@@ -22,7 +22,7 @@ type Comparison struct {
 	Want, Got [32]byte
 	// Differences lists where the result in the statement (A) and the rebuilt one (B)
 	// differ.
-	Differences []result.Difference
+	Differences []compareresults.Difference
 	// Whole is true if the manifest of the statement's result was available. Otherwise only
 	// regular files were compared, and links, directories, sizes and executable bits may
 	// differ without a Difference.
@@ -38,7 +38,7 @@ func (p *Plan) Compare(ctx context.Context, got *build.Manifest) (*Comparison, e
 	stated, err := p.manifest(ctx)
 	switch {
 	case err == nil:
-		c.Whole, c.Differences = true, result.Compare(stated, got)
+		c.Whole, c.Differences = true, compareresults.Compare(stated, got)
 	case errors.Is(err, cas.ErrNotFound):
 		c.Differences = compareFiles(p.Recipe, got)
 	default:
@@ -73,17 +73,17 @@ func (p *Plan) manifest(ctx context.Context) (*build.Manifest, error) {
 
 // compareFiles compares a rebuilt result with the facts that a statement lists: how the command ended, and the regular
 // files.
-func compareFiles(r *attest.Recipe, got *build.Manifest) []result.Difference {
-	var out []result.Difference
-	add := func(why result.Why, a, b string) {
+func compareFiles(r *attest.Recipe, got *build.Manifest) []compareresults.Difference {
+	var out []compareresults.Difference
+	add := func(why compareresults.Why, a, b string) {
 		if a != b {
-			out = append(out, result.Difference{Why: why, A: a, B: b})
+			out = append(out, compareresults.Difference{Why: why, A: a, B: b})
 		}
 	}
 	decimal := func(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
-	add(result.Status, r.Status, got.Status.String())
-	add(result.ExitCode, decimal(r.ExitCode), decimal(got.ExitCode))
-	add(result.Signal, decimal(r.Signal), decimal(got.Signal))
+	add(compareresults.Status, r.Status, got.Status.String())
+	add(compareresults.ExitCode, decimal(r.ExitCode), decimal(got.ExitCode))
+	add(compareresults.Signal, decimal(r.Signal), decimal(got.Signal))
 	var files []build.Output
 	for _, o := range got.Outputs {
 		if o.Type == build.OutputFile {
@@ -96,14 +96,14 @@ func compareFiles(r *attest.Recipe, got *build.Manifest) []result.Difference {
 	for i < len(r.Files) || j < len(files) {
 		switch {
 		case j == len(files) || i < len(r.Files) && r.Files[i].Path < files[j].Path:
-			out = append(out, result.Difference{Path: r.Files[i].Path, Why: result.Missing, A: file, B: absent})
+			out = append(out, compareresults.Difference{Path: r.Files[i].Path, Why: compareresults.Missing, A: file, B: absent})
 			i++
 		case i == len(r.Files) || files[j].Path < r.Files[i].Path:
-			out = append(out, result.Difference{Path: files[j].Path, Why: result.Missing, A: absent, B: file})
+			out = append(out, compareresults.Difference{Path: files[j].Path, Why: compareresults.Missing, A: absent, B: file})
 			j++
 		default:
 			if r.Files[i].SHA256 != files[j].Digest {
-				out = append(out, result.Difference{Path: files[j].Path, Why: result.Content, A: name(r.Files[i].SHA256), B: name(files[j].Digest)})
+				out = append(out, compareresults.Difference{Path: files[j].Path, Why: compareresults.Content, A: name(r.Files[i].SHA256), B: name(files[j].Digest)})
 			}
 			i++
 			j++

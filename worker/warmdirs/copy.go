@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"gavel/internal/base/volume"
+	"gavel/internal/base/sizedvolume"
 	"gavel/sandbox"
 )
 
@@ -85,7 +85,7 @@ func (m *memoryCopy) fill(ctx context.Context, tmp *os.File) (err error) {
 	if m.tmp != nil { // an earlier sandbox died before its command began
 		m.tmp.Close()
 	}
-	if m.tmp, err = os.OpenRoot(volume.Path(tmp)); err != nil || m.archive == nil {
+	if m.tmp, err = os.OpenRoot(sizedvolume.Path(tmp)); err != nil || m.archive == nil {
 		return err
 	}
 	err = unpack(ctx, io.NewSectionReader(m.content, 0, m.content.Size()), m.tmp)
@@ -118,7 +118,7 @@ func (m *memoryCopy) save(ctx context.Context) (path string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	if err := volume.Room(m.store.dir, l.size.MemoryBytes()); err != nil {
+	if err := sizedvolume.Room(m.store.dir, l.size.MemoryBytes()); err != nil {
 		return "", err
 	}
 	f, err := os.CreateTemp(m.store.dir, inUse)

@@ -24,7 +24,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"gavel/internal/base/hostos"
-	"gavel/internal/base/volume"
+	"gavel/internal/base/sizedvolume"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
 )
@@ -116,7 +116,7 @@ func (s *Store) Take(ctx context.Context, k Key) (*Cache, error) {
 	if s.Copies() {
 		return s.takeCopy(k)
 	}
-	if err := volume.Room(s.dir, 2*k.Bytes); err != nil {
+	if err := sizedvolume.Room(s.dir, 2*k.Bytes); err != nil {
 		return nil, err
 	}
 	empty, err := os.CreateTemp(s.dir, inUse)
@@ -148,11 +148,11 @@ func (c *image) mount(ctx context.Context) error {
 		return errors.New("the cache is still mounted")
 	}
 	if fresh {
-		if err := volume.Format(ctx, f, 2*c.key.Bytes); err != nil {
+		if err := sizedvolume.Format(ctx, f, 2*c.key.Bytes); err != nil {
 			return err
 		}
 	}
-	if c.root, err = volume.Mount(f, "discard"); err != nil || !fresh { // the file shrinks with the cache
+	if c.root, err = sizedvolume.Mount(f, "discard"); err != nil || !fresh { // the file shrinks with the cache
 		return err
 	}
 	for i := range c.key.Dirs {
@@ -161,7 +161,7 @@ func (c *image) mount(ctx context.Context) error {
 	return err
 }
 
-func (c *image) dir(i int) string { return volume.Path(c.root) + "/" + strconv.Itoa(i) }
+func (c *image) dir(i int) string { return sizedvolume.Path(c.root) + "/" + strconv.Itoa(i) }
 
 func (c *image) keep(ctx context.Context) error {
 	if err := c.prepareForReuse(ctx); err != nil {
@@ -179,7 +179,7 @@ func (c *image) keep(ctx context.Context) error {
 
 // prepareForReuse checks the cache's size, backdates its files, and syncs it to disk.
 func (c *image) prepareForReuse(ctx context.Context) error {
-	root, err := os.Open(volume.Path(c.root))
+	root, err := os.Open(sizedvolume.Path(c.root))
 	if err != nil {
 		return err
 	}

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/text/encoding/charmap"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Doubt is a line of an ignore file whose author may have meant something other than how it was parsed.
@@ -24,7 +24,7 @@ type Doubt struct {
 // It fails if the file is not text, or if a pattern is not in UTF-8. Nobody can tell which files such a pattern names,
 // so the caller must upload nothing.
 func ParseMeant(content []byte) (Patterns, []Doubt, error) {
-	text, err := typed.Text(content)
+	text, err := userinput.Text(content)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -50,7 +50,7 @@ func ParseMeant(content []byte) (Patterns, []Doubt, error) {
 // ParseStored parses the .gavelignore of a commit whose proof or release is checked. It differs from ParseMeant only for
 // a pattern that is not in UTF-8. Stored builds have left out the files that such a pattern names in Windows-1252.
 func ParseStored(content []byte) (Patterns, error) {
-	text, err := typed.Text(content)
+	text, err := userinput.Text(content)
 	return parse(string(text), func(line string) []string {
 		readings, _ := interpretations(line)
 		if len(readings) > 0 && !utf8.ValidString(readings[0]) {

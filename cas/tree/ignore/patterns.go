@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // FileName is the name of the file that lists the paths that are not uploaded.
@@ -30,7 +30,7 @@ type pattern struct {
 // Parse parses an ignore file. Every line is a pattern, except empty lines and comments. A byte-order mark and carriage
 // returns at the ends of lines are ignored. Unlike git, Parse also reads UTF-16, which Windows writes.
 func Parse(content []byte) Patterns {
-	return parse(string(typed.UTF8(content)), func(line string) []string { return []string{line} })
+	return parse(string(userinput.UTF8(content)), func(line string) []string { return []string{line} })
 }
 
 // parse parses an ignore file. `as` maps each line to the pattern texts that are parsed for it.

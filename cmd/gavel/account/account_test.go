@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	gavelv1 "gavel/api/gavel/v1"
-	"gavel/internal/testkit/samples"
+	"gavel/internal/testkit/samplebuilds"
 	"gavel/raftfsm/escrow"
 )
 
@@ -37,7 +37,7 @@ func TestAccountsAreListedInOrder(t *testing.T) {
 	if want := []string{"requester", "worker-2", "worker-10", "treasury", "escrow-1"}; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
-	if name := accountName(&gavelv1.Account{Id: samples.ID(9), Role: escrow.Escrow.String()}); name != "escrow-09090909" {
+	if name := accountName(&gavelv1.Account{Id: samplebuilds.ID(9), Role: escrow.Escrow.String()}); name != "escrow-09090909" {
 		t.Errorf("an escrow is called %q", name)
 	}
 }

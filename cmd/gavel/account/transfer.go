@@ -15,7 +15,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/logins"
 	"gavel/internal/money/books"
-	"gavel/internal/project/joborder"
+	"gavel/internal/project/buildoptions"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -75,7 +75,7 @@ func booksOf(f *client.Farm) books.Remote { return books.Remote{Client: f.Client
 
 // parseAmount reads credits above 0.
 func parseAmount(text string) (escrow.Credits, error) {
-	amount, err := joborder.ParseCredits(text)
+	amount, err := buildoptions.ParseCredits(text)
 	if err != nil {
 		return 0, cli.Usage("%v", err)
 	}

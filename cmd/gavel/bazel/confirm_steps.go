@@ -11,9 +11,9 @@ import (
 	"gavel/cas"
 	"gavel/internal/assurance"
 	"gavel/internal/proof/check"
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/requirement"
+	"gavel/internal/proof/stepdemands"
 	"gavel/raftfsm/build"
 )
 
@@ -58,7 +58,7 @@ type StepDemand struct {
 }
 
 func (d StepDemand) shortfall(s check.Step) error {
-	return judge.Demands{Bar: requirement.Bar{Validators: requirement.Typed(d.Validators)}}.Step(s.Assurance, nil).Lacks()
+	return stepdemands.Demands{Bar: requirement.Bar{Validators: requirement.Typed(d.Validators)}}.Step(s.Assurance, nil).Lacks()
 }
 
 // Weak returns the steps that are not verified as well as d demands. A step is weak if too few machines confirmed it,

@@ -7,7 +7,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/project/joborder"
+	"gavel/internal/project/buildoptions"
 	"gavel/internal/reapi/tokenclient"
 )
 
@@ -59,7 +59,7 @@ func (f *OrderFlags) Order() (o tokenclient.Order, err error) {
 		Each:  client.Order{Pool: f.pool, Validators: f.validators, MaxPrice: f.maxPrice.Asked(), Budget: f.budget.Asked()},
 		Total: f.total.Value, For: f.Lasts, Early: f.early, TestsOnce: f.testsOnce,
 	}
-	if o.Each.SamplePPM, err = joborder.ParsePercent(f.verify); err != nil {
+	if o.Each.SamplePPM, err = buildoptions.ParsePercent(f.verify); err != nil {
 		return o, err
 	}
 	if f.Lasts <= 0 {

@@ -15,7 +15,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/base/shortid"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/protocol/buildlog"
 )
 
@@ -138,7 +138,7 @@ func (q logRequest) runsOf(b *gavelv1.Build) (buildlog.Runs, error) {
 	for _, run := range logged {
 		keys = append(keys, run.Key())
 	}
-	return nil, cli.Refused(fmt.Errorf("the farm keeps no log of %.100q for build %.6x: give --run %s", q.run, b.Id, typed.Choice(keys)))
+	return nil, cli.Refused(fmt.Errorf("the farm keeps no log of %.100q for build %.6x: give --run %s", q.run, b.Id, userinput.Choice(keys)))
 }
 
 func sayWhose(term *cli.Terminal, run buildlog.Run) {

@@ -12,14 +12,14 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/samples"
+	"gavel/internal/testkit/samplebuilds"
 	"gavel/raftfsm/build"
 )
 
 func TestReportJSON(t *testing.T) {
 	for name, b := range map[string]*gavelv1.Build{
-		"report-spot.json": samples.Judged(), "report-house.json": samples.House(),
-		"report-queued.json": {Id: samples.ID(0xcd), State: "queued"},
+		"report-spot.json": samplebuilds.Judged(), "report-house.json": samplebuilds.House(),
+		"report-queued.json": {Id: samplebuilds.ID(0xcd), State: "queued"},
 	} {
 		raw, err := json.MarshalIndent(client.NewReport(b), "", "  ")
 		if err != nil {
@@ -31,8 +31,8 @@ func TestReportJSON(t *testing.T) {
 
 func TestReportForPeople(t *testing.T) {
 	var out bytes.Buffer
-	r := client.NewReport(samples.Judged())
-	r.Outputs = []client.Output{{Path: "bin/app", Digest: client.SHA256(samples.ID(7)), Size: 42}}
+	r := client.NewReport(samplebuilds.Judged())
+	r.Outputs = []client.Output{{Path: "bin/app", Digest: client.SHA256(samplebuilds.ID(7)), Size: 42}}
 	r.Attestations = []string{"/farm/attestations/b/worker-3.sigstore.json"}
 	if err := (reportPrinter{r}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestNarrator(t *testing.T) {
 		{State: "queued"}, {State: "queued"},
 		{State: "bidding", Auctioneer: "coordinator-2"},
 		{State: "running", Auctioneer: "coordinator-2", Winner: "worker-8", Bids: 8, Price: 180_000, MaximumPrice: 10_000_000, Reference: 8_900_000, StartedMillis: 3},
-		samples.Judged(), samples.Judged(),
+		samplebuilds.Judged(), samplebuilds.Judged(),
 	}
 	var all []string
 	n := newNarrator()
@@ -60,7 +60,7 @@ func TestNarrator(t *testing.T) {
 		t.Errorf("something was told twice: %q", all)
 	}
 	// One view at the end tells the same, but for states that it cannot show.
-	late := newNarrator().newEvents(samples.Judged())
+	late := newNarrator().newEvents(samplebuilds.Judged())
 	for _, line := range late {
 		if !slices.Contains(all, line) {
 			t.Errorf("told late: %q", line)
@@ -71,10 +71,10 @@ func TestNarrator(t *testing.T) {
 // Nothing that is printed about a house pool's build mentions a price.
 func TestHouseKnowsNoMoney(t *testing.T) {
 	var out bytes.Buffer
-	if err := (reportPrinter{client.NewReport(samples.House())}).write(&cli.Terminal{Out: &out}); err != nil {
+	if err := (reportPrinter{client.NewReport(samplebuilds.House())}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
 	}
-	text := out.String() + strings.Join(newNarrator().newEvents(samples.House()), "\n")
+	text := out.String() + strings.Join(newNarrator().newEvents(samplebuilds.House()), "\n")
 	for _, word := range []string{"price", "paid", "credit", "asked", "bid", "escrow", "refund"} {
 		if strings.Contains(text, word) {
 			t.Errorf("%q is in:\n%s", word, text)
@@ -104,7 +104,7 @@ func TestLanesSayWhoBuildsAndWhy(t *testing.T) {
 // A build that got a worker but has not begun says what it waits for. In a batch pool it once
 // looked as if no worker would take it.
 func TestAllottedBuildSaysSo(t *testing.T) {
-	b := &gavelv1.Build{Id: samples.ID(0xcd), State: "queued", Pool: "burst", Lane: "batch", Epoch: 2}
+	b := &gavelv1.Build{Id: samplebuilds.ID(0xcd), State: "queued", Pool: "burst", Lane: "batch", Epoch: 2}
 	var out bytes.Buffer
 	if err := (reportPrinter{client.NewReport(b)}).write(&cli.Terminal{Out: &out}); err != nil {
 		t.Fatal(err)
@@ -132,7 +132,7 @@ func TestSuccessorIsPromisedNoPrice(t *testing.T) {
 
 // Validators "had the same result" as a builder that they had outvoted.
 func TestOutvotedBuilderHasNotTheSameResult(t *testing.T) {
-	r := client.NewReport(samples.Judged())
+	r := client.NewReport(samplebuilds.Judged())
 	r.Fined = []client.Fine{{Worker: r.Winner}}
 	var out bytes.Buffer
 	if err := (reportPrinter{r}).write(&cli.Terminal{Out: &out}); err != nil || strings.Contains(out.String(), "the same result") || !strings.Contains(out.String(), "the delivered result") {
@@ -192,7 +192,7 @@ func TestCrowdedAuctionIsExplained(t *testing.T) {
 // sold returns a settled build that the worker a has won with 1.1, against 1.2 and 1.3.
 func sold() *gavelv1.Build {
 	return &gavelv1.Build{
-		Id: samples.ID(1), State: "settled", Verdict: "agreed", Lane: "spot", Winner: "a", Price: 1_100_000, Payment: 1_200_000, MaximumPrice: 10_000_000, Reference: 8_800_000,
+		Id: samplebuilds.ID(1), State: "settled", Verdict: "agreed", Lane: "spot", Winner: "a", Price: 1_100_000, Payment: 1_200_000, MaximumPrice: 10_000_000, Reference: 8_800_000,
 		Opened: []*gavelv1.Bid{{Worker: "a", Price: 1_100_000}, {Worker: "b", Price: 1_200_000}, {Worker: "c", Price: 1_300_000}},
 	}
 }
@@ -247,7 +247,7 @@ func TestNoOutcomeWithoutASettledAuction(t *testing.T) {
 // gavel submit said that a batch pool fixes the price later, and not how to see that price.
 func TestAnOpenPriceNamesTheCommandThatShowsIt(t *testing.T) {
 	const want = "`gavel pool show burst --wait` shows the outcome"
-	b := &gavelv1.Build{Id: samples.ID(1), State: build.Pricing.String(), Verdict: "agreed", Lane: "batch", Pool: "burst", Epoch: 3, Winner: "a"}
+	b := &gavelv1.Build{Id: samplebuilds.ID(1), State: build.Pricing.String(), Verdict: "agreed", Lane: "batch", Pool: "burst", Epoch: 3, Winner: "a"}
 	if got := reportText(t, b); !strings.Contains(got, "when epoch 3 of pool burst ends: "+want+"\n") {
 		t.Errorf("the report is\n%s", got)
 	}
@@ -287,8 +287,8 @@ func TestScoresAreListedBestFirst(t *testing.T) {
 func TestReportListsCommitments(t *testing.T) {
 	b := sold()
 	for i, n := range []string{"1", "2"} {
-		a := samples.Attempt(build.RoundFirst, uint32(i), n, 1)
-		a.Commitment = samples.ID(0xa0 + byte(i))
+		a := samplebuilds.Attempt(build.RoundFirst, uint32(i), n, 1)
+		a.Commitment = samplebuilds.ID(0xa0 + byte(i))
 		b.Attempts = append(b.Attempts, a)
 	}
 	const want = `  worker-1 committed to a0a0a0a0a0a0, and revealed the result 010101010101
@@ -308,11 +308,11 @@ func TestReportListsCommitments(t *testing.T) {
 // private pool outvoted the builder, its validators had "the same result".
 func TestValidatorsAreComparedWithTheBuilder(t *testing.T) {
 	for verdict, other := range map[string]string{"unverified": "another result", "judged": "the delivered result"} {
-		b := &gavelv1.Build{Id: samples.ID(1), State: "settled", Verdict: verdict, Winner: "worker-1", House: true, Attempts: []*gavelv1.Attempt{
-			samples.Attempt(build.RoundFirst, 0, "1", 2), samples.Attempt(build.RoundFirst, 1, "2", 2), samples.Attempt(build.RoundFirst, 2, "3", 1),
+		b := &gavelv1.Build{Id: samplebuilds.ID(1), State: "settled", Verdict: verdict, Winner: "worker-1", House: true, Attempts: []*gavelv1.Attempt{
+			samplebuilds.Attempt(build.RoundFirst, 0, "1", 2), samplebuilds.Attempt(build.RoundFirst, 1, "2", 2), samplebuilds.Attempt(build.RoundFirst, 2, "3", 1),
 		}}
 		for _, a := range b.Attempts {
-			a.Commitment = samples.ID(9)
+			a.Commitment = samplebuilds.ID(9)
 			a.Agreed = a.Agreed && verdict == "judged"
 		}
 		var out bytes.Buffer
@@ -326,7 +326,7 @@ func TestValidatorsAreComparedWithTheBuilder(t *testing.T) {
 // The table of gavel status showed a queued build as running. Programs still get that outcome.
 func TestAQueuedBuildIsNotShownAsRunning(t *testing.T) {
 	for state, want := range map[string]string{"queued": "waiting", "running": "running"} {
-		o := (&display.Facts{Build: &gavelv1.Build{Id: samples.ID(1), State: state}}).Whole()
+		o := (&display.Facts{Build: &gavelv1.Build{Id: samplebuilds.ID(1), State: state}}).Whole()
 		if got := string(o.Shown()); got != want || o.Outcome != display.Running {
 			t.Errorf("a build that is %s is shown as %q, and the outcome %q in JSON", state, got, o.Outcome)
 		}

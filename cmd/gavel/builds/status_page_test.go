@@ -12,7 +12,7 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/testkit/samples"
+	"gavel/internal/testkit/samplebuilds"
 	"gavel/raftfsm/build"
 )
 
@@ -37,8 +37,8 @@ func TestFailedBuildSaysSo(t *testing.T) {
 		"a pattern":   {b: &gavelv1.Build{Status: "missing-output"}, lacks: []string{"dist/*.whl"}, says: []string{"dist/*.whl", "does not expand *"}},
 	} {
 		b := c.b
-		b.Id, b.Verdict, b.State, b.Delivered, b.Reason = samples.ID(1), "agreed", "settled", true, "3 of 3 agree"
-		b.Attempts = []*gavelv1.Attempt{samples.Attempt(build.RoundFirst, 0, "1", 1), samples.Attempt(build.RoundFirst, 1, "2", 1)}
+		b.Id, b.Verdict, b.State, b.Delivered, b.Reason = samplebuilds.ID(1), "agreed", "settled", true, "3 of 3 agree"
+		b.Attempts = []*gavelv1.Attempt{samplebuilds.Attempt(build.RoundFirst, 0, "1", 1), samplebuilds.Attempt(build.RoundFirst, 1, "2", 1)}
 		r := client.NewReport(b)
 		r.MissingOutputs, r.LogEnd = c.lacks, []string{"main.go:3: undefined: x"}
 		for _, p := range c.has {
@@ -78,7 +78,7 @@ func TestDeadLinksAreNamed(t *testing.T) {
 		t.Fatalf("dead are %v, want %v", dead, want)
 	}
 	var out bytes.Buffer
-	r := client.NewReport(&gavelv1.Build{Id: samples.ID(1), Verdict: "agreed", State: "settled", Delivered: true})
+	r := client.NewReport(&gavelv1.Build{Id: samplebuilds.ID(1), Verdict: "agreed", State: "settled", Delivered: true})
 	r.DeadLinks = dead
 	if err := (reportPrinter{r}).write(&cli.Terminal{Out: &out}); err != nil || !strings.Contains(out.String(), "the link app leads to nothing") || !strings.Contains(out.String(), "--output build/app") {
 		t.Errorf("%v: the report says\n%s", err, &out)
@@ -129,7 +129,7 @@ func TestWhatVaryingTells(t *testing.T) {
 		"findings unasked": {nil, []*gavelv1.Attempt{found(build.FindDepends, both, "clock")}, client.ExitDone, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := client.NewReport(samples.Varied(c.asked, c.seats...))
+			r := client.NewReport(samplebuilds.Varied(c.asked, c.seats...))
 			if got := r.ExitStatus(false); got != c.code {
 				t.Errorf("exit status %d, want %d", got, c.code)
 			}
@@ -146,7 +146,7 @@ func TestWhatVaryingTells(t *testing.T) {
 }
 
 func TestDependencesAreNamed(t *testing.T) {
-	b := samples.Varied([]string{"hostname", "clock"}, &gavelv1.Attempt{Finding: build.FindDepends.String(), Tried: []string{"hostname", "clock"}, Broke: []string{"clock"}})
+	b := samplebuilds.Varied([]string{"hostname", "clock"}, &gavelv1.Attempt{Finding: build.FindDepends.String(), Tried: []string{"hostname", "clock"}, Broke: []string{"clock"}})
 	b.Dependences = []*gavelv1.Dependence{{Dimension: "clock", Found: 1, Tried: 1}}
 	r := client.NewReport(b)
 	r.Tell(b)

@@ -12,7 +12,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/plural"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/raftfsm/build"
 	"gavel/verify/diff"
@@ -68,7 +68,7 @@ func expectListed(name string, outputs []string) ([]build.Expected, error) {
 	if err != nil {
 		return nil, cli.Usage("--expect: %v", err)
 	}
-	sums, err := typed.Sums(raw)
+	sums, err := userinput.Sums(raw)
 	if err != nil {
 		return nil, cli.Usage("--expect %s: %v", name, err)
 	}
@@ -82,7 +82,7 @@ func expectListed(name string, outputs []string) ([]build.Expected, error) {
 		case 0:
 			others = append(others, diff.QuoteWhole(s.Path))
 		case 1:
-			if places[0] != s.Path && slices.ContainsFunc(sums, func(o typed.Sum) bool { return o.Path == places[0] }) {
+			if places[0] != s.Path && slices.ContainsFunc(sums, func(o userinput.Sum) bool { return o.Path == places[0] }) {
 				continue // another line names the output itself
 			}
 			if at := slices.IndexFunc(out, func(e build.Expected) bool { return e.Path == places[0] }); at >= 0 && out[at].Digest != s.Digest {

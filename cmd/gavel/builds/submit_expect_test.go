@@ -11,13 +11,13 @@ import (
 	"gavel/api/client"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/testkit/samples"
+	"gavel/internal/testkit/samplebuilds"
 )
 
 func TestParseExpect(t *testing.T) {
-	sum := "sha256:" + hex.EncodeToString(samples.ID(7))
+	sum := "sha256:" + hex.EncodeToString(samplebuilds.ID(7))
 	got, err := ParseExpect([]string{"lib/x=y=" + sum, "./app=" + sum}, []string{"app", "lib"})
-	if err != nil || len(got) != 2 || got[0].Path != "app" || got[1].Path != "lib/x=y" || !slices.Equal(got[1].Digest[:], samples.ID(7)) {
+	if err != nil || len(got) != 2 || got[0].Path != "app" || got[1].Path != "lib/x=y" || !slices.Equal(got[1].Digest[:], samplebuilds.ID(7)) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	for _, bad := range [][]string{
@@ -32,17 +32,17 @@ func TestParseExpect(t *testing.T) {
 
 // A published digest does not change the verdict, and every form of the report shows it.
 func TestExpectedIsTold(t *testing.T) {
-	r := client.NewReport(samples.Judged())
+	r := client.NewReport(samplebuilds.Judged())
 	r.Tell(&gavelv1.Build{})
 	if r.ExitStatus(false) != client.ExitDone {
 		t.Error("nothing was expected")
 	}
-	r.Outputs = []client.Output{{Path: "bin/app", Digest: client.SHA256(samples.ID(7))}, {Path: "bin/b", Digest: client.SHA256(samples.ID(8))}, {Path: "c"}}
-	r.Tell(&gavelv1.Build{Expected: []*gavelv1.Expected{{Path: "bin/app", Digest: samples.ID(7)}}})
+	r.Outputs = []client.Output{{Path: "bin/app", Digest: client.SHA256(samplebuilds.ID(7))}, {Path: "bin/b", Digest: client.SHA256(samplebuilds.ID(8))}, {Path: "c"}}
+	r.Tell(&gavelv1.Build{Expected: []*gavelv1.Expected{{Path: "bin/app", Digest: samplebuilds.ID(7)}}})
 	if r.ExitStatus(false) != client.ExitDone {
 		t.Error("what is as published has the exit status", r.ExitStatus(false))
 	}
-	r.Tell(&gavelv1.Build{Expected: []*gavelv1.Expected{{Path: "bin/b", Digest: samples.ID(9)}, {Path: "none", Digest: samples.ID(1)}}})
+	r.Tell(&gavelv1.Build{Expected: []*gavelv1.Expected{{Path: "bin/b", Digest: samplebuilds.ID(9)}, {Path: "none", Digest: samplebuilds.ID(1)}}})
 	if r.ExitStatus(false) != client.ExitUnexpected {
 		t.Error("what is not as published has the exit status", r.ExitStatus(false))
 	}

@@ -13,8 +13,8 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/checkout"
+	"gavel/internal/project/buildoptions"
 	"gavel/internal/project/jobfile"
-	"gavel/internal/project/joborder"
 	"gavel/internal/project/upload"
 	"gavel/raftfsm/build"
 	"gavel/verify/attest"
@@ -37,7 +37,7 @@ func isDir(path string) bool {
 
 // Limit applies the flags --memory, --disk, --pids, --cpus and --timeout to an action.
 func (f *SubmitFlags) Limit(a *reapi.Action) error {
-	o, limits := client.Order{Action: *a}, joborder.Given(f.set, "memory", "disk", "pids", "cpus")
+	o, limits := client.Order{Action: *a}, buildoptions.Given(f.set, "memory", "disk", "pids", "cpus")
 	limits["timeout"] = []string{f.Timeout.String()}
 	err := limits.Fill(&o)
 	*a = o.Action
@@ -46,8 +46,8 @@ func (f *SubmitFlags) Limit(a *reapi.Action) error {
 
 // Order returns the order that the flags describe. Its errors have exit status 2.
 func (f *SubmitFlags) Order(dir string, command []string) (*client.Order, error) {
-	options := joborder.Given(f.set, jobfile.Flags()...)
-	maps.Copy(options, joborder.Options{ // a caller may have changed these fields
+	options := buildoptions.Given(f.set, jobfile.Flags()...)
+	maps.Copy(options, buildoptions.Options{ // a caller may have changed these fields
 		"output": f.Outputs, "report": f.Reports, "env": f.Env, "warm": f.Warm, "image": {f.Image}, "timeout": {f.Timeout.String()},
 	})
 	o, err := options.Order(dir, command)

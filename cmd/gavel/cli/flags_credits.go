@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"gavel/internal/project/joborder"
+	"gavel/internal/project/buildoptions"
 	"gavel/raftfsm/escrow"
 )
 
@@ -19,7 +19,7 @@ func (c *Credits) String() string { return c.Value.String() }
 
 // Set reads an amount.
 func (c *Credits) Set(text string) error {
-	v, err := joborder.ParseAmount(text)
+	v, err := buildoptions.ParseAmount(text)
 	if err != nil {
 		return err
 	}

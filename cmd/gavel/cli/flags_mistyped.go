@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Understand makes c and all its subcommands more forgiving. Duration flags also accept days, and the error for a
@@ -37,12 +37,12 @@ func Understand(c *cobra.Command) {
 	}
 }
 
-// duration is a flag that accepts everything that typed.Duration reads.
+// duration is a flag that accepts everything that userinput.Duration reads.
 type duration struct{ pflag.Value }
 
 // Set reads a duration.
 func (d duration) Set(text string) error {
-	v, err := typed.Duration(text)
+	v, err := userinput.Duration(text)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func unknownCommand(c *cobra.Command, word string, err error) error {
 		}
 	}
 	if near == "" {
-		near = typed.Nearest(word, known)
+		near = userinput.Nearest(word, known)
 	}
 	if near == "" {
 		return Usage("%v. The commands of %s are %s", err, c.CommandPath(), strings.Join(known, ", "))
@@ -104,7 +104,7 @@ func MistypedFlag(c *cobra.Command, err error) error {
 			known = append(known, "--"+f.Name)
 		}
 	})
-	return Usage("%v%s", err, typed.Meant(name, known))
+	return Usage("%v%s", err, userinput.Meant(name, known))
 }
 
 // longDash refuses a flag that begins with a long dash, which some editors make from two

@@ -3,12 +3,12 @@ package cli
 import (
 	"errors"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // ParseBytes parses a size such as "512MiB", "4G" or "1.5GB". Units with an i, and units of one letter, are powers of
 // 1024.
-func ParseBytes(text string) (int64, error) { return typed.Bytes(text, 1) }
+func ParseBytes(text string) (int64, error) { return userinput.Bytes(text, 1) }
 
 // tests is the value of the flag --tests. It is true for "once", which runs tests without validators, and false for
 // "verify".

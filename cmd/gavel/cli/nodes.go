@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"gavel/internal/node/daemon"
-	"gavel/internal/protocol/amount"
+	"gavel/internal/protocol/creditamount"
 )
 
 // LogFlags adds the flags --log-format and --log-level for a node's log.
@@ -18,8 +18,8 @@ func LogFlags(c *cobra.Command, format, level *string) {
 }
 
 // Amount returns the amount for a worker's configuration.
-func (c *Credits) Amount() *amount.Amount {
-	a := amount.Amount(c.Value)
+func (c *Credits) Amount() *creditamount.Amount {
+	a := creditamount.Amount(c.Value)
 	return &a
 }
 

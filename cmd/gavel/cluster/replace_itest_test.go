@@ -18,7 +18,7 @@ import (
 	"gavel/cmd/gavel/connect"
 	"gavel/coordinator"
 	"gavel/coordinator/consensus"
-	"gavel/coordinator/duty"
+	"gavel/coordinator/farmtasks"
 	"gavel/internal/farmdir"
 	"gavel/internal/testkit/longtest"
 	"gavel/raftfsm/build"
@@ -58,8 +58,8 @@ func TestCandidateStartsAfterEverybodyWasReplaced(t *testing.T) {
 	}
 	_, err := run(t, initCommand(), "--dir", first, "--listen", "127.0.0.1:0")
 	check(t, err)
-	archive := func(dir string) *duty.Archive {
-		a, err := duty.OpenArchive(filepath.Join(dir, "coordinator", "archive.db"))
+	archive := func(dir string) *farmtasks.Archive {
+		a, err := farmtasks.OpenArchive(filepath.Join(dir, "coordinator", "archive.db"))
 		check(t, err)
 		return a
 	}

@@ -16,7 +16,7 @@ import (
 	"gavel/internal/farmdir/founding"
 	"gavel/internal/testkit/farmfiles"
 	"gavel/internal/testkit/farmtest"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 	"gavel/raftfsm/build"
 )
 
@@ -87,11 +87,11 @@ func TestFarmFilesAsPeopleSaveThem(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	typedtest.Hold(t, typedtest.JSONWays(sample(dir.Settings())), func(raw []byte) (*founding.Settings, error) {
+	userinputtest.Hold(t, userinputtest.JSONWays(sample(dir.Settings())), func(raw []byte) (*founding.Settings, error) {
 		save(dir.Settings(), raw)
 		return founding.ReadSettings(dir)
 	})
-	typedtest.Hold(t, typedtest.JSONWays(sample(dir.File())), func(raw []byte) (*farmdir.File, error) {
+	userinputtest.Hold(t, userinputtest.JSONWays(sample(dir.File())), func(raw []byte) (*farmdir.File, error) {
 		save(dir.File(), raw)
 		return dir.Read()
 	})
@@ -115,7 +115,7 @@ func TestExpectTakesLists(t *testing.T) {
 		}
 	}
 	good := ab + "  app\n" + cd + "  lib/x\n" + cd + "  another\n"
-	typedtest.Hold(t, typedtest.Ways(good), read("bin/app", "lib"))
+	userinputtest.Hold(t, userinputtest.Ways(good), read("bin/app", "lib"))
 	for what, text := range map[string]string{
 		"capitals": strings.ToUpper(ab) + " *./app\n" + cd + "  ./lib/x\n", "BSD": "SHA256 (app) = " + ab + "\nSHA256 (lib/x) = " + cd + "\n",
 	} {

@@ -11,7 +11,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/display/words"
 	"gavel/internal/ociimage"
 	"gavel/internal/project/buildnotes"
@@ -160,7 +160,7 @@ func choice(jobs []string) string {
 	if len(jobs) > listedJobs {
 		jobs = append(jobs[:listedJobs:listedJobs], "another job of `gavel run --list`")
 	}
-	return typed.Choice(jobs)
+	return userinput.Choice(jobs)
 }
 
 func refuse(format string, args ...any) error { return cli.Refused(fmt.Errorf(format, args...)) }

@@ -19,7 +19,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/internal/base/sandboxnote"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/base/userns"
 	"gavel/internal/node/diskprobe"
 	"gavel/internal/protocol/trialfarm"
@@ -85,8 +85,8 @@ and as the worker runs. The second line has the cgroups of gavel's units.
 The exit status is 1 if no sandbox starts, and otherwise 0.`,
 		Args: cli.Wants(),
 	}, connect.Observer, "print JSON", func(ctx context.Context, call *connect.Call) error {
-		if config.Kind = typed.Word(config.Kind); !slices.Contains(Kinds, config.Kind) {
-			return cli.Usage("--sandbox is %q, want one of %s%s", config.Kind, strings.Join(Kinds, ", "), typed.Meant(config.Kind, Kinds))
+		if config.Kind = userinput.Word(config.Kind); !slices.Contains(Kinds, config.Kind) {
+			return cli.Usage("--sandbox is %q, want one of %s%s", config.Kind, strings.Join(Kinds, ", "), userinput.Meant(config.Kind, Kinds))
 		}
 		if config.Runtime != "" && engine.ShowsTools(config.Kind) {
 			return cli.Usage("--runtime is for --sandbox docker or oci")

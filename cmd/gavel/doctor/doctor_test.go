@@ -19,7 +19,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/sandboxnote"
 	"gavel/internal/base/userns"
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/sandbox"
 	"gavel/sandbox/native"
 	"gavel/sandbox/process"
@@ -61,7 +61,7 @@ func TestJudge(t *testing.T) {
 
 func TestDoctorTriesASandboxAndLeavesNothing(t *testing.T) {
 	native := client.ExitFailed
-	if needs.HasNamespaces(t) {
+	if machineneeds.HasNamespaces(t) {
 		native = client.ExitDone
 	}
 	for flags, want := range map[string]int{
@@ -101,7 +101,7 @@ func (r shellless) Run(ctx context.Context, s sandbox.Spec) (sandbox.Result, err
 
 // On NixOS the doctor once said "isolation full", although no build found a shell.
 func TestTheTrialRunsAShellAndTheUsersTools(t *testing.T) {
-	needs.Landlock(t)
+	machineneeds.Landlock(t)
 	dir := t.TempDir()
 	err := errors.Join(os.Mkdir(dir+"/in", 0o755), os.Mkdir(dir+"/out", 0o755), os.WriteFile(filepath.Join(dir, "mine"), []byte("#!/bin/sh\n"), 0o755))
 	runner, failure := process.New(dir)

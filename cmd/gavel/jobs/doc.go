@@ -1,5 +1,5 @@
 // Package jobs implements gavel run and gavel release. It submits the jobs of gavel.toml in dependency order, and
-// writes their outputs into the project or the release's folder. Package joborder validates the jobs' options, as for
+// writes their outputs into the project or the release's folder. Package buildoptions validates the jobs' options, as for
 // gavel submit. Nothing is submitted unless all chosen jobs are valid, and the project's files change only after the
 // last job has ended.
 //

@@ -19,8 +19,8 @@ import (
 	"gavel/cmd/gavel/ui"
 	"gavel/internal/bazel/buildevents"
 	"gavel/internal/ociimage"
+	"gavel/internal/project/buildoptions"
 	"gavel/internal/project/jobfile"
-	"gavel/internal/project/joborder"
 	"gavel/internal/project/placeoutputs"
 	"gavel/internal/project/upload"
 	"gavel/internal/proof/lineage"
@@ -41,7 +41,7 @@ type settings struct {
 	json, list, noCache              bool
 	voice                            ui.Voice
 	atOnce                           int
-	overrides                        joborder.Options
+	overrides                        buildoptions.Options
 	asked                            []string // the jobs that the command line names
 	releases                         bool     // the file has a table [release]
 }
@@ -119,7 +119,7 @@ was not written. It is 2 for a mistake in gavel.toml, and then nothing is
 submitted.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: cli.Action(func(ctx context.Context, c *cobra.Command, names []string) error {
-			s.overrides = joborder.Given(c.Flags(), overridable...)
+			s.overrides = buildoptions.Given(c.Flags(), overridable...)
 			if c.ArgsLenAtDash() >= 0 {
 				return cli.Usage("gavel run takes job names. To build with one command, use gavel submit DIR -- COMMAND")
 			}
@@ -294,7 +294,7 @@ func (s *settings) task(j *jobfile.Job) (*task, error) {
 	if info, err := os.Stat(s.dir(j)); err != nil || !info.IsDir() {
 		return nil, cli.Refused(fmt.Errorf("%s: %w", s.file, j.WrongDir("is wrong: %s is not a directory", j.Dir)))
 	}
-	options := joborder.Options{}
+	options := buildoptions.Options{}
 	for _, o := range j.Options {
 		if !s.overridden(o.Flag) {
 			options[o.Flag] = append(options[o.Flag], o.Value)

@@ -17,8 +17,8 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/deps"
 	"gavel/internal/display"
+	"gavel/internal/project/buildoptions"
 	"gavel/internal/project/jobfile"
-	"gavel/internal/project/joborder"
 	"gavel/internal/project/placeoutputs"
 	"gavel/internal/project/upload"
 	"gavel/internal/release/recipe"
@@ -36,7 +36,7 @@ func TestEveryFieldIsAFlagOfSubmit(t *testing.T) {
 }
 
 // planned writes a job file, and returns the tasks of gavel run with these flags.
-func planned(t *testing.T, text string, flags joborder.Options) (*settings, []*task, error) {
+func planned(t *testing.T, text string, flags buildoptions.Options) (*settings, []*task, error) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	files.Write(t, ".", map[string]string{jobfile.Name: text})
@@ -63,21 +63,21 @@ func TestARefusedValueNamesItsField(t *testing.T) {
 
 func TestFlagsReplaceTheOptionsOfAJob(t *testing.T) {
 	const file = "[jobs.a]\ncommand = 'x'\nvalidators = 5\npool = 'p'\non-unverified = 'warn'"
-	_, tasks, err := planned(t, file, joborder.Options{"verify": {"never"}, "pool": {"q"}})
+	_, tasks, err := planned(t, file, buildoptions.Options{"verify": {"never"}, "pool": {"q"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if o := tasks[0].order; !o.Once || o.Validators != client.DefaultValidators || o.Pool != "q" || !o.Cached || !tasks[0].warn {
 		t.Errorf("the order is %+v", o)
 	}
-	if _, _, err := planned(t, file, joborder.Options{"validators": {"x"}}); err == nil || !strings.HasPrefix(err.Error(), `--validators "x"`) {
+	if _, _, err := planned(t, file, buildoptions.Options{"validators": {"x"}}); err == nil || !strings.HasPrefix(err.Error(), `--validators "x"`) {
 		t.Errorf("a wrong flag: %v", err)
 	}
 }
 
 // A refused image was once blamed on an output with the same name, because the refusal quotes that name.
 func TestARefusalOfTheFarmNamesItsField(t *testing.T) {
-	s, tasks, err := planned(t, "[defaults]\npool = 'p'\n[jobs.a]\ncommand = 'x'\noutputs = ['debian']\nimage = 'debian'\nvalidators = 5\nlock = [\n'a',\n'b']", joborder.Options{"pool": {"q"}})
+	s, tasks, err := planned(t, "[defaults]\npool = 'p'\n[jobs.a]\ncommand = 'x'\noutputs = ['debian']\nimage = 'debian'\nvalidators = 5\nlock = [\n'a',\n'b']", buildoptions.Options{"pool": {"q"}})
 	if err != nil {
 		t.Fatal(err)
 	}

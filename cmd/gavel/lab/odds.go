@@ -13,7 +13,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/lab/cases"
 	"gavel/internal/lab/chart"
-	"gavel/internal/project/joborder"
+	"gavel/internal/project/buildoptions"
 	"gavel/raftfsm/auction"
 )
 
@@ -157,7 +157,7 @@ func parseRates(text string) ([]uint32, error) {
 	}
 	var out []uint32
 	for _, part := range strings.Split(text, ",") {
-		rate, err := joborder.ParsePercent(strings.TrimSpace(part))
+		rate, err := buildoptions.ParsePercent(strings.TrimSpace(part))
 		if err != nil {
 			return nil, cli.Usage("--sample %q: want a percentage above 0%% and up to 100%%, with at most four decimals. Separate several with commas: --sample 100%%,10%%", part)
 		}

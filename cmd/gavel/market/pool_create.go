@@ -13,7 +13,7 @@ import (
 	"gavel/cmd/gavel/account"
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/display/words"
 	"gavel/internal/protocol/buildsize"
 	"gavel/internal/protocol/buildterms"
@@ -174,7 +174,7 @@ const (
 // pool returns the pool that the flags describe. Its errors have exit status 2.
 func (f *poolFlags) pool(name string, given func(string) bool) (*build.Pool, error) {
 	for _, word := range []*string{&f.lane, &f.domain, &f.pricing, &f.rule} {
-		*word = typed.Word(*word)
+		*word = userinput.Word(*word)
 	}
 	if err := f.checkNames(name); err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/ociimage"
-	"gavel/internal/project/joborder"
+	"gavel/internal/project/buildoptions"
 	"gavel/internal/project/upload"
 	"gavel/raftfsm/build"
 	"gavel/sandbox/image"
@@ -159,7 +159,7 @@ func (f *debFlags) buildHere(ctx context.Context, term *cli.Terminal, b *bench, 
 		return err
 	}
 	defer img.Close()
-	env, err := joborder.ParseEnv(f.Env)
+	env, err := buildoptions.ParseEnv(f.Env)
 	if err != nil {
 		return err
 	}

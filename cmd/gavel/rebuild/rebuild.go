@@ -24,7 +24,7 @@ import (
 	"gavel/cmd/gavel/proof"
 	"gavel/cmd/gavel/proving"
 	"gavel/internal/base/dataformat"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/internal/logins"
 	"gavel/internal/release/verifying"
@@ -52,7 +52,7 @@ type LocalFlags struct {
 
 func (f *LocalFlags) add(c *cobra.Command) {
 	flags := c.Flags()
-	flags.StringVar(&f.Sandbox, "sandbox", engine.Native, typed.Choice(engine.Kinds))
+	flags.StringVar(&f.Sandbox, "sandbox", engine.Native, userinput.Choice(engine.Kinds))
 	flags.StringVar(&f.runtime, "runtime", "", "the OCI runtime: with --sandbox docker one that the Docker engine knows, with --sandbox oci a program such as crun or runc")
 	flags.StringVar(&f.work, "work", "", "unpack images in `DIR` and keep them for the next time (default: a temporary directory)")
 	flags.StringVar(&f.log, "log", "", "write what the command prints to `FILE`")

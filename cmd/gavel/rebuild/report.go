@@ -17,8 +17,8 @@ import (
 	"gavel/raftfsm/build"
 	"gavel/sandbox"
 	"gavel/verify/attest"
+	"gavel/verify/compareresults"
 	"gavel/verify/diff"
-	"gavel/verify/result"
 	"gavel/worker/engine"
 	"gavel/worker/rebuild"
 )
@@ -168,7 +168,7 @@ func (r *RebuildReport) print(term *cli.Terminal, log *client.Tail, asJSON bool)
 		term.Print("  %s  %s  %d bytes, %s", diff.QuoteWhole(o.Path), o.Digest, o.Size, word)
 	}
 	if !r.Equal && len(r.Differences) > 0 {
-		term.Print("  %s", result.Explain("the attestation", "this machine", r.differences(), nil))
+		term.Print("  %s", compareresults.Explain("the attestation", "this machine", r.differences(), nil))
 	}
 	for _, x := range r.ChangedInputs {
 		term.Print("  input %s is %s, but the attestation names %s", diff.QuoteWhole(x.Path), x.Got, x.Want)
@@ -195,10 +195,10 @@ func (r *RebuildReport) print(term *cli.Terminal, log *client.Tail, asJSON bool)
 	return nil
 }
 
-func (r *RebuildReport) differences() []result.Difference {
-	out := make([]result.Difference, 0, len(r.Differences))
+func (r *RebuildReport) differences() []compareresults.Difference {
+	out := make([]compareresults.Difference, 0, len(r.Differences))
 	for _, d := range r.Differences {
-		out = append(out, result.Difference{Path: d.Path, Why: result.Why(d.Why), A: d.Want, B: d.Got})
+		out = append(out, compareresults.Difference{Path: d.Path, Why: compareresults.Why(d.Why), A: d.Want, B: d.Got})
 	}
 	return out
 }

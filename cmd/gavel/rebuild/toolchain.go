@@ -15,7 +15,7 @@ import (
 	"gavel/api/client"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display/words"
-	"gavel/internal/project/joborder"
+	"gavel/internal/project/buildoptions"
 	"gavel/sandbox"
 	"gavel/sandbox/image"
 	"gavel/sandbox/rootfs"
@@ -89,7 +89,7 @@ func rebuildToolchain(ctx context.Context, term *cli.Terminal, f *publishedFlags
 		word = "NOT checked against the Go project's checksum database: " + t.Unvouched
 	}
 	term.Say("go%s for %s/%s is %s, %s; it has %s", t.Version, t.OS, t.Arch, t.Sum, word, words.Count(len(published), "program"))
-	env, err := joborder.ParseEnv(f.Env)
+	env, err := buildoptions.ParseEnv(f.Env)
 	if err != nil {
 		return err
 	}

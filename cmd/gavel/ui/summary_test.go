@@ -9,7 +9,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display"
-	"gavel/internal/testkit/samples"
+	"gavel/internal/testkit/samplebuilds"
 )
 
 func reportOf(b *gavelv1.Build) *client.Report {
@@ -22,7 +22,7 @@ func reportOf(b *gavelv1.Build) *client.Report {
 func shown(e Ending) string { return strings.Join(e.lines(&cli.Terminal{}, 80), "\n") }
 
 func TestEndingOfABuild(t *testing.T) {
-	b := samples.Judged()
+	b := samplebuilds.Judged()
 	b.Attempts[0].Slashed, b.RequesterName = true, "alice"
 	b.Transfers = []*gavelv1.Transfer{{From: "alice", To: "escrow", Amount: 5_000_000}, {From: "escrow", To: "alice", Amount: 3_500_000}}
 	priced := reportOf(b)
@@ -33,7 +33,7 @@ func TestEndingOfABuild(t *testing.T) {
 	if text := shown(EndingOf(priced)); !strings.Contains(text, "from the cache") || strings.Contains(text, "credits") {
 		t.Errorf("from the cache:\n%s", text)
 	}
-	b = samples.House()
+	b = samplebuilds.House()
 	b.Reason = ""
 	if text := shown(EndingOf(reportOf(b))); strings.Contains(text, "cost") || strings.Contains(text, "credits") || strings.Contains(text, "error") {
 		t.Errorf("in a private pool:\n%s", text)

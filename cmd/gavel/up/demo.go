@@ -19,7 +19,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/doctor"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/founding"
 	"gavel/internal/testkit/cheat"
@@ -196,7 +196,7 @@ var demoTools = []string{"go", "tar"}
 // chooseSandbox tests the sandbox before the farm is created. It returns the kind of sandbox to use, and a line that
 // describes its isolation.
 func (d *demonstration) chooseSandbox(ctx context.Context, f *demoFlags) (kind, verdict string, _ error) {
-	if kind = typed.Word(f.sandbox); !engine.ShowsTools(kind) {
+	if kind = userinput.Word(f.sandbox); !engine.ShowsTools(kind) {
 		return kind, "", nil
 	}
 	v, err := doctor.Try(ctx, kind, d.place.scratch, !f.chosen)

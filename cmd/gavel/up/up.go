@@ -14,13 +14,13 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/connect"
 	"gavel/cmd/gavel/doctor"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/display"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/founding"
 	"gavel/internal/node/daemon"
 	"gavel/internal/node/supervisor"
-	"gavel/internal/project/joborder"
+	"gavel/internal/project/buildoptions"
 	"gavel/internal/testkit/cheat"
 	"gavel/worker"
 )
@@ -155,7 +155,7 @@ says which it is. It looks again at each start.
 				return err
 			}
 			if c.Flags().Changed("verify") {
-				if s.VerifyPPM, err = joborder.ParsePercent(verify); err != nil {
+				if s.VerifyPPM, err = buildoptions.ParsePercent(verify); err != nil {
 					return err
 				}
 			}
@@ -180,7 +180,7 @@ says which it is. It looks again at each start.
 	f.IntVar(&s.Coordinators, "coordinators", 3, "how many coordinators; an odd number, 1 to 9. With --machines the default is 1")
 	f.IntVar(&s.Workers, "workers", 8, "give a new farm `N` workers; each has an operator of its own, and verifying builds as usual takes at least 6, or 3 with --private")
 	f.BoolVar(&s.Private, "private", false, "make a private pool: one owner's machines, without bids and prices")
-	f.StringVar(&s.Sandbox, "sandbox", worker.SandboxNative, typed.Choice(doctor.Kinds)+"; with several, such as native,docker, the workers take turns")
+	f.StringVar(&s.Sandbox, "sandbox", worker.SandboxNative, userinput.Choice(doctor.Kinds)+"; with several, such as native,docker, the workers take turns")
 	f.StringVar(&s.Runtime, "runtime", "", "the OCI runtime: for the sandbox docker one that the Docker engine knows, for oci a program such as crun or runc")
 	f.Uint32Var(&s.Colluding, "colluding", 0, "the `PERCENT` of operators that stakes and odds assume to collude (default 25)")
 	f.StringVar(&s.Treasury, "treasury", "keep", "what happens to the treasury's income: keep, burn or smooth")

@@ -20,7 +20,7 @@ import (
 	workercmd "gavel/cmd/gavel/worker"
 	"gavel/coordinator"
 	"gavel/internal/base/dataformat"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/founding"
 	"gavel/internal/node/daemon"
@@ -193,7 +193,7 @@ func (m *machine) trySandbox(ctx context.Context) error {
 	if err := m.worker.Check(); err != nil {
 		return err
 	}
-	v, err := doctor.Try(ctx, cmp.Or(typed.Word(m.worker.Sandbox), worker.SandboxNative), os.TempDir(), false)
+	v, err := doctor.Try(ctx, cmp.Or(userinput.Word(m.worker.Sandbox), worker.SandboxNative), os.TempDir(), false)
 	if err != nil {
 		return err
 	}

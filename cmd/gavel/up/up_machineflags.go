@@ -16,7 +16,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	workercmd "gavel/cmd/gavel/worker"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/internal/farmdir/founding"
 	"gavel/internal/node/daemon"
@@ -117,7 +117,7 @@ func readRecord(dir farmdir.Dir) (*machineRecord, error) {
 		return r, nil
 	}
 	if err == nil {
-		_, err = typed.JSON(raw, r, typed.Options{MoreKeys: true})
+		_, err = userinput.JSON(raw, r, userinput.Options{MoreKeys: true})
 	}
 	if err != nil {
 		return nil, cli.Refused(fmt.Errorf("reading %s: %w. Nothing was started. Without that file, a plain gavel up starts the machine", dir.Node(recordName), err))

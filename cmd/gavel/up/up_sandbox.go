@@ -9,7 +9,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/doctor"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/internal/protocol/trialfarm"
 	"gavel/worker/engine"
@@ -21,7 +21,7 @@ import (
 // a sandbox or other machines can reach the farm. An existing farm keeps its sandbox and starts even if the test fails,
 // because its coordinators must also start on a full disk.
 func (f *upFarm) trySandbox(ctx context.Context, chosen bool) error {
-	kind := typed.Word(f.settings.Sandbox)
+	kind := userinput.Word(f.settings.Sandbox)
 	if !engine.ShowsTools(kind) {
 		return nil // each worker says why its engine or runtime fails
 	}
@@ -50,7 +50,7 @@ func noSandbox(v *doctor.Verdict) error {
 // checkPrivate refuses a farm's directory that the builds in that kind of sandbox could read.
 func checkPrivate(dir farmdir.Dir, kind string) error {
 	keys, _ := filepath.Glob(filepath.Join(dir.Keys(), "*")) // each may be a link
-	if err := engine.CheckPrivate(typed.Word(kind), []string{string(dir), dir.Keys(), dir.Store()}, keys...); err != nil {
+	if err := engine.CheckPrivate(userinput.Word(kind), []string{string(dir), dir.Keys(), dir.Store()}, keys...); err != nil {
 		return cli.Refused(fmt.Errorf("nothing was started, because %w", err))
 	}
 	return nil

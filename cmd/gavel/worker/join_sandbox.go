@@ -14,7 +14,7 @@ import (
 	"gavel/cmd/gavel/cli"
 	"gavel/cmd/gavel/doctor"
 	"gavel/cmd/gavel/market"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/display"
 	"gavel/raftfsm/build"
 	"gavel/worker"
@@ -23,12 +23,12 @@ import (
 
 // checkSandbox refuses a sandbox that this user cannot run, before the invitation is used up.
 func (n *newcomer) checkSandbox(uid int) error {
-	n.sandbox = typed.Word(n.sandbox)
+	n.sandbox = userinput.Word(n.sandbox)
 	switch {
 	case n.sandbox == "" || n.sandbox == engine.Native:
 		return nil
 	case !slices.Contains(engine.Kinds, n.sandbox):
-		return cli.Usage("--sandbox is %q, want one of %s%s", n.sandbox, strings.Join(engine.Kinds, ", "), typed.Meant(n.sandbox, engine.Kinds))
+		return cli.Usage("--sandbox is %q, want one of %s%s", n.sandbox, strings.Join(engine.Kinds, ", "), userinput.Meant(n.sandbox, engine.Kinds))
 	case uid != 0:
 		return cli.Refused(fmt.Errorf("the sandbox %s needs root, because it mounts a file system for each build. Nothing was sent, and the invitation is still good. Run this command and the worker as root, or leave --sandbox out", n.sandbox))
 	}

@@ -10,7 +10,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/display/words"
-	"gavel/internal/project/joborder"
+	"gavel/internal/project/buildoptions"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/worker"
@@ -109,7 +109,7 @@ type signedCredits struct{ cli.Credits }
 
 // Set implements pflag's Value.
 func (c *signedCredits) Set(text string) (err error) {
-	c.Value, err = joborder.ParseCredits(text)
+	c.Value, err = buildoptions.ParseCredits(text)
 	c.Given = err == nil
 	return err
 }

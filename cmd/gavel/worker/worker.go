@@ -13,7 +13,7 @@ import (
 
 	"gavel/cmd/gavel/cli"
 	"gavel/internal/base/dataformat"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/node/daemon"
 	"gavel/internal/node/supervisor"
 	"gavel/internal/protocol/buildsize"
@@ -151,7 +151,7 @@ func (w *workerFlags) add(c *cobra.Command) {
 	f.StringVar(&w.Pool, "pool", "default", "the pool it works in")
 	f.StringVar(&w.Operator, "operator", "", "the operator it belongs to")
 	f.StringVar(&w.Machine, "machine", "", "the machine that it runs on, as the admin admitted it")
-	f.StringVar(&w.Sandbox, "sandbox", worker.SandboxNative, typed.Choice(worker.Sandboxes))
+	f.StringVar(&w.Sandbox, "sandbox", worker.SandboxNative, userinput.Choice(worker.Sandboxes))
 	f.StringVar(&w.Runtime, "runtime", "", "the OCI runtime: with --sandbox docker one that the Docker engine knows, with --sandbox oci a program such as crun or runc")
 	f.Var(&w.price, "price", "the price of a build, however long it takes, in credits; it may be below 0")
 	f.Var(&w.pricePerSecond, "price-per-second", "the price of a second of building, in credits")

@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"gavel/internal/base/machinefault"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 const (
@@ -92,9 +92,9 @@ func readFile(path string) ([]byte, error) {
 
 // parse reads a format's number, however an editor has saved it.
 func parse(raw []byte) (uint64, error) {
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
-		return 0, typed.ErrNotText
+		return 0, userinput.ErrNotText
 	}
 	word := strings.TrimSpace(string(text))
 	n, err := strconv.ParseUint(word, 10, 64)

@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/stepdemands"
 )
 
-// This file has all questions of the gate to package judge: what a step lacks, and which files need no step.
+// This file has all questions of the gate to package stepdemands: what a step lacks, and which files need no step.
 
-func (j *judging) rule(a assurance.Assurance) judge.Ruling {
-	return judge.Demands{Bar: j.Bar}.Step(a, nil)
+func (j *judging) rule(a assurance.Assurance) stepdemands.Ruling {
+	return stepdemands.Demands{Bar: j.Bar}.Step(a, nil)
 }
 
 // lacks returns the reason why the output files of a step may not be used, or nil.
@@ -35,20 +35,20 @@ func isDisowned(lacks error) bool {
 	return kindOf(lacks) == Refuted || errors.Is(lacks, assurance.ErrNoVerdict)
 }
 
-// exemptionOf returns the row of judge.Exemptions for a file that no action of the graph makes. It returns nil if the file needs a
+// exemptionOf returns the row of stepdemands.Exemptions for a file that no action of the graph makes. It returns nil if the file needs a
 // step. name is a path of the graph, and sum is zero if the content is not known.
 //
 // Never ask about the output of a command. A worker chooses its bytes, whatever its name is.
-func exemptionOf(name string, sum lineage.Sum) *judge.Exemption {
+func exemptionOf(name string, sum lineage.Sum) *stepdemands.Exemption {
 	switch {
 	case strings.HasPrefix(name, lineage.External):
-		return judge.Tool
+		return stepdemands.Tool
 	case !lineage.Generated(name):
-		return judge.Source
-	case judge.IsRunfilesMark(name, sum):
-		return judge.RunfilesMark
+		return stepdemands.Source
+	case stepdemands.IsRunfilesMark(name, sum):
+		return stepdemands.RunfilesMark
 	case lineage.WrittenByBazel(name):
-		return judge.Tool
+		return stepdemands.Tool
 	}
 	return nil
 }

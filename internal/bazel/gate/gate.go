@@ -13,9 +13,9 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/gather"
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/requirement"
+	"gavel/internal/proof/stepdemands"
 	"gavel/raftfsm/build"
 )
 
@@ -41,7 +41,7 @@ type Question struct {
 	// Bar says how many parties must vouch for each step.
 	Bar requirement.Bar
 	// Runfiles may be nil. It is not asked with a Shipment, whose graph says where each runfile comes from.
-	Runfiles judge.Runfiles
+	Runfiles stepdemands.Runfiles
 	// Shipment, unless nil, names the files and tests that must come entirely from confirmed steps.
 	Shipment *Shipment
 	// Read fetches small output files from the farm by their digests, and omits any that the farm lacks. It is only needed
@@ -128,7 +128,7 @@ type Finding struct {
 	// With is the path of the faulty input, if the result is unconfirmed only because it was built from that input. Kind
 	// and Lacks then describe the input. With is empty if the result itself is the cause.
 	With string
-	// Lacks says which check the result has not passed, as package judge reports it. For a flaky test it is nil
+	// Lacks says which check the result has not passed, as package stepdemands reports it. For a flaky test it is nil
 	// if other machines confirm the status.
 	Lacks error
 	// Why is the explanation of a finding that comes from Bazel's graph.

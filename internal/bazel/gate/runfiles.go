@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/stepdemands"
 )
 
 // A program such as a py_binary is only a launcher, and its code is in its runfiles. So a shipped program brings its runfiles. Their
@@ -137,7 +137,7 @@ func (s *Shipment) compareTargets(program *artifact, links map[string]string, ru
 		case generated && isRunfile:
 			listed[a] = true
 		case target == "":
-			if exemptionOf(program.path+runfilesSuffix+"/"+name, lineage.EmptySum) != judge.RunfilesMark {
+			if exemptionOf(program.path+runfilesSuffix+"/"+name, lineage.EmptySum) != stepdemands.RunfilesMark {
 				return "its manifest makes " + name + " an empty file, which no action of the graph writes"
 			}
 		case ofPathLinks[target], !generated && s.resolvesToRunfileSource(target):

@@ -10,14 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // program needs a crate of each kind.
-var program = []registry.CargoCrate{
+var program = []packageregistry.CargoCrate{
 	{
 		Name: "left", Version: "1.1.0", Features: map[string][]string{"default": {"std"}, "std": {}, "more": {"dep:opt", "x?/much"}},
-		Dependencies: []registry.CargoDependency{{Name: "opt", Version: "^1", Optional: true}, {Name: "x", Version: "0.1", Optional: true, Bare: true}},
+		Dependencies: []packageregistry.CargoDependency{{Name: "opt", Version: "^1", Optional: true}, {Name: "x", Version: "0.1", Optional: true, Bare: true}},
 		Files:        lib("#[cfg(feature = \"std\")]\npub fn left() -> u32 { 1 }\n#[cfg(feature = \"more\")]\npub fn more() -> u32 { opt::opt() }"),
 	},
 	{Name: "opt", Version: "1.0.3+upstream.4", Files: lib("pub fn opt() -> u32 { 10 }")},
@@ -26,7 +26,7 @@ var program = []registry.CargoCrate{
 	{Name: "for-build", Version: "2.0.0", Files: lib("pub fn number() -> u32 { 1000 }")},
 	{
 		Name: "native-sys", Version: "0.3.0", Links: "native", RustVersion: "1.56",
-		Dependencies: []registry.CargoDependency{{Name: "for-build", Version: ">=1, <3", Kind: "build"}, {Name: "absent", Version: "1", Kind: "dev"}},
+		Dependencies: []packageregistry.CargoDependency{{Name: "for-build", Version: ">=1, <3", Kind: "build"}, {Name: "absent", Version: "1", Kind: "dev"}},
 		Files: map[string]string{
 			"build.rs":   `fn main() { std::fs::write(format!("{}/n.rs", std::env::var("OUT_DIR").unwrap()), for_build::number().to_string()).unwrap(); }`,
 			"src/lib.rs": `pub fn native() -> u32 { include!(concat!(env!("OUT_DIR"), "/n.rs")) }`,
@@ -64,7 +64,7 @@ const programMain = `fn main() {
 // nothing else. It finds the lock file up to date.
 func TestCargoBuildsWithoutNetwork(t *testing.T) {
 	_, url := serve(t, program...)
-	home := user(t, map[string]string{".cargo/config.toml": registry.CargoConfig(url)})
+	home := user(t, map[string]string{".cargo/config.toml": packageregistry.CargoConfig(url)})
 	build := write(t, map[string]string{"src/Cargo.toml": programManifest, "src/src/main.rs": programMain})
 	src, deps := filepath.Join(build, "src"), filepath.Join(build, "deps/cargo")
 	run(t, src, filepath.Join(home, ".cargo"), "cargo", "generate-lockfile")

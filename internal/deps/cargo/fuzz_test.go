@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // Whatever a lock file has in it, its crates have names that are safe in paths and URLs.
@@ -89,7 +89,7 @@ func FuzzCrate(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	r, err := registry.NewCargo(crates...)
+	r, err := packageregistry.NewCargo(crates...)
 	if err != nil {
 		f.Fatal(err)
 	}

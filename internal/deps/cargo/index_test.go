@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // pack packs one file as the whole of a crate.
@@ -108,8 +108,8 @@ func TestIndexOfOldCrate(t *testing.T) {
 
 // Whoever published a crate may have known its registry by another URL than the lock file.
 func TestIndexOfMovedRegistry(t *testing.T) {
-	r, err := registry.NewCargoAt("https://old.example.com/index.git", registry.CargoCrate{Name: "outer", Version: "0.2.0", Dependencies: []registry.CargoDependency{
-		{Name: "inner", Version: "0.1"}, {Name: "other", Version: "0.1"}, {Name: "log", Version: "0.4", Registry: registry.CratesIO},
+	r, err := packageregistry.NewCargoAt("https://old.example.com/index.git", packageregistry.CargoCrate{Name: "outer", Version: "0.2.0", Dependencies: []packageregistry.CargoDependency{
+		{Name: "inner", Version: "0.1"}, {Name: "other", Version: "0.1"}, {Name: "log", Version: "0.4", Registry: packageregistry.CratesIO},
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func TestIndexOfMovedRegistry(t *testing.T) {
 	if err := json.Unmarshal(line, &e); err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range []string{"", registry.CratesIO, "https://old.example.com/index.git"} {
+	for i, want := range []string{"", packageregistry.CratesIO, "https://old.example.com/index.git"} {
 		if e.Deps[i].Registry != want {
 			t.Errorf("%s is from %q, want %q", e.Deps[i].Name, e.Deps[i].Registry, want)
 		}

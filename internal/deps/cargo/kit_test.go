@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"gavel/internal/deps/fetch"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // at is where the builds of these tests have CARGO_HOME.
@@ -79,16 +79,16 @@ func client(t *testing.T) *fetch.Client {
 func lib(text string) map[string]string { return map[string]string{"src/lib.rs": text} }
 
 // crates are all that an index can say of a crate.
-var crates = []registry.CargoCrate{
+var crates = []packageregistry.CargoCrate{
 	{Name: "left", Version: "1.0.0", Files: lib("pub fn left() -> u32 { 1 }")},
 	{
 		Name: "left", Version: "2.0.0", Files: lib("pub fn left() -> u32 { 2 }"), RustVersion: "1.56",
 		Features:     map[string][]string{"default": {"std"}, "std": {}, "more": {"dep:x", "log?/std"}},
-		Dependencies: []registry.CargoDependency{{Name: "log", Version: "^0.4", Optional: true, Features: []string{"std"}}, {Name: "x", Version: "0.1", Optional: true, Bare: true}},
+		Dependencies: []packageregistry.CargoDependency{{Name: "log", Version: "^0.4", Optional: true, Features: []string{"std"}}, {Name: "x", Version: "0.1", Optional: true, Bare: true}},
 	},
 	{Name: "x", Version: "0.1.0", Files: lib("")},
 	{Name: "log", Version: "0.4.1", Files: lib(""), Features: map[string][]string{"std": {}}},
-	{Name: "Native-sys", Version: "1.2.3-rc.1+upstream.4", Files: lib(""), Links: "native", Dependencies: []registry.CargoDependency{
+	{Name: "Native-sys", Version: "1.2.3-rc.1+upstream.4", Files: lib(""), Links: "native", Dependencies: []packageregistry.CargoDependency{
 		{Name: "left", Version: "1", As: "old_left", Kind: "build"},
 		{Name: "log", Version: "0.4", Target: "cfg(windows)"},
 		{Name: "x", Version: "0.1", Kind: "dev"},
@@ -96,9 +96,9 @@ var crates = []registry.CargoCrate{
 }
 
 // serve starts a registry with some crates in the place of crates.io. It returns its URL.
-func serve(t *testing.T, some ...registry.CargoCrate) (*registry.Cargo, string) {
+func serve(t *testing.T, some ...packageregistry.CargoCrate) (*packageregistry.Cargo, string) {
 	t.Helper()
-	r, err := registry.NewCargo(some...)
+	r, err := packageregistry.NewCargo(some...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,14 +108,14 @@ func serve(t *testing.T, some ...registry.CargoCrate) (*registry.Cargo, string) 
 }
 
 // company is a registry beside crates.io that wants a token. The URL is that of its index.
-func company(t *testing.T, token string) (r *registry.Cargo, index string) {
+func company(t *testing.T, token string) (r *packageregistry.Cargo, index string) {
 	t.Helper()
 	server := httptest.NewUnstartedServer(nil)
 	index = "sparse+http://" + server.Listener.Addr().String() + "/index/"
-	r, err := registry.NewCargoAt(index,
-		registry.CargoCrate{Name: "inner", Version: "0.1.0", Files: lib("")},
-		registry.CargoCrate{Name: "outer", Version: "0.2.0", Files: lib(""), Dependencies: []registry.CargoDependency{
-			{Name: "inner", Version: "0.1"}, {Name: "log", Version: "0.4", Registry: registry.CratesIO},
+	r, err := packageregistry.NewCargoAt(index,
+		packageregistry.CargoCrate{Name: "inner", Version: "0.1.0", Files: lib("")},
+		packageregistry.CargoCrate{Name: "outer", Version: "0.2.0", Files: lib(""), Dependencies: []packageregistry.CargoDependency{
+			{Name: "inner", Version: "0.1"}, {Name: "log", Version: "0.4", Registry: packageregistry.CratesIO},
 		}})
 	if err != nil {
 		t.Fatal(err)

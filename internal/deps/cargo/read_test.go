@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"gavel/internal/deps/fetch"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 func read(t *testing.T, dir string, locks ...string) (map[string]string, map[string]string, []string) {
@@ -42,8 +42,8 @@ func fails(t *testing.T, dir string, locks ...string) string {
 // that says the same as the real one.
 func TestReplicaOfRegistry(t *testing.T) {
 	r, url := serve(t, crates...)
-	user(t, map[string]string{".cargo/config.toml": registry.CargoConfig(url)})
-	dir := write(t, map[string]string{"Cargo.lock": registry.CargoLock("app", "0.1.0", r)})
+	user(t, map[string]string{".cargo/config.toml": packageregistry.CargoConfig(url)})
+	dir := write(t, map[string]string{"Cargo.lock": packageregistry.CargoLock("app", "0.1.0", r)})
 	files, env, notes := read(t, dir, "Cargo.lock")
 	if len(notes) > 0 || !maps.Equal(env, map[string]string{"CARGO_HOME": at}) {
 		t.Error(notes, env)
@@ -70,15 +70,15 @@ func TestReplicaOfRegistry(t *testing.T) {
 func TestProjectWithOwnSettings(t *testing.T) {
 	r, url := serve(t, crates...)
 	index := "sparse+" + url + "/index/"
-	lock := registry.CargoLock("app", "0.1.0", r)
+	lock := packageregistry.CargoLock("app", "0.1.0", r)
 	for name, c := range map[string]struct{ home, project, want string }{
 		"mirror":                 {"", "[source.crates-io]\nreplace-with = 'mirror'\n[source.mirror]\nregistry = '" + index + "'", "[source.mirror]\nreplace-with = 'gavel-crates-io'\nregistry = '" + index + "'"},
 		"mirror of the user":     {"[source.mirror]\nregistry = '" + index + "'", "[source.crates-io]\nreplace-with = 'mirror'", "[source.mirror]\nreplace-with = 'gavel-crates-io'\ndirectory = 'cargo/sources/replaced/mirror'"},
 		"registry by its name":   {"", "[source.crates-io]\nreplace-with = 'mirror'\n[registries]\nmirror = { index = '" + index + "' }", "[source.mirror]\nreplace-with = 'gavel-crates-io'\ndirectory = 'cargo/sources/replaced/mirror'"},
 		"other place":            {"", "[source.crates-io]\nregistry = '" + index + "'", "[source.crates-io]\nreplace-with = 'gavel-crates-io'\nregistry = '" + index + "'"},
 		"two steps":              {"", "[source]\ncrates-io = { replace-with = 'a' }\na = { registry = 'https://example.com/a', replace-with = 'b' }\nb = { registry = '" + index + "' }", "[source.a]\nreplace-with = 'gavel-crates-io'\nregistry = 'https://example.com/a'"},
-		"nothing about sources":  {registry.CargoConfig(url), "[build]\njobs = 1", "[source.crates-io]\nreplace-with = 'gavel-crates-io'\n"},
-		"user's settings are in": {"[source.crates-io]\nreplace-with = 'nobody'", registry.CargoConfig(url), "[source.kit]\nreplace-with = 'gavel-crates-io'"},
+		"nothing about sources":  {packageregistry.CargoConfig(url), "[build]\njobs = 1", "[source.crates-io]\nreplace-with = 'gavel-crates-io'\n"},
+		"user's settings are in": {"[source.crates-io]\nreplace-with = 'nobody'", packageregistry.CargoConfig(url), "[source.kit]\nreplace-with = 'gavel-crates-io'"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			home := user(t, map[string]string{".cargo/config.toml": c.home})
@@ -94,8 +94,8 @@ func TestProjectWithOwnSettings(t *testing.T) {
 func TestRegistryBesideCratesIO(t *testing.T) {
 	public, url := serve(t, crates...)
 	private, index := company(t, "Bearer secret")
-	project := map[string]string{"Cargo.lock": registry.CargoLock("app", "0.1.0", public, private)}
-	settings := registry.CargoConfig(url) + "[registries.my-company]\nindex = '" + index + "'\n"
+	project := map[string]string{"Cargo.lock": packageregistry.CargoLock("app", "0.1.0", public, private)}
+	settings := packageregistry.CargoConfig(url) + "[registries.my-company]\nindex = '" + index + "'\n"
 	t.Run("without a token", func(t *testing.T) {
 		user(t, map[string]string{".cargo/config.toml": settings})
 		if err := fails(t, write(t, project), "Cargo.lock"); !strings.Contains(err, "Cargo.lock names inner 0.1.0: ") || !strings.Contains(err, "run `cargo login --registry my-company`") {
@@ -142,7 +142,7 @@ func TestRegistryBesideCratesIO(t *testing.T) {
 func TestFilesOfCargo(t *testing.T) {
 	r, _ := serve(t, crates...)
 	mirror := "[source.crates-io]\nreplace-with = 'old'\n[source.old]\nregistry = 'https://git.example.com/index'"
-	project := map[string]string{"Cargo.lock": registry.CargoLock("app", "0.1.0", r)}
+	project := map[string]string{"Cargo.lock": packageregistry.CargoLock("app", "0.1.0", r)}
 	home := map[string]string{".cargo/config.toml": mirror}
 	user(t, home)
 	// Several crates are asked for at once, and the message names the one that failed first.
@@ -172,7 +172,7 @@ func TestLocalRegistry(t *testing.T) {
 	for _, c := range crates[1:] {
 		home["mirror/"+c.Name+"-"+c.Version+".crate"] = string(r.Crate(c.Name, c.Version))
 	}
-	dir := write(t, map[string]string{"Cargo.lock": registry.CargoLock("app", "0.1.0", r)})
+	dir := write(t, map[string]string{"Cargo.lock": packageregistry.CargoLock("app", "0.1.0", r)})
 	at := user(t, home)
 	if err := fails(t, dir, "Cargo.lock"); !strings.Contains(err, "left-1.0.0.crate cannot be fetched: file://"+at+"/mirror/left-1.0.0.crate") {
 		t.Error(err)
@@ -186,8 +186,8 @@ func TestLocalRegistry(t *testing.T) {
 
 func TestSeveralLockFiles(t *testing.T) {
 	r, url := serve(t, crates...)
-	user(t, map[string]string{".cargo/config.toml": registry.CargoConfig(url)})
-	lock := registry.CargoLock("app", "0.1.0", r)
+	user(t, map[string]string{".cargo/config.toml": packageregistry.CargoConfig(url)})
+	lock := packageregistry.CargoLock("app", "0.1.0", r)
 	dir := write(t, map[string]string{"Cargo.lock": lock, "tools/Cargo.lock": strings.Replace(lock, `"app"`, `"tools"`, 1)})
 	if files, _, _ := read(t, dir, "Cargo.lock", "tools/Cargo.lock"); len(files) != len(crates)+5 {
 		t.Error(slices.Sorted(maps.Keys(files)))
@@ -202,8 +202,8 @@ func TestSeveralLockFiles(t *testing.T) {
 			}
 		}
 	}
-	other, _ := serve(t, registry.CargoCrate{Name: "x", Version: "0.1.0", Files: lib("// another")})
-	dir = write(t, map[string]string{"Cargo.lock": lock, "tools/Cargo.lock": registry.CargoLock("tools", "0.1.0", other)})
+	other, _ := serve(t, packageregistry.CargoCrate{Name: "x", Version: "0.1.0", Files: lib("// another")})
+	dir = write(t, map[string]string{"Cargo.lock": lock, "tools/Cargo.lock": packageregistry.CargoLock("tools", "0.1.0", other)})
 	if err := fails(t, dir, "Cargo.lock", "tools/Cargo.lock"); !strings.Contains(err, "Cargo.lock and tools/Cargo.lock have different hashes for x 0.1.0") {
 		t.Error(err)
 	}
@@ -213,10 +213,10 @@ func TestSeveralLockFiles(t *testing.T) {
 func TestAReleaseHasNoNamesOfTheUsersSettings(t *testing.T) {
 	public, url := serve(t, crates...)
 	private, index := company(t, "")
-	dir := write(t, map[string]string{"Cargo.lock": registry.CargoLock("app", "0.1.0", public, private)})
+	dir := write(t, map[string]string{"Cargo.lock": packageregistry.CargoLock("app", "0.1.0", public, private)})
 	var envs []map[string]string
 	for _, settings := range []string{"", "[registries.my-company]\nindex = '" + index + "'\n"} {
-		user(t, map[string]string{".cargo/config.toml": registry.CargoConfig(url) + settings})
+		user(t, map[string]string{".cargo/config.toml": packageregistry.CargoConfig(url) + settings})
 		c := client(t)
 		c.Release = &fetch.Release{ByContent: true}
 		w, err := Read(t.Context(), c, dir, []string{"Cargo.lock"}, at)

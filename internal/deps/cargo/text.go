@@ -8,7 +8,7 @@ import (
 	"os"
 	"unicode/utf8"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/deps/locktext"
 )
 
@@ -30,7 +30,7 @@ func readTOML(from io.Reader, into any) error {
 	if len(raw) > maxTextBytes {
 		return fmt.Errorf("the file is larger than %d MiB", maxTextBytes>>20)
 	}
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
 		return err
 	}

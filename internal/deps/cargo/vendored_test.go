@@ -7,14 +7,14 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 const vendor = "[source.crates-io]\nreplace-with = 'vendored-sources'\n[source.vendored-sources]\ndirectory = 'vendor'\n"
 
 // vendoredFiles are what cargo vendor writes for a crate.
-func vendoredFiles(r *registry.Cargo, dir string, c registry.CargoCrate) map[string]string {
-	lock := registry.CargoLock("app", "0.1.0", r)
+func vendoredFiles(r *packageregistry.Cargo, dir string, c packageregistry.CargoCrate) map[string]string {
+	lock := packageregistry.CargoLock("app", "0.1.0", r)
 	_, after, _ := strings.Cut(lock, fmt.Sprintf("name = %q\nversion = %q", c.Name, c.Version))
 	_, sum, _ := strings.Cut(after, `checksum = "`)
 	out := map[string]string{
@@ -31,7 +31,7 @@ func vendoredFiles(r *registry.Cargo, dir string, c registry.CargoCrate) map[str
 func TestVendoredInProject(t *testing.T) {
 	r, _ := serve(t, crates[0])
 	user(t, nil)
-	project := map[string]string{"app/Cargo.lock": registry.CargoLock("app", "0.1.0", r), ".cargo/config.toml": vendor}
+	project := map[string]string{"app/Cargo.lock": packageregistry.CargoLock("app", "0.1.0", r), ".cargo/config.toml": vendor}
 	if err := fails(t, write(t, project), "app/Cargo.lock"); !strings.Contains(err, "app/Cargo.lock names left 1.0.0: the project's cargo settings say that the crate is in vendor, which does not exist") {
 		t.Error(err)
 	}
@@ -47,7 +47,7 @@ func TestVendoredOutside(t *testing.T) {
 	r, _ := serve(t, crates[:2]...)
 	home := map[string]string{".cargo/config.toml": vendor, "vendor/README": "ours", "vendor/.git/config": ""}
 	maps.Copy(home, vendoredFiles(r, "vendor/left", crates[1]))
-	dir := write(t, map[string]string{"Cargo.lock": registry.CargoLock("app", "0.1.0", r)})
+	dir := write(t, map[string]string{"Cargo.lock": packageregistry.CargoLock("app", "0.1.0", r)})
 	user(t, home)
 	if err := fails(t, dir, "Cargo.lock"); !strings.Contains(err, "vendor, but that directory lacks the crate") {
 		t.Error(err)

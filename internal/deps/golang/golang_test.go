@@ -14,7 +14,7 @@ import (
 
 	"gavel/internal/deps/fetch"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // project writes files, and has the go command's settings name nothing of this machine.
@@ -235,9 +235,9 @@ func TestByGo(t *testing.T) {
 
 // The hashes of the proxy's files are those of go.sum, and `go env -w` counts.
 func TestModulesAreFetched(t *testing.T) {
-	proxy, err := registry.NewGo(
-		registry.GoModule{Path: "example.org/Upper/mod", Version: "v1.0.0", Files: map[string]string{"a.go": "package mod\n"}},
-		registry.GoModule{Path: "example.org/old", Version: "v3.0.0+incompatible"},
+	proxy, err := packageregistry.NewGo(
+		packageregistry.GoModule{Path: "example.org/Upper/mod", Version: "v1.0.0", Files: map[string]string{"a.go": "package mod\n"}},
+		packageregistry.GoModule{Path: "example.org/old", Version: "v3.0.0+incompatible"},
 	)
 	if err != nil {
 		t.Fatal(err)

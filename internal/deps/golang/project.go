@@ -15,7 +15,7 @@ import (
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/semver"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/deps/locktext"
 )
 
@@ -53,7 +53,7 @@ func (p *project) read(name string, limit int64) ([]byte, error) {
 		err = fmt.Errorf("the file is larger than %d bytes", limit)
 	}
 	if err == nil {
-		raw, err = typed.Text(raw)
+		raw, err = userinput.Text(raw)
 	}
 	if err == nil {
 		err = locktext.CheckItems(raw, locktext.MaxItems)

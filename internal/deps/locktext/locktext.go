@@ -14,7 +14,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // MaxBytes limits the size of a lock file of pnpm, Yarn, uv, Poetry or Meson. The lock files of large monorepos have
@@ -39,7 +39,7 @@ func Read(path string) (text []byte, recoded bool, err error) {
 	if len(raw) > MaxBytes {
 		return nil, false, fmt.Errorf("the file is larger than %d MiB", MaxBytes>>20)
 	}
-	if text, err = typed.Text(raw); err != nil {
+	if text, err = userinput.Text(raw); err != nil {
 		return nil, false, err
 	}
 	if err := CheckItems(text, MaxItems); err != nil {

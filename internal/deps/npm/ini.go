@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // values maps the names of npm settings to their values. The values of a list setting are separated by an empty line,
@@ -20,7 +20,7 @@ var iniLine = regexp.MustCompile(`^\s*([^=]+?)\s*(?:=(.*))?$`)
 
 // parseINI reads a .npmrc file.
 func parseINI(raw []byte) (values, error) {
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
 		return nil, err
 	}

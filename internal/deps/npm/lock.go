@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // entry is one package of a lock file, at one path in node_modules.
@@ -62,7 +62,7 @@ var conflict = regexp.MustCompile(`(?m)^(<<<<<<<|>>>>>>>) `)
 
 // parseLock reads a lock file of any version.
 func parseLock(raw []byte) (*lock, error) {
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func parseLock(raw []byte) (*lock, error) {
 		Packages        json.RawMessage `json:"packages"`
 		Dependencies    json.RawMessage `json:"dependencies"`
 	}
-	if _, err := typed.JSON(text, &whole, typed.Options{ExactCase: true, MoreKeys: true}); err != nil {
+	if _, err := userinput.JSON(text, &whole, userinput.Options{ExactCase: true, MoreKeys: true}); err != nil {
 		return nil, err
 	}
 	if !json.Valid(bytes.TrimPrefix(raw, []byte("\ufeff"))) { // as npm reads it

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 )
 
 // The lock files were written by npm 9.2 and 10.8.
@@ -60,7 +60,7 @@ func TestLockFilesAsPeopleSaveThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ways := typedtest.JSONWays(string(raw))
+	ways := userinputtest.JSONWays(string(raw))
 	for i := range ways {
 		w := &ways[i]
 		odd := bytes.ContainsAny(w.Raw, "\x00\x1a") || bytes.Count(w.Raw, []byte("\ufeff")) > 1
@@ -68,7 +68,7 @@ func TestLockFilesAsPeopleSaveThem(t *testing.T) {
 			w.Cause = "npm cannot read the file's encoding"
 		}
 	}
-	typedtest.Hold(t, ways, func(raw []byte) (string, error) {
+	userinputtest.Hold(t, ways, func(raw []byte) (string, error) {
 		l, err := parseLock(raw)
 		if err != nil {
 			return "", err

@@ -15,17 +15,17 @@ import (
 
 	"gavel/internal/deps/fetch"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 const at = "/build/deps/npm"
 
-func packages(t *testing.T) *registry.NPM {
+func packages(t *testing.T) *packageregistry.NPM {
 	t.Helper()
-	r, err := registry.NewNPM(
-		registry.NPMPackage{Name: "left", Version: "1.0.0"},
-		registry.NPMPackage{Name: "left", Version: "2.0.0", Files: map[string]string{"package.json": `{"bin": "l.js", "scripts": {"install": "true"}}`}},
-		registry.NPMPackage{Name: "@acme/core", Version: "3.1.0", Files: map[string]string{
+	r, err := packageregistry.NewNPM(
+		packageregistry.NPMPackage{Name: "left", Version: "1.0.0"},
+		packageregistry.NPMPackage{Name: "left", Version: "2.0.0", Files: map[string]string{"package.json": `{"bin": "l.js", "scripts": {"install": "true"}}`}},
+		packageregistry.NPMPackage{Name: "@acme/core", Version: "3.1.0", Files: map[string]string{
 			"package.json":                    `{"dependencies": {"left": "^2.0.0"}, "bundleDependencies": ["inner"]}`,
 			"node_modules/inner/package.json": `{"name": "inner", "version": "1.0.5", "bin": {"inner": "i.js"}}`,
 		}},
@@ -37,9 +37,9 @@ func packages(t *testing.T) *registry.NPM {
 }
 
 // locked returns an entry of a lock file.
-func locked(r *registry.NPM, name, version, more string) string {
+func locked(r *packageregistry.NPM, name, version, more string) string {
 	return fmt.Sprintf(`{"version": %q, "resolved": "https://registry.npmjs.org/%s/-/%s", "integrity": %q%s}`,
-		version, name, fileName(name, version), registry.NPMIntegrity(r.Tarball(name, version)), more)
+		version, name, fileName(name, version), packageregistry.NPMIntegrity(r.Tarball(name, version)), more)
 }
 
 func lockOf(entries ...string) string {
@@ -107,7 +107,7 @@ func TestRead(t *testing.T) {
 		t.Errorf("it brings %q, want %q", names(got), want)
 	}
 	for _, g := range got {
-		if content, err := os.ReadFile(g.Path); err != nil || registry.NPMIntegrity(content) != g.Sums[0].String() {
+		if content, err := os.ReadFile(g.Path); err != nil || packageregistry.NPMIntegrity(content) != g.Sums[0].String() {
 			t.Errorf("%s: %v, or other content", g.Label, err)
 		}
 	}
@@ -212,7 +212,7 @@ func TestFilesWhoseURLsAreNotKnown(t *testing.T) {
 		}
 	})
 	_, project := alone(t, map[string]string{"project/npm-shrinkwrap.json": lockOf(
-		`"node_modules/@acme/core": {"version": "3.1.0", "integrity": "` + registry.NPMIntegrity(r.Tarball("@acme/core", "3.1.0")) + `"}`)})
+		`"node_modules/@acme/core": {"version": "3.1.0", "integrity": "` + packageregistry.NPMIntegrity(r.Tarball("@acme/core", "3.1.0")) + `"}`)})
 	t.Setenv("npm_config_registry", serve(t, odd, ""))
 	w, got := read(t, project, "npm-shrinkwrap.json")
 	if want := []string{"/@acme/core/-/core-3.1.0.tgz", "/@acme%2fcore", "/download/1"}; !slices.Equal(asked, want) || len(got) != 1 {
@@ -238,7 +238,7 @@ func answersIndex(written map[string][]byte, address string) string {
 // What npm has in its own cache is not downloaded again.
 func TestNPMsOwnCache(t *testing.T) {
 	r := packages(t)
-	sum, err := parseIntegrity(registry.NPMIntegrity(r.Tarball("left", "2.0.0")))
+	sum, err := parseIntegrity(packageregistry.NPMIntegrity(r.Tarball("left", "2.0.0")))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -254,7 +254,7 @@ func TestNPMsOwnCache(t *testing.T) {
 
 func TestPackagesOfThisMachine(t *testing.T) {
 	r := packages(t)
-	integrity := registry.NPMIntegrity(r.Tarball("left", "1.0.0"))
+	integrity := packageregistry.NPMIntegrity(r.Tarball("left", "1.0.0"))
 	_, project := alone(t, map[string]string{
 		"project/in.tgz": "npm reads it in the build", "out #1.tgz": string(r.Tarball("left", "1.0.0")),
 		"project/package-lock.json": lockOf(
@@ -283,7 +283,7 @@ func TestMistakes(t *testing.T) {
 		{lockOf(`"node_modules/a": `+bare, `"node_modules/b": `+bare, `"node_modules/c": `+bare, `"node_modules/d": `+bare, `"node_modules/e": `+bare), []string{"a 1.0.0, b 1.0.0, c 1.0.0 and 2 other packages have no integrity"}},
 		{lockOf(`"node_modules/a": {"version": "1.0.0", "resolved": "git+ssh://git:secret@github.com/acme/a.git#0b30afb"}`), []string{"a 1.0.0", "all 40 digits"}},
 		{lockOf(`"node_modules/a": {"version": "1.0.0", "integrity": "md5-x"}`), []string{"a 1.0.0", "want sha512"}},
-		{lockOf(`"node_modules/a": {"integrity": "` + registry.NPMIntegrity(nil) + `"}`), []string{"neither a version nor a URL"}},
+		{lockOf(`"node_modules/a": {"integrity": "` + packageregistry.NPMIntegrity(nil) + `"}`), []string{"neither a version nor a URL"}},
 		{lockOf(`"node_modules/a": {"resolved": "file:../a.tgz"}`), []string{"a: its file", "is outside the project", "move the file into the project"}},
 		{"", []string{"package-lock.json", "empty"}},
 	} {
@@ -310,7 +310,7 @@ func TestForgottenHashes(t *testing.T) {
 	known := strings.ReplaceAll(locked(r, "left", "1.0.0", `, "bin": "l.js"`), "https://registry.npmjs.org", "https://me:secret@corp.example")
 	_, project := alone(t, map[string]string{"project/package-lock.json": lockOf(
 		`"a/node_modules/left": {"version": "1.0.0"}`, `"node_modules/left": `+known, `"z/node_modules/left": {"version": "1.0.0"}`,
-		`"node_modules/url": {"resolved": "https://corp.example/url.tgz", "integrity": "`+registry.NPMIntegrity(nil)+`"}`,
+		`"node_modules/url": {"resolved": "https://corp.example/url.tgz", "integrity": "`+packageregistry.NPMIntegrity(nil)+`"}`,
 		`"node_modules/mac": {"version": "1.0.0", "optional": true, "os": ["darwin"]}`,
 		`"node_modules/git": {"resolved": "git+https://git.example/a.git#1", "optional": true, "os": ["darwin"]}`)})
 	w, err := Read(t.Context(), fetch.New(t.TempDir()), project, []string{"package-lock.json"}, at)

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 )
 
 // alone makes a home and a project with files in them, and hides this machine's own settings.
@@ -121,7 +121,7 @@ func TestWhereSettingsAre(t *testing.T) {
 }
 
 func TestSettingsAsPeopleSaveThem(t *testing.T) {
-	typedtest.Hold(t, typedtest.Ways("registry=https://corp.example/\n//corp.example/:_authToken=abc\nstrict-ssl=false\n"), parseINI)
+	userinputtest.Hold(t, userinputtest.Ways("registry=https://corp.example/\n//corp.example/:_authToken=abc\nstrict-ssl=false\n"), parseINI)
 }
 
 // Settings that are written in quotes must mean the same.

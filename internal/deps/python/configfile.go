@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // configFiles returns the files from which pip reads its settings. Later files take precedence.
@@ -53,7 +53,7 @@ var section = regexp.MustCompile(`^\[(.+)\]`)
 // parseConfig parses a file as Python's configparser does. The keys of the result are SECTION.OPTION. The lines of a
 // multi-line value are joined with line feeds.
 func parseConfig(raw []byte) (map[string]string, error) {
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/deps/locktext"
 )
@@ -73,7 +73,7 @@ func (r *reader) readFile(name string, outer pythons, constraint bool) error {
 }
 
 func (r *reader) content(name string, raw []byte, outer pythons, constraint bool) error {
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err == nil {
 		err = locktext.CheckItems(text, locktext.MaxItems)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"gavel/internal/deps/fetch"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 )
 
 // shown writes versions of Python as 3.9, 3.9+ or 3.9-3.11.
@@ -211,10 +211,10 @@ func TestRequirementsAsPeopleSaveThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ways := slices.DeleteFunc(typedtest.Ways(string(text)), func(w typedtest.Way) bool {
+	ways := slices.DeleteFunc(userinputtest.Ways(string(text)), func(w userinputtest.Way) bool {
 		return strings.HasPrefix(w.Name, "with blanks") || strings.HasPrefix(w.Name, "with tabs") || w.Name == "with empty lines around it" || strings.HasPrefix(w.Name, "joined")
 	}) // pip does not join lines with a blank behind the backslash, and line numbers differ
-	typedtest.Hold(t, ways, func(raw []byte) (string, error) {
+	userinputtest.Hold(t, ways, func(raw []byte) (string, error) {
 		r := newReader("testdata", settings{}, every, thisMachine)
 		if err := r.content("r.txt", raw, every, false); err != nil {
 			return "", err

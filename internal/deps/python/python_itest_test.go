@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // pip installs a project of many kinds of packages with what Read gives, and nothing else.
@@ -25,16 +25,16 @@ func TestPipInstallsWithoutNetwork(t *testing.T) {
 	path := os.Getenv("PATH")
 	tag := "cp" + version + "-cp" + version
 	linux := "-manylinux_2_17_" + string(thisMachine) + ".manylinux2014_" + string(thisMachine)
-	r, url := index(t, func(r *registry.PyPI) { r.User, r.Password = "ada", "secret" },
-		registry.PyPIProject{Name: "Web.App", Version: "2.1", Wheels: []string{"py3-none-any"}, Source: registry.SelfBuilding, Needs: []string{"templates>=1", `speedups; extra == "fast"`}},
-		registry.PyPIProject{Name: "templates", Version: "1.4.post1", Wheels: []string{"py2.py3-none-any"}, Needs: []string{"escape_html"}},
-		registry.PyPIProject{Name: "escape_html", Version: "3.0", Wheels: []string{tag + linux, tag + "-musllinux_1_2_" + string(thisMachine), tag + "-win_amd64", "cp36-cp36m" + linux}, Source: registry.Setuptools},
-		registry.PyPIProject{Name: "speedups", Version: "0.9", Wheels: []string{"cp37-abi3" + linux, "cp37-abi3-macosx_11_0_arm64"}},
-		registry.PyPIProject{Name: "learning", Version: "2.1.0+cpu", Wheels: []string{tag + "-linux_" + string(thisMachine)}},
-		registry.PyPIProject{Name: "old-archive", Version: "0.3", Source: registry.SelfBuilding},
-		registry.PyPIProject{Name: "taken-back", Version: "1!1.0", Wheels: []string{"py3-none-any"}, Yanked: "it is broken", RequiresPython: ">=3.6"},
-		registry.PyPIProject{Name: "model", Version: "3.7.1", Wheels: []string{"py3-none-any"}},
-		registry.PyPIProject{Name: "pywin32", Version: "306", Wheels: []string{tag + "-win_amd64"}},
+	r, url := index(t, func(r *packageregistry.PyPI) { r.User, r.Password = "ada", "secret" },
+		packageregistry.PyPIProject{Name: "Web.App", Version: "2.1", Wheels: []string{"py3-none-any"}, Source: packageregistry.SelfBuilding, Needs: []string{"templates>=1", `speedups; extra == "fast"`}},
+		packageregistry.PyPIProject{Name: "templates", Version: "1.4.post1", Wheels: []string{"py2.py3-none-any"}, Needs: []string{"escape_html"}},
+		packageregistry.PyPIProject{Name: "escape_html", Version: "3.0", Wheels: []string{tag + linux, tag + "-musllinux_1_2_" + string(thisMachine), tag + "-win_amd64", "cp36-cp36m" + linux}, Source: packageregistry.Setuptools},
+		packageregistry.PyPIProject{Name: "speedups", Version: "0.9", Wheels: []string{"cp37-abi3" + linux, "cp37-abi3-macosx_11_0_arm64"}},
+		packageregistry.PyPIProject{Name: "learning", Version: "2.1.0+cpu", Wheels: []string{tag + "-linux_" + string(thisMachine)}},
+		packageregistry.PyPIProject{Name: "old-archive", Version: "0.3", Source: packageregistry.SelfBuilding},
+		packageregistry.PyPIProject{Name: "taken-back", Version: "1!1.0", Wheels: []string{"py3-none-any"}, Yanked: "it is broken", RequiresPython: ">=3.6"},
+		packageregistry.PyPIProject{Name: "model", Version: "3.7.1", Wheels: []string{"py3-none-any"}},
+		packageregistry.PyPIProject{Name: "pywin32", Version: "306", Wheels: []string{tag + "-win_amd64"}},
 	)
 	t.Setenv("PATH", path)
 	const address = "/files/model-3.7.1-py3-none-any.whl"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 )
 
 // ownSettings has a test run without the settings of whoever runs it, and returns their home.
@@ -98,7 +98,7 @@ func TestConfig(t *testing.T) {
 	if err != nil || !maps.Equal(got, want) {
 		t.Errorf("got %q, %v", got, err)
 	}
-	typedtest.Hold(t, typedtest.Ways(config), read)
+	userinputtest.Hold(t, userinputtest.Ways(config), read)
 }
 
 func FuzzConfig(f *testing.F) {

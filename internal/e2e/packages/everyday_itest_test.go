@@ -19,7 +19,7 @@ import (
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/longtest"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 type texts = map[string]string
@@ -51,9 +51,9 @@ const adaSecret = "Basic YWRhOnNlY3JldA==" // ada:secret
 
 // likeGitLab has its documents below /group, and its files elsewhere.
 func likeGitLab(t *testing.T) (http.Handler, texts) {
-	packages := must(registry.NewNPM(
-		registry.NPMPackage{Name: "@kit/greet", Version: "1.0.0", Files: texts{"index.js": "console.log('hello', require('@kit/world'))", "package.json": `{"dependencies":{"@kit/world":"^2.0.0"}}`}},
-		registry.NPMPackage{Name: "@kit/world", Version: "2.1.0", Files: texts{"index.js": "module.exports = 'world'"}},
+	packages := must(packageregistry.NewNPM(
+		packageregistry.NPMPackage{Name: "@kit/greet", Version: "1.0.0", Files: texts{"index.js": "console.log('hello', require('@kit/world'))", "package.json": `{"dependencies":{"@kit/world":"^2.0.0"}}`}},
+		packageregistry.NPMPackage{Name: "@kit/world", Version: "2.1.0", Files: texts{"index.js": "module.exports = 'world'"}},
 	))(t)
 	paths := http.NewServeMux()
 	paths.Handle("/group/", http.StripPrefix("/group", packages))
@@ -65,10 +65,10 @@ func likeGitLab(t *testing.T) (http.Handler, texts) {
 }
 
 func pythonIndex(t *testing.T) (http.Handler, texts) {
-	index := must(registry.NewPyPI(
-		registry.PyPIProject{Name: "hello", Version: "1.0.0", Wheels: []string{"py3-none-any"}, Needs: []string{"world>=2"}},
-		registry.PyPIProject{Name: "world", Version: "2.1.0", Wheels: []string{"py3-none-any"}},
-	))(t).(*registry.PyPI)
+	index := must(packageregistry.NewPyPI(
+		packageregistry.PyPIProject{Name: "hello", Version: "1.0.0", Wheels: []string{"py3-none-any"}, Needs: []string{"world>=2"}},
+		packageregistry.PyPIProject{Name: "world", Version: "2.1.0", Wheels: []string{"py3-none-any"}},
+	))(t).(*packageregistry.PyPI)
 	return private(adaSecret, index), texts{
 		"requirements.txt": index.Locked("hello", "1.0.0") + index.Locked("world", "2.1.0"),
 		"test.py":          "import hello, world\nprint(hello.__name__, world.__name__)\n",
@@ -82,12 +82,12 @@ var managers = []manager{
 		name: "go", tls: true, env: "GOPROXY=WEB GOSUMDB=off GOTOOLCHAIN=local GOFLAGS=-modcacherw", home: texts{".netrc": "machine HOST login ada password secret"},
 		// Only the tests of greet import assert, and the module graph is pruned at leaf: go.sum has no line for it.
 		registry: func(t *testing.T) (http.Handler, texts) {
-			module := func(name, requires, code, test string) registry.GoModule {
-				return registry.GoModule{Path: "example.org/" + name, Version: "v1.0.0", Files: texts{
+			module := func(name, requires, code, test string) packageregistry.GoModule {
+				return packageregistry.GoModule{Path: "example.org/" + name, Version: "v1.0.0", Files: texts{
 					"go.mod": "module example.org/" + name + "\ngo 1.21\n" + requires, "a.go": "package " + name + "\n" + code, "a_test.go": "package " + name + "\n" + test,
 				}}
 			}
-			return private(adaSecret, must(registry.NewGo(
+			return private(adaSecret, must(packageregistry.NewGo(
 					module("greet", "require (\nexample.org/assert v1.0.0\nexample.org/leaf v1.0.0\n)\n", `const Text = "hello world"`, `import _ "example.org/assert"`),
 					module("assert", "", "", ""), module("leaf", "", "", ""),
 				))(t)), texts{
@@ -111,11 +111,11 @@ var managers = []manager{
 	},
 	{
 		// Cargo before 1.68 has sparse registries only as an unstable feature, and sends them no token.
-		name: "cargo", env: "RUSTC_BOOTSTRAP=1 CARGO_UNSTABLE_SPARSE_REGISTRY=true", home: texts{".cargo/config.toml": registry.CargoConfig("WEB")},
+		name: "cargo", env: "RUSTC_BOOTSTRAP=1 CARGO_UNSTABLE_SPARSE_REGISTRY=true", home: texts{".cargo/config.toml": packageregistry.CargoConfig("WEB")},
 		registry: func(t *testing.T) (http.Handler, texts) {
-			return must(registry.NewCargo(
-					registry.CargoCrate{Name: "greet", Version: "1.0.0", Files: texts{"src/lib.rs": `pub fn greet() { println!("hello {}", world::NAME) }`}, Dependencies: []registry.CargoDependency{{Name: "world", Version: "2"}}},
-					registry.CargoCrate{Name: "world", Version: "2.1.0", Files: texts{"src/lib.rs": `pub const NAME: &str = "world";`}},
+			return must(packageregistry.NewCargo(
+					packageregistry.CargoCrate{Name: "greet", Version: "1.0.0", Files: texts{"src/lib.rs": `pub fn greet() { println!("hello {}", world::NAME) }`}, Dependencies: []packageregistry.CargoDependency{{Name: "world", Version: "2"}}},
+					packageregistry.CargoCrate{Name: "world", Version: "2.1.0", Files: texts{"src/lib.rs": `pub const NAME: &str = "world";`}},
 				))(t), texts{
 					"Cargo.toml":  "[package]\nname = 'app'\nversion = '0.1.0'\nedition = '2021'\n[dependencies]\ngreet = '1'\n",
 					"src/main.rs": "fn main() { greet::greet() }\n#[test]\nfn runs() { main() }\n",
@@ -138,9 +138,9 @@ var managers = []manager{
 	{
 		name: "meson",
 		registry: func(t *testing.T) (http.Handler, texts) {
-			archives := must(registry.NewNPM(registry.NPMPackage{Name: "greet", Version: "1.0.0", Files: texts{
+			archives := must(packageregistry.NewNPM(packageregistry.NPMPackage{Name: "greet", Version: "1.0.0", Files: texts{
 				"greet.h": `#define TEXT "hello world"`, "meson.build": "project('greet', version: '1.0.0')\ngreet = declare_dependency(include_directories: '.')\n",
-			}}))(t).(*registry.NPM)
+			}}))(t).(*packageregistry.NPM)
 			return archives, texts{
 				"meson.build": "project('app', 'c')\ntest('runs', executable('app', 'app.c', dependencies: subproject('greet').get_variable('greet')))\n",
 				"app.c":       "#include <stdio.h>\n#include <greet.h>\nint main(void) { return puts(TEXT) < 0; }\n",

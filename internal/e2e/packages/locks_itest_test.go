@@ -16,7 +16,7 @@ import (
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/longtest"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // debianModules lets Debian's Yarn run on a node that is not Debian's.
@@ -28,10 +28,10 @@ func TestLockFilesOfMoreTools(t *testing.T) {
 	longtest.Long(t)
 	t.Parallel()
 	f := farmtest.New(t, "--private", "--coordinators", "1", "--workers", "2")
-	packages := must(registry.NewNPM(registry.NPMPackage{Name: "@kit/greet", Version: "1.0.0", Files: map[string]string{"index.js": "", "meson.build": "project('packed')"}}))(t)
+	packages := must(packageregistry.NewNPM(packageregistry.NPMPackage{Name: "@kit/greet", Version: "1.0.0", Files: map[string]string{"index.js": "", "meson.build": "project('packed')"}}))(t)
 	npm := httptest.NewServer(packages)
 	defer npm.Close()
-	pypi := httptest.NewServer(must(registry.NewPyPI(registry.PyPIProject{Name: "say.hello", Version: "2.1", Wheels: []string{"py3-none-any", "cp311-cp311-win_amd64"}}))(t))
+	pypi := httptest.NewServer(must(packageregistry.NewPyPI(packageregistry.PyPIProject{Name: "say.hello", Version: "2.1", Wheels: []string{"py3-none-any", "cp311-cp311-win_amd64"}}))(t))
 	defer pypi.Close()
 
 	repository := t.TempDir()
@@ -44,7 +44,7 @@ func TestLockFilesOfMoreTools(t *testing.T) {
 	}
 	dir := t.TempDir()
 	fill := strings.NewReplacer("NPM", npm.URL, "PYPI", pypi.URL, "GIT", "file://"+repository, "COMMIT", strings.TrimSpace(files.GitIn(t, repository, "rev-parse", "HEAD")),
-		"HASH", fmt.Sprintf("%x", sha256.Sum256(packages.(*registry.NPM).Tarball("@kit/greet", "1.0.0")))).Replace
+		"HASH", fmt.Sprintf("%x", sha256.Sum256(packages.(*packageregistry.NPM).Tarball("@kit/greet", "1.0.0")))).Replace
 	files.Write(t, dir, map[string]string{
 		"package.json": fill(`{"private":true,"dependencies":{"alias":"npm:@kit/greet@1","pinned":"git+GIT"}}`),
 		"pyproject.toml": fill("[tool.poetry]\nname = 'a'\nversion = '1'\ndescription = ''\nauthors = []\n[tool.poetry.dependencies]\npython = '^3.9'\nsay-hello = '2.1'\n" +

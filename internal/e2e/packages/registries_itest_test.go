@@ -19,7 +19,7 @@ import (
 	"gavel/internal/testkit/farmtest"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/longtest"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // dependent is a project whose packages are on a registry of this test. word is in one of its
@@ -40,9 +40,9 @@ var dependents = []dependent{
 	{
 		tool: "npm", output: "out", command: []string{"sh", "-c", "npm ci && npm run build"}, url: "pkg:npm/%40kit/greet@1.0.0", label: "@kit/greet 1.0.0",
 		registry: func(t *testing.T, word string) http.Handler {
-			return must(registry.NewNPM(
-				registry.NPMPackage{Name: "@kit/greet", Version: "1.0.0", Files: map[string]string{"index.js": "module.exports = () => '" + word + " ' + require('world')", "package.json": `{"dependencies":{"world":"^2.0.0"}}`}},
-				registry.NPMPackage{Name: "world", Version: "2.1.0", Files: map[string]string{"index.js": "module.exports = 'world'"}},
+			return must(packageregistry.NewNPM(
+				packageregistry.NPMPackage{Name: "@kit/greet", Version: "1.0.0", Files: map[string]string{"index.js": "module.exports = () => '" + word + " ' + require('world')", "package.json": `{"dependencies":{"world":"^2.0.0"}}`}},
+				packageregistry.NPMPackage{Name: "world", Version: "2.1.0", Files: map[string]string{"index.js": "module.exports = 'world'"}},
 			))(t)
 		},
 		write: func(t *testing.T, url string, _ http.Handler, dir string) map[string]string {
@@ -63,17 +63,17 @@ var dependents = []dependent{
 	{
 		tool: "cargo", output: "target/release/app", command: []string{"cargo", "build", "--release"}, url: "pkg:cargo/greet@1.0.0", label: "greet 1.0.0",
 		registry: func(t *testing.T, word string) http.Handler {
-			return must(registry.NewCargo(
-				registry.CargoCrate{Name: "greet", Version: "1.0.0", Files: map[string]string{"src/lib.rs": `pub fn greet() -> String { format!("` + word + ` {}", world::NAME) }`}, Dependencies: []registry.CargoDependency{{Name: "world", Version: "2"}}},
-				registry.CargoCrate{Name: "world", Version: "2.1.0", Files: map[string]string{"src/lib.rs": `pub const NAME: &str = "world";`}},
+			return must(packageregistry.NewCargo(
+				packageregistry.CargoCrate{Name: "greet", Version: "1.0.0", Files: map[string]string{"src/lib.rs": `pub fn greet() -> String { format!("` + word + ` {}", world::NAME) }`}, Dependencies: []packageregistry.CargoDependency{{Name: "world", Version: "2"}}},
+				packageregistry.CargoCrate{Name: "world", Version: "2.1.0", Files: map[string]string{"src/lib.rs": `pub const NAME: &str = "world";`}},
 			))(t)
 		},
 		write: func(t *testing.T, url string, from http.Handler, dir string) map[string]string {
 			home := t.TempDir()
-			files.Write(t, home, map[string]string{"config.toml": registry.CargoConfig(url)})
+			files.Write(t, home, map[string]string{"config.toml": packageregistry.CargoConfig(url)})
 			files.Write(t, dir, map[string]string{
 				"Cargo.toml": "[package]\nname = \"app\"\nversion = \"0.1.0\"\nedition = \"2021\"\n\n[dependencies]\ngreet = \"1\"\n",
-				"Cargo.lock": registry.CargoLock("app", "0.1.0", from.(*registry.Cargo)), "src/main.rs": `fn main() { print!("{}", greet::greet()) }`,
+				"Cargo.lock": packageregistry.CargoLock("app", "0.1.0", from.(*packageregistry.Cargo)), "src/main.rs": `fn main() { print!("{}", greet::greet()) }`,
 			})
 			return map[string]string{"CARGO_HOME": home}
 		},
@@ -91,13 +91,13 @@ var dependents = []dependent{
 	{
 		tool: "pip", output: "lib", command: []string{"python3", "-m", "pip", "install", "--no-compile", "--target", "lib", "-r", "requirements.txt"}, url: "pkg:pypi/greet@1.0.0", label: "greet 1.0.0",
 		registry: func(t *testing.T, word string) http.Handler {
-			return must(registry.NewPyPI(
-				registry.PyPIProject{Name: "greet", Version: "1.0.0", Wheels: []string{"py3-none-any"}, Needs: []string{"hello>=2", `none; extra == "` + word + `"`}},
-				registry.PyPIProject{Name: "hello", Version: "2.1.0", Wheels: []string{"py3-none-any"}},
+			return must(packageregistry.NewPyPI(
+				packageregistry.PyPIProject{Name: "greet", Version: "1.0.0", Wheels: []string{"py3-none-any"}, Needs: []string{"hello>=2", `none; extra == "` + word + `"`}},
+				packageregistry.PyPIProject{Name: "hello", Version: "2.1.0", Wheels: []string{"py3-none-any"}},
 			))(t)
 		},
 		write: func(t *testing.T, url string, from http.Handler, dir string) map[string]string {
-			index := from.(*registry.PyPI)
+			index := from.(*packageregistry.PyPI)
 			files.Write(t, dir, map[string]string{"requirements.txt": index.Locked("greet", "1.0.0") + index.Locked("hello", "2.1.0")})
 			return index.PipSettings(url)
 		},

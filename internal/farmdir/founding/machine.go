@@ -17,7 +17,7 @@ import (
 	"gavel/coordinator"
 	"gavel/internal/base/dataformat"
 	"gavel/internal/base/nodedir"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
@@ -108,7 +108,7 @@ func (m *Machine) SavePublicLog() error {
 	var c coordinator.Config // LoadConfig would change the relative paths
 	raw, err := farmdir.ReadFile(m.ConfigFile(), farmdir.MaxFarmFileBytes)
 	if err == nil {
-		_, err = typed.JSON(raw, &c, typed.Options{})
+		_, err = userinput.JSON(raw, &c, userinput.Options{})
 	}
 	if err != nil {
 		return refusal.Because(fmt.Errorf("reading configuration %s: %w", m.ConfigFile(), err))

@@ -17,7 +17,7 @@ import (
 
 	"gavel/api/farmtls"
 	"gavel/api/refusal"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
 	"gavel/internal/node/daemon"
 	"gavel/internal/protocol/trialfarm"
@@ -169,10 +169,10 @@ func (s *Settings) Validate() error {
 }
 
 // sandboxes returns the configured kinds of sandbox. They are assigned to the workers round-robin.
-func (s *Settings) sandboxes() []string { return strings.Split(typed.Word(s.Sandbox), ",") }
+func (s *Settings) sandboxes() []string { return strings.Split(userinput.Word(s.Sandbox), ",") }
 
 // isTrial reports whether the workers have the weak sandbox.
-func (s *Settings) isTrial() bool { return typed.Word(s.Sandbox) == trialfarm.Sandbox }
+func (s *Settings) isTrial() bool { return userinput.Word(s.Sandbox) == trialfarm.Sandbox }
 
 // onLoopback reports whether only this machine reaches the farm.
 func (s *Settings) onLoopback() bool {
@@ -227,7 +227,7 @@ func ReadSettings(dir farmdir.Dir) (*Settings, error) {
 		return nil, fmt.Errorf("reading the farm's settings: %w", err)
 	}
 	s := new(Settings)
-	if _, err := typed.JSON(raw, s, typed.Options{MoreKeys: true}); err != nil {
+	if _, err := userinput.JSON(raw, s, userinput.Options{MoreKeys: true}); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", dir.Settings(), err)
 	}
 	return s, nil
@@ -242,7 +242,7 @@ func (s *Settings) Resume(dir farmdir.Dir, want *Settings, given func(flag strin
 	if given("worker-timeout") && s.params().LeaseMillis != want.params().LeaseMillis {
 		return refusal.Because(fmt.Errorf("the farm in %s was made with another --worker-timeout: nothing was done. Leave the flag out, and then run gavel cluster rules --worker-timeout %s", dir, want.WorkerTimeout))
 	}
-	s.Sandbox, want.Sandbox = typed.Word(s.Sandbox), typed.Word(want.Sandbox)
+	s.Sandbox, want.Sandbox = userinput.Word(s.Sandbox), userinput.Word(want.Sandbox)
 	for _, f := range []struct {
 		name      string
 		was, want any

@@ -9,7 +9,7 @@ import (
 	"encoding/json"
 	"strings"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/raftfsm/escrow"
 )
 
@@ -90,9 +90,9 @@ func Clear(c *Case) (Result, error) {
 	if c.Rule == "" {
 		return nil, refuse("malformed", "the case has no rule: want one of %s", ruleNames())
 	}
-	rule := Rules[typed.Word(c.Rule)]
+	rule := Rules[userinput.Word(c.Rule)]
 	if rule == nil {
-		return nil, refuse("unknown-rule", "there is no rule %q: want one of %s%s", c.Rule, ruleNames(), typed.Meant(c.Rule, strings.Split(ruleNames(), ", ")))
+		return nil, refuse("unknown-rule", "there is no rule %q: want one of %s%s", c.Rule, ruleNames(), userinput.Meant(c.Rule, strings.Split(ruleNames(), ", ")))
 	}
 	r, err := rule.clear(c)
 	if err != nil {

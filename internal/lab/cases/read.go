@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // maxCaseBytes limits a case. It is enough for a million asks.
@@ -28,7 +28,7 @@ func Read(r io.Reader) (*Case, error) {
 	if len(raw) > maxCaseBytes {
 		return nil, refuse("out-of-range", "the case is larger than %d bytes", maxCaseBytes)
 	}
-	if raw, err = typed.Text(raw); err != nil {
+	if raw, err = userinput.Text(raw); err != nil {
 		return nil, refuse("malformed", "%v", err)
 	}
 	switch {
@@ -41,7 +41,7 @@ func Read(r io.Reader) (*Case, error) {
 	d.DisallowUnknownFields()
 	var c *Case
 	if err := d.Decode(&c); err != nil {
-		return nil, decodeRefusal(typed.Syntax(raw, err))
+		return nil, decodeRefusal(userinput.Syntax(raw, err))
 	}
 	if c == nil {
 		return nil, refuse("malformed", "the case is null: want one JSON object")
@@ -77,7 +77,7 @@ func decodeRefusal(err error) error {
 	case !errors.As(err, &t):
 		text := strings.TrimPrefix(err.Error(), "json: ")
 		if field, ok := strings.CutPrefix(text, "unknown field "); ok {
-			text += typed.Meant(strings.Trim(field, `"`), fields)
+			text += userinput.Meant(strings.Trim(field, `"`), fields)
 		}
 		if strings.HasPrefix(text, `unknown field "cases"`) {
 			text = `unknown field "cases": this is a file of cases, want one of them`

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 )
 
 // Cases with the changes that Windows, spreadsheets and editors make are cleared alike, or refused
@@ -17,7 +17,7 @@ func TestCaseAsPeopleSaveIt(t *testing.T) {
   "seller_bids": [{"id": "a", "price": 1}, {"id": "b", "price": 3}]
 }
 `
-	typedtest.Hold(t, typedtest.JSONWays(good), func(raw []byte) (Result, error) {
+	userinputtest.Hold(t, userinputtest.JSONWays(good), func(raw []byte) (Result, error) {
 		one, err := Read(bytes.NewReader(raw))
 		if err != nil {
 			return nil, err

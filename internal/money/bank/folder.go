@@ -17,7 +17,7 @@ import (
 
 	"gavel/internal/base/durable"
 	"gavel/internal/base/hostos"
-	"gavel/internal/money/sheet"
+	"gavel/internal/money/csvcells"
 )
 
 // These are the names of the entries of a bank folder. A payout order's file is created in outgoing, and a person moves
@@ -221,7 +221,7 @@ func (f Folder) writeOrder(name string, order Payment) (at []string, _ error) {
 	}
 	var content bytes.Buffer
 	_ = csv.NewWriter(&content).WriteAll([][]string{ // a buffer never fails
-		{"reference", "account", "amount", "destination"}, {order.Reference, sheet.Text(order.Account), order.Amount.String(), sheet.Text(destination)},
+		{"reference", "account", "amount", "destination"}, {order.Reference, csvcells.Text(order.Account), order.Amount.String(), csvcells.Text(destination)},
 	})
 	return []string{dir}, f.write(f.path(dir, name), content.Bytes())
 }

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"io"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 )
@@ -49,7 +49,7 @@ type paymentLine struct {
 	Problem   string `json:"problem,omitempty"`
 }
 
-var strictly = typed.Options{ExactCase: true, NoNull: true}
+var strictly = userinput.Options{ExactCase: true, NoNull: true}
 
 // WriteAnswer prints the answer to an order.
 func WriteAnswer(w io.Writer, order Payment, a Answer) error {
@@ -59,7 +59,7 @@ func WriteAnswer(w io.Writer, order Payment, a Answer) error {
 // readAnswer parses a bank program's answer, and checks that it matches the order.
 func readAnswer(raw []byte, order Payment) (Answer, error) {
 	var l answerLine
-	if _, err := typed.JSON(raw, &l, strictly); err != nil {
+	if _, err := userinput.JSON(raw, &l, strictly); err != nil {
 		return Answer{}, fmt.Errorf("the bank's answer %.80q is not a valid protocol line: %w", raw, err)
 	}
 	switch amount, _ := escrow.Parse(l.Amount); {
@@ -97,7 +97,7 @@ const maxProblems = 100
 
 // readPayments parses the output of a bank program's command "incoming", which has one payment on each line.
 func readPayments(raw []byte) (payments []Payment, problems []error) {
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
 		return nil, []error{fmt.Errorf("the bank's list of payments: %w", err)}
 	}
@@ -116,7 +116,7 @@ func readPayments(raw []byte) (payments []Payment, problems []error) {
 
 func readPayment(number int, line []byte) (p Payment, _ error) {
 	var l paymentLine
-	_, err := typed.JSON(line, &l, strictly)
+	_, err := userinput.JSON(line, &l, strictly)
 	if err == nil && l.Problem != "" {
 		return p, fmt.Errorf("%.500s", l.Problem)
 	}

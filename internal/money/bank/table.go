@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/raftfsm/escrow"
 )
 
@@ -27,7 +27,7 @@ const maxTitleLines = 20
 
 // readTable reads a CSV file as editors and spreadsheets save it. Its header names the columns in any order.
 func readTable(raw []byte, columns ...string) (rows []row, _ error) {
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
 		return nil, fmt.Errorf("%w: save it as CSV", err)
 	}

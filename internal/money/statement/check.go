@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"gavel/internal/base/shortid"
-	"gavel/internal/base/typed"
-	"gavel/internal/money/sheet"
+	"gavel/internal/base/userinput"
+	"gavel/internal/money/csvcells"
 	"gavel/raftfsm"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
@@ -101,7 +101,7 @@ func (c *Check) Close(lines []byte) (*Checked, error) {
 	case c.key == nil:
 		return nil, errors.New("the invoice's signature does not match its issuer's key: the invoice was changed, or the log does not have that key")
 	}
-	if lines, err = typed.Text(lines); err != nil {
+	if lines, err = userinput.Text(lines); err != nil {
 		return nil, fmt.Errorf("reading the statement: %w", err)
 	}
 	if bytes.HasPrefix(slices.Concat(lines, []byte("\n")), []byte(strings.Join(header[:releasedColumns], ",")+"\n")) {
@@ -133,7 +133,7 @@ func withoutInnerMarks(lines []byte) []byte {
 	r, w := csv.NewReader(bytes.NewReader(lines)), csv.NewWriter(&out)
 	for row, err := r.Read(); err == nil; row, err = r.Read() { // Books wrote the lines, so the only error is io.EOF
 		for i := range row {
-			row[i] = sheet.WithoutInnerMarks(row[i])
+			row[i] = csvcells.WithoutInnerMarks(row[i])
 		}
 		_ = w.Write(row) // a buffer never fails
 	}

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"time"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/raftfsm/escrow"
 	"gavel/verify/attest"
 )
@@ -122,7 +122,7 @@ func Read(raw []byte) (*Signed, error) {
 		Signatures []struct{ Sig []byte }
 	}
 	var kind struct{ PredicateType string }
-	raw, err := typed.Text(raw)
+	raw, err := userinput.Text(raw)
 	if err != nil || json.Unmarshal(raw, &envelope) != nil || json.Unmarshal(envelope.Payload, &kind) != nil || kind.PredicateType != predicateType {
 		return nil, ErrNoInvoice
 	}

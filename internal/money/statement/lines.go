@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"gavel/internal/money/sheet"
+	"gavel/internal/money/csvcells"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
@@ -57,7 +57,7 @@ func (l *line) write(w *csv.Writer, s *raftfsm.State, at time.Time, team string)
 		id = hex.EncodeToString(l.build[:])
 	}
 	return w.Write(append([]string{
-		at.Format(time.RFC3339), sheet.Text(s.Name(l.account)), sheet.Text(team), l.kind, sheet.Text(other), id, sheet.Text(l.pool), sheet.Text(l.reference),
+		at.Format(time.RFC3339), csvcells.Text(s.Name(l.account)), csvcells.Text(team), l.kind, csvcells.Text(other), id, csvcells.Text(l.pool), csvcells.Text(l.reference),
 		Seconds(l.coreMillis), Seconds(l.rebuildMillis), l.amount.String(),
 	}, l.meter.columns(l.amount)...))
 }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Month is a calendar month in UTC.
@@ -17,7 +17,7 @@ const monthLayout = "2006-01"
 
 // ParseMonth reads a month such as 2026-12.
 func ParseMonth(text string) (Month, error) {
-	start, err := time.Parse(monthLayout, typed.Word(text))
+	start, err := time.Parse(monthLayout, userinput.Word(text))
 	if err != nil {
 		return Month{}, fmt.Errorf("%q is not a month: write year and month as in 2026-12", text)
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Stderr is the path of a log that goes to standard error, where journald and container
@@ -40,7 +40,7 @@ func (l Log) Validate() error {
 		known      []string
 	}{{"log_format", l.Format, LogFormats}, {"log_level", l.Level, LogLevels}} {
 		if f.value != "" && !slices.Contains(f.known, f.value) {
-			return typed.At(f.key, "is %q, want one of %s%s", f.value, strings.Join(f.known, ", "), typed.Meant(f.value, f.known))
+			return userinput.At(f.key, "is %q, want one of %s%s", f.value, strings.Join(f.known, ", "), userinput.Meant(f.value, f.known))
 		}
 	}
 	return nil

@@ -3,7 +3,7 @@ package daemon
 import (
 	"net"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Watch configures the address at which a node serves its metrics and health checks.
@@ -20,10 +20,10 @@ func (w Watch) Validate() error {
 	}
 	host, _, err := net.SplitHostPort(w.Listen)
 	if err != nil {
-		return typed.At("metrics_listen", "is %q, want HOST:PORT, such as 127.0.0.1:9300", w.Listen)
+		return userinput.At("metrics_listen", "is %q, want HOST:PORT, such as 127.0.0.1:9300", w.Listen)
 	}
 	if ip := net.ParseIP(host); !w.Remote && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		return typed.At("metrics_listen", `is %q, which other machines may reach. Everybody there could read this node's metrics. Write 127.0.0.1 as host, or allow it with "metrics_remote": true (--metrics-remote)`, w.Listen)
+		return userinput.At("metrics_listen", `is %q, which other machines may reach. Everybody there could read this node's metrics. Write 127.0.0.1 as host, or allow it with "metrics_remote": true (--metrics-remote)`, w.Listen)
 	}
 	return nil
 }

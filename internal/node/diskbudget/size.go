@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Unlimited is the size of a store that has no budget.
@@ -25,7 +25,7 @@ func ParseSize(text string) (Size, error) {
 		if n, err := strconv.ParseInt(strings.TrimSpace(number), 10, 64); err == nil && n >= 1 && n <= 100 {
 			return Size{percent: n}, nil
 		}
-	} else if n, err := typed.Bytes(word, 1); err == nil && n >= leastBytes && n < 1<<56 { // percents of it fit 63 bits
+	} else if n, err := userinput.Bytes(word, 1); err == nil && n >= leastBytes && n < 1<<56 { // percents of it fit 63 bits
 		return Size{bytes: n}, nil
 	}
 	return Size{}, fmt.Errorf("%.40q is not a valid store size; want at least %dMiB, such as 200GB, a share of the disk from 1%% to 100%%, or %s", text, leastBytes>>20, Unlimited)
@@ -48,7 +48,7 @@ func ParseLease(text string) (time.Duration, error) {
 	if strings.TrimSpace(text) == "" {
 		return DefaultLease, nil
 	}
-	d, err := typed.Duration(text)
+	d, err := userinput.Duration(text)
 	if err != nil || d < leastLease {
 		return 0, fmt.Errorf("%.40q is not a valid duration; want a time such as 3h or 10m, at least %v", text, leastLease)
 	}

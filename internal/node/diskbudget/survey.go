@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"gavel/cas"
-	"gavel/internal/base/uptime"
+	"gavel/internal/base/uptimehistory"
 )
 
 // Amount is a number of blobs and their size in bytes. For an eviction it also counts the removed logs.
@@ -105,7 +105,7 @@ func (e *Evictor) survey(ctx context.Context, needs Needs, exact bool) error {
 	var all, apart costSplit
 	counts := e.Unleased()
 	err := e.Store.Each(ctx, func(d cas.Digest, used time.Time) error {
-		if uptime.Ahead(used) { // the blob would stay leased until then
+		if uptimehistory.Ahead(used) { // the blob would stay leased until then
 			_ = e.Store.SetBack(d) // the next survey tries again
 		}
 		cost, leased, old := b.Cost(d), !used.Before(before), used.Before(counts)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // tree gives read access to a project's directory. It stores the first error instead of returning it, so that callers
@@ -67,7 +67,7 @@ func (t *tree) text(name string) string {
 		t.fail("%s is larger than %d MiB, so it is not read", name, maxTextBytes>>20)
 		return ""
 	}
-	clean, err := typed.Text(raw)
+	clean, err := userinput.Text(raw)
 	if err != nil {
 		t.fail("reading %s: %w", name, err)
 	}

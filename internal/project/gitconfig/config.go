@@ -10,7 +10,7 @@ import (
 
 	"github.com/go-git/gcfg/v2"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Setting is one variable of a git configuration. Section and Key are in lower case, because git ignores their case.
@@ -30,7 +30,7 @@ var header = regexp.MustCompile(`^\s*\[[^\]"]*(?:"(?:\\.|[^"\\])*")?\]`)
 // Parse returns the settings of a git configuration file, in order. It accepts the encodings and line ends that editors
 // produce.
 func Parse(content []byte) ([]Setting, error) {
-	text, err := typed.Text(content)
+	text, err := userinput.Text(content)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"gavel/cas/tree/ignore"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // Name is the name of the job file. The file lies at the top of a project, or in the subdirectory .ci.
@@ -71,7 +71,7 @@ type place struct {
 
 // Wrong returns the error for a mistake in the field. The text follows the field's name.
 func (p place) Wrong(format string, args ...any) error {
-	return &typed.Problem{Line: p.line, Field: p.field, What: fmt.Sprintf(format, args...)}
+	return &userinput.Problem{Line: p.line, Field: p.field, What: fmt.Sprintf(format, args...)}
 }
 
 // WrongDir returns the error for a mistake in the job's dir.
@@ -256,12 +256,12 @@ func named(jobs []*Job, name string) (found []*Job, err error) {
 func advice(word string, known []string) string {
 	const shown = 30
 	if len(word) <= maxNameBytes {
-		if meant := typed.Meant(word, known); meant != "" {
+		if meant := userinput.Meant(word, known); meant != "" {
 			return meant
 		}
 	}
 	if len(known) > shown {
 		known = append(known[:shown:shown], "another")
 	}
-	return ": want " + typed.Choice(known)
+	return ": want " + userinput.Choice(known)
 }

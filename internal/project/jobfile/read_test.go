@@ -10,7 +10,7 @@ import (
 
 	"gavel/internal/ociimage"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 )
 
 const sample = `[defaults]
@@ -72,10 +72,10 @@ func TestJobsBecomeOptions(t *testing.T) {
 }
 
 func TestAsEditorsSaveIt(t *testing.T) {
-	way := func(name, old, replaced, cause string) typedtest.Way {
-		return typedtest.Way{Name: name, Raw: []byte(strings.Replace(sample, old, replaced, 1)), Cause: cause}
+	way := func(name, old, replaced, cause string) userinputtest.Way {
+		return userinputtest.Way{Name: name, Raw: []byte(strings.Replace(sample, old, replaced, 1)), Cause: cause}
 	}
-	typedtest.Hold(t, append(typedtest.Ways(sample),
+	userinputtest.Hold(t, append(userinputtest.Ways(sample),
 		way("indented", "\nimage", "\n\t image", ""),
 		way("with curly quotes", `"debian"`, "“debian”", "curly quotes"),
 		way("with a special blank", "image =", "image\u00a0=", "special blank"),

@@ -12,7 +12,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"github.com/pelletier/go-toml/v2/unstable"
 
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 // value is a TOML value with its position in the file. Values are built from the TOML library's parser, because its
@@ -33,7 +33,7 @@ func parse(raw []byte) (*value, error) {
 	if len(raw) > 2*MaxBytes+2 {
 		return nil, tooLarge
 	}
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	reapi "gavel/api/action"
 	"gavel/internal/testkit/files"
 	"gavel/verify/attest"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 // monorepo makes the repository origin. It has a submodule, and merges of branches that began before its tags.
@@ -151,7 +151,7 @@ func TestSourceOfEveryCheckout(t *testing.T) {
 	commit := script(t, top, monorepo+`git clone -q origin bare-bones; git -C origin worktree add -q ../worktree
 		git -C worktree submodule -q update --init; echo S3CRET >origin/state; git -C origin rev-parse HEAD`)
 	url := "git+https://example.org/a.git@" + commit
-	root, err := source.Tree(t.Context(), top+"/origin", commit)
+	root, err := gitsource.Tree(t.Context(), top+"/origin", commit)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,9 +9,9 @@ import (
 	"regexp"
 
 	"gavel/cas/tree"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/internal/farmdir"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 // maxTextBytes limits the size of files that are compared with the commit's text.
@@ -39,7 +39,7 @@ func (s *selection) undoCheckoutFilters(ctx context.Context, commit string, entr
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		if source.BlobID(commit, content) == id {
+		if gitsource.BlobID(commit, content) == id {
 			continue
 		}
 		own := asCommitted(commit, id, content)
@@ -68,7 +68,7 @@ var expandedID = regexp.MustCompile(`\$Id: [^$\n]*\$`)
 // of conversions gives the content with the blob id `id`.
 func asCommitted(commit, id string, content []byte) []byte {
 	steps := []func([]byte) []byte{
-		typed.UTF8,
+		userinput.UTF8,
 		func(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n")) },
 		func(b []byte) []byte { return expandedID.ReplaceAll(b, []byte("$$Id$$")) },
 	}
@@ -79,7 +79,7 @@ func asCommitted(commit, id string, content []byte) []byte {
 				own = step(own)
 			}
 		}
-		if source.BlobID(commit, own) == id {
+		if gitsource.BlobID(commit, own) == id {
 			return own
 		}
 	}

@@ -22,7 +22,7 @@ import (
 	"gavel/internal/farmdir"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/longtest"
-	"gavel/internal/testkit/typedtest"
+	"gavel/internal/testkit/userinputtest"
 	"gavel/verify/keys"
 )
 
@@ -220,8 +220,8 @@ func TestIgnoreFileUnderOtherNames(t *testing.T) {
 // could be uploaded by mistake.
 func TestIgnoreFileAsPeopleSaveIt(t *testing.T) {
 	dir := t.TempDir()
-	ways := append(typedtest.Ways("# mine\n*.log\nbuild/\n"), typedtest.Way{Name: "in a code page", Raw: []byte("*.log\ngeh\xe9im\n"), Cause: `line 2, "geh\xe9im", is not in UTF-8`})
-	typedtest.Hold(t, ways, func(raw []byte) (ignore.Patterns, error) {
+	ways := append(userinputtest.Ways("# mine\n*.log\nbuild/\n"), userinputtest.Way{Name: "in a code page", Raw: []byte("*.log\ngeh\xe9im\n"), Cause: `line 2, "geh\xe9im", is not in UTF-8`})
+	userinputtest.Hold(t, ways, func(raw []byte) (ignore.Patterns, error) {
 		files.Write(t, dir, map[string]string{IgnoreName: string(raw)})
 		return (&selection{dir: dir}).readGavelIgnore(".")
 	})

@@ -17,7 +17,7 @@ import (
 	"gavel/internal/display/words"
 	"gavel/internal/project/gitconfig"
 	"gavel/verify/attest"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 // gitDirectory is the name of the directory in which a checkout has git's own files.
@@ -53,7 +53,7 @@ func (o *Inputs) selectCommit(ctx context.Context, progress func(tree.Progress))
 	if gitconfig.InText(repository) == gitconfig.Found {
 		return nil, nil, refusal.Malformed("--source: the URL will be published, but has a token before its @: remove the token")
 	}
-	root, err := source.Tree(ctx, o.Dir, commit)
+	root, err := gitsource.Tree(ctx, o.Dir, commit)
 	if err != nil {
 		return nil, nil, refusal.Unsubmitted(fmt.Errorf("--source: %w", err))
 	}

@@ -7,7 +7,7 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
@@ -89,7 +89,7 @@ func (b *Bundle) unusable(err error) {
 }
 
 func (b *Bundle) addFailuresBelow() {
-	b.Failures = failure.Merge(b.Report, b.Failures, b.Below, b.Below.Failures, "")
+	b.Failures = checkfailure.Merge(b.Report, b.Failures, b.Below, b.Below.Failures, "")
 }
 
 // checkGraph checks the steps that led to the file. The text `from` tells the reader where the graph came from. All
@@ -138,6 +138,6 @@ func (b *Bundle) noteUncheckedSteps(why string) {
 func (b *Bundle) noteUnavailableSteps(why string) {
 	b.noteUncheckedSteps(why)
 	if b.needsSteps {
-		b.Failures = failure.AddShortfall(b.Report, b.Failures, headline.Unchecked, "the steps that made the build's inputs cannot be counted: "+why)
+		b.Failures = checkfailure.AddShortfall(b.Report, b.Failures, headline.Unchecked, "the steps that made the build's inputs cannot be counted: "+why)
 	}
 }

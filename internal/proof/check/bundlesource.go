@@ -13,12 +13,12 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
+	"gavel/verify/gitsource"
 	"gavel/verify/keys"
-	"gavel/verify/source"
 )
 
 // ComparedInputs begins the fact that the comparison with a clone adds to a bundle's report.
@@ -124,17 +124,17 @@ func (r *Request) compareTree(ctx context.Context, b *Bundle, signed *attest.Rec
 	if why := jobs.whyUnknown(at); why != "" && b.Below == nil { // the check of a graph has said so already
 		b.Weaken(headline.UnreadJobs, why)
 		if !r.Lax {
-			b.Failures = failure.AddShortfall(b.Report, b.Failures, headline.UnreadJobs, why)
+			b.Failures = checkfailure.AddShortfall(b.Report, b.Failures, headline.UnreadJobs, why)
 		}
 	}
-	var root *source.Root
+	var root *gitsource.Root
 	if signed.DependencyRoot == (attest.Digest{}) {
-		root, err = source.Check(ctx, r.Source, c.Commit, signed.InputRoot.SHA256, signed.InputRoot.SizeBytes)
+		root, err = gitsource.Check(ctx, r.Source, c.Commit, signed.InputRoot.SHA256, signed.InputRoot.SizeBytes)
 	} else {
-		root, err = source.CheckBeside(ctx, r.Source, c.Commit, signed.InputRoot.SHA256, signed.InputRoot.SizeBytes, signed.DependencyRoot)
+		root, err = gitsource.CheckBeside(ctx, r.Source, c.Commit, signed.InputRoot.SHA256, signed.InputRoot.SizeBytes, signed.DependencyRoot)
 	}
 	switch {
-	case errors.Is(err, source.ErrOtherRoot), errors.Is(err, source.ErrTree):
+	case errors.Is(err, gitsource.ErrOtherRoot), errors.Is(err, gitsource.ErrTree):
 		b.Fail("%v", err)
 		return nil
 	case err != nil:

@@ -7,7 +7,7 @@ import (
 
 	"gavel/internal/proof/requirement"
 	"gavel/verify/attest"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 // A gavel.toml that cannot be read made a bundle unconfirmed, but the bundle passed once its graph.proof was deleted.
@@ -19,7 +19,7 @@ func TestABundleWithoutItsGraphNeedsReadableJobs(t *testing.T) {
 		r.Source, r.File = t.TempDir(), "other"
 		sh(t, r.Source, "git init -q; echo '"+jobs+"' >gavel.toml; git add .; git commit -qm jobs")
 		r.Checkout = must(OpenCheckout(t.Context(), r.Source))
-		root := must(source.Tree(t.Context(), r.Source, r.Checkout.Commit))
+		root := must(gitsource.Tree(t.Context(), r.Source, r.Checkout.Commit))
 		signed := new(attest.Recipe)
 		signed.Source = "git+https://example.org/r@" + r.Checkout.Commit
 		signed.InputRoot = attest.Digest{SHA256: root.SHA256, SizeBytes: root.SizeBytes}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"gavel/internal/base/shortid"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/cirun"
-	"gavel/internal/proof/failure"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/requirement"
 	"gavel/raftfsm/build"
@@ -138,7 +138,7 @@ func (q *inquiry) findMakers() bool {
 }
 
 // followInputs checks a file that no job declares. Each input of a step must be a file of the commit, the output of
-// another step, or on the table of package judge.
+// another step, or on the table of package stepdemands.
 func (q *inquiry) followInputs() *Report {
 	made := q.made
 	if err := q.graph.locateTrees(q.Checkout); err != nil {
@@ -202,7 +202,7 @@ func (q *inquiry) openFarm() {
 		return
 	}
 	newest, err := q.farm.With(q.StatusLists...)
-	if errors.Is(err, failure.ErrLost) {
+	if errors.Is(err, checkfailure.ErrLost) {
 		q.openBuilds() // with the proof's own list, so that a recovery is not blamed for forged evidence
 	}
 	if err != nil && q.report.Verified() {

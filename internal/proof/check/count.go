@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"gavel/internal/assurance"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/headline"
 )
 
@@ -13,7 +13,7 @@ import (
 // if the farm is not named, or if it is a trial farm that counts as one machine.
 func (r *Report) Rebuildable() bool {
 	return r.Genuine() && !slices.ContainsFunc(r.Failures, func(f string) bool {
-		brief := failure.ShortfallOf(r, f)
+		brief := checkfailure.ShortfallOf(r, f)
 		return brief == headline.Unnamed || brief == headline.Trial
 	})
 }

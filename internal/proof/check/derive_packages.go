@@ -73,4 +73,3 @@ func (d *derivation) takesPackages(env map[string]string) bool {
 	}
 	return strings.HasPrefix(env["GOTOOLCHAIN"], "go")
 }
-

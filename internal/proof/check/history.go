@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"gavel/internal/base/checkout"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 // describedID matches the end of the output of git describe for a commit after a tag.
@@ -58,7 +58,7 @@ func historyOf(ctx context.Context, top, commit string) history {
 func reaches(ctx context.Context, clone, commit string) (bool, error) {
 	unreached, err := checkout.Git(ctx, clone, "rev-list", "--max-count=1", commit, "--not", "--exclude=refs/stash", "--all", "--").Output()
 	if err != nil {
-		return false, fmt.Errorf("%w: %s has no commit %s: run git fetch", source.ErrRepository, clone, commit)
+		return false, fmt.Errorf("%w: %s has no commit %s: run git fetch", gitsource.ErrRepository, clone, commit)
 	}
 	return len(unreached) == 0, nil
 }

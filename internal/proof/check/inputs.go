@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"gavel/internal/proof/headline"
-	"gavel/internal/proof/judge"
+	"gavel/internal/proof/stepdemands"
 )
 
 // proveAgain is the advice for a step that may only be missing from the proof.
@@ -19,7 +19,7 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 	r := q.report
 	inputs = slices.DeleteFunc(slices.Clone(inputs), func(in *input) bool {
 		exempt := q.exemption(in)
-		return in.class == classMade || exempt == judge.Package || exempt == judge.Directory
+		return in.class == classMade || exempt == stepdemands.Package || exempt == stepdemands.Directory
 	})
 	slices.SortStableFunc(inputs, func(a, b *input) int { return strings.Compare(a.path, b.path) })
 	type named struct {
@@ -40,18 +40,18 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 		listed[named{leaf, in.class}] = true
 		list := &r.Unexplained
 		switch exempt := q.exemption(in); {
-		case in.class == classEmpty, exempt == judge.RunfilesMark:
+		case in.class == classEmpty, exempt == stepdemands.RunfilesMark:
 			list = &r.Empty
-		case exempt == judge.Source, exempt == judge.Uncompared:
+		case exempt == stepdemands.Source, exempt == stepdemands.Uncompared:
 			list = &r.Sources
 			if in.class == classRewritten {
 				r.Rewritten++
 			}
-		case exempt == judge.Git:
+		case exempt == stepdemands.Git:
 			list = &r.Git
-		case exempt == judge.Tool:
+		case exempt == stepdemands.Tool:
 			list = &r.ToolInputs
-		case exempt == judge.Pinned:
+		case exempt == stepdemands.Pinned:
 			list = &r.Pinned
 		case in.class == classRunfile, in.class == classUnmade, q.AllowUnexplained && (in.class == classUnexplained || in.class == classCircular),
 			q.lenient && in.class == classFaulty && !in.made.contradicted():
@@ -72,30 +72,30 @@ func (q *inquiry) checkLeaves(inputs []*input) {
 }
 
 // exemption returns the reason why an input needs no step, or nil if it needs one.
-func (q *inquiry) exemption(in *input) *judge.Exemption {
+func (q *inquiry) exemption(in *input) *stepdemands.Exemption {
 	switch in.class {
 	case classSource, classRewritten:
-		return judge.Source
+		return stepdemands.Source
 	case classPackage:
-		return judge.Package
+		return stepdemands.Package
 	case classGit:
-		return judge.Git
+		return stepdemands.Git
 	case classRunfilesMark:
-		return judge.RunfilesMark
+		return stepdemands.RunfilesMark
 	case classDirectory:
-		return judge.Directory
+		return stepdemands.Directory
 	case classTool:
-		return judge.Tool
+		return stepdemands.Tool
 	case classUncompared:
-		return judge.Uncompared
+		return stepdemands.Uncompared
 	case classEmpty:
 		if q.Checkout == nil {
-			return judge.Uncompared
+			return stepdemands.Uncompared
 		}
-		return judge.Tool
+		return stepdemands.Tool
 	}
 	if q.pinned(in) {
-		return judge.Pinned
+		return stepdemands.Pinned
 	}
 	return nil
 }

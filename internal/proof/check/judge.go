@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"gavel/internal/proof/headline"
-	"gavel/internal/proof/judge"
+	"gavel/internal/proof/stepdemands"
 	"gavel/verify/dossier"
 	"gavel/verify/policy"
 )
@@ -13,9 +13,9 @@ import (
 // judge applies all the reader's demands to every step, and to the inputs that no step made. The checks of a file, a
 // proof, a bundle's graph and a release all end here, also in a browser. The evidence must be verified.
 func (q *inquiry) judge(steps []*step, inputs []*input) {
-	rulings := make([]judge.Ruling, len(steps))
+	rulings := make([]stepdemands.Ruling, len(steps))
 	for i, s := range steps {
-		demands := judge.Demands{Bar: q.Bar, Policy: q.Policy}
+		demands := stepdemands.Demands{Bar: q.Bar, Policy: q.Policy}
 		if s.Build == q.bundled {
 			demands.Policy = nil
 		}
@@ -45,7 +45,7 @@ func (q *inquiry) policyEvidence(s *step) *policy.Evidence {
 
 // reportViolations adds a failure for each rule of the policy that a step breaks, and for each input of the build tool
 // that the policy does not allow.
-func (q *inquiry) reportViolations(steps []*step, rulings []judge.Ruling, inputs []*input) {
+func (q *inquiry) reportViolations(steps []*step, rulings []stepdemands.Ruling, inputs []*input) {
 	r, p := q.report, q.Policy
 	if !q.Trust.Pinned && !p.NamesFarm() {
 		r.Fail("the policy names no farm to trust: name the farm with --cluster or --genesis, or list its key in the policy's clusters")
@@ -73,7 +73,7 @@ func (q *inquiry) reportViolations(steps []*step, rulings []judge.Ruling, inputs
 }
 
 // holdToBar adds a failure for each demand of the reader's bar that the evidence does not meet.
-func (q *inquiry) holdToBar(steps []*step, rulings []judge.Ruling) {
+func (q *inquiry) holdToBar(steps []*step, rulings []stepdemands.Ruling) {
 	r := q.report
 	if !r.Farm.Named && q.Policy == nil { // with a policy, q.reportViolations reports this failure
 		r.fallShort(headline.Unnamed, q.Trust.NotNamed().Error())

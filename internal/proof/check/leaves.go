@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/stepdemands"
 	"gavel/verify/attest"
 )
 
@@ -130,7 +130,7 @@ func (in *input) classifyAsLeaf(checkout *Checkout) class {
 		return classDirectory
 	case compared != classUnexplained:
 		return compared
-	case judge.IsRunfilesMark(in.path, in.sum) && generated(in.path):
+	case stepdemands.IsRunfilesMark(in.path, in.sum) && generated(in.path):
 		return classRunfilesMark
 	case empty && (checkout == nil || in.fromTool(true)):
 		return classEmpty

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"gavel/internal/assurance"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/headline"
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/requirement"
+	"gavel/internal/proof/stepdemands"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 	"gavel/verify/policy"
@@ -71,7 +71,7 @@ type Report struct {
 	// InRelease is true if the file or its proof belongs to a release, but was not checked against that release's commit.
 	InRelease bool `json:"-"`
 
-	failure.Kinds `json:"-"`
+	checkfailure.Kinds `json:"-"`
 
 	bar            requirement.Bar
 	trialAllowed   bool          // the reader accepts a trial farm of somebody else
@@ -176,7 +176,7 @@ func newReport(file lineage.Sum) *Report {
 }
 
 // Verdict returns the result of the check.
-func (r *Report) Verdict() requirement.Verdict { return failure.VerdictOf(r, r.Failures) }
+func (r *Report) Verdict() requirement.Verdict { return checkfailure.VerdictOf(r, r.Failures) }
 
 // Verified reports whether there are no failures, so that the file meets the reader's bar.
 func (r *Report) Verified() bool { return len(r.Failures) == 0 }
@@ -185,7 +185,7 @@ func (r *Report) Verified() bool { return len(r.Failures) == 0 }
 func (r *Report) Genuine() bool { return r.Verdict() != requirement.Failed }
 
 // Grave returns the failures that no lower bar excuses.
-func (r *Report) Grave() []string { return failure.Grave(r, r.Failures) }
+func (r *Report) Grave() []string { return checkfailure.Grave(r, r.Failures) }
 
 // OfFailedBuild reports whether the records agree, and the verdict is requirement.Failed only because a command failed.
 func (r *Report) OfFailedBuild() bool {
@@ -203,11 +203,11 @@ func (r *Report) MarshalJSON() ([]byte, error) {
 
 // Fail adds a failure that no lower bar excuses.
 func (r *Report) Fail(format string, args ...any) {
-	r.Failures = failure.Add(r, r.Failures, fmt.Sprintf(format, args...))
+	r.Failures = checkfailure.Add(r, r.Failures, fmt.Sprintf(format, args...))
 }
 
 func (r *Report) fallShort(brief headline.Shortfall, sentence string) {
-	r.Failures = failure.AddShortfall(r, r.Failures, brief, sentence)
+	r.Failures = checkfailure.AddShortfall(r, r.Failures, brief, sentence)
 }
 
 // addDoubt records a reason why a strict check refuses the file, in a brief form and as a sentence.
@@ -282,7 +282,7 @@ func (r *Report) describeSteps(steps []*step, last *step) {
 	}
 	weakest := slices.MinFunc(r.Steps, func(a, b Step) int { return cmp.Compare(strength(a.Assurance), strength(b.Assurance)) })
 	r.Weakest, r.last = &weakest, &r.Steps[slices.Index(steps, last)]
-	refusal := func(s Step) error { return judge.Demands{Bar: r.bar}.Step(s.Assurance, nil).Unconfirmed }
+	refusal := func(s Step) error { return stepdemands.Demands{Bar: r.bar}.Step(s.Assurance, nil).Unconfirmed }
 	if at := slices.IndexFunc(r.Steps, func(s Step) bool { return refusal(s) != nil }); at >= 0 {
 		s := r.Steps[at]
 		r.addDoubt(headline.Of(refusal(s)), fmt.Sprintf("step %s: %v. To build such steps again, run %s", s.name, refusal(s), r.bar.ConfirmCommand()))
@@ -298,7 +298,7 @@ func strength(a assurance.Assurance) int {
 }
 
 // unconfirmed says why a strict check refuses a result, or is nil.
-func unconfirmed(a assurance.Assurance) error { return judge.Demands{}.Step(a, nil).Unconfirmed }
+func unconfirmed(a assurance.Assurance) error { return stepdemands.Demands{}.Step(a, nil).Unconfirmed }
 
 func (q *inquiry) describeLog() {
 	log := &Log{StatusAt: q.farm.SignedAt}

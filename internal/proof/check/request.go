@@ -16,7 +16,7 @@ import (
 	"gavel/internal/base/checkout"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/dossier"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 // Request holds the command-line options of a check.
@@ -64,7 +64,7 @@ func (r *Request) location() location { return locate(r.File, r.Checkout.top) }
 
 // openCheckout reads a commit. revision is "HEAD" or a full id.
 func openCheckout(ctx context.Context, dir, revision string) (*Checkout, error) {
-	c, err := source.At(ctx, dir, revision)
+	c, err := gitsource.At(ctx, dir, revision)
 	if err != nil {
 		return nil, err
 	}

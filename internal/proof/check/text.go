@@ -12,7 +12,7 @@ import (
 	"gavel/internal/assurance"
 	"gavel/internal/base/plural"
 	"gavel/internal/base/printable"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/headline"
 	"gavel/verify/dossier"
 )
@@ -25,7 +25,7 @@ func (r *Report) Headline() string {
 	case !r.Genuine():
 		return headline.NotVerified
 	case !r.Verified():
-		return failure.ShortfallOf(r, r.Failures[0]).Refusal()
+		return checkfailure.ShortfallOf(r, r.Failures[0]).Refusal()
 	}
 	return headline.Facts{
 		Bar: r.bar, TrialAllowed: r.trialAllowed, Doubt: r.firstDoubt(), Unnamed: r.Farm != nil && !r.Farm.Named, SHA256: r.SHA256,

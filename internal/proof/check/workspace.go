@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/stepdemands"
 	"gavel/verify/attest"
 )
 
@@ -17,18 +17,18 @@ var workspaceMarks = []string{"MODULE.bazel", "REPO.bazel", "WORKSPACE.bazel", "
 
 // RunfilesOfWorkspace explains runfiles as a check without a commit does. A runfile needs no step if it is Bazel's own,
 // belongs to another repository, or equals a source of the workspace around the working directory.
-func RunfilesOfWorkspace() judge.Runfiles {
+func RunfilesOfWorkspace() stepdemands.Runfiles {
 	type source struct {
 		name string
 		sum  lineage.Sum
 	}
 	known := map[source]bool{} // many programs share a runfile
-	return func(path string, sum lineage.Sum) *judge.Exemption {
+	return func(path string, sum lineage.Sum) *stepdemands.Exemption {
 		switch {
-		case judge.IsRunfilesMark(path, sum):
-			return judge.RunfilesMark
+		case stepdemands.IsRunfilesMark(path, sum):
+			return stepdemands.RunfilesMark
 		case runfileOfTool(path):
-			return judge.Tool
+			return stepdemands.Tool
 		}
 		_, name := splitRunfile(path)
 		s := source{name, sum}
@@ -36,7 +36,7 @@ func RunfilesOfWorkspace() judge.Runfiles {
 			known[s] = inWorkspace(name, sum)
 		}
 		if known[s] {
-			return judge.Source
+			return stepdemands.Source
 		}
 		return nil
 	}

@@ -10,8 +10,8 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/stepdemands"
 	"gavel/raftfsm/build"
 )
 
@@ -78,7 +78,7 @@ type Survey struct {
 
 // NewSurvey returns an empty Survey. A step counts as flawed if it is confirmed by fewer than `validators` parties
 // besides the first. runfiles may be nil.
-func NewSurvey(farm lineage.Farm, check Checker, validators int, runfiles judge.Runfiles) *Survey {
+func NewSurvey(farm lineage.Farm, check Checker, validators int, runfiles stepdemands.Runfiles) *Survey {
 	w := newWalker(farm, Options{})
 	w.validators = validators
 	w.surveying = true
@@ -200,12 +200,12 @@ func (v *Survey) Unexplained() (paths []string) {
 // come from Bazel at one path and from a local command at another, so each path counts.
 func (w *walker) notePlace(f *file, path string) {
 	program, _, isRunfile := strings.Cut(path, ".runfiles/")
-	var exempt *judge.Exemption
+	var exempt *stepdemands.Exemption
 	if isRunfile && w.runfiles != nil {
 		exempt = w.runfiles(path, f.sum)
 	}
 	switch {
-	case exempt == judge.Source: // Bazel's links to it, such as the program of an sh_test, are explained too
+	case exempt == stepdemands.Source: // Bazel's links to it, such as the program of an sh_test, are explained too
 		f.source = true
 		return
 	case exempt != nil:

@@ -13,8 +13,8 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/base/shortid"
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/stepdemands"
 	"gavel/raftfsm/build"
 )
 
@@ -113,7 +113,7 @@ type walker struct {
 	unchecked [][]byte
 	// validators is the number of validators that a Survey requires for each step.
 	validators int
-	runfiles   judge.Runfiles // of a Survey; may be nil
+	runfiles   stepdemands.Runfiles // of a Survey; may be nil
 }
 
 // fileKey identifies a file. The path is empty unless it decides which steps can have made the file.

@@ -54,7 +54,7 @@ func (s Shortfall) String() string { return Shortfalls[s] }
 // Refusal returns the headline of a file that fails for this shortfall.
 func (s Shortfall) Refusal() string { return NotVerified + " (" + s.String() + ")" }
 
-// Of returns the shortfall of a result that package judge refuses with err.
+// Of returns the shortfall of a result that package stepdemands refuses with err.
 func Of(err error) Shortfall {
 	switch {
 	case errors.Is(err, assurance.ErrNotRebuilt):

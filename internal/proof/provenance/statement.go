@@ -1,5 +1,5 @@
 // Package provenance writes the cluster's SLSA provenance for one action or for a finished file. It also verifies the
-// provenance of a file. The package signs nothing and trusts its caller: package signer decides which statements the
+// provenance of a file. The package signs nothing and trusts its caller: package provenancesigner decides which statements the
 // farm signs. Equal facts encode to equal bytes.
 package provenance
 

@@ -1,6 +1,6 @@
 // Package requirement defines what every check of a file demands, and how a check ends. The full bar is a farm that the reader
 // has named, steps that succeeded, two more machines for each step, and no unexplained input. The package holds only
-// these values: package judge applies them to a step.
+// these values: package stepdemands applies them to a step.
 package requirement
 
 import (

@@ -8,7 +8,7 @@ import (
 
 	"gavel/internal/assurance"
 	"gavel/internal/proof/check"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/headline"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/requirement"
@@ -24,15 +24,15 @@ func lacksSigner(given *dossier.Given, r *dossier.Report, failures []string) boo
 		return false
 	}
 	if given.Parts[dossier.FileTranscript] != nil {
-		return failure.KindOf(r, failures[0]) == failure.UnknownOwner
+		return checkfailure.KindOf(r, failures[0]) == checkfailure.UnknownOwner
 	}
-	return failure.KindOf(r, failures[0]) == failure.UnknownSigner && statedRecipe(given, nil) != nil
+	return checkfailure.KindOf(r, failures[0]) == checkfailure.UnknownSigner && statedRecipe(given, nil) != nil
 }
 
-// contradictions returns a report's failures, except its shortfalls and those of the kind failure.Disowned. That kind
+// contradictions returns a report's failures, except its shortfalls and those of the kind checkfailure.Disowned. That kind
 // means that the record is genuine, but does not vouch for its result.
 func contradictions(r *dossier.Report) []string {
-	return slices.DeleteFunc(failure.Grave(r, r.Failures), func(f string) bool { return failure.KindOf(r, f) == failure.Disowned })
+	return slices.DeleteFunc(checkfailure.Grave(r, r.Failures), func(f string) bool { return checkfailure.KindOf(r, f) == checkfailure.Disowned })
 }
 
 // ofBundle checks the attestations of one build. The answer's graph has one step.
@@ -50,7 +50,7 @@ func ofBundle(given *dossier.Given) (*Answer, error) {
 	if len(bad) > 0 || r.Assurance == nil {
 		switch {
 		case a.rejectUntrusted(given, readPartAgain(given, dossier.FileGenesis), readPartAgain(given, dossier.FileStatus)):
-		case len(bad) == 1 && failure.KindOf(r, bad[0]) == failure.Lost:
+		case len(bad) == 1 && checkfailure.KindOf(r, bad[0]) == checkfailure.Lost:
 			a.setEnding(Rejected, "Not verified: the farm lost this record", "The record was made before a recovery of the farm, which did not keep it.")
 			a.addReason(bad)
 		case lacksSigner(given, r, bad):
@@ -70,7 +70,7 @@ func ofBundle(given *dossier.Given) (*Answer, error) {
 		a.setPassed(r.Headline())
 	default:
 		a.addCount(r.Count, r.Counted())
-		a.setShort(failure.ShortfallOf(r, r.Failures[0]), r.Failures[0])
+		a.setShort(checkfailure.ShortfallOf(r, r.Failures[0]), r.Failures[0])
 	}
 	if r.Account != "" && r.Genuine() {
 		a.say("The account %q chose the command.", r.Account)

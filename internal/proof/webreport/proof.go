@@ -9,7 +9,7 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/proof/check"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
@@ -133,7 +133,7 @@ func (a *Answer) setGenuine(r *check.Report) {
 	if r.Verified() {
 		a.setPassed(r.Headline())
 	} else {
-		a.setShort(failure.ShortfallOf(r, r.Failures[0]), r.Failures[0])
+		a.setShort(checkfailure.ShortfallOf(r, r.Failures[0]), r.Failures[0])
 	}
 }
 

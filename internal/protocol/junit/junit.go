@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/printable"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 )
 
 const (
@@ -80,7 +80,7 @@ func Read(raw []byte) (Counts, error) {
 	if len(raw) > MaxBytes {
 		return Counts{}, fmt.Errorf("it has %d bytes, but gavel reads at most %d", len(raw), MaxBytes)
 	}
-	text, err := typed.Text(raw)
+	text, err := userinput.Text(raw)
 	if err != nil {
 		return Counts{}, err
 	}

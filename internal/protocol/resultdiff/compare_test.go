@@ -11,7 +11,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/disk"
-	"gavel/internal/testkit/samples"
+	"gavel/internal/testkit/samplebuilds"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/verify/diff"
@@ -42,7 +42,7 @@ func TestDiffOfABuild(t *testing.T) {
 		t.Fatal(err)
 	}
 	delivered := opened(t, store, "worker-1", "on 2026-01-02", false)
-	b := &gavelv1.Build{Id: samples.ID(7), State: build.Settled.String(), Result: delivered.Result, Attempts: []*gavelv1.Attempt{
+	b := &gavelv1.Build{Id: samplebuilds.ID(7), State: build.Settled.String(), Result: delivered.Result, Attempts: []*gavelv1.Attempt{
 		opened(t, store, "worker-2", "on 2026-01-09", false), delivered, opened(t, store, "worker-3", "on 2026-01-09", false), opened(t, store, "worker-1", "on 2026-01-02", false),
 	}}
 	answer, err := Compare(t.Context(), store, b, diff.Options{}, 0)
@@ -71,15 +71,15 @@ func TestDiffOfABuild(t *testing.T) {
 }
 
 func TestSidesOfADifference(t *testing.T) {
-	a, others := splitByResult(samples.Judged())
+	a, others := splitByResult(samplebuilds.Judged())
 	if a == nil || a.name != "worker-3" || len(others) != 2 || others[0].name != "worker-8" || others[1].name != "worker-8 (second try)" {
 		t.Errorf("got %v against %v", a, others)
 	}
-	if _, others := splitByResult(&gavelv1.Build{Result: samples.ID(1), Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 1), samples.Attempt(0, 1, "2", 1)}}); len(others) != 0 {
+	if _, others := splitByResult(&gavelv1.Build{Result: samplebuilds.ID(1), Attempts: []*gavelv1.Attempt{samplebuilds.Attempt(0, 0, "1", 1), samplebuilds.Attempt(0, 1, "2", 1)}}); len(others) != 0 {
 		t.Errorf("equal results have sides: %v", others)
 	}
 	// No result is delivered, so the first one is compared with the rest.
-	a, others = splitByResult(&gavelv1.Build{Attempts: []*gavelv1.Attempt{samples.Attempt(0, 0, "1", 4), samples.Attempt(0, 1, "2", 5)}})
+	a, others = splitByResult(&gavelv1.Build{Attempts: []*gavelv1.Attempt{samplebuilds.Attempt(0, 0, "1", 4), samplebuilds.Attempt(0, 1, "2", 5)}})
 	if a.name != "worker-1" || len(others) != 1 {
 		t.Errorf("got %v against %v", a, others)
 	}

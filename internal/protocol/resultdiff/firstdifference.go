@@ -11,8 +11,8 @@ import (
 	"gavel/cas"
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
+	"gavel/verify/compareresults"
 	"gavel/verify/diff"
-	"gavel/verify/result"
 )
 
 // party is one side of a comparison of results: a worker, its run of the build, and the manifest of its result.
@@ -72,10 +72,10 @@ func compareSides(ctx context.Context, store cas.Store, a *party, others []*part
 		if !o.read(ctx, store) {
 			continue
 		}
-		differences := result.Compare(a.manifest, o.manifest)
-		var first *result.ByteDifference
+		differences := compareresults.Compare(a.manifest, o.manifest)
+		var first *compareresults.ByteDifference
 		cause := ""
-		if path, ok := result.FirstContent(differences); ok {
+		if path, ok := compareresults.FirstContent(differences); ok {
 			var err error
 			first, err = firstDifferingByte(ctx, store, a.manifest, o.manifest, path)
 			if errors.Is(err, cas.ErrNotFound) {
@@ -85,7 +85,7 @@ func compareSides(ctx context.Context, store cas.Store, a *party, others []*part
 				cause = causeAt(ctx, store, a.manifest, o.manifest, path)
 			}
 		}
-		return result.Explain(a.name, o.name, differences, first) + cause
+		return compareresults.Explain(a.name, o.name, differences, first) + cause
 	}
 	return ""
 }
@@ -119,7 +119,7 @@ func (p *party) read(ctx context.Context, store cas.Store) bool {
 }
 
 // firstDifferingByte returns the first byte in which the file at path differs between the results a and b.
-func firstDifferingByte(ctx context.Context, store cas.Store, a, b *build.Manifest, path string) (*result.ByteDifference, error) {
+func firstDifferingByte(ctx context.Context, store cas.Store, a, b *build.Manifest, path string) (*compareresults.ByteDifference, error) {
 	left, err := openOutput(ctx, store, a, path)
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func firstDifferingByte(ctx context.Context, store cas.Store, a, b *build.Manife
 		return nil, err
 	}
 	defer right.Close()
-	return result.FirstDifference(left, right)
+	return compareresults.FirstDifference(left, right)
 }
 
 func openOutput(ctx context.Context, store cas.Store, m *build.Manifest, path string) (io.ReadCloser, error) {

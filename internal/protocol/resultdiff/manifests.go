@@ -11,9 +11,9 @@ import (
 	"gavel/internal/base/retry"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
+	"gavel/verify/compareresults"
 	"gavel/verify/diff"
 	"gavel/verify/evidence"
-	"gavel/verify/result"
 )
 
 // Log reads the files of a farm's transparency log.
@@ -73,7 +73,7 @@ func (p *party) placeholderManifest() *build.Manifest {
 
 // Files compares the lists of files of a build's runs, apart from rechecks, which no worker uploads. It returns
 // nil unless it can read them all before ctx ends, because a missing run may differ in other files.
-func Files(ctx context.Context, store cas.Store, b *gavelv1.Build) (all []result.Difference) {
+func Files(ctx context.Context, store cas.Store, b *gavelv1.Build) (all []compareresults.Difference) {
 	first, others := splitByResult(b)
 	others = slices.DeleteFunc(others, func(p *party) bool { return p.attempt.Round == build.RoundRecheck.String() })
 	read := func(p *party) bool { return p.read(ctx, store) }
@@ -83,7 +83,7 @@ func Files(ctx context.Context, store cas.Store, b *gavelv1.Build) (all []result
 				return nil
 			}
 		}
-		all = append(all, result.Compare(first.manifest, group[slices.IndexFunc(group, read)].manifest)...)
+		all = append(all, compareresults.Compare(first.manifest, group[slices.IndexFunc(group, read)].manifest)...)
 	}
 	return all
 }

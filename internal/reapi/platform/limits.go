@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"gavel/api/action"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/escrow"
 	"gavel/sandbox"
@@ -110,7 +110,7 @@ func unitOf(row *build.PlatformRow) (int64, error) {
 	if unit == "" || unit[0] > '9' {
 		unit = "1" + unit
 	}
-	return typed.Bytes(unit, 1)
+	return userinput.Bytes(unit, 1)
 }
 
 func size(row *build.PlatformRow, text string) (int64, error) {
@@ -121,7 +121,7 @@ func size(row *build.PlatformRow, text string) (int64, error) {
 	if strings.HasSuffix(text, "i") { // as Kubernetes writes it
 		text += "B"
 	}
-	return typed.Bytes(text, unit)
+	return userinput.Bytes(text, unit)
 }
 
 // minimum parses the value of a platform property that asks for a minimum number of bytes. It is like the function

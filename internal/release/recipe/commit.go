@@ -19,7 +19,7 @@ import (
 	"gavel/internal/deps/fetch"
 	"gavel/internal/ociimage"
 	"gavel/internal/project/jobfile"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 // Version is the newest version of the recipe. Every action and every proof records the version that it uses.
@@ -87,7 +87,7 @@ func open(ctx context.Context, dir, tag, file string) (_ *Commit, jobs []byte, _
 }
 
 func openAt(ctx context.Context, t *checkout.Tag, file string) (_ *Commit, jobs []byte, _ error) {
-	r, err := source.OpenRepository(ctx, t.Top, t.Commit)
+	r, err := gitsource.OpenRepository(ctx, t.Top, t.Commit)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -128,7 +128,7 @@ func (c *Commit) Close() { _ = os.RemoveAll(c.temp) } // if removal fails, the s
 func (c *Commit) Locate(err error) error { return fmt.Errorf("%s of %s: %w", c.File, c.Tag, err) }
 
 // readFile returns the commit's gavel.toml, or nil.
-func (c *Commit) readFile(r *source.Repository) ([]byte, error) {
+func (c *Commit) readFile(r *gitsource.Repository) ([]byte, error) {
 	named, dir := c.File, c.top
 	if c.Named {
 		dir = path.Dir(named)
@@ -188,7 +188,7 @@ func (c *Commit) Omitted() (names []string) {
 }
 
 // findFile searches dir and its parents for a gavel.toml. It sets c.File and c.top, and returns the file's blob id, or "".
-func (c *Commit) findFile(r *source.Repository, dir string) (string, error) {
+func (c *Commit) findFile(r *gitsource.Repository, dir string) (string, error) {
 	for ; ; dir = path.Dir(dir) {
 		for _, name := range []string{jobfile.Name, jobfile.Aside} {
 			c.File = path.Join(dir, name)
@@ -211,12 +211,12 @@ func (c *Commit) findFile(r *source.Repository, dir string) (string, error) {
 
 // descend looks up the clean path p in a commit, as far as the path exists. It returns the last entry that it found, and the
 // part of p below that entry. `rest` is empty if all of p was found.
-func descend(r *source.Repository, p string) (e source.Entry, rest string, _ error) {
-	e = source.Entry{ID: r.Tree, Mode: modeDirectory}
+func descend(r *gitsource.Repository, p string) (e gitsource.Entry, rest string, _ error) {
+	e = gitsource.Entry{ID: r.Tree, Mode: modeDirectory}
 	for p != "" && p != "." && e.Mode == modeDirectory {
 		_, list, err := r.Directory(e.ID)
 		name, after, _ := strings.Cut(p, "/")
-		at := slices.IndexFunc(list, func(e source.Entry) bool { return e.Name == name })
+		at := slices.IndexFunc(list, func(e gitsource.Entry) bool { return e.Name == name })
 		if err != nil || at < 0 {
 			return e, p, err
 		}

@@ -20,7 +20,7 @@ import (
 	"gavel/cas/tree/ignore"
 	"gavel/internal/base/checkout"
 	"gavel/internal/project/upload"
-	"gavel/verify/source"
+	"gavel/verify/gitsource"
 )
 
 // These are the file modes in git's tree objects.
@@ -41,7 +41,7 @@ const (
 
 var lfsPointer = regexp.MustCompile(`^version https://git-lfs\.github\.com/spec/v1\noid sha256:([0-9a-f]{64})\nsize (\d{1,18})\n$`)
 
-func regular(e source.Entry) bool { return e.Mode == modeFile || e.Mode == modeExecutable }
+func regular(e gitsource.Entry) bool { return e.Mode == modeFile || e.Mode == modeExecutable }
 
 type opener = func() (io.ReadCloser, error)
 
@@ -92,7 +92,7 @@ func byPath(a, b tree.Entry) int { return strings.Compare(a.Path, b.Path) }
 
 // walk holds the state for reading one repository or submodule.
 type walk struct {
-	*source.Repository
+	*gitsource.Repository
 	clone string // the directory on disk, in this repository's work tree, that corresponds to w.dir
 	at    string // the repository's path in the input tree: empty, or ending in a slash
 	git   checkout.Committed
@@ -109,7 +109,7 @@ type copied struct {
 
 // addRepository adds a directory of a commit to the inputs, together with a minimal .git directory.
 func (f *directory) addRepository(ctx context.Context, w *walk, dir string, rules *ignore.Rules) (err error) {
-	if w.Repository, err = source.OpenRepository(ctx, w.clone, w.git.ID); err != nil {
+	if w.Repository, err = gitsource.OpenRepository(ctx, w.clone, w.git.ID); err != nil {
 		return err
 	}
 	defer w.Close()
@@ -194,7 +194,7 @@ func (f *directory) addDirectory(ctx context.Context, w *walk, id, prefix string
 		return nil, fmt.Errorf("the tree has more than %d entries or %d levels", tree.DefaultLimits.Entries, tree.MaxDepth)
 	}
 	w.git.Trees = append(w.git.Trees, string(raw))
-	if at := slices.IndexFunc(list, func(e source.Entry) bool { return e.Name == upload.IgnoreName && regular(e) }); at >= 0 && !leftOut {
+	if at := slices.IndexFunc(list, func(e gitsource.Entry) bool { return e.Name == upload.IgnoreName && regular(e) }); at >= 0 && !leftOut {
 		var content bytes.Buffer
 		_, err := w.Blob(list[at].ID, maxIgnoreBytes, &content)
 		patterns, unreadable := ignore.ParseStored(content.Bytes())
@@ -216,7 +216,7 @@ func (f *directory) addDirectory(ctx context.Context, w *walk, id, prefix string
 }
 
 // add adds one entry of a git tree to the inputs. e.Name must be the entry's whole path below w.dir.
-func (f *directory) add(ctx context.Context, w *walk, e source.Entry, rules *ignore.Rules, leftOut bool) (err error) {
+func (f *directory) add(ctx context.Context, w *walk, e gitsource.Entry, rules *ignore.Rules, leftOut bool) (err error) {
 	p, isDir := w.at+e.Name, e.Mode == modeDirectory || e.Mode == modeSubmodule
 	if !leftOut && rules.Ignored(p, isDir) {
 		leftOut, f.leftOut = true, append(f.leftOut, p)

@@ -15,7 +15,7 @@ import (
 	"gavel/cas"
 	"gavel/cas/plaindir"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 func tarOf(t testing.TB, dir string) []byte {
@@ -28,7 +28,7 @@ func tarOf(t testing.TB, dir string) []byte {
 
 // A clone without the content of Git LFS could not rebuild a release, even with its inputs.
 func TestAFoldersInputsCountOnlyByTheirHashes(t *testing.T) {
-	proxy := must(registry.NewGo(registry.GoModule{Path: "example.org/lib", Version: "v1.0.0"}))
+	proxy := must(packageregistry.NewGo(packageregistry.GoModule{Path: "example.org/lib", Version: "v1.0.0"}))
 	server := httptest.NewServer(proxy)
 	defer server.Close()
 	for _, flat := range []string{"true", "false"} {

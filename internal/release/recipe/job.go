@@ -22,8 +22,8 @@ import (
 	"gavel/internal/deps"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/farmdir"
+	"gavel/internal/project/buildoptions"
 	"gavel/internal/project/jobfile"
-	"gavel/internal/project/joborder"
 	"gavel/sandbox"
 	"gavel/verify/attest"
 )
@@ -87,7 +87,7 @@ func (c *Commit) Prepare(ctx context.Context, of *jobfile.Job, config []byte) (j
 
 // command fills in the job's action, except for its inputs and packages.
 func (j *Job) command(c *Commit, config []byte) (err error) {
-	options := joborder.Options{}
+	options := buildoptions.Options{}
 	for _, o := range j.Options {
 		options[o.Flag] = append(options[o.Flag], o.Value)
 	}

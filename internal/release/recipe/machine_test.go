@@ -18,7 +18,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/base/hostos"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // version2Architectures has the actions of recipe 2 by the image's architecture. The digests come from the release 1997cb3f, and never change.
@@ -67,7 +67,7 @@ func TestTheImageChoosesTheArchitectureOfPackages(t *testing.T) {
 		files.Write(t, copies, map[string]string{fmt.Sprintf("sha512-%x", sha512.Sum512([]byte(arch))): arch, "sha256-" + cas.Of([]byte(arch)).Hash: arch})
 		files.Write(t, index, map[string]string{wheel: arch})
 		fill := strings.NewReplacer("NAME", "for"+arch, "CPU", names[0], "MARKER", `platform_machine == "`+names[1]+`"`, "WHEEL", wheel,
-			"HASH", cas.Of([]byte(arch)).OCI().String(), "SRI", registry.NPMIntegrity([]byte(arch))).Replace
+			"HASH", cas.Of([]byte(arch)).OCI().String(), "SRI", packageregistry.NPMIntegrity([]byte(arch))).Replace
 		project["package-lock.json"] += fill(`, "node_modules/NAME": {"version": "1.0.0", "integrity": "SRI", "optional": true, "cpu": ["CPU"]}`)
 		project["pnpm-lock.yaml"] += fill("  /NAME@1.0.0:\n    resolution: {integrity: SRI}\n    cpu: [CPU]\n    optional: true\n")
 		project["requirements.txt"] += fill("NAME==1.0 ; MARKER --hash=HASH\n")
@@ -115,7 +115,7 @@ func serveToolchains(t *testing.T, architectures ...string) {
 	dir := t.TempDir()
 	for _, arch := range architectures {
 		version := "v0.0.1-go1.99.1.linux-" + arch
-		proxy := must(registry.NewGo(registry.GoModule{Path: "golang.org/toolchain", Version: version, Files: map[string]string{"bin/go": arch}}))
+		proxy := must(packageregistry.NewGo(packageregistry.GoModule{Path: "golang.org/toolchain", Version: version, Files: map[string]string{"bin/go": arch}}))
 		for _, kind := range []string{".zip", ".mod", ".info"} {
 			name, answer := "golang.org/toolchain/@v/"+version+kind, httptest.NewRecorder()
 			proxy.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, "/"+name, nil))

@@ -18,7 +18,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/internal/project/upload"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 	"gavel/sandbox"
 )
 
@@ -222,7 +222,7 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 }
 
 func TestPackagesComeFromTheFolderOnlyIfTheLockHasThem(t *testing.T) {
-	proxy := must(registry.NewGo(registry.GoModule{Path: "example.org/lib", Version: "v1.0.0", Files: map[string]string{"lib.go": "package lib\n"}}))
+	proxy := must(packageregistry.NewGo(packageregistry.GoModule{Path: "example.org/lib", Version: "v1.0.0", Files: map[string]string{"lib.go": "package lib\n"}}))
 	server := httptest.NewServer(proxy)
 	defer server.Close()
 	dir, copies := t.TempDir(), t.TempDir()
@@ -300,7 +300,7 @@ func TestEachVersionGivesItsVectorsForNPMPythonAndMeson(t *testing.T) {
 		t.Setenv(name, value)
 	}
 	files.Write(t, copies, map[string]string{"sha256-" + sum: string(content)})
-	fill := strings.NewReplacer("WHEEL", wheel, "HASH", sum, "SRI", registry.NPMIntegrity(content)).Replace
+	fill := strings.NewReplacer("WHEEL", wheel, "HASH", sum, "SRI", packageregistry.NPMIntegrity(content)).Replace
 	project, jobs := map[string]string{}, ""
 	for _, c := range [][3]string{
 		{"meson", "subprojects/pad.wrap", "[wrap-file]\nsource_url = file:///none/pad.tgz\nsource_filename = pad.tgz\nsource_hash = HASH\n"},

@@ -12,7 +12,7 @@ import (
 	"gavel/cas"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // module is the archive of example.org/lib v1.0.0. Its bytes are in the action, so no test may pack it again.
@@ -41,7 +41,7 @@ func TestEachVersionGivesItsVectorsForGoYarnUVAndAllFields(t *testing.T) {
 		"gomod-b5970c507c4b2b70d8ae4c68f2fad58004e4c4d11c8bc3ceffc482ee509be81c": "module example.org/lib\n",
 		"gozip-21e4d5d02de8a7f66d7439d211d88c4dade029e5dfcc1e1755782a9f504d274e": string(must(base64.StdEncoding.DecodeString(module))),
 	})
-	fill := strings.NewReplacer("WEB", "https://registry.invalid", "HASH", sum, "SRI", registry.NPMIntegrity(content)).Replace
+	fill := strings.NewReplacer("WEB", "https://registry.invalid", "HASH", sum, "SRI", packageregistry.NPMIntegrity(content)).Replace
 	commit(t, dir, "v1", map[string]string{
 		"go/go.mod":      "module app\n\ngo 1.20\n\nrequire example.org/lib v1.0.0\n",
 		"go/go.sum":      "example.org/lib v1.0.0 h1:IeTV0C3op/ZtdDnSEdiMTa3gKeXfzB4XVXgqn1BNJ04=\nexample.org/lib v1.0.0/go.mod h1:tZcMUHxLK3DYrkxo8vrVgATkxNEci8PO/8SC7lCb6Bw=\n",

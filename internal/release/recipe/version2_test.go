@@ -20,7 +20,7 @@ import (
 
 	"gavel/cas"
 	"gavel/internal/testkit/files"
-	"gavel/internal/testkit/registry"
+	"gavel/internal/testkit/packageregistry"
 )
 
 // The digests come from the release 1997cb3f, and never change.
@@ -266,10 +266,10 @@ func TestEachGoProxyGivesTheSameAction(t *testing.T) {
 
 // Recipe 2 takes each module whose hash go.sum has, also if go.mod does not select it.
 func TestVersion2GivesItsVectorForAllOfGoSum(t *testing.T) {
-	proxy := must(registry.NewGo(
-		registry.GoModule{Path: "example.org/lib", Version: "v1.0.0", Files: map[string]string{"lib.go": "package lib\n"}},
-		registry.GoModule{Path: "example.org/lib", Version: "v1.1.0", Files: map[string]string{"lib.go": "package lib // newer\n"}},
-		registry.GoModule{Path: "example.org/Unused", Version: "v0.1.0", Files: map[string]string{"unused.go": "package unused\n"}},
+	proxy := must(packageregistry.NewGo(
+		packageregistry.GoModule{Path: "example.org/lib", Version: "v1.0.0", Files: map[string]string{"lib.go": "package lib\n"}},
+		packageregistry.GoModule{Path: "example.org/lib", Version: "v1.1.0", Files: map[string]string{"lib.go": "package lib // newer\n"}},
+		packageregistry.GoModule{Path: "example.org/Unused", Version: "v0.1.0", Files: map[string]string{"unused.go": "package unused\n"}},
 	))
 	server := httptest.NewServer(proxy)
 	defer server.Close()

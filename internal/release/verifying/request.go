@@ -17,7 +17,7 @@ import (
 	"gavel/internal/base/checkout"
 	"gavel/internal/farmdir"
 	"gavel/internal/proof/check"
-	"gavel/internal/proof/failure"
+	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/release/recipe"
 	"gavel/internal/release/releasefolder"
@@ -284,7 +284,7 @@ func (out *Checked) check(ctx context.Context, proofs []string, d *dossier.Deman
 		if report.Genuine() && out.Report.Genuine() {
 			out.join(p, report, w.Whole)
 		}
-		out.Report.Failures = failure.Merge(out.Report, out.Report.Failures, report, report.Failures, path+": ")
+		out.Report.Failures = checkfailure.Merge(out.Report, out.Report.Failures, report, report.Failures, path+": ")
 		out.Report.Violations = append(out.Report.Violations, report.Violations...)
 	}
 	if !out.Report.Genuine() {

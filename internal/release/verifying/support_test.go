@@ -21,8 +21,8 @@ import (
 	"gavel/internal/release/recipe"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/packageregistry"
 	"gavel/internal/testkit/prooftest"
-	"gavel/internal/testkit/registry"
 	"gavel/raftfsm/build"
 )
 
@@ -50,7 +50,7 @@ type project struct {
 // newProject commits the jobs as v1. who is the part of [release] that says who orders; by default the first requester.
 func newProject(t *testing.T, who string) *project {
 	p := &project{t, prooftest.New(t), t.TempDir()}
-	proxy := must(registry.NewGo(registry.GoModule{Path: "example.org/lib", Version: "v1.0.0"}))
+	proxy := must(packageregistry.NewGo(packageregistry.GoModule{Path: "example.org/lib", Version: "v1.0.0"}))
 	server := httptest.NewServer(proxy)
 	t.Cleanup(server.Close)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())

@@ -15,9 +15,9 @@ import (
 
 	"gavel/cas/disk"
 	"gavel/internal/store/kv"
+	"gavel/internal/store/oldstore/migrationprogress"
 	"gavel/internal/store/oldstore/oldblobs"
 	"gavel/internal/store/oldstore/oldrows"
-	"gavel/internal/store/oldstore/resume"
 )
 
 // Target is the new store. Its directories must differ from those of the old one.
@@ -92,7 +92,7 @@ func move(ctx context.Context, dir string, to Target, again bool) error {
 	}
 	var from *source
 	files := 0
-	walks := &resume.Walks{DB: to.DB, Every: cmp.Or(to.every, placeEvery), Fresh: again, Tell: func(path string) {
+	walks := &migrationprogress.Walks{DB: to.DB, Every: cmp.Or(to.every, placeEvery), Fresh: again, Tell: func(path string) {
 		if to.Progress != nil {
 			to.Progress(files, path)
 		}

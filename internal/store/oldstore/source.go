@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"gavel/internal/store/oldstore/resume"
+	"gavel/internal/store/oldstore/migrationprogress"
 )
 
 // source is the directory of an old store. Processes of an earlier release may still write to it.
 type source struct {
 	dir     string
-	walks   *resume.Walks
+	walks   *migrationprogress.Walks
 	journal map[string]oldFile // by their paths below dir
 }
 
@@ -31,7 +31,7 @@ type oldFile struct {
 
 // openSource opens an old store and loads its journal. The journal must be read before any other file, because a
 // segment is deleted only after its files have been written.
-func openSource(dir string, walks *resume.Walks) (*source, error) {
+func openSource(dir string, walks *migrationprogress.Walks) (*source, error) {
 	s := &source{dir: dir, walks: walks, journal: map[string]oldFile{}}
 	segments, err := journalSegments(dir)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"gavel/internal/base/caches"
-	"gavel/internal/base/typed"
+	"gavel/internal/base/userinput"
 	"gavel/raftfsm/build"
 	"gavel/worker"
 )
@@ -40,7 +40,7 @@ var ErrRefused = errors.New("the worker was not started")
 
 // Of returns the kind of cheating that a configuration asks for, or "" for none.
 func Of(c worker.Config) string {
-	return typed.Word(c.Misbehave)
+	return userinput.Word(c.Misbehave)
 }
 
 // Run runs a worker like worker.Run. If the configuration asks for a kind of cheating, the

@@ -18,7 +18,7 @@ import (
 	"gavel/api"
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/internal/testkit/audittest"
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/raftfsm"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox/native"
@@ -87,7 +87,7 @@ func (f *fakeFarm) serve(t *testing.T) (endpoint string) {
 // On a farm that is not simulated, a dishonest worker ends before it registers or bids. On
 // a simulated farm, the same worker starts to work.
 func TestOnlySimulatedFarmsGetCheats(t *testing.T) {
-	needs.Namespaces(t)
+	machineneeds.Namespaces(t)
 	world, err := audittest.New(audittest.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 	gavelv1 "gavel/api/gavel/v1"
 	"gavel/cas"
 	"gavel/cas/client"
-	"gavel/internal/base/uptime"
+	"gavel/internal/base/uptimehistory"
 	"gavel/raftfsm"
 	"gavel/raftfsm/build"
 )
@@ -59,7 +59,7 @@ func TestAYearBetweenTwoStartsDeletesNothing(t *testing.T) {
 			t.Errorf("the jump has removed %d blobs; the token is gone: %v", blobs, tokenGone)
 		}
 		// An operator who knows that the time has passed deletes the record.
-		if blobs, tokenGone := restart(time.Second, func() { must(0, os.Remove(n.dir(n.lives)+"/"+uptime.File)) }); blobs == 0 || !tokenGone {
+		if blobs, tokenGone := restart(time.Second, func() { must(0, os.Remove(n.dir(n.lives)+"/"+uptimehistory.File)) }); blobs == 0 || !tokenGone {
 			t.Errorf("with a clock that is believed, %d blobs go; the token is gone: %v", blobs, tokenGone)
 		}
 	})

@@ -21,7 +21,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/internal/testkit/longtest"
 	"gavel/internal/testkit/powercut"
 	"gavel/raftfsm"
@@ -107,7 +107,7 @@ func (c *cutter) synced(link string) {
 func (c *cutter) take(node int, file string, alone bool) {
 	x := &cut{during: c.during, file: file, node: node, alone: alone, newNames: c.random.IntN(2) == 0, proved: c.proved, recorded: c.recorded}
 	for i, tree := range c.trees {
-		note, errNote := os.ReadFile(filepath.Join(publish.LogDir(c.dirs[i]), tlog.CheckpointPath))
+		note, errNote := os.ReadFile(filepath.Join(logpublisher.LogDir(c.dirs[i]), tlog.CheckpointPath))
 		image, err := tree.Cut(x.newNames)
 		x.checkpoints, x.images, c.err = append(x.checkpoints, note), append(x.images, image), errors.Join(c.err, errNote, err)
 	}
@@ -223,7 +223,7 @@ func TestAPowerCutLosesNothingThatWasSeen(t *testing.T) {
 // showsAnEpoch waits until all coordinators have published the first epoch, and a checkpoint of their whole log.
 func (s *sites) showsAnEpoch() bool {
 	lacks := func(n *node) bool {
-		_, err := os.Stat(filepath.Join(publish.LogDir(n.dir(1)), evidence.EpochPath(1)))
+		_, err := os.Stat(filepath.Join(logpublisher.LogDir(n.dir(1)), evidence.EpochPath(1)))
 		return err != nil
 	}
 	for limit := time.Now().Add(time.Minute); time.Now().Before(limit); {
@@ -272,8 +272,8 @@ func (c *cutter) check(t *testing.T, x *cut) error {
 		if err != nil {
 			return err
 		}
-		err = beginsWith(must(tlog.OpenLog(publish.LogDir(n.dir(1)))), x.checkpoints)
-		r, errAudit := audit.Run(t.Context(), tlog.DirSource(publish.LogDir(n.dir(1))), audit.Options{Cluster: &cluster})
+		err = beginsWith(must(tlog.OpenLog(logpublisher.LogDir(n.dir(1)))), x.checkpoints)
+		r, errAudit := audit.Run(t.Context(), tlog.DirSource(logpublisher.LogDir(n.dir(1))), audit.Options{Cluster: &cluster})
 		if err = errors.Join(err, errAudit); err == nil && !r.Clean() {
 			err = fmt.Errorf("the audit of %s finds: %+v", n.name, r.Deviations)
 		}
@@ -288,7 +288,7 @@ func (c *cutter) check(t *testing.T, x *cut) error {
 
 // checkDisk checks a copy of a coordinator's disk, without peers that could mend it.
 func (x *cut) checkDisk(i int, n *node) error {
-	log, err := tlog.OpenLog(publish.LogDir(n.dir(0)))
+	log, err := tlog.OpenLog(logpublisher.LogDir(n.dir(0)))
 	if err != nil {
 		return err
 	}
@@ -310,7 +310,7 @@ func (x *cut) checkDisk(i int, n *node) error {
 		if complete, _ := path.Match("raft/snapshots/*[0-9]/meta.json", name); !complete || json.Unmarshal(content, &snapshot) != nil {
 			continue
 		}
-		if err := publish.StandsAlone(n.dir(0), snapshot.Index, math.MaxUint64, raftfsm.Extent{Items: math.MaxUint64}); err != nil {
+		if err := logpublisher.StandsAlone(n.dir(0), snapshot.Index, math.MaxUint64, raftfsm.Extent{Items: math.MaxUint64}); err != nil {
 			return fmt.Errorf("evidence.db lacks entries of the snapshot at %d: %w", snapshot.Index, err)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 
 	"gavel/api/client"
 	"gavel/internal/proof/headline"
-	"gavel/internal/proof/judge"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/proof/stepdemands"
 	"gavel/internal/release/verifying"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -164,7 +164,7 @@ func (s *scene) askForm(f form, x exhibits, d demands) reply {
 // allDemands returns one demand that the first step meets, and one that it misses. Some scenes have such a pair of policies too.
 func (s *scene) allDemands() []demands {
 	all := []demands{{validators: weakValidators, met: true}, {validators: strongValidators}}
-	if s.sends != nil && s.row != judge.Pinned && testing.Short() {
+	if s.sends != nil && s.row != stepdemands.Pinned && testing.Short() {
 		return all
 	}
 	for _, validators := range []int{weakValidators, strongValidators} {
@@ -172,7 +172,7 @@ func (s *scene) allDemands() []demands {
 		if s.lane != build.LaneHouse {
 			rule = fmt.Sprintf(`"min_operators": %d`, 1+validators)
 		}
-		if s.row == judge.Pinned {
+		if s.row == stepdemands.Pinned {
 			rule += fmt.Sprintf(`, "tool_inputs": ["%s sha256:%x"]`, s.output, sha256.Sum256([]byte(s.right)))
 		}
 		path := filepath.Join(s.newDir(), "policy.json")

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"gavel/internal/proof/judge"
+	"gavel/internal/proof/stepdemands"
 	"gavel/internal/testkit/files"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/draw"
@@ -33,7 +33,7 @@ const sceneOperators = 1 + strongValidators + 3
 type hiding struct {
 	name string
 	// row is the exemption in which the lie tries to hide, or nil.
-	row *judge.Exemption
+	row *stepdemands.Exemption
 	// output is the path of the first step's output. With bazel it is below bazel-bin.
 	output string
 	bazel  bool
@@ -81,28 +81,28 @@ var hidings = []hiding{
 	{name: "a link", output: "list", sends: sending(linkMark + "list.c")},
 	{name: "another mode", output: "list", sends: func(s *scene) string { return executableMark + s.right }},
 	{name: "a directory that lacks a file", output: "list", unpacks: true, sends: func(s *scene) string { return directoryOf("a", "a of "+s.cooked(s.source)) }},
-	{name: "a copy of an input", row: judge.Source, output: "list", sends: copyOfInput},
-	{name: "the commit's older file", row: judge.Source, output: "list", committed: true, sends: sending(committedText), long: true, gaps: withoutCommit},
-	{name: "a file of a repository", row: judge.Git, output: "list", unpacks: true, sends: sending(directoryOf(".git/HEAD", "ref: refs/heads/main\n"))},
-	{name: "a file among packages", row: judge.Package, output: attest.DependenciesDir + "/list", sends: sending("forged package")},
-	{name: "an empty directory", row: judge.Directory, output: "list", unpacks: true, sends: sending(directoryOf())},
-	{name: "another file at a pinned path", row: judge.Pinned, output: "list", sends: sending("forged pin")},
-	{name: "an older output", row: judge.Uncompared, output: "list", sends: func(s *scene) string { return s.cooked(s.olderSource) }},
-	{name: "Python's mark", row: judge.RunfilesMark, output: "list.runfiles/__init__.py", sends: sending(""), long: true},
+	{name: "a copy of an input", row: stepdemands.Source, output: "list", sends: copyOfInput},
+	{name: "the commit's older file", row: stepdemands.Source, output: "list", committed: true, sends: sending(committedText), long: true, gaps: withoutCommit},
+	{name: "a file of a repository", row: stepdemands.Git, output: "list", unpacks: true, sends: sending(directoryOf(".git/HEAD", "ref: refs/heads/main\n"))},
+	{name: "a file among packages", row: stepdemands.Package, output: attest.DependenciesDir + "/list", sends: sending("forged package")},
+	{name: "an empty directory", row: stepdemands.Directory, output: "list", unpacks: true, sends: sending(directoryOf())},
+	{name: "another file at a pinned path", row: stepdemands.Pinned, output: "list", sends: sending("forged pin")},
+	{name: "an older output", row: stepdemands.Uncompared, output: "list", sends: func(s *scene) string { return s.cooked(s.olderSource) }},
+	{name: "Python's mark", row: stepdemands.RunfilesMark, output: "list.runfiles/__init__.py", sends: sending(""), long: true},
 
 	honestBazel,
 	{name: "an empty file", bazel: true, output: "list", sends: sending("")},
 	{name: "an empty runfile", bazel: true, output: "list", runfile: true, sends: sending(""), long: true},
-	{name: "a copy of an input", row: judge.Source, bazel: true, output: "list", sends: copyOfInput, removable: true},
-	{name: "a file of arguments", row: judge.Tool, bazel: true, output: "list.params", sends: sending("--forged"), removable: true},
-	{name: "Bazel's mark", row: judge.RunfilesMark, bazel: true, output: ".runfile", runfile: true, sends: sending(""), removable: true, long: true},
-	{name: "Python's mark", row: judge.RunfilesMark, bazel: true, output: "__init__.py", runfile: true, sends: sending(""), removable: true},
+	{name: "a copy of an input", row: stepdemands.Source, bazel: true, output: "list", sends: copyOfInput, removable: true},
+	{name: "a file of arguments", row: stepdemands.Tool, bazel: true, output: "list.params", sends: sending("--forged"), removable: true},
+	{name: "Bazel's mark", row: stepdemands.RunfilesMark, bazel: true, output: ".runfile", runfile: true, sends: sending(""), removable: true, long: true},
+	{name: "Python's mark", row: stepdemands.RunfilesMark, bazel: true, output: "__init__.py", runfile: true, sends: sending(""), removable: true},
 }
 
 const committedText = "the list of last year"
 
 func TestEachExemptionHasALieThatHidesInIt(t *testing.T) {
-	for _, row := range judge.Exemptions {
+	for _, row := range stepdemands.Exemptions {
 		if !slices.ContainsFunc(hidings, func(h hiding) bool { return h.row == row && h.sends != nil && !h.long }) {
 			t.Errorf("no lie of a short run tries to hide in %q: add one to hidings", row.Input)
 		}
@@ -219,7 +219,7 @@ func (s *scene) buildJobs() {
 	s.right = must(evaluate(argv, "", func(string) (string, error) { return s.source, nil })).right.content
 	writeFile(".gitignore", "/app\n")
 	writeFile("empty.txt", "")
-	if s.sends != nil && (!s.isBrief() || s.row == nil || s.row == judge.Uncompared) {
+	if s.sends != nil && (!s.isBrief() || s.row == nil || s.row == stepdemands.Uncompared) {
 		s.buildEarlier(argv)
 	}
 	if s.committed {
@@ -269,7 +269,7 @@ func (s *scene) buildEarlier(argv []string) {
 	forgery := s.sends(s)
 	writeFile("list.c", s.source)
 	switch {
-	case s.row == judge.Uncompared:
+	case s.row == stepdemands.Uncompared:
 		writeFile("list.c", s.olderSource)
 	case !s.unpacks && !strings.HasPrefix(forgery, executableMark):
 		writeFile("other.c", forgery)

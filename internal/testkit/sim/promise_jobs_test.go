@@ -15,7 +15,7 @@ import (
 
 	"gavel/api/client"
 	"gavel/cmd/gavel/commands"
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/internal/farmdir"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/files"
@@ -211,7 +211,7 @@ func (w *world) copyLog() string {
 	synctest.Wait()
 	n := oneOf(w.random, w.farm.nodes...)
 	dir := w.newDir()
-	must(0, os.CopyFS(dir, os.DirFS(publish.LogDir(n.dir(n.lives)))))
+	must(0, os.CopyFS(dir, os.DirFS(logpublisher.LogDir(n.dir(n.lives)))))
 	return dir
 }
 

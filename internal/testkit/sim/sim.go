@@ -23,7 +23,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"gavel/coordinator/publish"
+	"gavel/coordinator/logpublisher"
 	"gavel/raftfsm"
 	"gavel/verify/audit"
 	"gavel/verify/tlog"
@@ -293,7 +293,7 @@ func (s *simulation) audit() error {
 	}
 	n := s.anyNode()
 	cluster := s.farm.genesis.Digest()
-	r, err := audit.Run(context.Background(), tlog.DirSource(publish.LogDir(n.dir(n.lives))), audit.Options{Cluster: &cluster})
+	r, err := audit.Run(context.Background(), tlog.DirSource(logpublisher.LogDir(n.dir(n.lives))), audit.Options{Cluster: &cluster})
 	if err != nil {
 		return fmt.Errorf("auditing the log of %s: %w", n.name, err)
 	}

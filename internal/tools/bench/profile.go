@@ -81,7 +81,7 @@ var (
 		{regexp.MustCompile(`internal/(reapi|actioncache|direct|door)`), "the Remote Execution API and its cache"},
 		{regexp.MustCompile(`gavel/raftfsm`), "the farm state, with its signatures"},
 		{regexp.MustCompile(`bbolt|hashicorp/raft|coordinator/consensus`), "Raft and its disk"},
-		{regexp.MustCompile(`coordinator/publish`), "evidence"},
+		{regexp.MustCompile(`coordinator/logpublisher`), "evidence"},
 		{regexp.MustCompile(`gavel/coordinator`), "coordinators, otherwise"},
 		{regexp.MustCompile(`grpc`), "gRPC"},
 		{regexp.MustCompile(``), "gavel, otherwise"},

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gavel/internal/testkit/needs"
+	"gavel/internal/testkit/machineneeds"
 	"gavel/sandbox"
 )
 
@@ -108,7 +108,7 @@ func TestMainEnds(t *testing.T) {
 }
 
 func TestMainSurrounds(t *testing.T) {
-	needs.FixedAddresses(t)
+	machineneeds.FixedAddresses(t)
 	var may unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &may); err != nil {
 		t.Fatal(err)

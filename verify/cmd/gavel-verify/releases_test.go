@@ -20,8 +20,8 @@ import (
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/audittest"
 	"gavel/internal/testkit/files"
+	"gavel/internal/testkit/packageregistry"
 	"gavel/internal/testkit/prooftest"
-	"gavel/internal/testkit/registry"
 	"gavel/internal/testkit/releasetest"
 	"gavel/verify/dossier"
 )
@@ -241,7 +241,7 @@ func (p *published) read(name string) []byte {
 // useProxy gives the machine empty caches and a Go proxy, and returns the go.sum for its module. A proxy that repacks
 // serves the same files in another archive.
 func (p *published) useProxy(repacks bool) string {
-	proxy, err := registry.NewGo(registry.GoModule{Path: "example.org/lib", Version: "v1.0.0"})
+	proxy, err := packageregistry.NewGo(packageregistry.GoModule{Path: "example.org/lib", Version: "v1.0.0"})
 	p.must(err)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		served := httptest.NewRecorder()

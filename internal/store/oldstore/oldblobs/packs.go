@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"gavel/internal/store/oldstore/resume"
+	"gavel/internal/store/oldstore/migrationprogress"
 	"gavel/internal/store/smallblobs"
 )
 
@@ -25,7 +25,7 @@ const catalogName, packSuffix = "catalog", ".pack"
 //
 //	catalog   for each blob its pack, its offset there, and its last use
 //	N.pack    the blobs that came together, one after the other
-func CopyPacks(ctx context.Context, dir string, w *Writer, walk *resume.Walk) error {
+func CopyPacks(ctx context.Context, dir string, w *Writer, walk *migrationprogress.Walk) error {
 	raw, err := os.ReadFile(filepath.Join(dir, catalogName))
 	if err := ignoreAbsent(err); err != nil {
 		return fmt.Errorf("reading a blob catalog: %w", err)

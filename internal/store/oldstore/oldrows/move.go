@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"gavel/internal/store/kv"
-	"gavel/internal/store/oldstore/resume"
+	"gavel/internal/store/oldstore/migrationprogress"
 	"gavel/internal/store/rows"
 )
 
@@ -69,7 +69,7 @@ func Dirs() (dirs []string) {
 
 // Move copies the small files of a store's directory into an engine, with their times. They are durable when it
 // returns. If walks is not nil, Move resumes where an earlier call was stopped.
-func Move(ctx context.Context, store string, db *kv.DB, walks *resume.Walks) error {
+func Move(ctx context.Context, store string, db *kv.DB, walks *migrationprogress.Walks) error {
 	for _, p := range parts {
 		if err := p.move(ctx, filepath.Join(store, p.dir), db, walks); err != nil {
 			return err
@@ -91,7 +91,7 @@ func File(db *kv.DB, name string, at time.Time) error {
 	return grants.merge(db, found)
 }
 
-func (p *part) move(ctx context.Context, dir string, db *kv.DB, walks *resume.Walks) error {
+func (p *part) move(ctx context.Context, dir string, db *kv.DB, walks *migrationprogress.Walks) error {
 	var batch []rows.Row
 	size := 0
 	flush := func() error {
