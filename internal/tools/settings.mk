@@ -42,7 +42,7 @@ SHORT = $(if $(WHOLE),,-short)
 # The first three are no part of the product. A first build needs none of the next three, and most of the others' time is linking.
 LEFT_OUT = testkit/|tools/|repocheck|lab|store/oldstore|coordinator/[a-z]+|cmd/gavel/
 # It runs these all the same, and those that WAITING names.
-KEPT_IN  = ./internal/testkit/promtext $(addprefix ./coordinator/,citokens duty images members mirror service storage)
+KEPT_IN  = ./internal/testkit/promtext $(addprefix ./coordinator/,citokens farmtasks images members mirror service storage)
 QUICK ?= 1
 REST   = $$($(GO) list -find ./... | grep -vE "/internal/e2e$(if $(and $(QUICK),$(if $(WHOLE),,1)),|/($(LEFT_OUT)))") $(KEPT_IN)
 
