@@ -102,7 +102,7 @@ func (p *peers) Forward(ctx context.Context, leader consensus.Peer, commands []b
 	return outcomes, answer.Index, nil
 }
 
-// Partial implements duty.Peers.
+// Partial implements farmtasks.Peers.
 func (p *peers) Partial(ctx context.Context, to build.ID, d raftfsm.Demand, part beacon.Partial) error {
 	node, err := p.node(func(peer members.Peer) bool { return peer.ID == to })
 	if err != nil {
@@ -112,7 +112,7 @@ func (p *peers) Partial(ctx context.Context, to build.ID, d raftfsm.Demand, part
 	return err
 }
 
-// Vouch implements duty.Peers.
+// Vouch implements farmtasks.Peers.
 func (p *peers) Vouch(ctx context.Context, to build.ID, kind build.Type, buildID, assignment build.ID) ([]byte, error) {
 	node, err := p.node(func(peer members.Peer) bool { return peer.ID == to })
 	if err != nil {

@@ -400,7 +400,7 @@ func (j *judging) addWithInputs(f Finding, wrongInput string, below *gather.Flaw
 	j.add(f)
 }
 
-// kindOf returns the kind of finding for an error of a judge.Ruling.
+// kindOf returns the kind of finding for an error of a stepdemands.Ruling.
 func kindOf(lacks error) Kind {
 	switch {
 	case errors.Is(lacks, assurance.ErrWithdrawn), errors.Is(lacks, assurance.ErrContradicted):

@@ -148,7 +148,7 @@ func (x row) payment() (p Payment, err error) {
 		return p, x.err
 	}
 	p.Reference = x.cells[0]
-	p.Account = strings.TrimPrefix(x.cells[1], "'") // the mark of sheet.Text, in a line from a payout's file
+	p.Account = strings.TrimPrefix(x.cells[1], "'") // the mark of csvcells.Text, in a line from a payout's file
 	if !utf8.ValidString(p.Account) {
 		return p, fmt.Errorf("the account %.40q is not in UTF-8: save the file as CSV in UTF-8", p.Account)
 	}
