@@ -17,7 +17,7 @@ type part struct {
 const testLayer = 8
 
 // offline are the checks that need no farm.
-var offline = []string{"verify", "internal/proof", "internal/bazel/gate", "internal/project/jobfile", "internal/release/releasefolder"}
+var offline = []string{"verify", "internal/proof", "internal/bazel/gate", "internal/project/jobfile", "internal/release/comparefolder"}
 
 // parts is the table of layers in docs/design/ARCHITECTURE.md. A package belongs to the longest directory that holds it.
 var parts = []part{

@@ -21,8 +21,8 @@ import (
 	"gavel/internal/project/upload"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/lineageclient"
+	"gavel/internal/release/comparefolder"
 	"gavel/internal/release/recipe"
-	"gavel/internal/release/releasefolder"
 	"gavel/internal/release/verifying"
 	"gavel/verify/attest"
 	"gavel/verify/keys"
@@ -52,7 +52,7 @@ func (r *run) signRelease(ctx context.Context, p *lineage.Proof) (map[string][]b
 // avoidNewFiles keeps the release from overwriting a file that somebody has put into its folder while the command ran.
 // If there is such a file, it points rel.folder at a new subdirectory, and returns an error that names this location.
 func (rel *release) avoidNewFiles(layout []verifying.Placed) error {
-	names := append([]string{verifying.ProofName, verifying.SumsName, verifying.BundleName, verifying.KeyName, verifying.InputsName, verifying.InputsArchive}, releasefolder.IgnoreNames...)
+	names := append([]string{verifying.ProofName, verifying.SumsName, verifying.BundleName, verifying.KeyName, verifying.InputsName, verifying.InputsArchive}, comparefolder.IgnoreNames...)
 	for _, p := range layout {
 		top, _, _ := strings.Cut(p.Path, "/")
 		names = append(names, top)
@@ -81,8 +81,8 @@ func (r *run) writeFolder(ctx context.Context, dir string, layout []verifying.Pl
 	own := map[string][]byte{verifying.SumsName: verifying.Sums(layout)}
 	maps.Copy(own, signed)
 	if checkout.InWorkTree(dir) {
-		for _, name := range releasefolder.IgnoreNames {
-			own[name] = []byte(releasefolder.IgnoreAll)
+		for _, name := range comparefolder.IgnoreNames {
+			own[name] = []byte(comparefolder.IgnoreAll)
 		}
 	}
 	for name, content := range own {

@@ -28,8 +28,8 @@ import (
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/provenance"
 	"gavel/internal/protocol/lineageclient"
+	"gavel/internal/release/comparefolder"
 	"gavel/internal/release/recipe"
-	"gavel/internal/release/releasefolder"
 	"gavel/internal/release/verifying"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
@@ -52,7 +52,7 @@ type ReleaseResult struct {
 // SHA256SUMS.
 func (rel *release) checkFolder() error {
 	rel.folder = cmp.Or(rel.folder, filepath.Join("release", filepath.FromSlash(rel.commit.Tag)))
-	own := append([]string{verifying.ProofName, verifying.SumsName, verifying.InputsName}, releasefolder.IgnoreNames...)
+	own := append([]string{verifying.ProofName, verifying.SumsName, verifying.InputsName}, comparefolder.IgnoreNames...)
 	for _, j := range rel.commit.Jobs {
 		for _, p := range j.Outputs() {
 			if !rel.commit.Flat && placeoutputs.Within(path.Join(j.Dir, p), own) {

@@ -9,7 +9,7 @@ import (
 
 	"gavel/cas"
 	"gavel/cas/tree"
-	"gavel/internal/project/gitconfig"
+	"gavel/internal/project/safegitconfig"
 )
 
 // These constants limit the number and the size of the .gitmodules files that are read. Real projects stay far below
@@ -52,7 +52,7 @@ func Empty(ctx context.Context, store Store, root cas.Digest) (empty []string) {
 	return slices.Compact(empty)
 }
 
-func settings(ctx context.Context, store Store, file cas.Digest) []gitconfig.Setting {
+func settings(ctx context.Context, store Store, file cas.Digest) []safegitconfig.Setting {
 	r, err := store.Open(ctx, file)
 	if err != nil {
 		return nil
@@ -62,6 +62,6 @@ func settings(ctx context.Context, store Store, file cas.Digest) []gitconfig.Set
 	if err != nil {
 		return nil
 	}
-	all, _ := gitconfig.Parse(content) // a damaged file names no submodule
+	all, _ := safegitconfig.Parse(content) // a damaged file names no submodule
 	return all
 }

@@ -15,7 +15,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/internal/display/words"
 	"gavel/internal/farmdir"
-	"gavel/internal/project/gitconfig"
+	"gavel/internal/project/safegitconfig"
 )
 
 // maxGitConfigBytes limits the size of a git configuration file. A configuration with 10,000 branches has 1 MB.
@@ -91,11 +91,11 @@ func (g *gitFiles) readConfigs(entries []tree.Entry) {
 		g.readConfig(filepath.Join(g.top, dir, "config"), filepath.Join(g.top, dir))
 	}
 	for _, e := range entries {
-		if e.Type == tree.Dir || !isConfig(g.inGitDir(e.Path)) && !g.gitLike[e.Path] && !gitconfig.Named(e.Path) {
+		if e.Type == tree.Dir || !isConfig(g.inGitDir(e.Path)) && !g.gitLike[e.Path] && !safegitconfig.Named(e.Path) {
 			continue
 		}
 		if settings, ok := g.readConfig(filepath.Join(g.top, e.Path), filepath.Join(g.top, g.locationOf(path.Dir(e.Path)).workTree)); ok {
-			g.configs[e.Path] = gitconfig.Needed(settings)
+			g.configs[e.Path] = safegitconfig.Needed(settings)
 		}
 	}
 }
@@ -103,19 +103,19 @@ func (g *gitFiles) readConfigs(entries []tree.Entry) {
 // readConfig returns the settings of a git configuration file, plus the settings of the uploaded files that it includes
 // unconditionally. It records the included files and the credential files that the settings name. workTree is the
 // directory in which git runs.
-func (g *gitFiles) readConfig(file, workTree string) (settings []gitconfig.Setting, ok bool) {
+func (g *gitFiles) readConfig(file, workTree string) (settings []safegitconfig.Setting, ok bool) {
 	seen := map[string]bool{} // files can include each other
-	var read func(file string) ([]gitconfig.Setting, bool)
-	read = func(file string) (all []gitconfig.Setting, ok bool) {
+	var read func(file string) ([]safegitconfig.Setting, bool)
+	read = func(file string) (all []safegitconfig.Setting, ok bool) {
 		real, err := filepath.EvalSymlinks(file)
 		if err != nil || seen[real] {
 			return nil, false
 		}
 		seen[real] = true
 		content := readSmall(real)
-		own, err := gitconfig.Parse(content)
+		own, err := safegitconfig.Parse(content)
 		if err != nil {
-			own = gitconfig.PossibleIncludes(content)
+			own = safegitconfig.PossibleIncludes(content)
 		}
 		for _, s := range own {
 			all = append(all, s)
@@ -201,29 +201,29 @@ func (g *gitFiles) classify(e tree.Entry) (content []byte, v disposition) {
 	switch {
 	case gitData.MatchString(inside) && path.Base(p) != "http-alternates" && !named:
 		return nil, asItIs
-	case inside == "" && (e.Type != tree.File || !named && !g.gitLike[p] && !gitconfig.Named(p)):
+	case inside == "" && (e.Type != tree.File || !named && !g.gitLike[p] && !safegitconfig.Named(p)):
 		return nil, asItIs
 	}
 	local := readSmall(filepath.Join(g.top, p))
-	found := gitconfig.In(local)
+	found := safegitconfig.In(local)
 	if g.stores[p] {
-		found = gitconfig.Found
+		found = safegitconfig.Found
 	}
 	// A project's own files, such as a repository for its tests, stay as they are. Otherwise git
 	// describe --dirty would see a change.
-	if g.exact || g.tracks(p) && (found == gitconfig.None || g.committed(p, local)) {
-		if found == gitconfig.Found && !g.levels[path.Dir(p)].ours.Asked(p) || found != gitconfig.None && underDotGit(p) {
+	if g.exact || g.tracks(p) && (found == safegitconfig.None || g.committed(p, local)) {
+		if found == safegitconfig.Found && !g.levels[path.Dir(p)].ours.Asked(p) || found != safegitconfig.None && underDotGit(p) {
 			g.refused = append(g.refused, p)
 		}
 		return nil, asItIs
 	}
 	needed, understood := g.configs[p]
 	switch {
-	case found != gitconfig.None:
+	case found != safegitconfig.None:
 		g.credentials = append(g.credentials, p)
 	case isConfig(inside) && !understood:
 	case inside == "" && !named:
-		if _, err := gitconfig.Parse(local); err == nil || !gitconfig.Named(p) {
+		if _, err := safegitconfig.Parse(local); err == nil || !safegitconfig.Named(p) {
 			return nil, asItIs
 		}
 		g.unclear = append(g.unclear, p)

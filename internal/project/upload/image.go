@@ -14,7 +14,7 @@ import (
 
 	"gavel/internal/base/checkout"
 	"gavel/internal/farmdir"
-	"gavel/internal/project/gitconfig"
+	"gavel/internal/project/safegitconfig"
 )
 
 // SelectImage decides which files of an image's root directory stay at home, by the rules for a build's inputs, and
@@ -120,7 +120,7 @@ func (s *selection) leaveOutOfImage(p string, e fs.DirEntry) (bool, error) {
 		head := farmdir.Head(local)
 		switch {
 		case s.skipSecret(p, head):
-		case (gitconfig.Named(p) || gitconfig.Resembles(head)) && gitconfig.In(head) == gitconfig.Found:
+		case (safegitconfig.Named(p) || safegitconfig.Resembles(head)) && safegitconfig.In(head) == safegitconfig.Found:
 			s.credentials = append(s.credentials, p)
 		default:
 			return false, nil

@@ -17,7 +17,7 @@ import (
 	"gavel/cas/tree/secret"
 	"gavel/internal/base/checkout"
 	"gavel/internal/farmdir"
-	"gavel/internal/project/gitconfig"
+	"gavel/internal/project/safegitconfig"
 	"gavel/internal/proof/lineage"
 	"gavel/verify/diff"
 )
@@ -163,7 +163,7 @@ func (s *selection) leaveOutFile(p string, info fs.FileInfo, head []byte) bool {
 	if s.byGit && s.tracked(p) {
 		product = false // its time is that of the checkout
 	}
-	gitLike := gitconfig.Resembles(head)
+	gitLike := safegitconfig.Resembles(head)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if lineage.IsProof(head) && !s.tracked(p) && (s.commit || !s.isReincluded(p, at)) {

@@ -15,7 +15,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/internal/base/checkout"
 	"gavel/internal/display/words"
-	"gavel/internal/project/gitconfig"
+	"gavel/internal/project/safegitconfig"
 	"gavel/verify/attest"
 	"gavel/verify/gitsource"
 )
@@ -50,7 +50,7 @@ func (o *Inputs) selectCommit(ctx context.Context, progress func(tree.Progress))
 	if err != nil {
 		return nil, nil, refusal.Malformed("--source: %v", err)
 	}
-	if gitconfig.InText(repository) == gitconfig.Found {
+	if safegitconfig.InText(repository) == safegitconfig.Found {
 		return nil, nil, refusal.Malformed("--source: the URL will be published, but has a token before its @: remove the token")
 	}
 	root, err := gitsource.Tree(ctx, o.Dir, commit)

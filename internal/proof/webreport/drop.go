@@ -14,7 +14,7 @@ import (
 
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 	"gavel/verify/attest"
 	"gavel/verify/dossier"
 )
@@ -56,7 +56,7 @@ func (d *Drop) Check() (*Answer, error) {
 	}
 	if d.Record == "" && d.File == "" && lacksReleaseProof(names, records) {
 		a := &Answer{Subject: joinNames(names)}
-		a.setEnding(Rejected, notWhole+"a file is missing", "Missing: %s. These files seem to belong to a release, and the page cannot check a release without its proof.", releasefolder.ProofName)
+		a.setEnding(Rejected, notWhole+"a file is missing", "Missing: %s. These files seem to belong to a release, and the page cannot check a release without its proof.", comparefolder.ProofName)
 		return a, nil
 	}
 	files, evidence := d.split(names, records)

@@ -9,18 +9,18 @@ import (
 
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 	"gavel/verify/dossier"
 )
 
-// folder arranges the user's files as the folder of a release, and implements releasefolder.Files. The user may have
+// folder arranges the user's files as the folder of a release, and implements comparefolder.Files. The user may have
 // dropped the folder itself, or have chosen some files without their directories.
 type folder struct {
 	drop     *Drop
 	names    map[string]string // the name in the drop, by the path in the folder
 	separate []string          // the files that were chosen without a directory, and have no path yet
 	sums     []byte            // the content of SHA256SUMS
-	entries  map[string][]releasefolder.Entry
+	entries  map[string][]comparefolder.Entry
 
 	moved           []string // the paths of the outputs that were chosen without their directories
 	inputsMisplaced bool     // the same holds for a package
@@ -43,9 +43,9 @@ func newFolder(d *Drop, proof string, files []string) (_ *folder, err error) {
 	for _, name := range outside {
 		f.put(name, name)
 	}
-	f.placeSeparate(releasefolder.SumsName, anyFile)
-	if name, found := f.names[releasefolder.SumsName]; found {
-		f.sums, err = d.read(name, releasefolder.MaxSumsBytes)
+	f.placeSeparate(comparefolder.SumsName, anyFile)
+	if name, found := f.names[comparefolder.SumsName]; found {
+		f.sums, err = d.read(name, comparefolder.MaxSumsBytes)
 	}
 	return f, err
 }
@@ -77,8 +77,8 @@ func (f *folder) placeSeparate(p string, fits func(name string) bool) {
 // takeStatus takes the user's status list out of the folder, and returns it in the form of dossier.Given.Parts. It returns
 // nil if the release has an output with the status list's name.
 func (f *folder) takeStatus() map[string]io.ReaderAt {
-	listed, _ := releasefolder.ParseSums(string(f.sums)) // the comparison reports a damaged list
-	if slices.ContainsFunc(listed, func(o releasefolder.Output) bool { return path.Base(o.Path) == dossier.FileStatus }) {
+	listed, _ := comparefolder.ParseSums(string(f.sums)) // the comparison reports a damaged list
+	if slices.ContainsFunc(listed, func(o comparefolder.Output) bool { return path.Base(o.Path) == dossier.FileStatus }) {
 		return nil
 	}
 	f.placeSeparate(dossier.FileStatus, anyFile)
@@ -100,23 +100,23 @@ func (f *folder) compare(p *lineage.Proof, r *check.Report) (_ *compared, err er
 			return nil, err
 		}
 	}
-	layout := releasefolder.Infer(p, r, sums, f.sums)
+	layout := comparefolder.Infer(p, r, sums, f.sums)
 	f.arrange(layout, sums)
-	found, err := releasefolder.Compare(f, releasefolder.Evidence{Proof: p, Report: r, Layout: layout, LinksHidden: true, InputsMisplaced: f.inputsMisplaced})
+	found, err := comparefolder.Compare(f, comparefolder.Evidence{Proof: p, Report: r, Layout: layout, LinksHidden: true, InputsMisplaced: f.inputsMisplaced})
 	return &compared{Findings: found, layout: layout, moved: f.moved}, err
 }
 
 // arrange gives each separate file a path, and lists the directories. sums has the separate files' digests by their names.
-func (f *folder) arrange(layout *releasefolder.Layout, sums map[string]lineage.Sum) {
+func (f *folder) arrange(layout *comparefolder.Layout, sums map[string]lineage.Sum) {
 	for _, anyContent := range []bool{false, true} { // equal content comes first, because several released files may have one base name
 		for _, o := range layout.Outputs {
-			if o.Kind == releasefolder.File {
+			if o.Kind == comparefolder.File {
 				f.placeSeparate(o.Path, func(name string) bool { return anyContent || sums[name] == o.Sum })
 			}
 		}
 	}
 	for _, name := range f.separate {
-		p := releasefolder.PlaceOfPackage(name)
+		p := comparefolder.PlaceOfPackage(name)
 		if p == "" {
 			p = path.Base(name)
 		} else {
@@ -124,28 +124,28 @@ func (f *folder) arrange(layout *releasefolder.Layout, sums map[string]lineage.S
 		}
 		f.put(p, name)
 	}
-	f.entries = map[string][]releasefolder.Entry{}
+	f.entries = map[string][]comparefolder.Entry{}
 	for p := range f.names {
-		f.addEntry(p, releasefolder.File)
+		f.addEntry(p, comparefolder.File)
 	}
 	for _, entries := range f.entries {
-		slices.SortFunc(entries, func(a, b releasefolder.Entry) int { return strings.Compare(a.Path, b.Path) })
+		slices.SortFunc(entries, func(a, b comparefolder.Entry) int { return strings.Compare(a.Path, b.Path) })
 	}
 }
 
 // addEntry lists an entry in its directory, and a new directory in its own parent.
-func (f *folder) addEntry(p string, kind releasefolder.Kind) {
+func (f *folder) addEntry(p string, kind comparefolder.Kind) {
 	dir := path.Dir(p)
 	if dir == "/" { // every entry must be reachable from "."
 		dir = "."
 	}
 	if dir != "." && f.entries[dir] == nil {
-		f.addEntry(dir, releasefolder.Dir)
+		f.addEntry(dir, comparefolder.Dir)
 	}
-	f.entries[dir] = append(f.entries[dir], releasefolder.Entry{Path: p, Kind: kind})
+	f.entries[dir] = append(f.entries[dir], comparefolder.Entry{Path: p, Kind: kind})
 }
 
-func (f *folder) List(dir string) ([]releasefolder.Entry, error) { return f.entries[dir], nil }
+func (f *folder) List(dir string) ([]comparefolder.Entry, error) { return f.entries[dir], nil }
 
 func (f *folder) Sum(p string) (lineage.Sum, error) { return f.drop.sum(f.names[p]) }
 

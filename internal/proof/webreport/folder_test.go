@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"gavel/internal/proof/lineage"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/audittest"
 	testfiles "gavel/internal/testkit/files"
@@ -64,13 +64,13 @@ func oneByOne(content files) files {
 }
 
 func clusterOf(folder files) *dossier.ID {
-	return new(must(dossier.ReadGenesis(must(lineage.Decode([]byte(folder[releasefolder.ProofName]))).Genesis)).Digest())
+	return new(must(dossier.ReadGenesis(must(lineage.Decode([]byte(folder[comparefolder.ProofName]))).Genesis)).Digest())
 }
 
 // everyFileCounts changes and removes each file of an untouched folder in turn.
 func everyFileCounts(t *testing.T, folder files) {
 	cluster := clusterOf(folder)
-	trial := must(dossier.ReadGenesis(must(lineage.Decode([]byte(folder[releasefolder.ProofName]))).Genesis)).Simulated
+	trial := must(dossier.ReadGenesis(must(lineage.Decode([]byte(folder[comparefolder.ProofName]))).Genesis)).Simulated
 	for way, named := range map[string]func(files) files{"as a folder": asFolder, "one by one": oneByOne} {
 		count := "The count is 3 machines"
 		endings := map[int]Ending{0: Genuine, 2: Genuine, 3: Rejected}
@@ -91,16 +91,16 @@ func everyFileCounts(t *testing.T, folder files) {
 		for name, content := range folder {
 			top, _, _ := strings.Cut(name, "/")
 			says, changed := path.Base(name), Tampered
-			if top == releasefolder.InputsName {
-				says = releasefolder.InputsName
+			if top == comparefolder.InputsName {
+				says = comparefolder.InputsName
 			}
-			if top == releasefolder.InputsName && way == "one by one" && must(lineage.Decode([]byte(folder[releasefolder.ProofName]))).Release.Recipe > 1 {
+			if top == comparefolder.InputsName && way == "one by one" && must(lineage.Decode([]byte(folder[comparefolder.ProofName]))).Release.Recipe > 1 {
 				changed = Rejected
 			}
 			for _, other := range []string{content + "\n", string([]byte{content[0] ^ 1}) + content[1:]} {
 				answers(t, way+" with a changed "+name, dropOf(cluster, named(with(folder, files{name: other}))), changed, says)
 			}
-			if top == releasefolder.InputsName || slices.Contains(releasefolder.IgnoreNames, name) {
+			if top == comparefolder.InputsName || slices.Contains(comparefolder.IgnoreNames, name) {
 				continue
 			}
 			less := maps.Clone(folder)
@@ -120,22 +120,22 @@ func publish(t *testing.T, lines string) (*releasetest.Project, *releasetest.Rel
 func relisted(folder files) files {
 	var list strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(folder)) {
-		if name != releasefolder.SumsName && !strings.HasPrefix(name, "release.") {
+		if name != comparefolder.SumsName && !strings.HasPrefix(name, "release.") {
 			fmt.Fprintf(&list, "%x  %s\n", sha256.Sum256([]byte(folder[name])), name)
 		}
 	}
-	return with(folder, files{releasefolder.SumsName: list.String()})
+	return with(folder, files{comparefolder.SumsName: list.String()})
 }
 
 // reproved returns a folder with a changed proof whose checksum is right.
 func reproved(folder files, change func(*lineage.Proof)) files {
-	p := must(lineage.Decode([]byte(folder[releasefolder.ProofName])))
+	p := must(lineage.Decode([]byte(folder[comparefolder.ProofName])))
 	for i := range p.Release.Attached {
 		a := &p.Release.Attached[i]
 		a.SHA256 = sha256.Sum256([]byte(folder[a.Name]))
 	}
 	change(p)
-	return with(folder, files{releasefolder.ProofName: string(must(lineage.Encode(p)))})
+	return with(folder, files{comparefolder.ProofName: string(must(lineage.Encode(p)))})
 }
 
 // The untouched folder was "Tampered with", and a folder with a changed program could be "Genuine".
@@ -165,7 +165,7 @@ func TestEveryFileOfAReleaseCounts(t *testing.T) {
 			} {
 				answers(t, story, dropOf(cluster, asFolder(forged)), Tampered)
 			}
-			answers(t, "a further proof", dropOf(cluster, with(folder, files{"release-0123456789ab.proof": folder[releasefolder.ProofName]})), Genuine, "did not check the evidence of other farms")
+			answers(t, "a further proof", dropOf(cluster, with(folder, files{"release-0123456789ab.proof": folder[comparefolder.ProofName]})), Genuine, "did not check the evidence of other farms")
 
 			both := asFolder(folder)
 			for name, content := range swapped {
@@ -179,9 +179,9 @@ func TestEveryFileOfAReleaseCounts(t *testing.T) {
 func TestOneProgramOfARelease(t *testing.T) {
 	_, _, folder := publish(t, "")
 	drop := func(name, content string) *Drop {
-		return dropOf(clusterOf(folder), files{releasefolder.ProofName: folder[releasefolder.ProofName], name: content})
+		return dropOf(clusterOf(folder), files{comparefolder.ProofName: folder[comparefolder.ProofName], name: content})
 	}
-	answers(t, "the program", drop("app", "the app"), Unconfirmed, "and not as a release", "3 machines", notCompared, releasefolder.SumsName)
+	answers(t, "the program", drop("app", "the app"), Unconfirmed, "and not as a release", "3 machines", notCompared, comparefolder.SumsName)
 	answers(t, "a changed program", drop("app", "changed"), Tampered)
 	answers(t, "another program under its name", drop("app", "the script"), Tampered, "install.sh")
 }
@@ -197,7 +197,7 @@ func TestALinkIsComparedAsItsTarget(t *testing.T) {
 func TestAttachedFilesMustBeTheFarms(t *testing.T) {
 	p, r, folder := publish(t, releasetest.Flat)
 	stranger := p.World.Requesters[0]
-	for name, content := range map[string][]byte{releasefolder.BundleName: r.Bundle(stranger, releasetest.Outputs), releasefolder.KeyName: keys.PEM(stranger.PKIX)} {
+	for name, content := range map[string][]byte{comparefolder.BundleName: r.Bundle(stranger, releasetest.Outputs), comparefolder.KeyName: keys.PEM(stranger.PKIX)} {
 		forged := reproved(with(folder, files{name: string(content)}), func(*lineage.Proof) {})
 		answers(t, "a stranger's "+name, dropOf(clusterOf(folder), forged), Tampered, name+" is not the farm's")
 	}
@@ -221,14 +221,14 @@ func TestThePageAndGavelVerifyAgreeOnAFolder(t *testing.T) {
 		p, _, folder := publish(t, lines)
 		changes := map[string]files{
 			"untouched": folder, "a file more": with(folder, files{"extra": "x"}), "a directory more": with(folder, files{"more/extra": "x"}),
-			"an ignore file": with(folder, files{".gitignore": releasefolder.IgnoreAll}), "another ignore file": with(folder, files{".gitignore": "x"}),
-			"a further proof":         with(folder, files{"release-0123456789ab.proof": folder[releasefolder.ProofName]}),
+			"an ignore file": with(folder, files{".gitignore": comparefolder.IgnoreAll}), "another ignore file": with(folder, files{".gitignore": "x"}),
+			"a further proof":         with(folder, files{"release-0123456789ab.proof": folder[comparefolder.ProofName]}),
 			"a damaged further proof": with(folder, files{"release-0123456789ab.proof": "x"}),
-			"inputs without a digest": with(folder, files{releasefolder.InputsName + "/x": "x"}),
+			"inputs without a digest": with(folder, files{comparefolder.InputsName + "/x": "x"}),
 		}
 		for name, content := range folder {
 			changes["changed "+name] = with(folder, files{name: content + "x"})
-			if name != releasefolder.ProofName {
+			if name != comparefolder.ProofName {
 				changes["without "+name] = maps.Clone(folder)
 				delete(changes["without "+name], name)
 			}

@@ -6,19 +6,19 @@ import (
 
 	"gavel/internal/base/plural"
 	"gavel/internal/proof/check"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 	"gavel/verify/dossier"
 )
 
 // compared is the result of a folder's comparison with its release.
 type compared struct {
-	*releasefolder.Findings
-	layout *releasefolder.Layout
+	*comparefolder.Findings
+	layout *comparefolder.Layout
 	moved  []string // as in folder
 }
 
 // sentences returns a sentence for each fault.
-func sentences(faults []releasefolder.Fault) (all []string) {
+func sentences(faults []comparefolder.Fault) (all []string) {
 	for _, f := range faults {
 		all = append(all, check.Shown(f.Path)+" "+f.Why)
 	}
@@ -33,18 +33,18 @@ func (f *compared) caveats() (lines []string) {
 		}
 	}
 	if !f.Signed {
-		lines = append(lines, "Nobody has signed "+releasefolder.SumsName+", and only the commit says which jobs a release has. So the files of a whole job could be missing.")
+		lines = append(lines, "Nobody has signed "+comparefolder.SumsName+", and only the commit says which jobs a release has. So the files of a whole job could be missing.")
 		add("The folder lacks the outputs of these jobs, which the commit may or may not release: %s.", f.layout.AbsentJobs())
 	}
-	add("The signed results do not confirm these names, which come only from "+releasefolder.SumsName+": %s.", f.layout.Renamed())
+	add("The signed results do not confirm these names, which come only from "+comparefolder.SumsName+": %s.", f.layout.Renamed())
 	add("You chose these files without their directories, so the page did not check their places: %s.", f.moved)
-	add("No farm has signed %s. The page compared it only with a digest in "+releasefolder.ProofName+", which a forger can rewrite.", f.Unsigned)
+	add("No farm has signed %s. The page compared it only with a digest in "+comparefolder.ProofName+", which a forger can rewrite.", f.Unsigned)
 	add("The page did not check %s, because this proof lists no digest for that.", f.Unchecked)
 	add("The page did not check the evidence of other farms in %s.", f.Further)
 	if f.InputsUnlisted {
-		lines = append(lines, "This proof does not list the files of "+releasefolder.InputsName+", so some of them could be missing.")
+		lines = append(lines, "This proof does not list the files of "+comparefolder.InputsName+", so some of them could be missing.")
 	}
-	links := slices.DeleteFunc(slices.Clone(f.layout.Outputs), func(o releasefolder.Output) bool { return o.Kind != releasefolder.Link })
+	links := slices.DeleteFunc(slices.Clone(f.layout.Outputs), func(o comparefolder.Output) bool { return o.Kind != comparefolder.Link })
 	if len(links) > 0 {
 		lines = append(lines, "The jobs also made "+plural.Of(len(links), "link", "links")+". A browser does not show where a link points.")
 	}

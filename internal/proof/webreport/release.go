@@ -13,7 +13,7 @@ import (
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/proof/requirement"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 	"gavel/verify/dossier"
 )
 
@@ -29,9 +29,9 @@ func hasName(names []string, base string) bool {
 // lacksReleaseProof reports whether the files look like a release's folder without its proof.
 func lacksReleaseProof(names, records []string) bool {
 	other := func(record string) bool {
-		return path.Base(record) != releasefolder.BundleName && !releasefolder.IsFurtherProof(path.Base(record))
+		return path.Base(record) != comparefolder.BundleName && !comparefolder.IsFurtherProof(path.Base(record))
 	}
-	return len(names) > 1 && (hasName(names, releasefolder.SumsName) || hasName(names, releasefolder.BundleName)) && !slices.ContainsFunc(records, other)
+	return len(names) > 1 && (hasName(names, comparefolder.SumsName) || hasName(names, comparefolder.BundleName)) && !slices.ContainsFunc(records, other)
 }
 
 // releaseProofs returns the records that are the proof of a release's folder. Any other proof inside such a folder
@@ -39,7 +39,7 @@ func lacksReleaseProof(names, records []string) bool {
 func (d *Drop) releaseProofs(records []string) (proofs []string) {
 	records = slices.Clone(records)
 	rank := func(name string) int { // outer folders come first, and in each folder release.proof
-		if path.Base(name) == releasefolder.ProofName {
+		if path.Base(name) == comparefolder.ProofName {
 			return 2 * strings.Count(name, "/")
 		}
 		return 2*strings.Count(name, "/") + 1
@@ -47,8 +47,8 @@ func (d *Drop) releaseProofs(records []string) (proofs []string) {
 	slices.SortStableFunc(records, func(a, b string) int { return rank(a) - rank(b) })
 	for _, name := range records {
 		start, _ := d.read(name, 32) // the check of the record reports an error
-		damaged := path.Base(name) == releasefolder.ProofName && !lineage.IsProof(start)
-		further := d.Record == "" && releasefolder.IsFurtherProof(path.Base(name)) && d.Files[path.Join(path.Dir(name), releasefolder.SumsName)] != nil
+		damaged := path.Base(name) == comparefolder.ProofName && !lineage.IsProof(start)
+		further := d.Record == "" && comparefolder.IsFurtherProof(path.Base(name)) && d.Files[path.Join(path.Dir(name), comparefolder.SumsName)] != nil
 		if (damaged || lineage.IsRelease(start)) && !further && folderOf(proofs, name) < 0 {
 			proofs = append(proofs, name)
 		}
@@ -80,7 +80,7 @@ func (d *Drop) ofReleases(proofs, names []string) (*Answer, error) {
 // ofRelease checks either a single program of a release or the release's whole folder.
 func (d *Drop) ofRelease(proof string, files []string) (*Answer, error) {
 	programs := slices.DeleteFunc(slices.Clone(files), func(name string) bool { return name == dossier.FileStatus })
-	own := append([]string{releasefolder.SumsName, releasefolder.BundleName, releasefolder.KeyName, releasefolder.InputsArchive}, releasefolder.IgnoreNames...)
+	own := append([]string{comparefolder.SumsName, comparefolder.BundleName, comparefolder.KeyName, comparefolder.InputsArchive}, comparefolder.IgnoreNames...)
 	switch {
 	case d.File == None || len(programs) == 0 && d.File == "":
 		return nil, errNoFile
@@ -110,12 +110,12 @@ func (d *Drop) ofProgram(proof, file string) (*Answer, error) {
 		return nil, err
 	}
 	jobs := check.OfRelease(p, sum, &check.Release{}, check.Options{Trust: dossier.Trust{Recoveries: d.Reader.Recoveries}})
-	if wrong := releasefolder.Misnamed(p, jobs, file, sum); wrong != "" {
+	if wrong := comparefolder.Misnamed(p, jobs, file, sum); wrong != "" {
 		a = &Answer{Subject: a.Subject, SHA256: a.SHA256, Report: a.Report}
 		a.setTampered([]string{check.Shown(file) + " " + wrong})
 		return a, nil
 	}
-	a.say("The page checked only this file. To check the whole release, drop %s and the folder's other files too.", releasefolder.SumsName)
+	a.say("The page checked only this file. To check the whole release, drop %s and the folder's other files too.", comparefolder.SumsName)
 	return a, nil
 }
 
@@ -169,7 +169,7 @@ func (d *Drop) ofFolder(proof string, files []string) (*Answer, error) {
 func (a *Answer) endFolder(f *compared, r *check.Report) {
 	switch {
 	case len(f.Changed) > 0:
-		a.setEnding(Tampered, "Tampered with", "Changed: %s. Do not use the release.", joinNames(releasefolder.Paths(f.Changed)))
+		a.setEnding(Tampered, "Tampered with", "Changed: %s. Do not use the release.", joinNames(comparefolder.Paths(f.Changed)))
 		a.addReason(sentences(f.Changed))
 	case !r.Genuine():
 		a.setEnding(Rejected, "Not verified: a job's result does not count", "The record is genuine, but the release cannot rest on one of its jobs. Do not use the release.")
@@ -186,7 +186,7 @@ func (a *Answer) endFolder(f *compared, r *check.Report) {
 		a.say("Missing: %s.", joinNames(f.Missing))
 	}
 	if len(f.Foreign) > 0 {
-		a.say("Not part of the release: %s.", joinNames(releasefolder.Paths(f.Foreign)))
+		a.say("Not part of the release: %s.", joinNames(comparefolder.Paths(f.Foreign)))
 	}
 	if len(f.Made) > 0 {
 		a.say("These files have the content that the farm's jobs made: %s.", joinNames(f.Made))

@@ -18,14 +18,14 @@ import (
 	"gavel/internal/base/durable"
 	"gavel/internal/deps/fetch"
 	"gavel/internal/project/upload"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 )
 
 // A release's folder keeps copies of the packages and Git LFS files in the directory InputsDir. A flat folder, which has no
 // subdirectories, keeps them in InputsArchive instead. Both contain the directories packagesDir and lfsDir.
 const (
-	InputsDir     = releasefolder.InputsName
-	InputsArchive = releasefolder.InputsArchive
+	InputsDir     = comparefolder.InputsName
+	InputsArchive = comparefolder.InputsArchive
 	packagesDir   = "packages"
 	lfsDir        = "lfs"
 )

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"gavel/internal/proof/lineage"
+	"gavel/internal/release/comparefolder"
 	"gavel/internal/release/recipe"
-	"gavel/internal/release/releasefolder"
 	"gavel/raftfsm/build"
 )
 
@@ -26,5 +26,5 @@ func CheckBundle(c *recipe.Commit, p *lineage.Proof, bundle []byte) (key []byte,
 	if err != nil {
 		return nil, err
 	}
-	return releasefolder.CheckStatement(p, layout, bundle)
+	return comparefolder.CheckStatement(p, layout, bundle)
 }

@@ -20,8 +20,8 @@ import (
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
 	"gavel/internal/protocol/sideoutputs"
+	"gavel/internal/release/comparefolder"
 	"gavel/internal/release/recipe"
-	"gavel/internal/release/releasefolder"
 	"gavel/raftfsm/build"
 	"gavel/raftfsm/wire"
 	"gavel/sandbox"
@@ -29,12 +29,12 @@ import (
 
 // These are the files in a release's folder other than the outputs.
 const (
-	ProofName     = releasefolder.ProofName
-	SumsName      = releasefolder.SumsName
-	InputsName    = releasefolder.InputsName
-	InputsArchive = releasefolder.InputsArchive
-	BundleName    = releasefolder.BundleName
-	KeyName       = releasefolder.KeyName
+	ProofName     = comparefolder.ProofName
+	SumsName      = comparefolder.SumsName
+	InputsName    = comparefolder.InputsName
+	InputsArchive = comparefolder.InputsArchive
+	BundleName    = comparefolder.BundleName
+	KeyName       = comparefolder.KeyName
 )
 
 // ImageDir returns the path of an image's OCI layout in a release's folder.

@@ -10,11 +10,11 @@ import (
 	"path/filepath"
 
 	"gavel/internal/proof/lineage"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 	"gavel/verify/attest"
 )
 
-// disk implements releasefolder.Files for a directory. It follows no link inside the directory.
+// disk implements comparefolder.Files for a directory. It follows no link inside the directory.
 type disk struct {
 	ctx context.Context
 	dir string
@@ -22,14 +22,14 @@ type disk struct {
 
 func (d disk) name(p string) string { return filepath.Join(d.dir, filepath.FromSlash(p)) }
 
-func (d disk) List(dir string) (entries []releasefolder.Entry, _ error) {
+func (d disk) List(dir string) (entries []comparefolder.Entry, _ error) {
 	found, err := os.ReadDir(d.name(dir))
 	if err != nil {
 		return nil, err
 	}
 	for _, f := range found {
-		e := releasefolder.Entry{Path: path.Join(dir, f.Name()), Kind: kindOf(f.Type())}
-		if e.Kind == releasefolder.Link {
+		e := comparefolder.Entry{Path: path.Join(dir, f.Name()), Kind: kindOf(f.Type())}
+		if e.Kind == comparefolder.Link {
 			target, err := os.Readlink(d.name(e.Path))
 			if err != nil {
 				return nil, err
@@ -41,16 +41,16 @@ func (d disk) List(dir string) (entries []releasefolder.Entry, _ error) {
 	return entries, d.ctx.Err()
 }
 
-func kindOf(mode fs.FileMode) releasefolder.Kind {
+func kindOf(mode fs.FileMode) comparefolder.Kind {
 	switch mode.Type() {
 	case 0:
-		return releasefolder.File
+		return comparefolder.File
 	case fs.ModeDir:
-		return releasefolder.Dir
+		return comparefolder.Dir
 	case fs.ModeSymlink:
-		return releasefolder.Link
+		return comparefolder.Link
 	}
-	return releasefolder.Special
+	return comparefolder.Special
 }
 
 func (d disk) Sum(p string) (lineage.Sum, error) {

@@ -8,7 +8,7 @@ import (
 
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 )
 
 // checkFolder adds a failure for each entry of the folder that is changed, missing, or not part of the release. `proofs`
@@ -22,7 +22,7 @@ func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.
 	checked := func(p string) bool {
 		return slices.ContainsFunc(proofs, func(given string) bool { return sameFile(given, filepath.Join(c.Folder, p)) })
 	}
-	found, err := releasefolder.Compare(disk{ctx, c.Folder}, releasefolder.Evidence{Proof: of, Report: c.Report, Layout: layout, Checked: checked})
+	found, err := comparefolder.Compare(disk{ctx, c.Folder}, comparefolder.Evidence{Proof: of, Report: c.Report, Layout: layout, Checked: checked})
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (c *Checked) checkFolder(ctx context.Context, proofs []string, of *lineage.
 	}
 	r.Release.Notes = append(r.Release.Notes, notesOn(found)...)
 	if !r.Genuine() {
-		r.Release.Folder = &check.Folder{Changed: releasefolder.Paths(found.Changed), Missing: found.Missing, Foreign: releasefolder.Paths(found.Foreign)}
+		r.Release.Folder = &check.Folder{Changed: comparefolder.Paths(found.Changed), Missing: found.Missing, Foreign: comparefolder.Paths(found.Foreign)}
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func sameFile(a, b string) bool {
 }
 
 // notesOn returns a sentence for each fact that the comparison of a folder could not establish.
-func notesOn(found *releasefolder.Findings) (notes []string) {
+func notesOn(found *comparefolder.Findings) (notes []string) {
 	for _, p := range found.Further {
 		notes = append(notes, p+" was not checked. To check it, pass it with --proof, and list its farm in your policy's release_farms")
 	}

@@ -18,8 +18,8 @@ import (
 
 	"gavel/internal/project/upload"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/release/comparefolder"
 	"gavel/internal/release/recipe"
-	"gavel/internal/release/releasefolder"
 	"gavel/internal/release/verifying"
 	"gavel/internal/testkit/files"
 	"gavel/internal/testkit/prooftest"
@@ -247,7 +247,7 @@ func TestOrdinaryFoldersPassOrNameTheCause(t *testing.T) {
 	p := releasetest.New(t, prooftest.New(t))
 	r := p.Release(releasetest.Order{})
 	dir, link := r.Publish(r.Proof(p.All())), filepath.Join(t.TempDir(), "link")
-	files.Write(t, dir, map[string]string{".gitignore": releasefolder.IgnoreAll})
+	files.Write(t, dir, map[string]string{".gitignore": comparefolder.IgnoreAll})
 	must(0, os.Symlink(dir, link))
 	if passes, said := checked(t, p.Clone, link); !passes {
 		t.Error(said)
@@ -260,7 +260,7 @@ func TestOrdinaryFoldersPassOrNameTheCause(t *testing.T) {
 }
 
 func TestTheIgnoreFileOfUploadsIsKnown(t *testing.T) {
-	if !slices.Contains(releasefolder.IgnoreNames, upload.IgnoreName) {
-		t.Errorf("a folder may have %q, but uploads read %s", releasefolder.IgnoreNames, upload.IgnoreName)
+	if !slices.Contains(comparefolder.IgnoreNames, upload.IgnoreName) {
+		t.Errorf("a folder may have %q, but uploads read %s", comparefolder.IgnoreNames, upload.IgnoreName)
 	}
 }

@@ -9,13 +9,13 @@ import (
 
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/lineage"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 )
 
 // SumOfInputs returns one digest over the paths and contents of all files in the directory of inputs of a release's folder.
 // It returns an error for an entry that gavel release would not write.
 func SumOfInputs(folder string) (lineage.Sum, error) {
-	return releasefolder.SumOfInputs(disk{context.Background(), folder}, releasefolder.Entry{Path: InputsName, Kind: releasefolder.Dir})
+	return comparefolder.SumOfInputs(disk{context.Background(), folder}, comparefolder.Entry{Path: InputsName, Kind: comparefolder.Dir})
 }
 
 // blameInputs finds out whether damaged inputs explain why a check has stopped. The inputs are the copies of packages
@@ -39,7 +39,7 @@ func (c *Checked) blameInputs(ctx context.Context, w Wanted, cause error) error 
 	info, err := os.Stat(name)
 	if err != nil {
 		err = fmt.Errorf("%q is missing", listed.Name)
-	} else if err = releasefolder.CheckInputs(disk{ctx, c.Folder}, releasefolder.Entry{Path: listed.Name, Kind: kindOf(info.Mode())}, listed.SHA256); err != nil {
+	} else if err = comparefolder.CheckInputs(disk{ctx, c.Folder}, comparefolder.Entry{Path: listed.Name, Kind: kindOf(info.Mode())}, listed.SHA256); err != nil {
 		err = fmt.Errorf("%q %w", listed.Name, err)
 	}
 	switch {

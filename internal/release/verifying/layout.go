@@ -10,8 +10,8 @@ import (
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/upload"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/release/comparefolder"
 	"gavel/internal/release/recipe"
-	"gavel/internal/release/releasefolder"
 )
 
 // Placed is an output of a released job. Its Path is relative to the release's folder.
@@ -25,7 +25,7 @@ type Placed struct {
 // and returns an error if two of them would get the same name.
 func Layout(c *recipe.Commit, results recipe.Results) (all []Placed, _ error) {
 	taken := map[string]string{}
-	for _, name := range slices.Concat([]string{ProofName, SumsName}, releasefolder.Attachable) {
+	for _, name := range slices.Concat([]string{ProofName, SumsName}, comparefolder.Attachable) {
 		taken[strings.ToLower(name)] = "a file that gavel release writes"
 	}
 	for _, j := range c.All {
@@ -51,7 +51,7 @@ func Layout(c *recipe.Commit, results recipe.Results) (all []Placed, _ error) {
 }
 
 // folderLayout returns the layout that follows from the commit and the results in a proof. The proof must have passed Check.
-func folderLayout(c *recipe.Commit, p *lineage.Proof) (*releasefolder.Layout, error) {
+func folderLayout(c *recipe.Commit, p *lineage.Proof) (*comparefolder.Layout, error) {
 	results := recipe.Results{}
 	for _, j := range c.Jobs {
 		if len(j.Outputs()) > 0 {
@@ -59,18 +59,18 @@ func folderLayout(c *recipe.Commit, p *lineage.Proof) (*releasefolder.Layout, er
 		}
 	}
 	layout, err := Layout(c, results)
-	return &releasefolder.Layout{Outputs: outputsOf(layout), Builds: ReleasedBuilds(c, p), Flat: c.Flat}, err
+	return &comparefolder.Layout{Outputs: outputsOf(layout), Builds: ReleasedBuilds(c, p), Flat: c.Flat}, err
 }
 
-func outputsOf(layout []Placed) (outputs []releasefolder.Output) {
+func outputsOf(layout []Placed) (outputs []comparefolder.Output) {
 	for _, p := range layout {
-		o := releasefolder.Output{Entry: releasefolder.Entry{Path: p.Path, Kind: releasefolder.Dir}, Job: p.Job.Name}
+		o := comparefolder.Output{Entry: comparefolder.Entry{Path: p.Path, Kind: comparefolder.Dir}, Job: p.Job.Name}
 		switch p.Type {
 		case tree.File:
-			o.Kind = releasefolder.File
+			o.Kind = comparefolder.File
 			o.Sum = p.Digest.Sum()
 		case tree.Symlink:
-			o.Kind = releasefolder.Link
+			o.Kind = comparefolder.Link
 			o.Target = p.Target
 		}
 		outputs = append(outputs, o)
@@ -84,4 +84,4 @@ func Files(layout []Placed) []Placed {
 }
 
 // Sums returns the content of a folder's SHA256SUMS.
-func Sums(layout []Placed) []byte { return releasefolder.Sums(outputsOf(layout)) }
+func Sums(layout []Placed) []byte { return comparefolder.Sums(outputsOf(layout)) }

@@ -8,7 +8,7 @@ import (
 	"gavel/cas/tree"
 	"gavel/internal/project/jobfile"
 	"gavel/internal/project/upload"
-	"gavel/internal/release/releasefolder"
+	"gavel/internal/release/comparefolder"
 )
 
 // maxLinks limits the length of a chain of symlinks. Linux has the same limit.
@@ -86,7 +86,7 @@ func (q *inquiry) refuseUnknown(named []Placed) {
 		q.fail("the file is an output of job %s, which the commit does not release", q.commit.All[at].Name)
 	case len(named) > 0:
 		q.fail("no released job of %s made the file: the release has a file %s, with other bytes", q.commit.Tag, named[0].Path)
-	case slices.Contains(append([]string{SumsName}, releasefolder.Attachable...), path.Base(q.Name)):
+	case slices.Contains(append([]string{SumsName}, comparefolder.Attachable...), path.Base(q.Name)):
 		q.fail("no released job of %s made the file: gavel release adds a file of that name, and gavel verify FOLDER checks it", q.commit.Tag)
 	default:
 		q.fail("no released job of %s made the file", q.commit.Tag)

@@ -19,8 +19,8 @@ import (
 	"gavel/internal/proof/check"
 	"gavel/internal/proof/checkfailure"
 	"gavel/internal/proof/lineage"
+	"gavel/internal/release/comparefolder"
 	"gavel/internal/release/recipe"
-	"gavel/internal/release/releasefolder"
 	"gavel/raftfsm/build"
 	"gavel/verify/dossier"
 	"gavel/verify/policy"
@@ -194,7 +194,7 @@ func (r *Request) proofs(rules *policy.Policy) ([]string, error) {
 	}
 	entries, err := os.ReadDir(r.File)
 	for _, e := range entries {
-		if rules != nil && len(rules.ReleaseFarms) > 1 && e.Type().IsRegular() && releasefolder.IsFurtherProof(e.Name()) {
+		if rules != nil && len(rules.ReleaseFarms) > 1 && e.Type().IsRegular() && comparefolder.IsFurtherProof(e.Name()) {
 			proofs = append(proofs, filepath.Join(r.File, e.Name()))
 		}
 	}

@@ -1,7 +1,7 @@
-// Package gitconfig parses git's configuration files, finds credentials in them, and writes the few settings that a
+// Package safegitconfig parses git's configuration files, finds credentials in them, and writes the few settings that a
 // repository needs in a build. It never opens a file and never runs git. Its output has only settings from an
 // allowlist, so it cannot contain a credential of an unknown kind.
-package gitconfig
+package safegitconfig
 
 import (
 	"fmt"

@@ -1,4 +1,4 @@
-package releasefolder
+package comparefolder
 
 import (
 	"fmt"
