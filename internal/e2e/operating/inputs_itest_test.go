@@ -255,7 +255,7 @@ func TestACachedFileVerifiesAtLaterCommitsUntilItsInputsChange(t *testing.T) {
 	verify(client.ExitDone, first, "verified")
 
 	commitFiles(t, dir, map[string]string{"lib/b.c": "// only a comment\n"})
-	verify(client.ExitFailed, first, `lacks 1 file that job "lib" of the commit reads: "lib/b.c"`)
+	verify(client.ExitFailed, first, `it lacks the input "lib/b.c"`)
 	verify(client.ExitDone, run("lib"), "verified")
 
 	// Each of the two builds of lib is the right one for one commit, whichever the farm lists first.
