@@ -250,5 +250,5 @@ func (r *Request) Export(ctx context.Context, dir string) (*Report, error) {
 	bar := NewBar(r.Out, r.Live)
 	defer bar.End()
 	o.Progress = bar.Show
-	return Export(ctx, src, dir, o)
+	return awaitFirstEpoch(ctx, r.Dir == "", func() (*Report, error) { return Export(ctx, src, dir, o) })
 }
