@@ -122,7 +122,7 @@ func (b *batcher) change(do func()) {
 
 // Execute implements Executor.
 func (b *batcher) Execute(ctx context.Context, a Action) (Answer, error) {
-	if b.alone || a.outran > 0 {
+	if b.alone || a.outran > 0 || !a.Action.Annexed { // the rows of a shift are read from its side outputs
 		return b.finish(ctx, a, outcome{again: 1})
 	}
 	return b.finish(ctx, a, b.try(ctx, a, action.MaxRows))

@@ -260,6 +260,9 @@ func (f *farm) read(ctx context.Context, a Action, b *gavelv1.Build, early Answe
 			return Answer{}, fmt.Errorf("reading the manifest: %w", err)
 		}
 	}
+	if !a.Action.Annexed && a.Action.Rows() == 0 { // gavel confirm repeats a step of gavel submit or gavel run
+		return answer, nil
+	}
 	if early.runs == nil || !bytes.Equal(b.Annex, early.Build.Annex) {
 		if answer.runs, err = f.readAnnex(ctx, a.Action, b); err != nil {
 			return Answer{}, err

@@ -102,7 +102,7 @@ type Answer struct {
 	// streams that the store does not hold as plaintext.
 	Sealed map[cas.Digest]Opener
 
-	run     *sideoutputs.Run  // the side outputs; nil for an answer that an earlier process gave
+	run     *sideoutputs.Run  // the side outputs; nil if the action has none, or an earlier process gave the answer
 	runs    []sideoutputs.Run // the side outputs of each row of a shift
 	direct  *Given            // set instead of Build for a direct answer
 	earlier bool              // another process submitted the build
