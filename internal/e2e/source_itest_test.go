@@ -97,7 +97,7 @@ func TestSourceAndWithheldCommand(t *testing.T) {
 	if code, _, stderr := farmtest.Call(t.Context(), "verify", first, hello, "--key", key, "--open", filepath.Join(out, "other.json")); code != client.ExitFailed || !strings.Contains(stderr, "another build") {
 		t.Errorf("another's opening: %d %s", code, stderr)
 	}
-	if code, _, stderr := farmtest.Call(t.Context(), "verify", first, hello, "--key", key, "--source", t.TempDir()); code != client.ExitUsage || !strings.Contains(stderr, "not a git repository") {
+	if code, _, stderr := farmtest.Call(t.Context(), "verify", first, hello, "--key", key, "--source", t.TempDir()); code != client.ExitUsage || !strings.Contains(stderr, "lies in no Git repository") {
 		t.Errorf("no clone: %d %s", code, stderr)
 	}
 

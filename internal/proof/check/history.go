@@ -58,6 +58,9 @@ func historyOf(ctx context.Context, top, commit string) history {
 func reaches(ctx context.Context, clone, commit string) (bool, error) {
 	unreached, err := checkout.Git(ctx, clone, "rev-list", "--max-count=1", commit, "--not", "--exclude=refs/stash", "--all", "--").Output()
 	if err != nil {
+		if _, err := gitsource.At(ctx, clone, "HEAD"); err != nil { // it says why the directory is no clone
+			return false, err
+		}
 		return false, fmt.Errorf("%w: %s has no commit %s: run git fetch", gitsource.ErrRepository, clone, commit)
 	}
 	return len(unreached) == 0, nil
