@@ -55,7 +55,7 @@ func TestShortIDsAndScreens(t *testing.T) {
 		}
 	}
 	uncompared := yellow + "verified, but " + headline.Uncompared
-	check("verify good/out --source clone", client.ExitDone, green+"verified")
+	check("verify good/out --source clone", client.ExitDone, yellow+"verified, but "+headline.RequestersCommand)
 	check("verify "+good, client.ExitDone, uncompared)
 	check("verify "+good+" good/out", client.ExitDone, "3 machines of 3 operators")
 	check("verify "+bundle+" good/out", client.ExitDone, "which you named")
